@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { STARTS_SAFELY } from '@n3x/agent/drivers/guests/disk-mirrors';
+import { SAFE_START_MAJOR } from '@n3x/agent/drivers/guests/disk-mirrors';
 import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
 import { consoleOf, GUEST_FLAGS, items, keyFile, ok, SLOW_MS } from '../e2e/backup-tools.ts';
@@ -44,7 +44,7 @@ export async function benchPauses(): Promise<Figure[]> {
     await writeFile(join(disk.path, bulk?.uid ?? '', 'volume.img'), randomBytes(DATA_MIB * 1_048_576), { flag: 'r+' });
     watch = await Qmp.open({ path: join(host.stateDirectory, 'db/watch.sock'), pid: process.pid }, SLOW_MS);
     // An older QEMU also pauses at the start of a copy. The longer pause counts.
-    const count = (await watch.execute('query-version')).qemu.major >= STARTS_SAFELY ? 1 : 2;
+    const count = (await watch.execute('query-version')).qemu.major >= SAFE_START_MAJOR ? 1 : 2;
     const pauses: number[] = [];
     for (let turn = 0; turn < ROUNDS; turn += 1) {
       await ok(host, 'backup create db');

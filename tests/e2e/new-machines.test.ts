@@ -6,7 +6,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { createIdentity, identityKey } from '@n3x/agent/store/identity';
-import { putFormerAside, writeInstalled } from '@n3x/agent/store/installed';
+import { moveFormerHostAside, writeInstalled } from '@n3x/agent/store/installed';
 import { BootServerLink, codeOfKey } from '@n3x/agent/transport/installer-link';
 import { PeerNode } from '@n3x/agent/transport/node';
 import type { Discovery } from '@n3x/core/api/netboot-routes';
@@ -157,7 +157,7 @@ await t.test('only the accepted key gets anything, and only until it is installe
 
   clearInterval(beats);
   await Promise.all([other.kill('SIGKILL'), real.node.stop()]);
-  await putFormerAside(other.dataDirectory, 'thief');
+  await moveFormerHostAside(other.dataDirectory, 'thief');
   await writeInstalled(other.dataDirectory, real.identity, 'n4', grant?.token ?? '');
   await other.start();
   t.match(await accepted, { code: 0, stdout: 'host n4: joined', stderr: /to wipe A \(512G\)/ });

@@ -3,7 +3,7 @@
  * are lost, and the rest is compared.
  */
 import { SeededRandom } from '@n3x/core/base/random';
-import { type Assessment, assess, moreAdvanced } from '@n3x/core/recovery/compare';
+import { type Assessment, assess, isMoreAdvanced } from '@n3x/core/recovery/compare';
 import { configurationAfter } from '@n3x/core/recovery/replay';
 import { plainConfState, type RecoveryReport, recoveryReportSchema } from '@n3x/core/recovery/report';
 import t from 'tap';
@@ -115,7 +115,7 @@ function check(
   for (const other of survivors) {
     const a = lie(reportOf(other)).last;
     const b = assessment.best.last;
-    if (moreAdvanced(a, b)) return `${other.id} knows more than ${best.id}`;
+    if (isMoreAdvanced(a, b)) return `${other.id} knows more than ${best.id}`;
     const missing = missingCommit(cluster, best, other);
     if (missing !== undefined) return missing;
   }

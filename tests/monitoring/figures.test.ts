@@ -1,7 +1,7 @@
 /** The figures follow what happens in a simulated cluster. */
 
 import { steadyMeter } from '@n3x/agent/drivers/usage/test-meter';
-import { expose } from '@n3x/agent/observe/metrics/exposition';
+import { renderMetrics } from '@n3x/agent/observe/metrics/exposition';
 import { Histogram } from '@n3x/agent/observe/metrics/histogram';
 import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
 import { METRICS } from '@n3x/agent/observe/metrics/table';
@@ -123,7 +123,7 @@ t.test('VMs are counted once, also in several batches', async (t) => {
 t.test('labels stay text, and buckets add up', async (t) => {
   const histogram = new Histogram([1, 2]);
   for (const ms of [1000, 1500, 9000]) histogram.add(ms);
-  const text = String(await expose('a"\\\n', [['n3x_build_duration_seconds', histogram]]));
+  const text = String(await renderMetrics('a"\\\n', [['n3x_build_duration_seconds', histogram]]));
   t.match(text, String.raw`_bucket{host="a\"\\\n",le="+Inf"} 3`);
   t.same([...seriesIn(text).values()], [1, 2, 3, 11.5, 3]);
 });

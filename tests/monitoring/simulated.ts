@@ -1,6 +1,6 @@
 /** A simulated cluster whose hosts have the real meter and exporter. Its guests use nothing, and its pools have no files. */
 
-import { Exporter, type Scraped } from '@n3x/agent/observe/metrics/exporter';
+import { Exporter, type ScrapedHost } from '@n3x/agent/observe/metrics/exporter';
 import { LoopMeter } from '@n3x/agent/observe/metrics/loop-meter';
 import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
 import { SpaceMeter } from '@n3x/agent/observe/metrics/space-meter';
@@ -70,7 +70,7 @@ export class MeteredWorld {
             inner.changed(changes);
           },
         };
-        return meter.around({ ...ports, client });
+        return meter.wrapPorts({ ...ports, client });
       },
       input: ({ id, loop }, input) => {
         if (loop !== undefined) this.#meters.get(id)?.input(input, loop);
@@ -103,8 +103,8 @@ export class MeteredWorld {
   }
 
   /** The exporter of a running host. */
-  exporter(host: SimulatedHost, more: Partial<Scraped> = {}): Exporter {
-    const scraped = (): Scraped => {
+  exporter(host: SimulatedHost, more: Partial<ScrapedHost> = {}): Exporter {
+    const scraped = (): ScrapedHost => {
       const { name, id: hostId, loop, clock } = host;
       const meter = this.#meters.get(hostId);
       assert(loop !== undefined && meter !== undefined, `${name} runs`);
@@ -122,7 +122,7 @@ export class MeteredWorld {
   }
 
   /** The metrics of a running host. */
-  async scrape(host: SimulatedHost, more?: Partial<Scraped>): Promise<string> {
+  async scrape(host: SimulatedHost, more?: Partial<ScrapedHost>): Promise<string> {
     return String(await this.exporter(host, more).text(EVERYTHING));
   }
 }

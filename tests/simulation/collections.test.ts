@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { SeededRandom } from '@n3x/core/base/random';
-import { complete } from '@n3x/core/base/steps';
+import { runToEnd } from '@n3x/core/base/steps';
 import { planCollection } from '@n3x/core/collection/plan';
 import { commandSchema } from '@n3x/core/machine/command';
 import { checkInvariants } from '@n3x/core/machine/invariants';
@@ -25,7 +25,7 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
       const name = COLLECTIONS[random.below(2)] ?? '';
       const request = randomFiles(random, name, state);
       const before = objects();
-      const { view, command } = complete(planCollection(state, name, request, context));
+      const { view, command } = runToEnd(planCollection(state, name, request, context));
       if (view.objects.some(({ action }) => action === 'refuse')) continue;
       const last = { kind: 'vm', name: 'none', owns: false, steps: [{ type: 'vmDelete', name: 'none' }] };
       const failed = cluster.apply(commandSchema.parse({ ...command, items: [...command.items, last] }));
@@ -33,7 +33,7 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
       assert.deepEqual([objects(), cluster.last.objectChanges, checkInvariants(state)], [before, [], []]);
       assert.equal(cluster.apply(commandSchema.parse(command)).ok, true);
       assert.deepEqual(checkInvariants(state), []);
-      assert.equal(complete(planCollection(state, name, request, context)).writes, false);
+      assert.equal(runToEnd(planCollection(state, name, request, context)).writes, false);
       applies += 1;
     }
   };

@@ -7,7 +7,7 @@ import { eventually, exchange, head, listening } from '@n3x/agent/api/remote/tes
 import { ownCredentials } from '@n3x/agent/http/credentials';
 import { CERTIFICATE_FILE, keepCertificate } from '@n3x/agent/http/kept-certificate';
 import { openTlsKeys } from '@n3x/agent/http/tls-keys';
-import { pageUrl } from '@n3x/core/access/page-address';
+import { webUiUrl } from '@n3x/core/access/page-address';
 import { sampleFacts, sampleSettings } from '@n3x/core/machine/sample';
 import t from 'tap';
 import { WebSocket } from 'ws';
@@ -102,7 +102,7 @@ t.test('a host serves the page', async (t) => {
         settings: sampleSettings(),
         facts: { ...sampleFacts(), api },
       });
-      return pageUrl(state, [...state.hosts()]);
+      return webUiUrl(state, [...state.hosts()]);
     };
     t.same([report(1), report(2)], ['https://192.0.2.1:8443', clusterUrl]);
     const dev = lab.user('dev', { role: 'member' });

@@ -15,7 +15,7 @@ import { installedName } from './store/installed.ts';
 /** Default path of the configuration file. */
 const DEFAULT_CONFIG = '/etc/n3x/n3xd.toml';
 /** Time limit in ms for stopping, not counting guests that shut down. Afterwards the process ends anyway. */
-const STOP_MS = 15_000;
+const STOP_TIMEOUT_MS = 15_000;
 
 interface Flags {
   readonly config: string;
@@ -29,7 +29,7 @@ function printError(error: unknown): void {
 /**
  * Converts an error of the command line's parser to the usual form. The parser puts a suggestion on a separate line.
  */
-function oneLine(text: string): string {
+function formatUsageError(text: string): string {
   const [what = '', ...more] = text
     .trim()
     .replace(/^error: /, '')
@@ -55,40 +55,40 @@ async function run(path: string): Promise<void> {
   const loaded = withMemberName(configured, identity?.cluster?.name ?? given);
   const { log, name } = loaded.config;
   const journal: Journal = createJournal({ level: log.level, format: log.format, host: name }, () => process.exit(1));
-  const fail = (event: string) => (error: unknown) =>
+  const fatalHandler = (event: string) => (error: unknown) =>
     journal.fatal(event, { message: describeError(error), stack: error instanceof Error ? error.stack : undefined });
-  process.on('uncaughtException', fail('daemon.defect'));
-  process.on('unhandledRejection', fail('daemon.defect'));
-  const manager = { journal };
-  const started = keepExtendingTimeout(manager);
+  process.on('uncaughtException', fatalHandler('daemon.defect'));
+  process.on('unhandledRejection', fatalHandler('daemon.defect'));
+  const notifyOptions = { journal };
+  const endStartExtension = keepExtendingTimeout(notifyOptions);
   const daemon = await Daemon.start(loaded, journal);
-  started();
+  endStartExtension();
   const stop = async (signal: string): Promise<void> => {
     journal.log('info', 'daemon.stopping', { signal });
-    void notifyService('STOPPING=1', manager);
-    const stopped = keepExtendingTimeout(manager);
+    void notifyService('STOPPING=1', notifyOptions);
+    const endStopExtension = keepExtendingTimeout(notifyOptions);
     await daemon.shutDownGuests();
-    stopped();
-    const late = () => {
+    endStopExtension();
+    const exitLate = () => {
       journal.log('error', 'daemon.stopLate', {
-        message: `did not stop within ${STOP_MS / 1000} s: exiting now`,
+        message: `did not stop within ${STOP_TIMEOUT_MS / 1000} s: exiting now`,
       });
       process.exit(1);
     };
-    setTimeout(late, STOP_MS).unref();
+    setTimeout(exitLate, STOP_TIMEOUT_MS).unref();
     await daemon.stop();
     process.exit(0);
   };
   for (const signal of ['SIGTERM', 'SIGINT']) {
-    process.on(signal, () => void stop(signal).catch(fail('daemon.stopFailed')));
+    process.on(signal, () => void stop(signal).catch(fatalHandler('daemon.stopFailed')));
   }
   const reload = async (): Promise<void> => {
-    await notifyService('RELOADING=1', manager);
+    await notifyService('RELOADING=1', notifyOptions);
     // An invalid file changes nothing: the daemon keeps its current configuration.
     await daemon
       .reload()
       .catch((error: unknown) => journal.log('error', 'daemon.reloadFailed', { message: describeError(error) }));
-    await notifyService('READY=1', manager);
+    await notifyService('READY=1', notifyOptions);
   };
   process.on('SIGHUP', () => void reload());
   journal.log('info', 'daemon.ready', {
@@ -96,8 +96,8 @@ async function run(path: string): Promise<void> {
     socket: loaded.config.api.socket,
     peerId: daemon.peerId,
   });
-  await notifyService('READY=1', manager);
-  serveWatchdog(manager);
+  await notifyService('READY=1', notifyOptions);
+  serveWatchdog(notifyOptions);
 }
 
 const program = new Command('n3xd')
@@ -106,12 +106,12 @@ const program = new Command('n3xd')
   .option('--config <file>', 'configuration file', DEFAULT_CONFIG)
   .option('--check-config', 'check the configuration file and exit: 0 if it is valid, 2 with one line per problem')
   .allowExcessArguments(false)
-  .configureOutput({ outputError: (text, write) => write(oneLine(text)) })
+  .configureOutput({ outputError: (text, write) => write(formatUsageError(text)) })
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : EXIT_CONFIG))
   .showSuggestionAfterError()
   .action(async (flags: Flags) => {
     if (flags.checkConfig === true) process.exitCode = await check(flags.config);
-    else await run(flags.config).catch((error: unknown) => end(error, startExitCode(error)));
+    else await run(flags.config).catch((error: unknown) => exitWithError(error, startExitCode(error)));
   });
 program
   .command('doctor')
@@ -140,10 +140,10 @@ await program.parseAsync();
 
 /** Ends the process with a one-line error. */
 function fail(error: unknown): never {
-  end(error, exitCode(error));
+  exitWithError(error, exitCode(error));
 }
 
-function end(error: unknown, code: number): never {
+function exitWithError(error: unknown, code: number): never {
   printError(error);
   process.exit(code);
 }

@@ -2,22 +2,22 @@
 import { run } from './program.ts';
 
 const interrupt = new AbortController();
-const interrupted = (): void => {
+const onInterrupt = (): void => {
   interrupt.abort();
   // Exit after half a second, even if something still keeps the process alive.
   setTimeout(() => process.exit(130), 500).unref();
 };
-process.once('SIGINT', interrupted);
+process.once('SIGINT', onInterrupt);
 /** The signals that `takeSignals` hands to a command, for example to forward them to a child process. */
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
 /** Sends the signals to `handler` instead of the default handling. Returns a function that restores the default. */
 function takeSignals(handler: (signal: NodeJS.Signals) => void): () => void {
-  process.removeListener('SIGINT', interrupted);
+  process.removeListener('SIGINT', onInterrupt);
   for (const signal of FORWARDED_SIGNALS) process.on(signal, handler);
   return () => {
     for (const signal of FORWARDED_SIGNALS) process.removeListener(signal, handler);
-    process.once('SIGINT', interrupted);
+    process.once('SIGINT', onInterrupt);
   };
 }
 
@@ -30,7 +30,7 @@ function delayExit(): Disposable {
     restoreSignals();
     interrupt.abort();
   });
-  return { [Symbol.dispose]: () => (interrupt.signal.aborted ? interrupted() : restoreSignals()) };
+  return { [Symbol.dispose]: () => (interrupt.signal.aborted ? onInterrupt() : restoreSignals()) };
 }
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

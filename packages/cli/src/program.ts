@@ -10,22 +10,25 @@ import { UsageError } from './sdk/errors/usage-error.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { HELP_LAYOUT, wantsAll } from './verbs/help.ts';
 import { commandNamed } from './verbs/spellings.ts';
-import { flagMeant, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-command.ts';
+import { equivalentFlagOf, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-command.ts';
 
 const EXIT_CODE_HELP = EXIT_CODE_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n');
 
 /**
  * Throws if help is requested for an unknown verb. Otherwise Commander would answer `vm reboot --help` with the help of
- * `vm`, as if the verb existed.
+ * `vm`, as if the verb existed. It runs as a hook that adds help text, so it returns an empty string.
  */
-function refuseUnknownVerb(noun: Command): string {
+function assertKnownVerb(noun: Command): string {
   const [word = '-'] = noun.args;
-  const takesWords = noun.commands.length === 0 || noun.registeredArguments.length > 0;
-  if (takesWords || word.startsWith('-') || word === 'help' || commandNamed(noun, word) !== undefined) return '';
+  const takesArguments = noun.commands.length === 0 || noun.registeredArguments.length > 0;
+  if (takesArguments || word.startsWith('-') || word === 'help' || commandNamed(noun, word) !== undefined) return '';
   throw unknownCommand(noun, word);
 }
 
-/** Builds the command tree over a terminal: all of it, or enough for a line that begins with `first`. */
+/**
+ * Builds the command tree. `first` is the first word of the command line. If it is a frequent noun, only that noun's
+ * commands are added.
+ */
 export function buildProgram(terminal: Terminal, first?: string, versionFlags = '-V, --version'): Command {
   const program = new Command('n3xctl')
     .description('Control an n3x cluster from any of its hosts, or from your laptop.')
@@ -53,7 +56,7 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
     .option('-q, --quiet', 'print only names, and no progress')
     .version(ownVersion(), versionFlags, 'show the version of n3xctl')
     .option('--help-all', 'show the help of a command with all its options')
-    .addHelpText('beforeAll', ({ command }) => refuseUnknownVerb(command))
+    .addHelpText('beforeAll', ({ command }) => assertKnownVerb(command))
     .addHelpText('after', ({ command }) => (wantsAll(command) ? `\nExit codes:\n${EXIT_CODE_HELP}` : ''));
   addCommands(program, terminal, first);
   return program;
@@ -79,21 +82,22 @@ function namedCommand(program: Command, argv: readonly string[]): Command {
 function usageHint(code: string, message: string, command: Command): string | undefined {
   const usage = command.createHelp().commandUsage(command);
   if (code === 'commander.excessArguments' && command.name() === 'migrate') return `usage: ${usage} --to HOST`;
-  const incomplete = ['missingArgument', 'excessArguments', 'missingMandatoryOptionValue'];
-  if (incomplete.some((one) => code === `commander.${one}`)) return `usage: ${usage}`;
+  const argumentCodes = ['missingArgument', 'excessArguments', 'missingMandatoryOptionValue'];
+  if (argumentCodes.some((one) => code === `commander.${one}`)) return `usage: ${usage}`;
   if (code !== 'commander.unknownOption') return undefined;
   const runsCommand = command.registeredArguments.some((argument) => argument.name() === 'command');
   const option = /'(.*)'/.exec(message)?.[1] ?? 'it';
   if (/^--cd-?rom\b/.test(option) && command.options.some(({ long }) => long === '--iso'))
     return '--iso IMAGE puts a CD-ROM in';
-  const file = command.options.find(({ long }) => long === `${option}-file`);
-  if (file !== undefined) return `put the value into a file, and name that with ${file.long}`;
+  const fileOption = command.options.find(({ long }) => long === `${option}-file`);
+  if (fileOption !== undefined) return `put the value into a file, and name that with ${fileOption.long}`;
   if (!runsCommand) return ownersHint(option, command);
   return `if ${option} belongs to the command to run, write -- before that command: ${usage}`;
 }
 
 /** Returns a hint that names the verbs of the same noun that do have the option. */
 function ownersHint(option: string, { parent }: Command): string | undefined {
+  // Search the sibling commands. A command directly under the program belongs to no noun, so it gets no hint.
   const owners = (parent?.commands ?? []).filter(({ options }) => options.some(({ long }) => long === option));
   if (parent?.parent == null || owners.length === 0) return undefined;
   const names = owners.map((one) => `n3xctl ${parent.name()} ${one.name()}`);
@@ -105,10 +109,11 @@ function usageError(error: CommanderError, command: Command): UsageError {
   const [message = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
   const isUnknown = error.code === 'commander.unknownOption';
   const flag = (isUnknown && /'([^=']*)/.exec(message)?.[1]) || '';
-  const instead = NEEDLESS_FLAGS.get(`${command.parent?.name()} ${command.name()} ${flag}`);
-  if (instead !== undefined) return new UsageError(`${message}: leave it out, because ${instead}`);
-  const meant = flagMeant(command, flag);
-  if (meant !== undefined) return new UsageError(`${message} (did you mean ${meant}?)`);
+  const whyNeedless = NEEDLESS_FLAGS.get(`${command.parent?.name()} ${command.name()} ${flag}`);
+  if (whyNeedless !== undefined) return new UsageError(`${message}: leave it out, because ${whyNeedless}`);
+  const equivalentFlag = equivalentFlagOf(command, flag);
+  if (equivalentFlag !== undefined) return new UsageError(`${message} (did you mean ${equivalentFlag}?)`);
+  // Commander puts its own "(Did you mean ...?)" on the lines after the message.
   const suggestion = rest
     .join(' ')
     .replace(/^\((.*)\)$/, '$1')

@@ -13,7 +13,7 @@ const OPERATIONS = ['openVmConsole', 'openVmScreen', 'openImageUpload'] as const
 const FRAME_BYTES_MAX = 2 * 1024 * 1024;
 
 /** An operation that has a WebSocket. */
-export type Bridged = (typeof OPERATIONS)[number];
+export type BridgedOperation = (typeof OPERATIONS)[number];
 
 /** Returns the part of the page's bytes that the guest gets. Undefined ends the connection. */
 export type Filter = (bytes: Buffer) => Buffer | undefined;
@@ -43,7 +43,7 @@ export function tokenOf({ headers }: IncomingMessage): string {
 }
 
 /** The operation at a path. Throws `N3X_NOT_FOUND`. */
-export function bridgedAt(path: string): Bridged {
+export function bridgedAt(path: string): BridgedOperation {
   const pattern = path.replace(/^(\/v1\/\w+\/)[^/]+/, '$1:name');
   const found = OPERATIONS.find((operation) => ROUTES[operation].path === pattern);
   if (found !== undefined) return found;
@@ -51,7 +51,7 @@ export function bridgedAt(path: string): Bridged {
 }
 
 /** Pipes bytes both ways, with backpressure. Resolves when either side has ended. */
-function carry(page: WebSocket, { output, input, filter }: FarEnd, gone: AbortSignal): Promise<unknown> {
+function relayBytes(page: WebSocket, { output, input, filter }: FarEnd, pageClosed: AbortSignal): Promise<unknown> {
   return new Promise((end) => {
     output.on('data', (bytes: Buffer) => {
       output.pause();
@@ -67,37 +67,40 @@ function carry(page: WebSocket, { output, input, filter }: FarEnd, gone: AbortSi
       else if (passed.length > 0 && !input.write(passed)) page.pause();
     });
     page.resume();
-    gone.addEventListener('abort', end);
-    if (gone.aborted || output.destroyed || input?.destroyed) end(undefined);
+    pageClosed.addEventListener('abort', end);
+    if (pageClosed.aborted || output.destroyed || input?.destroyed) end(undefined);
   });
 }
 
 /** Opens the far end, sends the first JSON frame, and relays bytes until either side closes. */
-async function runBridge(page: WebSocket, way: FarEndOpener): Promise<void> {
-  const gone = new AbortController();
-  const { signal } = gone;
+async function runBridge(page: WebSocket, opener: FarEndOpener): Promise<void> {
+  const pageClosed = new AbortController();
+  const { signal } = pageClosed;
   page.on('error', () => page.terminate());
-  page.once('close', () => gone.abort());
+  page.once('close', () => pageClosed.abort());
   // Hold back early frames until the far end is open.
   page.pause();
   try {
-    const far = await way.open(signal);
+    const far = await opener.open(signal);
     const input = far.filter === undefined && far.headers?.[CONSOLE_INPUT_HEADER] !== 'none';
     page.send(JSON.stringify({ input, others: far.headers?.[CONSOLE_OTHERS_HEADER] }));
-    await carry(page, far, signal);
+    await relayBytes(page, far, signal);
     far.output.destroy();
     far.input?.destroy();
     if (!signal.aborted) await far.explainEnd();
   } catch (error) {
-    if (!signal.aborted) page.send(JSON.stringify({ error: way.failureOf(error) }));
+    if (!signal.aborted) page.send(JSON.stringify({ error: opener.failureOf(error) }));
   } finally {
     page.resume();
     page.close(1000);
   }
 }
 
-/** Accepts the WebSocket. It sends `{input, others}` and then bytes, until either side closes. A failure is `{error}`. */
-export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, way: FarEndOpener): void {
+/**
+ * Accepts the WebSocket. It sends `{input, others}` and then bytes, until either side closes. `input` says whether the
+ * user may type, and `others` names who else has the console open. A failure is `{error}`.
+ */
+export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, opener: FarEndOpener): void {
   const protocols = OPERATIONS.map((operation) => ROUTES[operation].answer.protocol);
   new WebSocketServer({
     noServer: true,
@@ -106,5 +109,5 @@ export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, w
     // One message in each turn of the event loop. Handling many in a row can outlast a busy leader's election timeout.
     allowSynchronousEvents: false,
     handleProtocols: (offered) => protocols.find((protocol) => offered.has(protocol)) ?? false,
-  }).handleUpgrade(request, socket, head, (page) => void runBridge(page, way));
+  }).handleUpgrade(request, socket, head, (page) => void runBridge(page, opener));
 }

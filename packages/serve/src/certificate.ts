@@ -42,8 +42,8 @@ const OID = {
 function der(tag: keyof typeof TAG, ...parts: Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const size = content.length;
-  const long = size < 0x100 ? [0x81, size] : [0x82, size >> 8, size & 0xff];
-  return Buffer.concat([Buffer.of(TAG[tag], ...(size < 0x80 ? [size] : long)), content]);
+  const longLength = size < 0x100 ? [0x81, size] : [0x82, size >> 8, size & 0xff];
+  return Buffer.concat([Buffer.of(TAG[tag], ...(size < 0x80 ? [size] : longLength)), content]);
 }
 
 const TRUE = der('boolean', Buffer.of(0xff));
@@ -51,7 +51,7 @@ const TRUE = der('boolean', Buffer.of(0xff));
 const SIGNS_DATA = der('bits', Buffer.of(7, 0x80));
 const SIGNS_CERTIFICATES = der('bits', Buffer.of(2, 0x04));
 /** The validity period. Its end date means "does not expire" (RFC 5280, 4.1.2.5). */
-const ALWAYS = der(
+const VALID_FOREVER = der(
   'sequence',
   der('utcTime', Buffer.from('700101000000Z')),
   der('time', Buffer.from('99991231235959Z')),
@@ -91,6 +91,8 @@ function nameOf(key: KeyObject, use: 'anchor' | 'server'): Buffer {
 function certificate(key: KeyObject, use: 'anchor' | 'server', extensions: readonly Buffer[]): string {
   const algorithm = der('sequence', oid('ecdsaWithSha256'));
   const forServers = extension('extendedKeyUsage', der('sequence', oid('serverAuth')));
+  // The signed part: version 3 (encoded as 2), serial number, algorithm, issuer, validity, subject, public key and
+  // extensions.
   const content = der(
     'sequence',
     der('version', der('integer', Buffer.of(2))),
@@ -98,7 +100,7 @@ function certificate(key: KeyObject, use: 'anchor' | 'server', extensions: reado
     der('integer', Buffer.of(1), randomBytes(15)),
     algorithm,
     nameOf(key, 'anchor'),
-    ALWAYS,
+    VALID_FOREVER,
     nameOf(key, use),
     publicPart(key),
     der('extensions', der('sequence', ...extensions, forServers)),

@@ -17,6 +17,7 @@ export function plainAddress(text: string): string | undefined {
 /** The 4 or 16 bytes of a plain address. */
 export function addressBytes(plain: string): Buffer {
   if (isIPv4(plain)) return Buffer.from(plain.split('.').map(Number));
+  // Expand the groups on each side of `::`, and fill the gap between them with zeros.
   const [head = '', tail = ''] = plain.split('::').map((part) =>
     part
       .split(':')

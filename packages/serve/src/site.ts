@@ -69,11 +69,16 @@ export class Site {
     const file = this.#files.get(path) ?? withGzip(read());
     this.#files.set(path, file);
     const { plain, packed } = await file;
-    const isPacked = /\bgzip\b(?!;)/.test(String(headers['accept-encoding']));
-    if (isPacked) response.setHeader('content-encoding', 'gzip');
-    send(response, 200, TYPES[extname(name)] ?? 'text/plain', isPacked ? packed : plain);
+    // The browser must list gzip without a parameter, since `;q=0` would refuse it.
+    const acceptsGzip = /\bgzip\b(?!;)/.test(String(headers['accept-encoding']));
+    if (acceptsGzip) response.setHeader('content-encoding', 'gzip');
+    send(response, 200, TYPES[extname(name)] ?? 'text/plain', acceptsGzip ? packed : plain);
   }
 
+  /**
+   * Returns a function that reads a file of the assets or the manual. Rejects with `N3X_NOT_FOUND` if there is no such
+   * file.
+   */
   async #reader(folder: string, name: string): Promise<() => Promise<Buffer>> {
     if (folder === 'assets') {
       const text = this.#page.get(name);

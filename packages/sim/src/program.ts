@@ -16,7 +16,7 @@ import { describeListing, listing } from './commands/list.ts';
 import { type MutantFlags, runMutants } from './commands/mutants.ts';
 import { needsThread, plantedBug, runPlanted } from './commands/planted.ts';
 import { EXIT, type ProgramOutput } from './commands/program-output.ts';
-import { type KeepFlags, runReplay, runRun } from './commands/run.ts';
+import { type RunOutputFlags, runReplay, runRun } from './commands/run.ts';
 import { runShrink, type ShrinkFlags } from './commands/shrink.ts';
 import { runSoak, type SoakFlags } from './commands/soak.ts';
 import { replyTo } from './commands/whatif.ts';
@@ -48,21 +48,21 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
    * Loads the run that the flags or the file select, and executes `verb` on it. Uses a separate thread if a bug must be
    * planted in the core.
    */
-  const withCase = async (flags: OneRunFlags, file: string | undefined, verb: (found: GivenCase) => number) => {
-    const found = caseOf(flags, file);
-    const { planted } = found.request;
+  const withCase = async (flags: OneRunFlags, file: string | undefined, verb: (givenCase: GivenCase) => number) => {
+    const givenCase = caseOf(flags, file);
+    const { planted } = givenCase.request;
     const bug = planted === undefined ? undefined : plantedBug(planted);
-    code = bug !== undefined && needsThread(bug) ? await runPlanted(args, bug, output) : verb(found);
+    code = bug !== undefined && needsThread(bug) ? await runPlanted(args, bug, output) : verb(givenCase);
   };
   const oneRunCommand = (name: string, summary: string): Command =>
     withOneRunFlags(program.command(name).description(summary));
-  withOutputFlags(oneRunCommand('run', 'run one seed')).action((flags: KeepFlags) =>
-    withCase(flags, undefined, (found) => runRun(found, flags, output)),
+  withOutputFlags(oneRunCommand('run', 'run one seed')).action((flags: RunOutputFlags) =>
+    withCase(flags, undefined, (givenCase) => runRun(givenCase, flags, output)),
   );
   withOutputFlags(oneRunCommand('replay', 'repeat one seed and print its trace, or compare it with a trace file'))
     .argument('[file]', 'a case or a trace')
-    .action((file: string | undefined, flags: KeepFlags) =>
-      withCase(flags, file, (found) => runReplay(found, flags, output)),
+    .action((file: string | undefined, flags: RunOutputFlags) =>
+      withCase(flags, file, (givenCase) => runReplay(givenCase, flags, output)),
     );
   oneRunCommand('shrink', 'find the smallest run that still violates the same rule')
     .argument('[file]', 'a case or a trace')
@@ -70,7 +70,7 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
     .option('--time <time>', 'time limit', '10m')
     .option('--write <file>', 'file for the case (default: n3x-sim-SEED.case.json)')
     .action((file: string | undefined, flags: ShrinkFlags) =>
-      withCase(flags, file, (found) => runShrink(found, flags, output)),
+      withCase(flags, file, (givenCase) => runShrink(givenCase, flags, output)),
     );
   oneRunCommand(
     'explain',
@@ -78,7 +78,7 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
   )
     .argument('[file]', 'a case or a trace')
     .action((file: string | undefined, flags: OneRunFlags) =>
-      withCase(flags, file, (found) => runExplain(found, flags, output)),
+      withCase(flags, file, (givenCase) => runExplain(givenCase, flags, output)),
     );
   withRunFlags(program.command('soak').description('run many seeds').option('--seeds <a..b>', 'the seeds', '1..100'))
     .option('--jobs <n>', 'threads', '1')

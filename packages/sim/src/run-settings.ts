@@ -25,8 +25,10 @@ function votersOf(hosts: number): ClusterSettings['voters'] {
 
 /** The settings with which the cluster of a run is founded. */
 export function settingsOf({ workload, hosts, profile }: RunOptions) {
+  // If hosts will join, plan for at least three voters.
   const voters = workload.voters ?? votersOf(profile.faults.join === undefined ? hosts : Math.max(3, hosts));
   const { replicaWaitSeconds } = workload;
+  // The setting is left out if the run begins with an older build.
   const replicaWait = replicaWaitSeconds !== undefined && profile.upgradesFrom === undefined && { replicaWaitSeconds };
   return {
     voters,

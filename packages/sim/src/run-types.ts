@@ -19,6 +19,7 @@ export interface RunOptions {
   readonly faults?: readonly TimedFault[];
   /** Replaces the operations drawn from the workload. */
   readonly operations?: readonly ScriptedOperation[];
+  /** Hooks that alter what passes between a host's loop and the world, to plant a bug. */
   readonly tampering?: Tampering;
   /** Whether a VM on two hosts ends the run. Default: only if all clocks stay within the error that leases tolerate. */
   readonly enforceVmOnce?: boolean;

@@ -5,7 +5,7 @@
 
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
-import { FAILED_MS } from '@n3x/core/loop/relay/choice';
+import { FAILURE_MEMORY_MS } from '@n3x/core/loop/relay/choice';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/host/lease-timing';
 import { LeftAlone } from './checkers/adoption.ts';
@@ -94,7 +94,7 @@ class Run {
     if (proposal !== undefined && changes.length > 0) this.#singleFaults?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
-    for (const { rules } of this.#parts) rules.applied(changes, proposal);
+    for (const { rules } of this.#features) rules.applied(changes, proposal);
   });
   readonly #trace: Trace;
   readonly #history: History;
@@ -107,26 +107,27 @@ class Run {
   readonly #vmOnce: VmOnce;
   readonly #volumeData: VolumeData;
   readonly #data: DataRules | undefined;
-  /** One entry for each optional subject of the workload, which brings its own checks, simulated users and drivers. */
-  readonly #parts: Parts[] = [];
-  readonly #leftAlone = new LeftAlone();
-  readonly #others = new OthersLeftAlone();
+  /** One entry for each optional feature that the workload tests, with its own checks, simulated users and drivers. */
+  readonly #features: Parts[] = [];
+  readonly #adoptionRules = new LeftAlone();
+  readonly #foreignDataRules = new OthersLeftAlone();
   readonly #membershipRules: MembershipRules;
   readonly #world: World;
   readonly #compaction: HostLoopOptions;
   readonly #operators: Operators;
   readonly #nemesis: Nemesis;
-  readonly #aimed: AimedFaults;
+  readonly #faultAimer: AimedFaults;
   readonly #misbehaving: readonly Misbehaviours[];
   #faults: readonly TimedFault[] = [];
   readonly #aimedFaults: TimedFault[] = [];
+  /** The time at which the setup ended, and the load and the faults began. */
   #workAtMs = 0;
   #violation: Violation | undefined;
   #convergedAfterMs: number | undefined;
-  #linearizable = { searched: 0, gaveUp: 0 };
+  #linearizabilityCounts = { searched: 0, gaveUp: 0 };
   #faultsSeen = 0;
-  #changes = 0;
-  #dead = 0;
+  #membershipChangeCount = 0;
+  #deadHostCount = 0;
   #locks: LockClients | undefined;
   #networks: NetworkClients | undefined;
   #reinstalls: Reinstalls | undefined;
@@ -144,12 +145,13 @@ class Run {
     const compaction = COMPACTIONS[this.#random.fork('compaction').below(COMPACTIONS.length)];
     assert(compaction !== undefined, 'there must be a compaction to choose');
     this.#compaction = compaction;
-    const trustsLeases = options.enforceVmOnce ?? profile.driftPpm <= DEFAULT_LEASE_TIMING.clockError * 1_000_000;
-    this.#vmOnce = new VmOnce(trustsLeases);
-    this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
+    // Leases prevent a second copy of a VM only while clocks stay within the error that they tolerate.
+    const leasesHold = options.enforceVmOnce ?? profile.driftPpm <= DEFAULT_LEASE_TIMING.clockError * 1_000_000;
+    this.#vmOnce = new VmOnce(leasesHold);
+    this.#volumeData = new VolumeData(() => this.#state, leasesHold);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
-    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
-    this.#parts.push(...partsOf(options, () => this.#world, view.state, this.#random, trustsLeases));
+    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, leasesHold);
+    this.#features.push(...partsOf(options, () => this.#world, view.state, this.#random, leasesHold));
     this.#singleFaults = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
@@ -157,7 +159,7 @@ class Run {
     // A stage that every message passes costs time, so add it only when needed.
     this.#misbehaving = misbehaves ? [new Misbehaviours(() => this.#world, this.#random.fork('misbehaviour'))] : [];
     const aims = { vote: 0, acknowledgement: 0, ...profile.aims, ...options.workload.aims };
-    this.#aimed = new AimedFaults(
+    this.#faultAimer = new AimedFaults(
       this.#random.fork('aims'),
       aims,
       (delayMs, fault) => {
@@ -178,6 +180,7 @@ class Run {
     });
     this.#world = new World({
       random: this.#random.fork('world'),
+      /** The setup uses faultless links. The profile's links apply once the load begins. */
       links: PROFILES['calm']?.links ?? profile.links,
       latency: profile.disk,
       driver: profile.driver,
@@ -203,17 +206,17 @@ class Run {
         new Standstills((id) => this.#world.hostById(id)),
         this.#volumeData,
         ...(this.#data?.observers ?? []),
-        ...this.#parts.flatMap(({ observer }) => observer ?? []),
+        ...this.#features.flatMap(({ observer }) => observer ?? []),
         new GuestNetworks(),
         new SetNames(),
-        new GuestReach(() => this.#world.timeline.nowMs, trustsLeases),
-        this.#leftAlone,
-        this.#others,
+        new GuestReach(() => this.#world.timeline.nowMs, leasesHold),
+        this.#adoptionRules,
+        this.#foreignDataRules,
         this.#rollouts,
-        this.#aimed,
+        this.#faultAimer,
         ...this.#misbehaving,
       ]),
-      tampering: this.#parts.reduce((inner, parts) => parts.around(inner), tampering ?? {}),
+      tampering: this.#features.reduce((inner, parts) => parts.around(inner), tampering ?? {}),
       onNetworkEvent: (event) => {
         this.#trace.network(event);
         this.#membershipRules.network(event);
@@ -250,15 +253,16 @@ class Run {
   run(): RunResult {
     try {
       this.#setUp();
-      this.#work();
-      this.#rest();
+      this.#runLoadAndFaults();
+      this.#runQuietSecond();
       this.#judge.finish();
-      this.#linearizable = { ...this.#judge.counts };
-      // The slots of rollouts are not in the clients' history.
+      this.#linearizabilityCounts = { ...this.#judge.counts };
+      // With `sharedLocks`, rollouts hold slots of the same locks. The clients' history lacks those, so it cannot be
+      // checked.
       if (this.#locks !== undefined && this.#options.workload.sharedLocks !== true) {
         const { searched, gaveUp } = checkLinearizability(this.#locks.history);
-        this.#linearizable.searched += searched;
-        this.#linearizable.gaveUp += gaveUp;
+        this.#linearizabilityCounts.searched += searched;
+        this.#linearizabilityCounts.gaveUp += gaveUp;
       }
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
@@ -275,22 +279,22 @@ class Run {
     for (let number = 2; number <= hosts + agents; number++) {
       const joined: string[] = [];
       this.#world.join((host) => joined.push(host.name), number <= hosts ? 'server' : 'agent');
-      this.#until(
+      this.#advanceUntil(
         () => joined.length > 0,
         () => SETUP_MS_PER_HOST,
         () => `host ${number} cannot join`,
       );
     }
-    this.#until(
+    this.#advanceUntil(
       () => this.#whyNotConverged() === undefined,
       // After an election during the setup, agents avoid their best relays for a while.
-      () => SETUP_MS_PER_HOST + (this.#options.workload.directHosts ? FAILED_MS : 0),
+      () => SETUP_MS_PER_HOST + (this.#options.workload.directHosts ? FAILURE_MEMORY_MS : 0),
       () => this.#whyNotConverged() ?? '',
     );
   }
 
   /** Runs the load and the faults for `durationMs`. Then ends both, and waits until the cluster has converged. */
-  #work(): void {
+  #runLoadAndFaults(): void {
     const { durationMs, profile, workload } = this.#options;
     const world = this.#world;
     this.#workAtMs = world.timeline.nowMs;
@@ -300,13 +304,14 @@ class Run {
     const names = world.hosts.map((host) => host.name);
     this.#faults = this.#options.faults ?? drawSchedule(this.#random.fork('faults'), profile, names, durationMs);
     this.#nemesis.plan(this.#faults, this.#workAtMs);
-    this.#aimed.on = this.#options.faults === undefined;
+    // A given schedule already contains the aimed faults of its run.
+    this.#faultAimer.on = this.#options.faults === undefined;
     const clients = new Clients(world, workload, this.#random.fork('clients'), this.#history, this.#trace);
     clients.start(this.#options.operations);
     const membership = new MembershipChanges(world, this.#random.fork('membership'), this.#trace, () => this.#state);
     if (workload.membership) membership.start();
-    const rules = this.#checkers.locks;
-    const locks = new LockClients(world, this.#random.fork('locks'), this.#trace, rules, profile.driftPpm);
+    const lockRules = this.#checkers.locks;
+    const locks = new LockClients(world, this.#random.fork('locks'), this.#trace, lockRules, profile.driftPpm);
     if (workload.locks === true) locks.start();
     const networks = new NetworkClients(world, this.#random.fork('networks'), this.#trace, this.#checkers.addresses);
     if (workload.networks === true) networks.start();
@@ -331,17 +336,17 @@ class Run {
     const cordons = startCordons(workload, world, this.#random.fork('cordons'), this.#trace);
     const attachers = makeAttachers(world, this.#random.fork('attachers'), this.#trace);
     if (workload.attachers === true) attachers.start();
-    const keepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
-    if (workload.sets === true) keepers.start(workload.published === true, workload.stuck === true);
+    const setKeepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
+    if (workload.sets === true) setKeepers.start(workload.published === true, workload.stuck === true);
     if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), this.#options.durationMs);
-    const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#leftAlone);
+    const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#adoptionRules);
     if (workload.adoption === true) adopters.start();
     const reinstalls = new Reinstalls({
       world,
       random: this.#random.fork('reinstalls'),
       trace: this.#trace,
       operators: this.#operators,
-      observer: this.#others,
+      observer: this.#foreignDataRules,
     });
     if (workload.reinstalls === true) reinstalls.start();
     if (workload.access === true) {
@@ -358,57 +363,63 @@ class Run {
       );
       this.#agents.start();
     }
-    const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
-    if (workload.collections === true) appliers.start();
-    const savers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
-    if (hasSnapshotUsers(workload)) savers.start();
-    for (const parts of this.#parts) parts.start(this.#trace);
+    const collectionAppliers = collectionUsers(
+      world,
+      this.#random.fork('collections'),
+      this.#trace,
+      this.#checkers.collections,
+    );
+    if (workload.collections === true) collectionAppliers.start();
+    const snapshotTakers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
+    if (hasSnapshotUsers(workload)) snapshotTakers.start();
+    for (const parts of this.#features) parts.start(this.#trace);
     this.#locks = locks;
-    const end = world.timeline.nowMs + durationMs;
-    this.#advance(end, () => membership.retire());
+    const endMs = world.timeline.nowMs + durationMs;
+    this.#advance(endMs, () => membership.retireDeparted());
     const users = [clients, membership, locks, networks, placers, cordons, casualties, movers, rollers, volumeKeepers];
-    for (const group of [...users, attachers, keepers, adopters, reinstalls, appliers, savers]) group.finish();
-    for (const group of [this.#agents, this.#access, ...this.#parts]) group?.finish();
+    for (const group of [...users, attachers, setKeepers, adopters, reinstalls, collectionAppliers, snapshotTakers])
+      group.finish();
+    for (const group of [this.#agents, this.#access, ...this.#features]) group?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
-    this.#dead = casualties.dead;
-    this.#changes = membership.changes;
-    this.#aimed.on = false;
-    this.#singleFaults?.relent();
-    this.#nemesis.relent();
+    this.#deadHostCount = casualties.dead;
+    this.#membershipChangeCount = membership.changes;
+    this.#faultAimer.on = false;
+    this.#singleFaults?.faultsEnded();
+    this.#nemesis.endAllFaults();
     // Replication never stops adding log entries. With slow links or disks, the hosts would never all have the last
     // entry.
     if (workload.data !== undefined) world.network.setProfile(PROFILES['calm']?.links ?? profile.links);
     if (workload.data === 'replicas') for (const host of world.hosts) host.slowDisk(SETTLING_DISK_FACTOR);
     for (const host of world.hosts)
       host.driver.setProfile({ ...profile.driver, failPermille: 0, hangPermille: 0, exitPermille: 0, illPermille: 0 });
-    const relentedAt = world.timeline.nowMs;
-    this.#until(
+    const faultsEndedMs = world.timeline.nowMs;
+    this.#advanceUntil(
       () => {
-        membership.retire();
-        if (workload.sets === true && keepers.busy() !== undefined) return false;
+        membership.retireDeparted();
+        if (workload.sets === true && setKeepers.busy() !== undefined) return false;
         if (adopters.busy() !== undefined) return false;
-        const atRest =
+        const usersAreDone =
           clients.busy === 0 && !membership.busy && !this.#operators.busy && locks.busy + networks.busy === 0;
-        return atRest && this.#whyNotConverged() === undefined;
+        return usersAreDone && this.#whyNotConverged() === undefined;
       },
-      timeToSettle(() => this.#state, Math.max(0, ...this.#parts.map(({ settleMs = 0 }) => settleMs))),
+      timeToSettle(() => this.#state, Math.max(0, ...this.#features.map(({ settleMs = 0 }) => settleMs))),
       () => {
         if (clients.busy > 0) return `${clients.busy} clients still wait for an answer`;
-        const sets = workload.sets === true ? keepers.busy() : undefined;
-        if (sets !== undefined) return sets;
-        const own = adopters.busy();
-        if (own !== undefined) return own;
+        const setsReason = workload.sets === true ? setKeepers.busy() : undefined;
+        if (setsReason !== undefined) return setsReason;
+        const adoptersReason = adopters.busy();
+        if (adoptersReason !== undefined) return adoptersReason;
         if (locks.busy > 0) return `${locks.busy} clients of locks have not finished`;
         if (networks.busy > 0) return `${networks.busy} clients of a network still wait for an answer`;
         if (this.#operators.busy) return 'a host that lost its data has no replacement yet';
         return membership.busy ? 'a host has not joined yet' : (this.#whyNotConverged() ?? '');
       },
     );
-    this.#convergedAfterMs = world.timeline.nowMs - relentedAt;
+    this.#convergedAfterMs = world.timeline.nowMs - faultsEndedMs;
   }
 
   /** Runs a final quiet second, in which nothing may change. */
-  #rest(): void {
+  #runQuietSecond(): void {
     this.#advance(this.#world.timeline.nowMs + SECOND_MS);
     this.#checkers.reference?.recount();
   }
@@ -423,16 +434,16 @@ class Run {
     const state = this.#state;
     if (state === undefined) return 'there is no state yet';
     const why = whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
-    // Reports only the first reason. A subject's `whyNotSettled` is called only after all earlier subjects have
-    // settled, because it may clear away something that they wait for.
-    return this.#parts.reduce((first, parts) => first ?? parts.whyNotSettled(state), why);
+    // Report only the first reason. A feature's `whyNotSettled` is called only after all earlier features have settled,
+    // because it may clear away something that they wait for.
+    return this.#features.reduce((first, parts) => first ?? parts.whyNotSettled(state), why);
   }
 
   /**
    * Advances time until `ready` returns true. Throws a convergence violation with the reason from `why` when the time
    * limit passes.
    */
-  #until(ready: () => boolean, limitMs: () => number, why: () => string): void {
+  #advanceUntil(ready: () => boolean, limitMs: () => number, why: () => string): void {
     const { timeline } = this.#world;
     const beganMs = timeline.nowMs;
     while (!ready()) {
@@ -486,15 +497,15 @@ class Run {
         entries: this.#state?.index ?? 0,
         operations: this.#history.size,
         unanswered: this.#history.unknown,
-        membershipChanges: this.#changes,
+        membershipChanges: this.#membershipChangeCount,
         voterChanges: this.#membershipRules.changes,
-        ...(this.#options.workload.casualties === true ? { dead: this.#dead } : {}),
+        ...(this.#options.workload.casualties === true ? { dead: this.#deadHostCount } : {}),
         ...this.#locks?.counts,
         ...(this.#networks === undefined ? {} : { ...this.#checkers.addresses.counts, ...this.#networks.counts }),
         ...(this.#options.workload.sets === true ? { memberUpdates: this.#checkers.sets.updates } : {}),
         ...(this.#options.workload.sources === true ? { reportsWithSources: this.#checkers.sources.builds } : {}),
-        historiesSearched: this.#linearizable.searched,
-        historiesGivenUp: this.#linearizable.gaveUp,
+        historiesSearched: this.#linearizabilityCounts.searched,
+        historiesGivenUp: this.#linearizabilityCounts.gaveUp,
         ...this.#restarts.counts,
         vmsFenced: hosts.reduce((sum, host) => sum + host.driver.fencedEnds, 0),
         vmsThawed: this.#needlessEnds.thaws,
@@ -503,11 +514,11 @@ class Run {
         goneFromFullDisks: this.#fullDisks.gone,
         vmCopiesAtOnce: this.#vmOnce.sightings,
         vmMoves: this.#vmOnce.moves,
-        ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
+        ...(this.#options.workload.adoption === true ? this.#adoptionRules.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
         ...this.#data?.counts,
-        ...Object.fromEntries(this.#parts.flatMap(({ rules }) => Object.entries(rules.counts))),
+        ...Object.fromEntries(this.#features.flatMap(({ rules }) => Object.entries(rules.counts))),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),

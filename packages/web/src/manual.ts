@@ -1,6 +1,7 @@
 /** The script of the manual's site: the search and the choice of the theme. Its pages can be read without it. */
 import { createSearch, type Hit, PAGES_FILE, type Page, titleOf, withAnchor } from '@n3x/cli/sdk/manual/search';
 
+/** All pages of the manual. The script that {@link loadSearch} loads sets this global. */
 declare const n3xManual: readonly Page[];
 
 const THEMES = ['auto', 'dark', 'light'];
@@ -22,6 +23,7 @@ function element<K extends keyof HTMLElementTagNameMap>(tag: K, ...children: (No
   return made;
 }
 
+/** Renders a search hit as a list item. The odd items of its excerpt are the matched words. */
 function itemOf(hit: Hit): HTMLElement {
   const excerpt = hit.excerpt.map((text, index) => (index % 2 === 1 ? element('mark', text) : text));
   const title = element('strong', titleOf(hit));
@@ -41,10 +43,13 @@ function loadSearch(): Promise<ReturnType<typeof createSearch> | undefined> {
   });
 }
 
-function offerSearch(): void {
+/**
+ * Shows the search form and handles its keys: `/` focuses it, the arrows move through the hits, Enter opens the first.
+ */
+function setUpSearch(): void {
   const form = find('form');
   const input = find('input');
-  const box = find('div');
+  const resultsBox = find('div');
   const status = find('p');
   const list = find('ol');
   let loaded: ReturnType<typeof loadSearch> | undefined;
@@ -52,7 +57,7 @@ function offerSearch(): void {
     loaded ??= loadSearch();
     const search = await loaded;
     const hits = search?.(input.value) ?? [];
-    box.hidden = input.value.trim() === '';
+    resultsBox.hidden = input.value.trim() === '';
     list.replaceChildren(...hits.map(itemOf));
     const found = hits.length === 0 ? 'No pages' : 'Best pages';
     status.textContent = search ? `${found} for “${input.value.trim()}”` : 'The search cannot load its index.';
@@ -65,24 +70,25 @@ function offerSearch(): void {
     list.querySelector('a')?.click();
   });
   form.addEventListener('keydown', (event) => {
-    const stops = [input, ...list.querySelectorAll('a')];
+    const focusable = [input, ...list.querySelectorAll('a')];
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (step === undefined) return;
     event.preventDefault();
-    stops[stops.findIndex((one) => one.matches(':focus')) + step]?.focus();
+    focusable[focusable.findIndex((one) => one.matches(':focus')) + step]?.focus();
   });
   addEventListener('keydown', (event) => {
-    if (event.key === 'Escape') box.hidden = true;
+    if (event.key === 'Escape') resultsBox.hidden = true;
     if (event.key !== '/' || event.target === input) return;
     event.preventDefault();
     input.focus();
   });
   addEventListener('click', ({ target }) => {
-    if (target !== input) box.hidden = true;
+    if (target !== input) resultsBox.hidden = true;
   });
 }
 
-function offerThemes(): void {
+/** Shows the button that cycles through the themes. */
+function setUpThemeButton(): void {
   const button = find('button');
   const choose = (theme = 'auto'): void => {
     dataset['theme'] = theme;
@@ -95,8 +101,8 @@ function offerThemes(): void {
 }
 
 addEventListener('DOMContentLoaded', () => {
-  offerSearch();
-  offerThemes();
+  setUpSearch();
+  setUpThemeButton();
   const current = document.querySelector<HTMLElement>('.contents [aria-current]');
   current?.parentElement?.scrollTo(0, current.offsetTop - innerHeight / 2);
 });

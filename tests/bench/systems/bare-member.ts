@@ -51,7 +51,7 @@ const store = await openStore(join(directory, `bare${id}`), {
   },
 });
 await store.load();
-store.joinValues();
+store.allowRuns();
 const { node } = await loopbackNode();
 let peers = 0;
 const transport = new Libp2pTransport({

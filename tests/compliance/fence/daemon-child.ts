@@ -106,7 +106,7 @@ process.on('message', (order: Order) => {
         const { name, graceMs } = order;
         await startProcess(name, true, true);
         while (!(await exists(join(base, `${name}-helper.pid`)))) await pause(5, NEVER);
-        await directory.keepFreezing(name, { ...(await processOf(name)), id: runOf(name), graceMs });
+        await directory.setFreezableRun(name, { ...(await processOf(name)), id: runOf(name), graceMs });
         break;
       }
       case 'thaw': {

@@ -37,7 +37,7 @@ export function endedProcesses(name: string, make: () => Promise<RealHost>): voi
     const directory = await FenceDirectory.open(join(base, 'run'), join(base, 'vms'), join(base, 'units'));
     const ended: string[] = [];
     for (const [vm, { pid, startTicks }] of started) {
-      if (await directory.hasEnded(pid, (ticks) => ticks === startTicks)) ended.push(vm);
+      if (await directory.hasKilledProcess(pid, (ticks) => ticks === startTicks)) ended.push(vm);
     }
     t.same(ended, ['a', 'taken']);
   });

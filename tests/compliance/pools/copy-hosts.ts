@@ -8,7 +8,7 @@ import { Pace } from '@n3x/agent/base/pace';
 import type { VolumeSource } from '@n3x/agent/drivers/storage/copy/copy-link';
 import { IMAGE_FILE, type PoolDriver } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import type { PooledImage, SnapshotImages } from '@n3x/agent/drivers/storage/pools/snapshot-images';
-import { baseIn, fetchSnapshot } from '@n3x/agent/drivers/storage/snapshots/snapshot-fetch';
+import { fetchSnapshot, findBase } from '@n3x/agent/drivers/storage/snapshots/snapshot-fetch';
 import { writeStamp } from '@n3x/agent/drivers/storage/volumes/stamp';
 import { copyVolume } from '@n3x/agent/drivers/storage/volumes/volume-copy';
 import { VolumeServer } from '@n3x/agent/drivers/storage/volumes/volume-server';
@@ -181,7 +181,7 @@ export class CopyHosts {
   /** Copies the volume. */
   async copy(attempt: Attempt = {}): Promise<object | undefined> {
     const ref = attempt.base === undefined ? undefined : { snapshot: attempt.base, uid: VOLUME.uid };
-    const base = await baseIn(this.target, ref);
+    const base = await findBase(this.target, ref);
     return await copyVolume({ ...this.#link(attempt), store: this.target.store, volume: VOLUME, move: 40, base });
   }
 

@@ -9,7 +9,7 @@ import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-g
 import { PoolMover } from '@n3x/agent/drivers/storage/pool-moves/pool-mover';
 import { LoopStore } from '@n3x/agent/drivers/storage/pools/blocks/test-loop-store';
 import { LiveCopies } from '@n3x/agent/drivers/storage/snapshots/live-copies';
-import { processMark } from '@n3x/agent/drivers/storage/snapshots/volume-view';
+import { processIdentity } from '@n3x/agent/drivers/storage/snapshots/volume-view';
 import { writeStamp } from '@n3x/agent/drivers/storage/volumes/stamp';
 import { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import t, { type Test } from 'tap';
@@ -222,7 +222,7 @@ for (const hasPivoted of [true, false]) {
       await host.write();
       const copy = await host.store.directory(host.volume('fast'), 'copy');
       await writeStamp(copy, { format: 1, uid: UID, name: 'data', sizeMib: 32, fsType: 'none', epoch: 0, move: 5 });
-      const names = { vm: 'db', pid: guest.pid, process: await processMark(guest.pid), node: 'n3x-disk-5' };
+      const names = { vm: 'db', pid: guest.pid, process: await processIdentity(guest.pid), node: 'n3x-disk-5' };
       const record = { ...names, link: host.link, copy, volume: dirname(host.image('fast')), resumes: true };
       await writeFile(join(copy, 'switch.json'), JSON.stringify(record));
       await guest.ask('stop');

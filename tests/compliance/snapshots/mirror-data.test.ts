@@ -139,7 +139,7 @@ async function vaultOf(t: Test, { volumes, mirrors }: Awaited<ReturnType<typeof 
       readBytes += bytes;
     },
     expect: () => undefined,
-    reach: () => undefined,
+    reportShare: () => undefined,
     loop: unused,
     client: unused,
   };

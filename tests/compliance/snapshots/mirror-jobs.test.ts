@@ -6,7 +6,7 @@ import {
   type DiskMirror,
   mirrorsAreReady,
   removeMirrors,
-  STARTS_SAFELY,
+  SAFE_START_MAJOR,
   startMirrors,
 } from '@n3x/agent/drivers/guests/disk-mirrors';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
@@ -75,7 +75,7 @@ await t.test('in an older QEMU, jobs start within one pause', async (t) => {
   );
   await startMirrors({ ...guest, note }, mirrors);
   const { qemu } = (await guest.ask('query-version')) as { qemu: { major: number } };
-  t.same(jobsAtPause, qemu.major < STARTS_SAFELY ? [0, 2] : []);
+  t.same(jobsAtPause, qemu.major < SAFE_START_MAJOR ? [0, 2] : []);
   t.match(await guest.ask('query-status'), { running: true });
 });
 

@@ -22,7 +22,7 @@ const store = await openStore(directory, {
   },
 });
 await store.load();
-if (process.argv[3] === 'join') store.joinValues();
+if (process.argv[3] === 'join') store.allowRuns();
 fill();
 
 function fill(): void {

@@ -48,7 +48,7 @@ async function openLevel(directory: string, joins: boolean): Promise<OpenedStore
       if (outstanding === 0) settled?.();
     },
   });
-  if (joins) store.joinValues();
+  if (joins) store.allowRuns();
   return {
     state: await store.load(),
     completions,

@@ -107,7 +107,7 @@ export class Scene {
   async io(host: Host, name: string, commands: readonly string[]): Promise<void> {
     using monitor = await this.monitor(host, name);
     const [drive] = await monitor.execute('query-block');
-    for (const command of commands) await monitor.human(`qemu-io ${drive?.device} "${command}"`);
+    for (const command of commands) await monitor.runMonitorLine(`qemu-io ${drive?.device} "${command}"`);
   }
 
   /** Kills n3xd, its guests and its watchdog, and cuts the power of its disk. */

@@ -12,7 +12,7 @@ t.test('a process that moves no bytes is alive while its counters change', async
   stall.printed(1e9);
   const look = async (line: string): Promise<boolean> => {
     await sleep(100);
-    stall.showed(line);
+    stall.noteCounters(line);
     return await stall.isOver(idle.pid ?? 0);
   };
   for (let step = 10; step < 45; step++) t.notOk(await look(`[0:${step}] ${step} / 99 files deleted\n`));

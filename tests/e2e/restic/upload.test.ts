@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { lastStep, listStored } from '@n3x/agent/backups/catalog';
-import { type Place, readBackup } from '@n3x/agent/backups/download';
+import { type ByteAddress, readBackup } from '@n3x/agent/backups/download';
 import { PIECE_BYTES } from '@n3x/agent/backups/piece-list';
 import { sampleImage, sampleManifest } from '@n3x/agent/backups/test-backups';
 import { type Upload, upload } from '@n3x/agent/backups/upload';
@@ -62,7 +62,7 @@ async function vmWith(t: Test, sizeMib: number, offsets: readonly number[]) {
   };
 
   /** Whether a backup has exactly the present blocks, from an offset on. */
-  const isCurrent = async (id: string, from?: Place): Promise<boolean> => {
+  const isCurrent = async (id: string, from?: ByteAddress): Promise<boolean> => {
     const found = new Map<number, Buffer>();
     const piece = (_: number, start: number, data: Buffer): void => {
       for (let at = 0; at < data.length; at += BLOCK) {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { listStored } from '@n3x/agent/backups/catalog';
-import { WINDOW } from '@n3x/agent/backups/pieces';
+import { WINDOW_BYTES } from '@n3x/agent/backups/pieces';
 import { sampleImage, testBackups } from '@n3x/agent/backups/test-backups';
 import { scratch } from '@n3x/agent/base/test-scratch';
 import { backupDisks } from '@n3x/agent/single-files/disks';
@@ -18,7 +18,7 @@ for (const format of [1, 2])
     const directory = await scratch(t);
     const life = new AbortController();
     t.teardown(() => life.abort());
-    const edge = { offset: WINDOW - 5000, data: randomBytes(9000) };
+    const edge = { offset: WINDOW_BYTES - 5000, data: randomBytes(9000) };
     const { path } = await sampleImage(join(directory, 'image'), 20, [{ offset: 5000, data: randomBytes(10) }, edge]);
     const restic = testBackups(() => directory).restic(await backUp(directory, path, format === 1), life.signal);
     const id = (await listStored(restic)).stored[0]?.id ?? '';

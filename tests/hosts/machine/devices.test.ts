@@ -56,7 +56,7 @@ await t.test('in a machine', { timeout: 2 * LIMIT_MS }, async (t) => {
       const command = /please: (.*)/.exec(text)?.[1];
       if (command === undefined) continue;
       const monitor = await Qmp.open({ path: join(cwd, 'qmp.sock'), pid: process.pid });
-      t.equal(await monitor.human(command), '');
+      t.equal(await monitor.runMonitorLine(command), '');
       monitor.close();
     }
   } finally {

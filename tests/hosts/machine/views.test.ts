@@ -49,7 +49,7 @@ async function begin(): Promise<views.DiskView> {
 }
 
 async function read(view: views.DiskView, into = Buffer.alloc(BYTES), ranges = [{ offset: 0, length: BYTES }]) {
-  await using client = await views.readView(guest, view);
+  await using client = await views.connectToView(guest, view);
   for (const range of ranges) await client.read([range], into.subarray(range.offset));
   return into;
 }

@@ -24,6 +24,7 @@ export interface AccessHost {
   local(): { readonly hostId: number | null; readonly name: string };
   /** Time in ms since this host last knew a leader with a quorum; 0 while it does. */
   withoutQuorumMs(): number;
+  /** Waits until this host's state includes every change that was confirmed before the call. Returns that index. */
   readBarrier(limits: Limits): Promise<number>;
   command(command: Command, options: Limits & { readonly requestId: string }): Promise<unknown>;
   subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;

@@ -14,7 +14,7 @@ import { DAY_MS, type Key, principalOf } from '@n3x/core/model/user/user';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { z } from 'zod';
 import { RateLimit } from '../base/rate-limit.ts';
-import { partyOf } from '../http/client-address.ts';
+import { clientKeyOf } from '../http/client-address.ts';
 import type { AccessHost, AccessNote } from './access-host.ts';
 import { type Arrival, Caller, unauthenticated } from './caller.ts';
 import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
@@ -24,15 +24,15 @@ import { type Origin, Policies } from './policies.ts';
  * Matches an Authorization header that is meant as an n3x key: a key in any form, or a bare `Bearer`, as from an empty
  * shell variable. Other values may be a proxy's own credentials.
  */
-const MEANS_KEY = /\bn3xk_|^bearer[ "']*$/i;
+const LOOKS_LIKE_KEY = /\bn3xk_|^bearer[ "']*$/i;
 /** Requests per second that one key may send, on average over {@link BURST_SECONDS}. */
 export const REQUESTS_PER_SECOND = 50;
 const BURST_SECONDS = 5;
 /** Requests with a bad key that one address may send per minute. Valid keys from it keep working. */
 const FAILURES_PER_MINUTE = 10;
 /** Time limit in ms for catching up with the leader, and for recording the use of a key. */
-const CLUSTER_MS = 2_000;
-const NO_HASH = '0'.repeat(64);
+const CLUSTER_TIMEOUT_MS = 2_000;
+const DUMMY_HASH = '0'.repeat(64);
 
 const forwardedSchema = z.strictObject({
   identity: z.union([z.strictObject({ key: z.string().max(16) }), z.strictObject({ user: z.string().max(64) })]),
@@ -45,10 +45,10 @@ const forwardedSchema = z.strictObject({
  * garbage collection.
  */
 const CALLER = Symbol('caller');
-type Entered = IncomingMessage & { [CALLER]?: Caller };
+type RequestWithCaller = IncomingMessage & { [CALLER]?: Caller };
 
 /** The caller of a request; undefined if it is not authenticated. */
-export function knownCaller(request: Entered): Caller | undefined {
+export function knownCaller(request: RequestWithCaller): Caller | undefined {
   return request[CALLER];
 }
 
@@ -76,7 +76,7 @@ export class Authenticator {
   readonly #failures = new RateLimit(FAILURES_PER_MINUTE, 60_000);
   readonly #requests: RateLimit;
   /** Keys whose use is being recorded. */
-  readonly #noting = new Set<string>();
+  readonly #keysBeingRecorded = new Set<string>();
 
   constructor(host: AccessHost, journal: Pick<JournalPort, 'log'>, requestsPerSecond = REQUESTS_PER_SECOND) {
     this.#host = host;
@@ -88,38 +88,45 @@ export class Authenticator {
    * Identifies the caller. Returns a promise only if that needs the cluster. Throws or rejects with the refusal. `route` is
    * undefined for an unknown path.
    */
-  enter(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Caller | Promise<Caller> {
+  authenticate(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Caller | Promise<Caller> {
     const arrival = this.#identify(request, entrance, route);
     return arrival instanceof Promise
-      ? arrival.then((known) => this.#letIn(request, known))
-      : this.#letIn(request, arrival);
+      ? arrival.then((known) => this.#attachCaller(request, known))
+      : this.#attachCaller(request, arrival);
   }
 
-  #letIn(request: Entered, arrival: Arrival): Caller {
+  #attachCaller(request: RequestWithCaller, arrival: Arrival): Caller {
     const caller = new Caller(this.#host, this.#policies, arrival);
     request[CALLER] = caller;
     return caller;
   }
 
   /** Records a refusal that comes before the caller is known, and returns its error. */
-  turnAway(error: N3xError, request: IncomingMessage, entrance: Entrance, route: Route | undefined): N3xError {
+  refuseUnidentified(
+    error: N3xError,
+    request: IncomingMessage,
+    entrance: Entrance,
+    route: Route | undefined,
+  ): N3xError {
     const origin = entrance.via === 'tunnel' ? {} : originOf(request, entrance);
-    return this.#refused(error, route, { ...origin, principal: 'unknown' });
+    return this.#recordRefusal(error, route, { ...origin, principal: 'unknown' });
   }
 
   #identify(request: IncomingMessage, entrance: Entrance, route: Route | undefined): Arrival | Promise<Arrival> {
     if (entrance.via === 'tunnel') return this.#fromMember(request, entrance.hostId, route);
+    // `named` is the identity of the original caller. Only a forwarding host may send these two headers.
     const { [FORWARDED_HEADER]: forwarded, [CALLER_HEADER]: named, authorization } = request.headers;
     if (forwarded !== undefined || named !== undefined) {
-      const claimed = forwarded === undefined ? CALLER_HEADER : FORWARDED_HEADER;
-      const error = new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${claimed}: leave it out`);
-      throw this.turnAway(error, request, entrance, route);
+      const forbiddenHeader = forwarded === undefined ? CALLER_HEADER : FORWARDED_HEADER;
+      const error = new N3xError('N3X_FORBIDDEN', `only hosts may send the header ${forbiddenHeader}: leave it out`);
+      throw this.refuseUnidentified(error, request, entrance, route);
     }
     if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
     if ('follow' in entrance)
       return { via: 'socket', identity: { key: entrance.follow.key }, stamp: entrance.follow.stamp };
     // A key limits its bearer on a socket too: a caller who sends a key gets only that key's rights.
-    if (authorization !== undefined && MEANS_KEY.test(authorization)) return this.#withKey(request, entrance, route);
+    if (authorization !== undefined && LOOKS_LIKE_KEY.test(authorization))
+      return this.#withKey(request, entrance, route);
     const { user } = entrance;
     return user === undefined ? { via: 'socket', identity: 'socket' } : this.#asUser(request, user, route);
   }
@@ -130,7 +137,7 @@ export class Authenticator {
       return { via: 'socket', identity: { user }, isCurrent };
     }
     const message = `this socket acts as user ${user}, who is disabled or does not exist: see \`n3xctl user list\` as root`;
-    throw this.#refused(new N3xError('N3X_UNAUTHENTICATED', message), route, { principal: user, via: 'socket' });
+    throw this.#recordRefusal(new N3xError('N3X_UNAUTHENTICATED', message), route, { principal: user, via: 'socket' });
   }
 
   /** Identifies the caller of a request that another host has sent through a tunnel. Refuses confined hosts. */
@@ -151,7 +158,7 @@ export class Authenticator {
     const name = member ?? String(hostId);
     const message = `host ${name} is an agent, and may only change its own records: run this on a server`;
     const error = new N3xError('N3X_FORBIDDEN', message);
-    if (route !== ROUTES.getHost) return this.#refused(error, route, { principal: `host:${name}` });
+    if (route !== ROUTES.getHost) return this.#recordRefusal(error, route, { principal: `host:${name}` });
     // A leaving host polls its own record until the status is 404. The audit log does not need each poll.
     return member === undefined ? new N3xError('N3X_NOT_FOUND', `host ${name} is not a member of the cluster`) : error;
   }
@@ -164,58 +171,59 @@ export class Authenticator {
     const origin = originOf(request, entrance);
     if (route?.access.action === 'open') return { ...origin, identity: 'nobody' };
     const parts = parseKey(/^bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');
-    const before = this.#accepted(parts, route);
+    // The key is checked twice: now for the rate limits, and again after catching up with the cluster.
+    const keyBeforeCatchUp = this.#acceptedKey(parts, route);
     if (
-      before === undefined &&
-      !this.#failures.take(origin.ip === undefined ? 'socket' : partyOf(origin.ip), performance.now())
+      keyBeforeCatchUp === undefined &&
+      !this.#failures.take(origin.ip === undefined ? 'socket' : clientKeyOf(origin.ip), performance.now())
     ) {
       throw overloaded('too many requests from this address had a key that the cluster does not accept', 60);
     }
-    if (before !== undefined && !this.#requests.take(before.id, performance.now())) {
+    if (keyBeforeCatchUp !== undefined && !this.#requests.take(keyBeforeCatchUp.id, performance.now())) {
       throw overloaded('this key sends too many requests', BURST_SECONDS);
     }
     // The key may have been created or revoked a moment ago, through another host.
     const isCurrent = parts !== undefined && (await this.#catchUp(request));
-    const key = this.#accepted(parts, route);
+    const key = this.#acceptedKey(parts, route);
     if (key === undefined) {
-      const stored = this.#matching(parts);
+      const stored = this.#keyWithSecret(parts);
       const principal = stored === undefined ? 'unknown' : principalOf(stored);
       const facts = { ...origin, principal, ...(parts === undefined ? {} : { key: parts.id }) };
-      throw this.#refused(this.#whyNot(parts, route), route, facts);
+      throw this.#recordRefusal(this.#keyRefusal(parts, route), route, facts);
     }
     if (entrance.via === 'tls') entrance.proven();
-    this.#noteUse(key);
+    this.#recordUse(key);
     return { ...origin, identity: { key: key.id }, isCurrent };
   }
 
   /** The stored key with this secret. It does the same work whether or not the id exists. */
-  #matching(parts: KeyParts | undefined): Key | undefined {
+  #keyWithSecret(parts: KeyParts | undefined): Key | undefined {
     if (parts === undefined) return undefined;
     const key = this.#host.state()?.table('key').get(parts.id);
     const hash = createHash('sha256').update(parts.secret, 'hex').digest();
-    return timingSafeEqual(hash, Buffer.from(key?.secretHash ?? NO_HASH, 'hex')) ? key : undefined;
+    return timingSafeEqual(hash, Buffer.from(key?.secretHash ?? DUMMY_HASH, 'hex')) ? key : undefined;
   }
 
   /**
    * The stored key with this secret, if it is valid now and for this route. An invitation is valid only for the login.
    */
-  #accepted(parts: KeyParts | undefined, route: Route | undefined): Key | undefined {
-    const key = this.#matching(parts);
+  #acceptedKey(parts: KeyParts | undefined, route: Route | undefined): Key | undefined {
+    const key = this.#keyWithSecret(parts);
     const state = this.#host.state();
     if (key === undefined || state === null || (key.type === 'invitation' && route !== ROUTES.login)) return undefined;
     return findPrincipal(state, { key: key.id }, Date.now()) === undefined ? undefined : key;
   }
 
   /** Returns the error for a key that was not accepted. Only a login with an expired invitation learns the cause. */
-  #whyNot(parts: KeyParts | undefined, route: Route | undefined): N3xError {
-    const key = this.#matching(parts);
+  #keyRefusal(parts: KeyParts | undefined, route: Route | undefined): N3xError {
+    const key = this.#keyWithSecret(parts);
     if (route !== ROUTES.login || key?.type !== 'invitation' || key.expiresAtMs > Date.now()) return unauthenticated();
     const when = new Date(key.expiresAtMs).toISOString();
     return new N3xError('N3X_TOKEN_EXPIRED', `the invitation expired at ${when}: ask for a new one`);
   }
 
   /** Records a refusal in the audit log, and returns its error. */
-  #refused(error: N3xError, route: Route | undefined, facts: Omit<AccessNote, 'decision'>): N3xError {
+  #recordRefusal(error: N3xError, route: Route | undefined, facts: Omit<AccessNote, 'decision'>): N3xError {
     const action = route === undefined ? {} : { action: actionName(route.access) };
     void this.#host.note({ ...facts, ...action, decision: 'refused', code: error.code });
     return error;
@@ -228,7 +236,7 @@ export class Authenticator {
   async #catchUp({ url = '' }: IncomingMessage): Promise<boolean> {
     if (this.#host.withoutQuorumMs() > 0 || /[?&]consistency=stale(?:&|$)/.test(url)) return false;
     try {
-      await this.#host.readBarrier({ timeoutMs: CLUSTER_MS, signal: new AbortController().signal });
+      await this.#host.readBarrier({ timeoutMs: CLUSTER_TIMEOUT_MS, signal: new AbortController().signal });
       return true;
     } catch (error) {
       if (error instanceof N3xError) return false;
@@ -237,18 +245,22 @@ export class Authenticator {
   }
 
   /** Records the first use of a key on this host, and then one use per day. The request does not wait for that. */
-  #noteUse({ id, type, hostIds, usedAtMs = 0 }: Key): void {
+  #recordUse({ id, type, hostIds, usedAtMs = 0 }: Key): void {
     const { hostId } = this.#host.local();
     const state = this.#host.state();
     if (type === 'invitation' || hostId === null || state === null || isConfined(state, hostId)) return;
-    if (this.#noting.has(id) || (hostIds.includes(hostId) && Date.now() - usedAtMs < DAY_MS)) return;
-    this.#noting.add(id);
-    const options = { requestId: `used.${randomUUID()}`, timeoutMs: CLUSTER_MS, signal: new AbortController().signal };
+    if (this.#keysBeingRecorded.has(id) || (hostIds.includes(hostId) && Date.now() - usedAtMs < DAY_MS)) return;
+    this.#keysBeingRecorded.add(id);
+    const options = {
+      requestId: `used.${randomUUID()}`,
+      timeoutMs: CLUSTER_TIMEOUT_MS,
+      signal: new AbortController().signal,
+    };
     void this.#host
       .command({ type: 'keyUsed', id, hostId }, options)
       .catch((error: unknown) =>
         this.#journal.log('warn', 'access.useNotRecorded', { id, error: describeError(error) }),
       )
-      .finally(() => this.#noting.delete(id));
+      .finally(() => this.#keysBeingRecorded.delete(id));
   }
 }

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { ACTIONS } from '@n3x/core/access/actions';
-import { type Reference, referredNeed } from '@n3x/core/access/data-needs';
+import { needOfReference, type Reference } from '@n3x/core/access/data-needs';
 import { decide, findPrincipal, forbidden, type Identity, type Need, type Principal } from '@n3x/core/access/decide';
 import { hideNames } from '@n3x/core/access/hidden-names';
 import {
@@ -30,11 +30,11 @@ import { CALLER_HEADER, FORWARDED_HEADER, type FollowStamp } from './entrance.ts
 import type { Origin, Policies } from './policies.ts';
 
 /** Time in ms without a quorum after which a host refuses keys, because it may have missed a revocation. */
-export const TRUSTS_STATE_MS = 60_000;
+export const KEYS_WITHOUT_QUORUM_MS = 60_000;
 /** Time in ms between two checks whether the key of a stream has expired. */
 const EXPIRY_POLL_MS = 500;
 /** Groups of actions, from the weakest to the strongest. */
-const STRENGTH: readonly string[] = ['open', 'self', ...ACTION_GROUPS];
+const GROUPS_BY_STRENGTH: readonly string[] = ['open', 'self', ...ACTION_GROUPS];
 /** The action that shows all objects of a kind, if it is not `KIND.list`. */
 const SHOWN_BY: { readonly [K in SubjectKind]?: string } = {
   cluster: 'cluster.get',
@@ -58,18 +58,20 @@ export interface Arrival extends Origin {
   readonly isForwarded?: boolean;
   /** Whether the state has everything that was committed when the request arrived. */
   readonly isCurrent?: boolean;
-  /** Set for the request of a follow. */
+  /** For the request of a follow: its name and commit, which go into the permit and the audit log. */
   readonly stamp?: FollowStamp;
 }
 
 /** The route of a request. */
-interface Admitted {
+interface AdmittedRoute {
   readonly access: Access;
   /** The route's need, with the object named as the caller has named it. */
   readonly asked: Need;
   /** The route's need, resolved to the stored object at the last check. */
   need: Need;
+  /** The volume or snapshot that the path refers to, if any. */
   readonly reference: Reference | undefined;
+  /** Whether the path names a backup job. */
   readonly isOfJob: boolean;
 }
 
@@ -78,15 +80,16 @@ export class Caller {
   readonly arrival: Arrival;
   readonly #host: AccessHost;
   readonly #policies: Policies;
-  #route: Admitted | undefined;
+  #route: AdmittedRoute | undefined;
   /** The further needs that the handler has named. */
-  readonly #needs: Need[] = [];
+  readonly #furtherNeeds: Need[] = [];
+  /** The roles and policies that allowed the route's need at the last check. */
   #allowedBy: readonly string[] = [];
   /** Set for a forwarded stream. The host that took the request records its end. */
   #isRecordedElsewhere = false;
-  #last: Principal | undefined;
+  #lastPrincipal: Principal | undefined;
   /** Answers of {@link seesIn}, since the last check of the caller's rights. */
-  #seen: Map<string, boolean> | undefined;
+  #visibilityCache: Map<string, boolean> | undefined;
 
   constructor(host: AccessHost, policies: Policies, arrival: Arrival) {
     this.#host = host;
@@ -101,7 +104,7 @@ export class Caller {
 
   /** Its name in events and in the audit log. */
   get name(): string {
-    return this.isSocket ? SOCKET_PRINCIPAL : (this.#last?.name ?? 'unknown');
+    return this.isSocket ? SOCKET_PRINCIPAL : (this.#lastPrincipal?.name ?? 'unknown');
   }
 
   /** Its rights in the current state; undefined for the socket. */
@@ -119,8 +122,8 @@ export class Caller {
     if (state === null || typeof identity === 'string') throw unauthenticated();
     const principal = findPrincipal(state, identity, Date.now());
     if (principal === undefined) throw unauthenticated();
-    this.#last = principal;
-    if ('key' in identity && this.#host.withoutQuorumMs() > TRUSTS_STATE_MS) {
+    this.#lastPrincipal = principal;
+    if ('key' in identity && this.#host.withoutQuorumMs() > KEYS_WITHOUT_QUORUM_MS) {
       const message = `host ${this.#host.local().name} has no quorum, so it cannot know whether your key is still valid: ask another host, or use its socket`;
       throw new N3xError('N3X_NO_QUORUM', message, { details: { outcome: 'none' } });
     }
@@ -140,19 +143,21 @@ export class Caller {
     assert(this.#route !== undefined, 'the request was admitted');
     const { access, asked } = this.#route;
     if (this.isSocket || access.action === 'open') return;
-    this.#seen = undefined;
+    this.#visibilityCache = undefined;
     if (access.action === 'self') this.#auditRefusal(asked, () => this.#currentRights());
     else {
-      const need = this.#auditRefusal(asked, () => this.#resolved());
+      const need = this.#auditRefusal(asked, () => this.#resolvedNeed());
       this.#route.need = need;
-      const isOpen = access.anywhere === true && need.project === undefined;
-      this.#allowedBy = this.#check(isOpen ? this.#auditRefusal(need, () => this.#somewhere(need)) : need);
+      const anyProjectSuffices = access.anywhere === true && need.project === undefined;
+      this.#allowedBy = this.#check(
+        anyProjectSuffices ? this.#auditRefusal(need, () => this.#inAnyProject(need)) : need,
+      );
     }
-    for (const further of this.#needs) this.#check(further);
+    for (const further of this.#furtherNeeds) this.#check(further);
   }
 
   /** The need of the route, on the stored object that its path names. */
-  #resolved(): Need {
+  #resolvedNeed(): Need {
     assert(this.#route !== undefined, 'the request was admitted');
     const { asked, reference, isOfJob } = this.#route;
     const jobs = this.#host.state()?.table('backup');
@@ -166,15 +171,15 @@ export class Caller {
   /** The need on the volume or snapshot that a reference means to this caller; undefined when it means none, or several. */
   referredNeed(action: string, reference: Reference): Need | undefined {
     const state = this.#host.state();
-    const need = state && referredNeed(state, action, reference, (kind, project) => this.seesIn(kind, project));
-    return need ? this.#asSeen(need) : undefined;
+    const need = state && needOfReference(state, action, reference, (kind, project) => this.seesIn(kind, project));
+    return need ? this.#revealIfVisible(need) : undefined;
   }
 
   /**
-   * Clears the need's `isLookedUp` if the caller can see the object, so that a refusal may name the object and its
-   * project.
+   * Clears the need's `isLookedUp` if the caller can see the object. That flag keeps a refusal from naming the object
+   * and its project.
    */
-  #asSeen(need: Need): Need {
+  #revealIfVisible(need: Need): Need {
     const { isLookedUp, ...open } = need;
     const kind = ACTIONS.get(need.action)?.resource;
     const isSeen =
@@ -186,7 +191,7 @@ export class Caller {
    * For a need that any one project can satisfy: returns it with a project in which the caller is allowed, or else with
    * one in which a policy forbids it.
    */
-  #somewhere(need: Need): Need {
+  #inAnyProject(need: Need): Need {
     const { state, principal } = this.#currentRights();
     const granted = principal.holders.flatMap(({ grants }) => grants.map(({ project }) => project));
     const projects = new Set([undefined, ...granted]);
@@ -214,7 +219,7 @@ export class Caller {
     return this.#auditRefusal(need, () => {
       const { principal } = this.#currentRights();
       const decision = this.decisionFor(principal, need);
-      if (!decision.allowed) throw forbidden(principal, this.#asSeen(need), decision);
+      if (!decision.allowed) throw forbidden(principal, this.#revealIfVisible(need), decision);
       return decision.policies;
     });
   }
@@ -226,7 +231,7 @@ export class Caller {
     } catch (error) {
       if (!(error instanceof N3xError) || this.#isRecordedElsewhere) throw error;
       const { policies } = error.details ?? {};
-      const facts = this.#facts(need, Array.isArray(policies) ? policies : []);
+      const facts = this.#auditFacts(need, Array.isArray(policies) ? policies : []);
       void this.#host.note({ ...facts, principal: this.name, decision: 'refused', code: error.code });
       throw error;
     }
@@ -235,7 +240,7 @@ export class Caller {
   /** Checks a further need of the request. */
   require(need: Need): void {
     if (!this.isSocket) this.#check(need);
-    this.#needs.push(need);
+    this.#furtherNeeds.push(need);
   }
 
   /** Whether the caller may do this. It never throws, and writes nothing to the audit log. */
@@ -251,10 +256,10 @@ export class Caller {
   /** Whether lists may show the objects of a kind in a project. */
   seesIn(kind: SubjectKind, project: string | undefined): boolean {
     if (this.isSocket) return true;
-    this.#seen ??= new Map();
+    this.#visibilityCache ??= new Map();
     const key = `${kind}/${project ?? ''}`;
-    const sees = this.#seen.get(key) ?? this.allows({ action: SHOWN_BY[kind] ?? `${kind}.list`, project });
-    this.#seen.set(key, sees);
+    const sees = this.#visibilityCache.get(key) ?? this.allows({ action: SHOWN_BY[kind] ?? `${kind}.list`, project });
+    this.#visibilityCache.set(key, sees);
     return sees;
   }
 
@@ -273,36 +278,43 @@ export class Caller {
     return this.seesAllVms ? value : hideNames(value, (vm) => this.sees('vm', vm));
   }
 
-  /** Checks the request and its command by the current state, and returns the permit for the proposal. */
+  /**
+   * Checks the request and its command by the current state. Returns the permit: the record of how the request was
+   * allowed, which goes into the log with the command.
+   */
   permit(command?: Command): Permit {
     assert(this.#route !== undefined, 'the request was admitted');
     const { access, need } = this.#route;
+    // A route must require an action group at least as strong as its command needs.
     if (command !== undefined) {
-      const strength = STRENGTH.indexOf(needsOf(command));
+      const strength = GROUPS_BY_STRENGTH.indexOf(needsOf(command));
       assert(
-        strength >= 0 && strength <= STRENGTH.indexOf(access.action),
+        strength >= 0 && strength <= GROUPS_BY_STRENGTH.indexOf(access.action),
         `${need.action} is too weak for its command`,
       );
     }
-    if (this.isSocket) return this.#facts(this.#subject(), []);
+    if (this.isSocket) return this.#auditFacts(this.#auditedNeed(), []);
     this.recheck();
     const { state, principal } = this.#currentRights();
     if (command !== undefined) for (const one of commandNeeds(state, need.action, command)) this.#check(one);
     return {
-      ...this.#facts(this.#subject(), this.#allowedBy),
+      ...this.#auditFacts(this.#auditedNeed(), this.#allowedBy),
       ...permitFor(state, principal, command),
       ...this.arrival.stamp,
     };
   }
 
   /** The need for the audit log. Some routes learn their object and its project only in their handler. */
-  #subject(): Need {
+  #auditedNeed(): Need {
     assert(this.#route !== undefined, 'the request was admitted');
     const { need } = this.#route;
-    return need.project === undefined ? (this.#needs.findLast(({ action }) => action === need.action) ?? need) : need;
+    return need.project === undefined
+      ? (this.#furtherNeeds.findLast(({ action }) => action === need.action) ?? need)
+      : need;
   }
 
-  #facts({ action, name, project: tried, isAnywhere }: Need, policies: readonly string[]): Permit {
+  /** Returns what the audit log records about a need and this caller. */
+  #auditFacts({ action, name, project: tried, isAnywhere }: Need, policies: readonly string[]): Permit {
     // The request has named no project, so the audit record must not guess one.
     const project = isAnywhere === true ? undefined : tried;
     const { via, ip, stamp } = this.arrival;
@@ -312,8 +324,8 @@ export class Caller {
     if (via !== undefined) facts.via = via;
     if (ip !== undefined) facts.ip = ip;
     if (stamp?.commit !== undefined) facts.commit = stamp.commit;
-    if (this.#last?.user !== undefined) facts.user = this.#last.user;
-    if (this.#last?.key !== undefined) facts.key = this.#last.key;
+    if (this.#lastPrincipal?.user !== undefined) facts.user = this.#lastPrincipal.user;
+    if (this.#lastPrincipal?.key !== undefined) facts.key = this.#lastPrincipal.key;
     if (policies.length > 0) facts.policies = policies.slice(0, 8);
     return facts;
   }
@@ -322,7 +334,7 @@ export class Caller {
   async record(): Promise<void> {
     assert(this.#route !== undefined, 'the request was admitted');
     if (this.arrival.isForwarded === true) return;
-    const facts = this.#facts(this.#subject(), this.#allowedBy);
+    const facts = this.#auditFacts(this.#auditedNeed(), this.#allowedBy);
     await this.#host.note({ ...facts, principal: this.name, decision: 'allowed' });
   }
 
@@ -333,12 +345,13 @@ export class Caller {
   requestId(given: string): string {
     if (this.isSocket) return given;
     const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
-    const whose = this.name.startsWith('key:') ? `key:${this.#last?.key}` : this.name;
-    return `${digest(whose).slice(0, 16)}:${given.length <= 47 ? given : digest(given).slice(0, 47)}`;
+    const owner = this.name.startsWith('key:') ? `key:${this.#lastPrincipal?.key}` : this.name;
+    // The result has at most 64 characters.
+    return `${digest(owner).slice(0, 16)}:${given.length <= 47 ? given : digest(given).slice(0, 47)}`;
   }
 
   /** Headers that let another host check the request again. They contain no secret. */
-  forwarding(): Record<string, string> {
+  forwardingHeaders(): Record<string, string> {
     const { identity, via, ip } = this.arrival;
     const named = this.isSocket ? {} : { [CALLER_HEADER]: JSON.stringify({ identity, via, ip }) };
     return { [FORWARDED_HEADER]: '1', ...named };

@@ -1,4 +1,7 @@
-/** Loads Cedar, which is WebAssembly. It needs much memory, so only clusters with policies load it. */
+/**
+ * Loads Cedar, the engine for policies, which is WebAssembly. It needs much memory, so only clusters with policies load
+ * it.
+ */
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import type * as CedarWasm from '@cedar-policy/cedar-wasm/nodejs';
@@ -18,6 +21,7 @@ export interface PolicyValidation {
   readonly parts: CedarWasm.PolicySetTextToPartsAnswer;
 }
 
+/** The program of the thread that validates a text. */
 const VALIDATE = `
   const { parentPort, workerData: { path, schema, text } } = require('node:worker_threads');
   const cedar = require(path);
@@ -71,7 +75,7 @@ export function validationQueue(program = VALIDATE, limitMs = LIMIT_MS): Validat
  * Validates a text in a separate thread, so that it cannot block the loop or break the instance that decides requests.
  * Rejects with Cedar's error, with `N3X_OVERLOADED` if the queue is full, or with `N3X_TIMEOUT`.
  */
-export const validateApart = validationQueue();
+export const validateInThread = validationQueue();
 
 /** A new instance, which shares no memory with others. */
 export function loadCedar(): Cedar {

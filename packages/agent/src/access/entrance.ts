@@ -5,7 +5,10 @@
 import type { IncomingMessage } from 'node:http';
 import type { Permit } from '@n3x/core/model/user/actor';
 
-/** What the proposals of a follow say about their origin. */
+/**
+ * The follow and the commit behind a request, which its proposals record. A follow keeps the cluster at the newest
+ * commit of a Git branch.
+ */
 export type FollowStamp = Pick<Permit, 'commit' | 'follow'>;
 
 /** How a connection reached the API. */
@@ -21,7 +24,7 @@ export type Entrance =
       readonly via: 'tls';
       /** The IP address of the client, also behind a trusted proxy. */
       addressOf(request: IncomingMessage): string;
-      /** Called for each request with a valid key. */
+      /** Called for each request with a valid key. The connection then no longer counts as unauthenticated. */
       proven(): void;
     };
 

@@ -16,14 +16,15 @@ export interface Origin {
 }
 
 /** The name under which Cedar keeps the parsed schema and policies. */
-const PARSED = 'n3x';
+const PARSED_ID = 'n3x';
 /** Time in ms between two attempts to load policies that have failed. */
 const RETRY_MS = 5_000;
 /** Maximum number of decisions that are remembered. */
-const KNOWN_MAX = 4096;
+const CACHED_ANSWERS_MAX = 4096;
 
 type Question = Pick<StatefulAuthorizationCall, 'principal' | 'action' | 'resource' | 'context' | 'entities'>;
 
+/** Builds the request to Cedar for a need. Undefined for an unknown action. */
 function question(origin: Origin, ...[holder, roles, need]: Parameters<Evaluate>): Question | undefined {
   const kind = ACTIONS.get(need.action)?.resource;
   if (kind === undefined) return undefined;
@@ -53,14 +54,19 @@ interface Answer {
 const REFUSED: Answer = { allowed: false, statements: [] };
 
 /**
- * Decides for an object that has aliases. A statement counts for an alias only if it matches that alias specifically. A
- * statement that also matches an empty name, as with `unless`, would always match one of the aliases.
+ * Decides for an object that has aliases: other names by which a policy may match it. Any alias can forbid, but only
+ * the first can permit.
+ *
+ * A statement counts for an alias only if it matches that alias specifically. A statement that also matches an empty
+ * name, as with `unless`, would always match one of the aliases.
  */
 function withAliases({ name, aliases = [] }: Need, ask: (name: string | undefined) => Answer): Answer {
   let answer = ask(name);
+  // A `forbid` for the object's own name is final.
   if (aliases.length === 0 || (!answer.allowed && answer.statements.length > 0)) return answer;
   for (const [at, alias] of aliases.entries()) {
     const { allowed, statements: all } = ask(alias);
+    // Skip an alias that matches no statement, and a permission that is not needed or not from the first alias.
     if (all.length === 0 || (allowed && (answer.allowed || at > 0))) continue;
     const statements = all.filter((id) => !ask('').statements.includes(id));
     if (statements.length === 0) continue;
@@ -77,7 +83,7 @@ export class Policies {
   #parsed: { readonly table: Table<'policy'>; readonly version: number } | undefined;
   #failure: { readonly error: N3xError; readonly atMs: number } | undefined;
   /** Answers under the parsed policies, by their whole question. */
-  readonly #known = new Map<string, Answer>();
+  readonly #cachedAnswers = new Map<string, Answer>();
 
   constructor(load = loadCedar) {
     this.#load = load;
@@ -90,8 +96,9 @@ export class Policies {
     return (holder, roles, need) => {
       const { allowed, statements } = withAliases(need, (name) => {
         const one = question(origin, holder, roles, { ...need, name });
-        return one === undefined ? REFUSED : this.#guarded(table, one);
+        return one === undefined ? REFUSED : this.#decideOrThrow(table, one);
       });
+      // A statement's id is `POLICY/NUMBER`. Only the policy is reported.
       return { allowed, policies: [...new Set(statements.map((id) => id.replace(/\/\d+$/, '')))].sort() };
     };
   }
@@ -100,12 +107,13 @@ export class Policies {
    * Decides one question, and first parses the policies if they have changed. Any failure throws `N3X_VERSION`, and the
    * same error is thrown for {@link RETRY_MS} unless the policies change.
    */
-  #guarded(table: Table<'policy'>, asked: Question): Answer {
-    const isSame = this.#parsed?.table === table && this.#parsed.version === table.version;
+  #decideOrThrow(table: Table<'policy'>, asked: Question): Answer {
+    const arePoliciesUnchanged = this.#parsed?.table === table && this.#parsed.version === table.version;
     const failure = this.#failure;
-    if (isSame && failure !== undefined && performance.now() - failure.atMs < RETRY_MS) throw failure.error;
+    if (arePoliciesUnchanged && failure !== undefined && performance.now() - failure.atMs < RETRY_MS)
+      throw failure.error;
     try {
-      return this.#decide(isSame && this.#cedar !== undefined ? this.#cedar : this.#parse(table), asked);
+      return this.#decide(arePoliciesUnchanged && this.#cedar !== undefined ? this.#cedar : this.#parse(table), asked);
     } catch (cause) {
       const why = cause instanceof N3xError ? cause.message : 'Cedar has failed';
       const message = `this host cannot apply the policies, so it refuses all users: ${why}. Root on a server can change them with \`n3xctl policy\``;
@@ -120,7 +128,7 @@ export class Policies {
   #parse(table: Table<'policy'>): Cedar {
     this.#parsed = { table, version: table.version };
     this.#failure = undefined;
-    this.#known.clear();
+    this.#cachedAnswers.clear();
     const cedar = this.#cedar ?? this.#load();
     const staticPolicies = rolePolicies();
     for (const { name, text, language } of table.all()) {
@@ -128,7 +136,10 @@ export class Policies {
       if (parts?.type !== 'success') throw new N3xError('N3X_VERSION', `it cannot read policy ${name}`);
       for (const [at, statement] of parts.policies.entries()) staticPolicies[`${name}/${at}`] = statement;
     }
-    const answers = [cedar.preparseSchema(PARSED, cedarSchema()), cedar.preparsePolicySet(PARSED, { staticPolicies })];
+    const answers = [
+      cedar.preparseSchema(PARSED_ID, cedarSchema()),
+      cedar.preparsePolicySet(PARSED_ID, { staticPolicies }),
+    ];
     for (const answer of answers) if (answer.type === 'failure') throw new Error(answer.errors[0]?.message);
     this.#cedar = cedar;
     return cedar;
@@ -136,16 +147,20 @@ export class Policies {
 
   #decide(cedar: Cedar, asked: Question): Answer {
     const key = JSON.stringify(asked);
-    const known = this.#known.get(key);
+    const known = this.#cachedAnswers.get(key);
     if (known !== undefined) return known;
-    const answer = cedar.statefulIsAuthorized({ ...asked, preparsedSchemaName: PARSED, preparsedPolicySetId: PARSED });
+    const answer = cedar.statefulIsAuthorized({
+      ...asked,
+      preparsedSchemaName: PARSED_ID,
+      preparsedPolicySetId: PARSED_ID,
+    });
     if (answer.type === 'failure') return REFUSED;
     const { reason, errors } = answer.response.diagnostics;
     // Cedar skips a statement that fails, even a `forbid`.
     const statements = errors.length > 0 ? errors.map(({ policyId }) => policyId) : reason;
     const decision = { allowed: answer.response.decision === 'allow' && errors.length === 0, statements };
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    this.#known.set(key, decision);
+    if (this.#cachedAnswers.size >= CACHED_ANSWERS_MAX) this.#cachedAnswers.clear();
+    this.#cachedAnswers.set(key, decision);
     return decision;
   }
 }

@@ -2,7 +2,7 @@
 import type { DetailedError } from '@cedar-policy/cedar-wasm/nodejs';
 import { cedarSchema } from '@n3x/core/access/cedar-text';
 import { N3xError } from '@n3x/core/base/errors';
-import { validateApart } from './cedar-module.ts';
+import { validateInThread } from './cedar-module.ts';
 
 /** Maximum number of open brackets, and of operators of one statement. Cedar's stack overflows at some 150 levels. */
 const DEPTH_MAX = 16;
@@ -19,6 +19,7 @@ function isTooComplex(text: string): boolean {
   return code.split(';').some((statement) => (statement.match(operators)?.length ?? 0) > OPERATORS_MAX);
 }
 
+/** Formats an error of Cedar as one line, with its line and column in `text` if it has them. */
 function describe(text: string, { message, help, sourceLocations }: DetailedError): string {
   const [place] = sourceLocations ?? [];
   const what = message.replace(/^(?:failed to parse policies from string: |for policy `\w+`, )/, '');
@@ -30,7 +31,7 @@ function describe(text: string, { message, help, sourceLocations }: DetailedErro
   return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}: ${line}`;
 }
 
-function lengthOf({ sourceLocations }: DetailedError): number {
+function sourceRangeLength({ sourceLocations }: DetailedError): number {
   const [place] = sourceLocations ?? [];
   return place === undefined ? Number.MAX_SAFE_INTEGER : place.end - place.start;
 }
@@ -39,24 +40,25 @@ async function problemOf(text: string, signal?: AbortSignal): Promise<string | u
   if (isTooComplex(text)) {
     return `a statement has more than ${DEPTH_MAX} levels or ${OPERATORS_MAX} operators: split it, or use a set`;
   }
-  const { validation: answer, parts } = await validateApart(cedarSchema(), text, signal);
+  const { validation: answer, parts } = await validateInThread(cedarSchema(), text, signal);
   // Warnings count too: a `forbid` that can never apply protects nothing.
   const errors =
     answer.type === 'failure'
       ? answer.errors
       : [...answer.validationErrors, ...answer.validationWarnings].map((one) => one.error);
   // One mistake causes several errors. The error with the shortest source range is the most exact.
-  const [error] = errors.toSorted((a, b) => lengthOf(a) - lengthOf(b));
+  const [error] = errors.toSorted((a, b) => sourceRangeLength(a) - sourceRangeLength(b));
   if (error !== undefined) return describe(text, error);
   return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';
 }
 
-/** Rejects with `N3X_INVALID`, with line and column, unless the text fits the schema. See also {@link validateApart}. */
+/** Rejects with `N3X_INVALID`, with line and column, unless the text fits the schema. See also {@link validateInThread}. */
 export async function checkPolicy(name: string, text: string, signal?: AbortSignal): Promise<void> {
   let problem: string | undefined;
   try {
     problem = await problemOf(text, signal);
   } catch (cause) {
+    // These two errors mean that Cedar's stack has overflowed, or its WebAssembly has crashed.
     if (!(cause instanceof RangeError) && !(cause instanceof Error && cause.name === 'RuntimeError')) throw cause;
     problem = 'it is too complex for Cedar: split it';
   }

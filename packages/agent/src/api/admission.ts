@@ -13,7 +13,10 @@ import { refuseCrossSite } from '../http/cross-site.ts';
 import type { Budgets } from './budgets.ts';
 import type { ApiBackend } from './calls/backend.ts';
 
-/** Pipes, budgets and permissions all wait for the end of a stream. Node warns above 10 listeners. */
+/**
+ * Maximum number of listeners on the answer of a stream. Pipes, budgets and permissions all wait for its end, and Node
+ * warns above 10 by default.
+ */
 const STREAM_LISTENERS_MAX = 20;
 const MAIN_SOCKET: Entrance = { via: 'socket' };
 
@@ -41,7 +44,7 @@ export class Admission {
   }
 
   /** Records the entrance of a connection. The default is the main socket. */
-  cameThrough(connection: Duplex, entrance: Entrance): void {
+  setEntrance(connection: Duplex, entrance: Entrance): void {
     this.#entrances.set(connection, entrance);
   }
 
@@ -56,7 +59,7 @@ export class Admission {
   }
 
   /** Runs the checks that need no key, and returns the request's entrance. Throws {@link N3xError}. */
-  arrive(
+  checkBeforeAuthentication(
     request: IncomingMessage,
     route: Route | undefined,
     answer: ServerResponse | Duplex,
@@ -70,7 +73,7 @@ export class Admission {
     try {
       check(request.headers, this.#hasName);
     } catch (error) {
-      throw error instanceof N3xError ? this.#authenticator.turnAway(error, request, entrance, route) : error;
+      throw error instanceof N3xError ? this.#authenticator.refuseUnidentified(error, request, entrance, route) : error;
     }
     return entrance;
   }
@@ -80,9 +83,9 @@ export class Admission {
    * Throws or rejects with {@link N3xError}.
    */
   enter(request: IncomingMessage, route: Route | undefined, answer: ServerResponse | Duplex): Caller | Promise<Caller> {
-    const entrance = this.arrive(request, route, answer);
+    const entrance = this.checkBeforeAuthentication(request, route, answer);
     if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);
-    const caller = this.#authenticator.enter(request, entrance, route);
+    const caller = this.#authenticator.authenticate(request, entrance, route);
     return caller instanceof Promise
       ? caller.then((known) => this.#charge(request, route, known))
       : this.#charge(request, route, caller);
@@ -90,7 +93,7 @@ export class Admission {
 
   #charge(request: IncomingMessage, route: Route | undefined, caller: Caller): Caller {
     const streams = isStream(route);
-    // Nothing would end a stream whose client has left during the wait.
+    // Refuse a stream whose client has left during authentication, because nothing would end it later.
     if (streams && request.socket.destroyed) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
     this.#budgets.charge(request, caller, this.#payerOf(caller), streams);
     return caller;

@@ -10,14 +10,18 @@ import type { Entrance } from '../access/entrance.ts';
 
 /** The maximum numbers that may be open at the same time. */
 export const BUDGETS = {
-  /** For the main socket, the sockets of each user, the tunnels of each host, and the remote API. */
+  /** The main socket, the sockets of each user, the tunnels of each host, and the remote API each get this many. */
   connections: 1024,
   /** Requests on one connection, for clients that do not wait for answers. Root has no such limit. */
   pipelined: 8,
+  /** Open requests of one user. */
   requestsOfUser: 128,
-  /** For the main socket, and again for the sockets of all other hosts. */
+  /**
+   * Streams of root. The main socket gets this many, and the requests forwarded from the sockets of all other hosts as
+   * many again.
+   */
   streams: 256,
-  /** Less than the 256 tunnels to another host, so that some remain for root. */
+  /** Streams of all users together. Less than the 256 tunnels to another host, so that some remain for root. */
   streamsOfUsers: 192,
   streamsOfUser: 48,
 };
@@ -31,7 +35,7 @@ export class Budgets {
    * For each connection: the connections of its entrance, and a function for each open request that releases its
    * budgets.
    */
-  readonly #about = new WeakMap<
+  readonly #connectionInfo = new WeakMap<
     Duplex,
     {
       readonly pool: Set<Duplex>;
@@ -40,9 +44,10 @@ export class Budgets {
       readonly isMain: boolean;
     }
   >();
+  /** How much of each budget is in use, by its name. */
   readonly #used = new Map<string, number>();
   /** The budgets that each open request uses. */
-  readonly #held = new WeakMap<IncomingMessage, string[]>();
+  readonly #budgetsOfRequest = new WeakMap<IncomingMessage, string[]>();
 
   constructor(limits: Partial<typeof BUDGETS> = {}) {
     this.#limits = { ...BUDGETS, ...limits };
@@ -53,18 +58,19 @@ export class Budgets {
    * connection if necessary.
    */
   connect(stream: Duplex, entrance: Entrance): boolean {
-    const whose = 'hostId' in entrance ? entrance.hostId : 'user' in entrance && entrance.user;
-    const name = `${entrance.via} ${whose}`;
+    // Each host and each user has its own set of connections. For the other entrances this is false.
+    const owner = 'hostId' in entrance ? entrance.hostId : 'user' in entrance && entrance.user;
+    const name = `${entrance.via} ${owner}`;
     const pool = this.#connections.get(name) ?? new Set();
     if (pool.size >= this.#limits.connections) {
-      const idle = [...pool].find((one) => this.#about.get(one)?.requests.size === 0);
+      const idle = [...pool].find((one) => this.#connectionInfo.get(one)?.requests.size === 0);
       if (entrance.via !== 'tls' || idle === undefined) return false;
       pool.delete(idle.destroy());
     }
     this.#connections.set(name, pool.add(stream));
     const requests = new Set<() => void>();
     const isRoot = entrance.via !== 'tls' && !('user' in entrance);
-    this.#about.set(stream, { pool, requests, isRoot, isMain: isRoot && entrance.via === 'socket' });
+    this.#connectionInfo.set(stream, { pool, requests, isRoot, isMain: isRoot && entrance.via === 'socket' });
     stream.once('close', () => {
       pool.delete(stream);
       for (const end of requests) end();
@@ -79,18 +85,19 @@ export class Budgets {
     isStream: boolean,
   ): boolean {
     const { socket } = request;
-    const about = this.#about.get(socket);
-    if (socket.destroyed || (about?.isRoot === false && about.requests.size >= this.#limits.pipelined)) return false;
-    // Only root can send this, and no budget limits it.
-    if (about?.isMain && !isStream && request.headers.authorization === undefined) return true;
+    const info = this.#connectionInfo.get(socket);
+    if (socket.destroyed || (info?.isRoot === false && info.requests.size >= this.#limits.pipelined)) return false;
+    // A plain request without a key on the main socket is from root, and no budget limits it.
+    if (info?.isMain && !isStream && request.headers.authorization === undefined) return true;
     const end = (): void => {
-      for (const name of this.#held.get(request) ?? []) this.#add(name, -1);
-      this.#held.delete(request);
-      about?.requests.delete(end);
+      for (const name of this.#budgetsOfRequest.get(request) ?? []) this.#add(name, -1);
+      this.#budgetsOfRequest.delete(request);
+      info?.requests.delete(end);
     };
-    this.#held.set(request, []);
-    about?.requests.add(end);
-    if (about?.pool.delete(socket)) about.pool.add(socket);
+    this.#budgetsOfRequest.set(request, []);
+    info?.requests.add(end);
+    // Move the connection to the end of its set, as the most recently used.
+    if (info?.pool.delete(socket)) info.pool.add(socket);
     answer.once('close', end);
     return true;
   }
@@ -98,29 +105,31 @@ export class Budgets {
   /** Charges a request to its caller. The keys of a user share that user's budget. Throws `N3X_OVERLOADED`. */
   charge(request: IncomingMessage, caller: Caller, user: string | undefined, isStream: boolean): void {
     const limits = this.#limits;
-    const full = 'too many streams are open on this host: try again later';
+    const tooManyStreams = 'too many streams are open on this host: try again later';
     if (user === undefined) {
-      if (isStream) this.#take(request, caller.arrival.isForwarded ? 'hosts' : 'socket', limits.streams, full);
+      if (isStream)
+        this.#take(request, caller.arrival.isForwarded ? 'hosts' : 'socket', limits.streams, tooManyStreams);
       return;
     }
-    const own = (limit: number, what: string): void =>
+    const takeFromUser = (limit: number, what: string): void =>
       this.#take(
         request,
         `${what} ${user}`,
         limit,
         `you have ${limit} ${what} open on this host: end one, or try again later`,
       );
-    own(limits.requestsOfUser, 'requests');
+    takeFromUser(limits.requestsOfUser, 'requests');
     if (!isStream) return;
-    own(limits.streamsOfUser, 'streams');
-    this.#take(request, 'users', limits.streamsOfUsers, full);
+    takeFromUser(limits.streamsOfUser, 'streams');
+    this.#take(request, 'users', limits.streamsOfUsers, tooManyStreams);
   }
 
+  /** Uses one unit of the budget `name` for a request. Throws `N3X_OVERLOADED` if it is used up. */
   #take(request: IncomingMessage, name: string, limit: number, message: string): void {
     if ((this.#used.get(name) ?? 0) >= limit)
       throw new N3xError('N3X_OVERLOADED', message, { details: { outcome: 'none' } });
     // The client may have gone while its key was checked.
-    if (this.#held.get(request)?.push(name) !== undefined) this.#add(name, 1);
+    if (this.#budgetsOfRequest.get(request)?.push(name) !== undefined) this.#add(name, 1);
   }
 
   #add(name: string, amount: number): void {

@@ -24,7 +24,7 @@ interface ActiveRequest extends ApiRequest {
   readonly reply: Reply;
   /** Undefined for an unknown path. */
   readonly endpoint: Endpoint | undefined;
-  /** Monotonic. */
+  /** Time of its arrival on the monotonic clock, in ms. */
   readonly arrivedMs: number;
 }
 
@@ -33,7 +33,7 @@ export class Dispatcher {
   readonly #context: RouterContext;
   readonly #admission: Admission;
   /** Requests whose client waits for the status 100 before it sends the body. */
-  readonly #waiting = new WeakSet<IncomingMessage>();
+  readonly #awaitingContinue = new WeakSet<IncomingMessage>();
   readonly #router = findMyWay({
     maxParamLength: PARAMETER_LENGTH_MAX,
     defaultRoute: (raw, response) => {
@@ -62,38 +62,39 @@ export class Dispatcher {
     this.#router.lookup(request, response);
   }
 
-  /** The same for a request with `expect: 100-continue`. Asks for its body only after it is admitted. */
-  takeWaiting(request: IncomingMessage, response: ServerResponse): void {
-    this.#waiting.add(request);
+  /** Answers a request with `expect: 100-continue`. Asks for its body only after it is admitted. */
+  dispatchExpectingContinue(request: IncomingMessage, response: ServerResponse): void {
+    this.#awaitingContinue.add(request);
     this.take(request, response);
   }
 
-  #begin(passage: ActiveRequest): void {
+  #begin(active: ActiveRequest): void {
     try {
-      const caller = this.#admission.enter(passage.raw, passage.endpoint?.route, passage.reply.raw);
-      if (caller instanceof Promise) void this.#readLater(passage, caller);
-      else this.#read(passage, caller);
+      const caller = this.#admission.enter(active.raw, active.endpoint?.route, active.reply.raw);
+      if (caller instanceof Promise) void this.#readAfterAuthentication(active, caller);
+      else this.#read(active, caller);
     } catch (error) {
-      this.#fail(passage, error);
+      this.#fail(active, error);
     }
   }
 
-  async #readLater(passage: ActiveRequest, caller: Promise<Caller>): Promise<void> {
+  async #readAfterAuthentication(active: ActiveRequest, caller: Promise<Caller>): Promise<void> {
     try {
-      this.#read(passage, await caller);
+      this.#read(active, await caller);
     } catch (error) {
-      this.#fail(passage, error);
+      this.#fail(active, error);
     }
   }
 
-  #read(passage: ActiveRequest, caller: Caller): void {
+  /** Sets the headers that depend on the caller and the route, reads the body if there is one, and then answers. */
+  #read(active: ActiveRequest, caller: Caller): void {
     const { backend } = this.#context;
-    const { raw, reply } = passage;
-    const route = passage.endpoint?.route;
+    const { raw, reply } = active;
+    const route = active.endpoint?.route;
     const { identity } = caller.arrival;
     // An unauthenticated client gets one answer.
     if (identity === 'nobody') reply.header('connection', 'close');
-    else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, passage.arrivedMs);
+    else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, active.arrivedMs);
     const key =
       typeof identity === 'object' && 'key' in identity ? backend.state()?.table('key').get(identity.key) : undefined;
     // This header lets clients warn before a key expires. A login needs no warning, because each use renews it.
@@ -101,31 +102,31 @@ export class Dispatcher {
     // Otherwise nginx holds lines back until its buffer is full.
     if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
     const hasBody = hasJsonBody(raw, route);
-    if (this.#waiting.has(raw) && !announcesTooMuch(raw)) reply.raw.writeContinue();
+    if (this.#awaitingContinue.has(raw) && !announcesTooMuch(raw)) reply.raw.writeContinue();
     if (!hasBody) {
-      this.#answer(passage);
+      this.#answer(active);
       return;
     }
     readJsonBody(
       raw,
       route,
       (body) => {
-        passage.body = body;
-        this.#answer(passage);
+        active.body = body;
+        this.#answer(active);
       },
       (error) => {
         // The client may send more of the body.
         reply.header('connection', 'close');
-        this.#fail(passage, error);
+        this.#fail(active, error);
       },
     );
   }
 
-  #answer(passage: ActiveRequest): void {
-    const answering = passage.endpoint?.answer(passage, passage.reply) ?? this.#answerUnknown(passage);
+  #answer(active: ActiveRequest): void {
+    const answering = active.endpoint?.answer(active, active.reply) ?? this.#answerUnknown(active);
     answering.then(
-      () => this.#count(passage),
-      (error: unknown) => this.#fail(passage, error),
+      () => this.#recordMetrics(active),
+      (error: unknown) => this.#fail(active, error),
     );
   }
 
@@ -136,15 +137,17 @@ export class Dispatcher {
     reply.send(allow === null ? status : 405, JSON_TYPE, JSON.stringify(body));
   }
 
-  async #answerFile(passage: ActiveRequest): Promise<void> {
-    const { raw, reply } = passage;
+  /** Answers the request of a browser for a file of the web UI. It needs no key. */
+  async #answerFile(active: ActiveRequest): Promise<void> {
+    const { raw, reply } = active;
     try {
-      this.#admission.arrive(raw, undefined, reply.raw, refuseEmbedding);
-      // The time limit of an unauthenticated client would cut a later answer on this connection.
+      this.#admission.checkBeforeAuthentication(raw, undefined, reply.raw, refuseEmbedding);
+      // Close the connection afterwards: it still counts as unauthenticated, and that time limit would cut a later
+      // answer on it.
       reply.raw.setHeader('connection', 'close');
       await (await import('./web-page.ts')).answerFile(raw, reply.raw);
     } catch (error) {
-      this.#sendError(passage, error);
+      this.#sendError(active, error);
     }
   }
 
@@ -153,18 +156,18 @@ export class Dispatcher {
     new Reply(response).header('connection', 'close').send(status, JSON_TYPE, JSON.stringify(body));
   }
 
-  #fail(passage: ActiveRequest, thrown: unknown): void {
-    this.#sendError(passage, thrown);
-    this.#count(passage);
+  #fail(active: ActiveRequest, thrown: unknown): void {
+    this.#sendError(active, thrown);
+    this.#recordMetrics(active);
   }
 
-  #sendError(passage: ActiveRequest, thrown: unknown): void {
+  #sendError(active: ActiveRequest, thrown: unknown): void {
     try {
-      this.#writeError(passage, thrown);
+      this.#writeError(active, thrown);
     } catch (error) {
       // A bug in one answer must not end the daemon.
       this.#context.journal.log('error', 'api.internal', { operation: 'an error answer', error: describeError(error) });
-      passage.reply.raw.destroy();
+      active.reply.raw.destroy();
     }
   }
 
@@ -188,7 +191,7 @@ export class Dispatcher {
   }
 
   /** Adds an answer to the metrics, unless it is a stream or its client has left. */
-  #count({ reply: { raw }, endpoint, arrivedMs }: ActiveRequest): void {
+  #recordMetrics({ reply: { raw }, endpoint, arrivedMs }: ActiveRequest): void {
     const route = endpoint?.route;
     if (isStream(route) || (raw.destroyed && !raw.writableFinished)) return;
     this.#context.backend.metrics.answered(route?.tag ?? 'unknown', raw.statusCode, performance.now() - arrivedMs);

@@ -89,7 +89,7 @@ const TAGS: Readonly<Record<string, string>> = {
 };
 
 /** Response schemas that get a name under `components`, so that operations can refer to them. */
-const ANSWERS: Readonly<Record<string, z.ZodType>> = {
+const RESPONSE_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   Cluster: clusterSchema,
   ClusterStatus: clusterStatusSchema,
   Error: errorResponseSchema,
@@ -103,7 +103,7 @@ const ANSWERS: Readonly<Record<string, z.ZodType>> = {
   VmChange: vmChangeResponseSchema,
   WatchLine: watchLineSchema,
 };
-const REQUESTS: Readonly<Record<string, z.ZodType>> = { VmCreateRequest: vmCreateRequestSchema };
+const REQUEST_SCHEMAS: Readonly<Record<string, z.ZodType>> = { VmCreateRequest: vmCreateRequestSchema };
 
 /** Creates the document for this `version` of n3x. That takes long, so it yields to the event loop after each route. */
 export async function openApiDocument(version: string): Promise<OpenApiDocument> {
@@ -133,7 +133,7 @@ export async function openApiDocument(version: string): Promise<OpenApiDocument>
       securitySchemes: {
         key: { type: 'http', scheme: 'bearer', description: 'A key from `n3xctl key create`. Required over TLS.' },
       },
-      schemas: { ...componentSchemas(ANSWERS, 'output'), ...componentSchemas(REQUESTS, 'input') },
+      schemas: { ...componentSchemas(RESPONSE_SCHEMAS, 'output'), ...componentSchemas(REQUEST_SCHEMAS, 'input') },
       parameters: {
         Timeout: {
           name: TIMEOUT_HEADER,
@@ -159,13 +159,14 @@ export async function openApiDocument(version: string): Promise<OpenApiDocument>
   };
 }
 
-const DRY_RUN = 'Change nothing. The answer also has `dryRun.events`: the events that the request would cause.';
+const DRY_RUN_DESCRIPTION =
+  'Change nothing. The answer also has `dryRun.events`: the events that the request would cause.';
 
 function operation(id: string, route: Route): Operation {
   const parameters = [
     ...parametersOf(route.params, 'path'),
     ...parametersOf(route.query, 'query'),
-    ...(route.dryRun ? parametersOf(z.object({ dryRun: z.boolean().describe(DRY_RUN) }), 'query') : []),
+    ...(route.dryRun ? parametersOf(z.object({ dryRun: z.boolean().describe(DRY_RUN_DESCRIPTION) }), 'query') : []),
     { $ref: '#/components/parameters/Timeout' },
     ...(route.changes ? [{ $ref: '#/components/parameters/RequestId' }] : []),
   ];
@@ -177,7 +178,7 @@ function operation(id: string, route: Route): Operation {
     ...(route.description === undefined ? {} : { description: route.description }),
     parameters,
     ...(route.body === undefined ? {} : { requestBody: requestBody(route.body) }),
-    responses: { ...answerOf(route), ...errorsOf(route) },
+    responses: { ...successResponses(route), ...errorResponses(route) },
   };
 }
 
@@ -194,16 +195,17 @@ function parametersOf(schema: z.ZodObject | undefined, place: 'path' | 'query'):
     in: place,
     required: place === 'path',
     // This avoids {@link schemaOf}, whose search for named schemas is slow. No parameter refers to a named schema.
-    schema: plain(z.toJSONSchema(field, { io: 'input' })),
+    schema: withoutIds(z.toJSONSchema(field, { io: 'input' })),
   }));
 }
 
-function answerOf(route: Route): Record<string, Response> {
+function successResponses(route: Route): Record<string, Response> {
   const { answer } = route;
   switch (answer.type) {
     case 'json': {
       const content = { 'application/json': { schema: schemaOf(answer.schema, 'output') } };
-      // A union would change the type in generated clients, also for callers without `view`.
+      // Mention the brief view only in the description. A union of both schemas would change the type in generated
+      // clients, also for callers without `view`.
       if (answer.brief !== undefined)
         return { 200: { description: 'Done. With view=brief, each item is a VmBrief', content } };
       if (answer.created !== true) return { 200: { description: 'Done', content } };
@@ -228,7 +230,7 @@ function answerOf(route: Route): Record<string, Response> {
 }
 
 /** Error responses by status, each with its codes. */
-function errorsOf(route: Route): Record<string, Response> {
+function errorResponses(route: Route): Record<string, Response> {
   const byStatus = new Map<number, ErrorCode[]>();
   for (const code of new Set([...COMMON_ERRORS, ...route.errors])) {
     const status = HTTP_STATUS[code];
@@ -248,8 +250,8 @@ type Direction = 'input' | 'output';
 
 /** Registries by direction. A registered schema is referenced instead of repeated. */
 const registries: Readonly<Record<Direction, z.core.$ZodRegistry<{ id: string }>>> = {
-  output: registryOf(ANSWERS),
-  input: registryOf(REQUESTS),
+  output: registryOf(RESPONSE_SCHEMAS),
+  input: registryOf(REQUEST_SCHEMAS),
 };
 
 function registryOf(schemas: Readonly<Record<string, z.ZodType>>): z.core.$ZodRegistry<{ id: string }> {
@@ -263,9 +265,9 @@ function componentSchemas(
   schemas: Readonly<Record<string, z.ZodType>>,
   direction: Direction,
 ): Record<string, JsonSchema> {
-  const made = z.toJSONSchema(registries[direction], { io: direction, uri: (id) => `#/components/schemas/${id}` });
+  const converted = z.toJSONSchema(registries[direction], { io: direction, uri: (id) => `#/components/schemas/${id}` });
   const result: Record<string, JsonSchema> = {};
-  for (const id of Object.keys(schemas)) result[id] = plain(made.schemas[id]);
+  for (const id of Object.keys(schemas)) result[id] = withoutIds(converted.schemas[id]);
   return result;
 }
 
@@ -274,19 +276,20 @@ function schemaOf(schema: z.core.$ZodType, direction: Direction): JsonSchema {
   const metadata = registries[direction];
   if (metadata.has(schema)) return { $ref: `#/components/schemas/${metadata.get(schema)?.id}` };
   // zod converts every schema of a registry, so this temporary registry gets only the named schemas that `schema` uses.
-  const wrapper = z.registry<{ id: string }>();
+  const usedSchemas = z.registry<{ id: string }>();
   const include = ({ zodSchema }: { readonly zodSchema: z.core.$ZodType }): void => {
     const name = metadata.has(zodSchema) ? metadata.get(zodSchema) : undefined;
-    if (name !== undefined) wrapper.add(zodSchema, name);
+    if (name !== undefined) usedSchemas.add(zodSchema, name);
   };
+  // This first conversion only visits the nested schemas, to collect the named ones.
   z.toJSONSchema(schema, { io: direction, override: include });
-  wrapper.add(schema, { id: 'it' });
-  const made = z.toJSONSchema(wrapper, { io: direction, uri: (id) => `#/components/schemas/${id}` });
-  return plain(made.schemas['it']);
+  usedSchemas.add(schema, { id: 'it' });
+  const converted = z.toJSONSchema(usedSchemas, { io: direction, uri: (id) => `#/components/schemas/${id}` });
+  return withoutIds(converted.schemas['it']);
 }
 
 /** Removes the fields that only a stand-alone schema needs. */
-function plain(schema: unknown): JsonSchema {
+function withoutIds(schema: unknown): JsonSchema {
   if (typeof schema !== 'object' || schema === null) return {};
   const { $schema: _schema, $id: _id, id: _name, ...rest } = schema as Record<string, unknown>;
   return rest;

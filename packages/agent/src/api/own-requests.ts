@@ -14,7 +14,7 @@ import type { ApiServer } from './server.ts';
  * Time limit in ms for the answer, which waits for the Raft log. The follow repeats a request that may not have
  * arrived.
  */
-const ANSWER_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 
 /** Sends a request through `accept`. Resolves with whether it has changed anything. Rejects with its error. */
 export async function sendOwnRequest(
@@ -25,6 +25,8 @@ export async function sendOwnRequest(
   const { operation, name = '', body, follow, commit, isDryRun } = request;
   const { method, path } = ROUTES[operation];
   const [clientEnd, serverEnd] = duplexPair();
+  // The request runs with the follow's own key. The stamp names the Git commit, and the version of the follow (`seen`)
+  // that the request was made for.
   accept(serverEnd, {
     via: 'socket',
     follow: { key: follow.key.id, stamp: { commit, follow: { name: follow.name, seen: follow.modifiedIndex } } },
@@ -36,7 +38,7 @@ export async function sendOwnRequest(
         createConnection: () => clientEnd,
         method,
         path: `${path.replace(':name', name)}${isDryRun ? '?dryRun=true' : ''}`,
-        headers: { host: 'n3x', 'content-type': 'application/json', [TIMEOUT_HEADER]: String(ANSWER_MS) },
+        headers: { host: 'n3x', 'content-type': 'application/json', [TIMEOUT_HEADER]: String(REQUEST_TIMEOUT_MS) },
         signal,
       });
       outgoing.once('response', resolve).on('error', reject).end(JSON.stringify(body));

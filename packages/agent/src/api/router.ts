@@ -75,6 +75,7 @@ export interface RouterContext {
   readonly endings: Set<() => void>;
 }
 
+/** The operations that answer with a stream or an upgrade, not with one JSON document. */
 type StreamId =
   | 'getAudit'
   | 'getLocalAuditProof'
@@ -158,12 +159,18 @@ export function endpoints(context: RouterContext): Endpoint[] {
     streamEndpoint(backend, 'getRolloutLog', (call) => serveStream(call, context, getRolloutLog)),
     streamEndpoint(backend, 'getVmLogs', (call) => serveStream(call, context, getVmLogs)),
     streamEndpoint(backend, 'getVmExport', (call) => serveStream(call, context, getVmExport)),
-    streamEndpoint(backend, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create')),
-    streamEndpoint(backend, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import')),
+    streamEndpoint(backend, 'openImageUpload', async () =>
+      refuseWithoutUpgrade('an upload', UPLOAD_UPGRADE, 'image create'),
+    ),
+    streamEndpoint(backend, 'openVmImport', async () => refuseWithoutUpgrade('an import', IMPORT_UPGRADE, 'vm import')),
     streamEndpoint(backend, 'watch', (call) => watch(call, context)),
-    streamEndpoint(backend, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console')),
-    streamEndpoint(backend, 'openVmScreen', async () => refusePlain('a VNC console', SCREEN_UPGRADE, 'vm screen')),
-    streamEndpoint(backend, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel')),
+    streamEndpoint(backend, 'openVmConsole', async () =>
+      refuseWithoutUpgrade('a console', CONSOLE_UPGRADE, 'vm console'),
+    ),
+    streamEndpoint(backend, 'openVmScreen', async () =>
+      refuseWithoutUpgrade('a VNC console', SCREEN_UPGRADE, 'vm screen'),
+    ),
+    streamEndpoint(backend, 'openVmTunnel', async () => refuseWithoutUpgrade('a tunnel', TUNNEL_UPGRADE, 'vm tunnel')),
     openApi(backend),
   ];
 }
@@ -188,21 +195,24 @@ async function openApiText(version: string): Promise<string> {
 function jsonEndpoint<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint {
   const route: Route = ROUTES[id];
   const handler: JsonHandler<Id> = JSON_HANDLERS[id];
-  const created = route.answer.type === 'json' && route.answer.created === true;
+  const mayCreate = route.answer.type === 'json' && route.answer.created === true;
+  // A route that reveals secret data must be in the audit log before it answers.
   const reveals = route.access.action === 'reveal';
   const answer: Endpoint['answer'] = async (request, reply) => {
     const call = readCall(backend, request, reply, id, route);
     if (reveals) await call.caller.record();
-    const own = await handler(call);
+    const handlerResult = await handler(call);
     const dryRun = call.dryRun && { events: call.dryRun.eventsFor(call.caller) };
-    const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, own) : own);
-    const status = created && !dryRun && isNew(result) ? 201 : 200;
+    // `shown` removes the names of VMs that the caller may not see.
+    const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, handlerResult) : handlerResult);
+    const status = mayCreate && !dryRun && isNew(result) ? 201 : 200;
     if (!isLargeList(result)) reply.send(status, JSON_TYPE, JSON.stringify(result));
     else await pipeline(listText(result), reply.begin(status, JSON_TYPE)).catch(() => reply.raw.destroy());
   };
   return { route, answer };
 }
 
+/** Whether an answer reports a new object: by its field `created`, or else by `changed`. */
 function isNew(result: unknown): boolean {
   if (typeof result !== 'object' || result === null) return false;
   return 'created' in result ? result.created === true : 'changed' in result && result.changed === true;
@@ -213,7 +223,8 @@ function streamEndpoint<Id extends StreamId>(backend: ApiBackend, id: Id, handle
   const answer: Endpoint['answer'] = async (request, reply) => {
     const call = readCall(backend, request, reply, id, route);
     if (request.raw.method === 'HEAD') {
-      // Do not begin the stream itself, since it may never end.
+      // Do not begin the stream itself, since it may never end. The handler of an upgrade route only throws its
+      // refusal, and `stateNow` throws if this host has no cluster.
       if (route.answer.type === 'upgrade') await handler(call);
       call.stateNow();
       reply.begin(200, streamType(route)).end();
@@ -248,13 +259,14 @@ function readCall<Id extends OperationId>(
   route: Route,
 ): Call<Id> {
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
-  const [dryRun, asked] = splitDryRun(route, request.query);
-  const query = route.query === undefined ? noQuery(asked) : readInput(route.query, asked);
-  const written = normalizedBody(backend, id, request.body, params?.['name']);
-  if (route.privateBody !== undefined && route.body?.safeParse(written).success !== true) {
+  const [dryRun, rawQuery] = splitDryRun(route, request.query);
+  const query = route.query === undefined ? noQuery(rawQuery) : readInput(route.query, rawQuery);
+  const rawBody = normalizedBody(backend, id, request.body, params?.['name']);
+  // This route's body holds a secret. Its fixed message replaces the validation errors, which could quote the body.
+  if (route.privateBody !== undefined && route.body?.safeParse(rawBody).success !== true) {
     throw new N3xError('N3X_INVALID', route.privateBody);
   }
-  const body = route.body === undefined ? noBody(request) : readInput(route.body, written ?? {});
+  const body = route.body === undefined ? noBody(request) : readInput(route.body, rawBody ?? {});
   const caller = callerOf(request.raw);
   const access = id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access;
   caller.admit(access, { params, query, body }, route.path);
@@ -302,6 +314,7 @@ async function serveStream<Id extends StreamId>(
 }
 
 async function watch(call: Call<'watch'>, { backend, endings, watch: limits }: RouterContext): Promise<void> {
+  // Throws if this host has no cluster.
   call.stateNow();
   const { raw } = call.reply;
   const end = startWatch(backend, raw, call.query, limits, call.caller);
@@ -315,7 +328,7 @@ async function watch(call: Call<'watch'>, { backend, endings, watch: limits }: R
 }
 
 /** Refuses a request without the required upgrade. */
-function refusePlain(what: string, protocol: string, verb: string): never {
+function refuseWithoutUpgrade(what: string, protocol: string, verb: string): never {
   throw new N3xError(
     'N3X_INVALID',
     `${what} needs the headers "connection: upgrade" and "upgrade: ${protocol}": \`n3xctl ${verb}\` sends them`,
@@ -332,11 +345,11 @@ export function unknownRoute(method: string, url: string): { error: N3xError; al
     const error = new N3xError('N3X_INVALID', `${method} is not allowed on ${path}: use ${allowed.join(', ')}`);
     return { error, allow };
   }
-  const shown = path.length <= 100 ? path : `${path.slice(0, 97)}...`;
+  const shortPath = path.length <= 100 ? path : `${path.slice(0, 97)}...`;
   const near = nearest(path, new Set(routes.map((route) => route.path)));
   const hint = near === undefined ? 'GET /openapi.json lists all routes' : `did you mean ${near}?`;
   return {
-    error: new N3xError('N3X_NOT_FOUND', `${method} ${shown} is not a route of this API: ${hint}`),
+    error: new N3xError('N3X_NOT_FOUND', `${method} ${shortPath} is not a route of this API: ${hint}`),
     allow: null,
   };
 }

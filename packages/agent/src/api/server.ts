@@ -44,6 +44,7 @@ export interface ApiServerOptions {
   readonly sockets?: readonly UserSocket[];
   /** Whether a lower-case DNS name belongs to this host. */
   readonly hasName?: (name: string) => boolean;
+  /** Overrides the limits on what callers may have open at the same time. */
   readonly budgets?: Partial<typeof BUDGETS>;
   /** Time limit in ms for a request to arrive completely. */
   readonly arrivalMs?: number;
@@ -66,7 +67,8 @@ export interface ApiServer {
 /** Starts the server. Rejects with `N3X_CONFIG` when the socket cannot be created. */
 export async function startApiServer(options: ApiServerOptions): Promise<ApiServer> {
   const { backend, journal } = options;
-  const open = new Set<Duplex>();
+  const connections = new Set<Duplex>();
+  // Functions that each end one open stream, for closing the server.
   const endings = new Set<() => void>();
   const authenticator = new Authenticator(backend, journal, options.requestsPerSecond);
   const { arrivalMs = REQUEST_ARRIVAL_MS, hasName = () => false } = options;
@@ -87,7 +89,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   });
   server.on('request', (request, response) => dispatcher.take(request, response));
   // Without this listener, Node asks for the body before the key is checked.
-  server.on('checkContinue', (request, response) => dispatcher.takeWaiting(request, response));
+  server.on('checkContinue', (request, response) => dispatcher.dispatchExpectingContinue(request, response));
   server.on('clientError', (error, socket) => {
     if (!socket.writable || socket.destroyed) return void socket.destroy();
     // The client may never close its side.
@@ -96,8 +98,8 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   });
   server.on('connection', (socket: Duplex) => {
     if (!admission.connect(socket)) return void socket.destroy();
-    open.add(socket);
-    socket.once('close', () => open.delete(socket));
+    connections.add(socket);
+    socket.once('close', () => connections.delete(socket));
   });
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     const kind = upgradeOf(request, UPGRADES);
@@ -105,7 +107,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
     const end = (): void => void socket.destroy();
     endings.add(end);
     socket.once('close', () => endings.delete(end));
-    const enter = async (asked: IncomingMessage, route: Route) => await admission.enter(asked, route, socket);
+    const enter = async (incoming: IncomingMessage, route: Route) => await admission.enter(incoming, route, socket);
     const context = { backend, journal, enter };
     if (kind !== undefined) return void answerUpgrade(context, kind, request, socket, head);
     socket.on('error', end);
@@ -125,12 +127,12 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
         stream.destroy();
         return;
       }
-      admission.cameThrough(stream, entrance);
+      admission.setEntrance(stream, entrance);
       server.emit('connection', stream);
     },
     close: () => {
       for (const one of extraServers.splice(0)) one.close();
-      closing ??= close(server, open, endings, options.closeGraceMs ?? 2_000);
+      closing ??= close(server, connections, endings, options.closeGraceMs ?? 2_000);
       return closing;
     },
   };
@@ -150,7 +152,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
 /** Closes everything in order: new connections, streams, idle connections and, after the grace period, all others. */
 async function close(
   server: HttpServer,
-  open: ReadonlySet<Duplex>,
+  connections: ReadonlySet<Duplex>,
   endings: ReadonlySet<() => void>,
   graceMs: number,
 ): Promise<void> {
@@ -158,9 +160,12 @@ async function close(
   for (const end of [...endings]) end();
   server.closeIdleConnections();
   const timer = setTimeout(() => {
-    for (const stream of [...open]) stream.destroy();
+    for (const stream of [...connections]) stream.destroy();
   }, graceMs);
   // The HTTP server waits only for the connections of the main socket.
-  await Promise.all([closed, ...[...open].map((stream) => new Promise((resolve) => stream.once('close', resolve)))]);
+  await Promise.all([
+    closed,
+    ...[...connections].map((stream) => new Promise((resolve) => stream.once('close', resolve))),
+  ]);
   clearTimeout(timer);
 }

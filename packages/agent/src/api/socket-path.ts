@@ -70,6 +70,7 @@ async function removeDeadSocket(path: string, setting: string): Promise<void> {
   }
   if (await isListening(path)) {
     const message = `${setting}: another process answers at ${path}: stop it or choose another path`;
+    // `mayPass` marks the error as temporary: a later start of n3xd may succeed.
     throw new N3xError('N3X_CONFIG', message, { details: { mayPass: true } });
   }
   await unlink(path);

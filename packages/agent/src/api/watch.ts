@@ -29,7 +29,9 @@ export const WATCH_LIMITS: WatchLimits = { bufferMax: 4_194_304, bookmarkMs: 10_
 
 /** The changes that a client wants to see. */
 export interface WatchQuery {
+  /** Send the changes after this log index. Default: from now on. */
   readonly from?: number | undefined;
+  /** Kinds of objects, separated by commas. */
   readonly kinds?: string | undefined;
   readonly name?: string | undefined;
   readonly project?: string | undefined;
@@ -53,7 +55,7 @@ export function startWatch(
 ): () => void {
   const from = query.from ?? backend.state()?.index ?? 0;
   const backlog = backend.changesSince(from);
-  if (backlog === null) throw compacted(`changes after index ${from} are no longer kept`);
+  if (backlog === null) throw compactedError(`changes after index ${from} are no longer kept`);
   const watch = new Watch(backend, response, query, limits, from, backlog, caller);
   // The guard subscribes first, so that it sees a revocation before the watch sends anything that came with it.
   caller.guard(response, (why) => watch.end(why.toBody()));
@@ -61,7 +63,7 @@ export function startWatch(
   return () => watch.end(null);
 }
 
-function compacted(what: string): N3xError {
+function compactedError(what: string): N3xError {
   return new N3xError('N3X_COMPACTED', `${what}: list again and watch from the index of that list`);
 }
 
@@ -76,16 +78,17 @@ class Watch {
   readonly #from: number;
   readonly #caller: Caller;
   /** Tracks when each project was created, to hide the changes of an earlier project with the same name. */
-  readonly #births = new ProjectBirths();
+  readonly #projectCreations = new ProjectBirths();
   /** Changes from before the start. They are sent at the reader's speed and not copied. */
   #backlog: Iterator<ObjectChange> | null;
   /** Later lines that have not been passed to the socket yet. */
   #queue: string[] = [];
   #queuedLength = 0;
+  /** Whether the socket's buffer is full, until its next `drain`. */
   #blocked = false;
   #ended = false;
   #unsubscribe: () => void = () => undefined;
-  #bookmarks: NodeJS.Timeout | undefined;
+  #bookmarkTimer: NodeJS.Timeout | undefined;
 
   constructor(
     backend: ApiBackend,
@@ -97,7 +100,7 @@ class Watch {
     caller: Caller,
   ) {
     this.#caller = caller;
-    if (!caller.isSocket) for (const change of backlog) this.#births.note(change);
+    if (!caller.isSocket) for (const change of backlog) this.#projectCreations.note(change);
     this.#backend = backend;
     this.#response = response;
     this.#limits = limits;
@@ -116,23 +119,23 @@ class Watch {
     });
     this.#response.on('drain', () => {
       this.#blocked = false;
-      this.#pump();
+      this.#writePending();
     });
     this.#response.once('close', () => this.end(null));
     this.#unsubscribe = this.#backend.subscribe({
       changed: (changes) => this.#changed(changes),
-      reset: () => this.end(compacted('the state of this host was replaced by a snapshot').toBody()),
+      reset: () => this.end(compactedError('the state of this host was replaced by a snapshot').toBody()),
     });
     // The first bookmark tells the reader that the watch works, and its starting index.
     this.#bookmark();
-    this.#bookmarks = setInterval(() => {
+    this.#bookmarkTimer = setInterval(() => {
       this.#bookmark();
-      if (this.#isAhead) this.#checkStart();
+      if (this.#startsInFuture) this.#checkStart();
     }, this.#limits.bookmarkMs);
-    this.#bookmarks.unref();
+    this.#bookmarkTimer.unref();
   }
 
-  get #isAhead(): boolean {
+  get #startsInFuture(): boolean {
     return this.#from > (this.#backend.state()?.index ?? this.#from);
   }
 
@@ -143,7 +146,7 @@ class Watch {
   #checkStart(): void {
     const timeoutMs = this.#limits.bookmarkMs;
     this.#backend.readBarrier({ timeoutMs, signal: AbortSignal.timeout(timeoutMs) }).then(
-      () => this.#isAhead && this.end(compacted(`this cluster has no index ${this.#from}`).toBody()),
+      () => this.#startsInFuture && this.end(compactedError(`this cluster has no index ${this.#from}`).toBody()),
       // Without a quorum nobody can tell. The next bookmark asks again.
       () => undefined,
     );
@@ -154,7 +157,7 @@ class Watch {
     if (this.#ended) return;
     this.#ended = true;
     this.#unsubscribe();
-    clearInterval(this.#bookmarks);
+    clearInterval(this.#bookmarkTimer);
     this.#queue = [];
     this.#backlog = null;
     if (reason !== null) this.#response.write(lineText({ type: 'error', error: reason }));
@@ -166,11 +169,11 @@ class Watch {
 
   #changed(changes: readonly ObjectChange[]): void {
     for (const change of changes) {
-      this.#births.note(change);
-      if (change.index > this.#from && this.#wanted(change)) this.#enqueue(this.#lineOf(change));
+      this.#projectCreations.note(change);
+      if (change.index > this.#from && this.#shouldSend(change)) this.#enqueue(this.#lineOf(change));
       if (this.#ended) return;
     }
-    this.#pump();
+    this.#writePending();
   }
 
   #bookmark(): void {
@@ -180,7 +183,7 @@ class Watch {
       return;
     }
     this.#enqueue(lineText({ type: 'bookmark', index: Math.max(index, this.#from) }));
-    if (!this.#ended) this.#pump();
+    if (!this.#ended) this.#writePending();
   }
 
   #enqueue(line: string): void {
@@ -192,7 +195,7 @@ class Watch {
   }
 
   /** Passes lines to the socket until it asks to wait. */
-  #pump(): void {
+  #writePending(): void {
     while (!this.#blocked && !this.#ended) {
       const line = this.#next();
       if (line === null) return;
@@ -208,7 +211,7 @@ class Watch {
     while (this.#backlog !== null) {
       const step = this.#backlog.next();
       if (step.done === true) this.#backlog = null;
-      else if (this.#wanted(step.value)) return this.#lineOf(step.value);
+      else if (this.#shouldSend(step.value)) return this.#lineOf(step.value);
     }
     if (this.#queue.length === 0) return null;
     const lines = this.#queue.join('');
@@ -217,9 +220,10 @@ class Watch {
     return lines;
   }
 
-  #wanted(change: ObjectChange): boolean {
+  /** Whether a change matches the query, and the caller may see it. */
+  #shouldSend(change: ObjectChange): boolean {
     if (this.#kinds !== null && !this.#kinds.has(change.kind)) return false;
-    if (!this.#caller.isSocket && !this.#sees(change)) return false;
+    if (!this.#caller.isSocket && !this.#maySee(change)) return false;
     if (this.#project !== undefined && this.#projectOf(change) !== this.#project) return false;
     if (this.#name === undefined) return true;
     // Events match by their subject, since nobody knows an event's name in advance.
@@ -227,34 +231,41 @@ class Watch {
   }
 
   #projectOf({ name, object, before }: ObjectChange): string | undefined {
-    const known = object ?? before ?? undefined;
-    if (known === undefined) return undefined;
-    if (known.kind === 'volume') return projectOf(known.formerVm);
-    if (known.kind === 'snapshot') return projectOf(known.vm);
-    const about = known.kind === 'event' ? known.about : { kind: known.kind, name };
+    const subject = object ?? before ?? undefined;
+    if (subject === undefined) return undefined;
+    if (subject.kind === 'volume') return projectOf(subject.formerVm);
+    if (subject.kind === 'snapshot') return projectOf(subject.vm);
+    const about = subject.kind === 'event' ? subject.about : { kind: subject.kind, name };
     return projectOfObject(this.#backend.state(), about.kind, about.name);
   }
 
-  #sees(change: ObjectChange): boolean {
+  /**
+   * Whether the caller may see a change. An event counts as the kind of object that it is about, and a removed event is
+   * hidden.
+   */
+  #maySee(change: ObjectChange): boolean {
     const { kind, object, index } = change;
-    const about = object?.kind === 'event' ? object.about.kind : kind;
-    return about !== 'event' && this.#births.shows(this.#caller, about, this.#projectOf(change), index);
+    const subjectKind = object?.kind === 'event' ? object.about.kind : kind;
+    return (
+      subjectKind !== 'event' && this.#projectCreations.shows(this.#caller, subjectKind, this.#projectOf(change), index)
+    );
   }
 
+  /** Formats a change, without the names of VMs that the caller may not see. */
   #lineOf(change: ObjectChange): string {
-    const line = this.#wholeLineOf(change);
+    const line = this.#unredactedLineOf(change);
     return this.#caller.seesAllVms ? line : `${JSON.stringify(this.#caller.shown(JSON.parse(line)))}\n`;
   }
 
   /** Formats a change without hiding anything from the caller. */
-  #wholeLineOf(change: ObjectChange): string {
+  #unredactedLineOf(change: ObjectChange): string {
     const { index, kind, name, object } = change;
     const state = this.#backend.state();
     if (this.#isBrief && object?.kind === 'vm' && state !== null) {
       return lineText({ type: 'changed', index, kind, name, object: vmBrief(state, object) });
     }
-    const made = lineCache.get(change);
-    if (made !== undefined) return made;
+    const cached = lineCache.get(change);
+    if (cached !== undefined) return cached;
     let line: string;
     if (object === null || state === null) line = lineText({ type: 'removed', index, kind, name });
     else {

@@ -15,7 +15,7 @@ import { UPLOAD } from './handlers/images.ts';
 import { failureOf, type GuestStreams, openUpgrade, refuse, type UpgradeContext } from './handlers/upgrade.ts';
 
 /** Time in ms for which the files stay in memory. */
-const KEPT_MS = 60_000;
+const CACHE_MS = 60_000;
 const KINDS = { openVmConsole: CONSOLE, openVmScreen: SCREEN, openImageUpload: UPLOAD };
 
 let site: Promise<Site> | undefined;
@@ -30,7 +30,7 @@ export async function answerFile(request: IncomingMessage, response: ServerRespo
     site = readPage().then((page) => new Site(page));
     setTimeout(() => {
       site = undefined;
-    }, KEPT_MS).unref();
+    }, CACHE_MS).unref();
   }
   await (await site).answer(pathOf(request), request, response);
 }
@@ -39,7 +39,11 @@ export async function answerFile(request: IncomingMessage, response: ServerRespo
  * Opens the streams that a WebSocket is bridged to: a console, a VNC console or an upload. They are cut when the caller
  * loses access.
  */
-async function openFarEnd({ backend }: UpgradeContext, request: IncomingMessage, gone: AbortSignal): Promise<FarEnd> {
+async function openFarEnd(
+  { backend }: UpgradeContext,
+  request: IncomingMessage,
+  disconnected: AbortSignal,
+): Promise<FarEnd> {
   const denied = new AbortController();
   let opened: GuestStreams | undefined;
   const cut = (): void => {
@@ -47,7 +51,7 @@ async function openFarEnd({ backend }: UpgradeContext, request: IncomingMessage,
     opened?.input?.destroy();
   };
   const kind = KINDS[bridgedAt(pathOf(request))];
-  opened = await openUpgrade(backend, kind, request, gone, ({ code, message }) => {
+  opened = await openUpgrade(backend, kind, request, disconnected, ({ code, message }) => {
     denied.abort(new N3xError(code, `your access has ended: ${message}`));
     cut();
   });
@@ -64,9 +68,11 @@ export async function answerWebSocket(
 ): Promise<void> {
   const failed = (error: unknown) => failureOf(context, request, error, 'WebSocket');
   try {
+    // A browser cannot set this header on a WebSocket. Copy the key there, where the API's own checks look for it.
     request.headers.authorization = `Bearer ${tokenOf(request)}`;
     const entered = context.enter(request, ROUTES[bridgedAt(pathOf(request))]);
-    // A page can read an error only from an open WebSocket. Unauthenticated clients do not get one.
+    // A page can read an error only from an open WebSocket. So an authenticated caller who is refused still gets one,
+    // with the error. Other clients are refused here.
     await entered.catch((error: unknown) => {
       if (knownCaller(request) === undefined) throw error;
     });

@@ -24,7 +24,7 @@ export type SeriesName = (typeof SERIES)[number];
 
 /** Each series has its own share of the size limit, so that a flood in one cannot push out another. */
 const SHARES = { changes: 0.8, access: 0.1, refusals: 0.1 };
-const PRUNE_MS = 3_600_000;
+const PRUNE_INTERVAL_MS = 3_600_000;
 /** journald drops the messages of a service that sends too many. Unauthenticated clients must not be able to cause that. */
 const REFUSALS_IN_JOURNAL_PER_SECOND = 20;
 /** Actions that leave no other trace, and so are refused if their line cannot be written. */
@@ -46,7 +46,7 @@ export class AuditLog {
   readonly #access: LocalRecorder;
   readonly #refusals: LocalRecorder;
   readonly #refusalRateLimit = new RateLimit(REFUSALS_IN_JOURNAL_PER_SECOND, 1000);
-  readonly #pruning = setInterval(() => void this.prune(), PRUNE_MS).unref();
+  readonly #pruning = setInterval(() => void this.prune(), PRUNE_INTERVAL_MS).unref();
   #changes: ChangeRecorder | undefined;
 
   constructor(config: AgentConfig['audit'], host: () => string, journal: AuditJournal, nowMs = Date.now) {
@@ -68,15 +68,18 @@ export class AuditLog {
     this.#refusals = new LocalRecorder(this.series.refusals, host, journal);
   }
 
-  /** Why lines cannot be written, as a sentence without its subject; undefined while they can. */
+  /**
+   * Why lines cannot be written, as words that follow the host's name ("cannot write its audit log ..."); undefined
+   * while they can.
+   */
   get failure(): string | undefined {
     return this.#changes?.batches.failure ?? this.#access.batches.failure ?? this.#refusals.batches.failure;
   }
 
   /** Starts recording the changes of the cluster that this host belongs to. The caller closes the returned recorder. */
   async record(parts: Pick<RecorderParts, 'store' | 'clusterId' | 'stored'>): Promise<ChangeRecorder> {
-    const own = { series: this.series.changes, journal: this.#journal, host: this.#host() };
-    this.#changes = new ChangeRecorder({ ...parts, ...own, publish: (lines) => this.#publish(lines) });
+    const ownParts = { series: this.series.changes, journal: this.#journal, host: this.#host() };
+    this.#changes = new ChangeRecorder({ ...parts, ...ownParts, publish: (lines) => this.#publish(lines) });
     await this.#changes.flush(0);
     void this.prune();
     return this.#changes;
@@ -90,6 +93,8 @@ export class AuditLog {
     const { decision: outcome, principal, ...facts } = note;
     const host = this.#host();
     const line: AuditLine = { v: 1, time: timeText(Date.now()), type: 'access', host, principal, ...facts, outcome };
+    // Three cases follow. A refusal is queued, and reaches the journal only within its rate limit. An ordinary access
+    // is written if the disk works. An action that needs its line is refused unless the line is durable.
     if (outcome === 'refused') {
       this.#refusals.add(line);
       if (!this.#refusalRateLimit.take('', performance.now())) return;

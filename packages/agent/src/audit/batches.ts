@@ -8,18 +8,19 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 
 /** Maximum number of lines of one series that wait in memory. */
 export const WAITING_MAX = 20_000;
-/** Delays in ms: how long a line waits to be batched with others, and how long a failed write waits for its retry. */
-const LINGER_MS = 200;
+/** Time in ms for which a line waits to be batched with others. */
+const BATCH_DELAY_MS = 200;
+/** Time in ms before a failed write is retried. */
 const RETRY_MS = 2_000;
 /** Time limit in ms for waiting on a write. After it, callers continue and the write is reported as failed. */
 const WRITE_TIMEOUT_MS = 5_000;
-/** Time in ms between two complaints in the journal. */
-const COMPLAINT_MS = 60_000;
+/** Minimum time in ms between two journal messages about a failing write. */
+const FAILURE_LOG_INTERVAL_MS = 60_000;
 /**
  * Event loop utilisation above which a late write is blamed on the load, not on the disk. Each step of a write needs a
  * turn of the loop.
  */
-const OVERLOADED = 0.9;
+const OVERLOAD_UTILISATION = 0.9;
 
 /** The text of a line. It is printable ASCII, whatever users have written. */
 export function lineText(line: AuditLine | AuditedChange): string {
@@ -33,22 +34,25 @@ export function lineText(line: AuditLine | AuditedChange): string {
 /** Caches the last formatted time, because all proposals of one tick share their time. */
 let lastTime = { atMs: Number.NaN, text: '' };
 
-/** Formats a time for an audit line. Any number is accepted, because it may come from another host. */
+/**
+ * Formats a time for an audit line. It may come from another host, so any number is accepted: one outside the range of
+ * `Date` counts as 0.
+ */
 export function timeText(atMs: number): string {
   if (atMs !== lastTime.atMs) lastTime = { atMs, text: new Date(Math.abs(atMs) <= 8.64e15 ? atMs : 0).toISOString() };
   return lastTime.text;
 }
 
-/** Runs one write at a time. */
+/** Batches the writes of one series of audit lines, and runs one write at a time. */
 export class Batches {
   readonly #write: () => Promise<void>;
   readonly #journal: Pick<JournalPort, 'log'>;
   #running: Promise<void> = Promise.resolve();
-  /** The write that has not begun yet. */
+  /** The write that has not begun yet. All callers share it until it begins. */
   #next: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #failure: string | undefined;
-  #complainedAtMs = Number.NEGATIVE_INFINITY;
+  #failureLoggedAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   /** `write` writes everything that waits. If it rejects, the lines must still be waiting. */
@@ -63,7 +67,7 @@ export class Batches {
   }
 
   /** Schedules a write after `delayMs`, unless a write is already scheduled. */
-  soon(delayMs = LINGER_MS): void {
+  soon(delayMs = BATCH_DELAY_MS): void {
     this.#timer ??= setTimeout(() => void this.now(), delayMs).unref();
   }
 
@@ -73,15 +77,15 @@ export class Batches {
     this.#timer = undefined;
     if (this.#isClosed) return Promise.resolve();
     this.#next ??= new Promise((resolve) => {
-      const began = performance.eventLoopUtilization();
-      const patience = setTimeout(() => {
-        this.#timedOut(performance.eventLoopUtilization(began).utilization);
+      const utilisationAtStart = performance.eventLoopUtilization();
+      const timeout = setTimeout(() => {
+        this.#timedOut(performance.eventLoopUtilization(utilisationAtStart).utilization);
         resolve();
       }, WRITE_TIMEOUT_MS);
       this.#running = this.#running.then(async () => {
         this.#next = undefined;
         await this.#attempt();
-        clearTimeout(patience);
+        clearTimeout(timeout);
         resolve();
       });
     });
@@ -101,24 +105,25 @@ export class Batches {
       if (this.#failure !== undefined) this.#journal.log('info', 'audit.writable', {});
       this.#failure = undefined;
     } catch (error) {
-      this.#failed(describeError(error), 'free some space or repair the disk');
+      this.#recordFailure(describeError(error), 'free some space or repair the disk');
       this.soon(RETRY_MS);
     }
   }
 
   #timedOut(utilization: number): void {
-    if (utilization > OVERLOADED) this.#failed('n3xd gets too little processor time', 'reduce the load on this host');
+    if (utilization > OVERLOAD_UTILISATION)
+      this.#recordFailure('n3xd gets too little processor time', 'reduce the load on this host');
     else
-      this.#failed(
+      this.#recordFailure(
         `the disk did not answer within ${WRITE_TIMEOUT_MS / 1000} s`,
         'reduce the load on the disk, or repair it',
       );
   }
 
-  #failed(why: string, advice: string): void {
+  #recordFailure(why: string, advice: string): void {
     this.#failure = `cannot write its audit log (${why.slice(0, 300)}): ${advice}`;
-    if (performance.now() - this.#complainedAtMs < COMPLAINT_MS) return;
-    this.#complainedAtMs = performance.now();
+    if (performance.now() - this.#failureLoggedAtMs < FAILURE_LOG_INTERVAL_MS) return;
+    this.#failureLoggedAtMs = performance.now();
     this.#journal.log('error', 'audit.unwritable', { message: `this host ${this.#failure}` });
   }
 }

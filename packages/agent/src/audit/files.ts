@@ -24,7 +24,7 @@ const HEAD_BYTES = 512;
 /** Maximum number of bytes that are read from a file. n3xd never writes one of this size. */
 const FILE_BYTES_MAX = 32 * 1_048_576;
 const SEGMENT = /^(\d{8})-(\d{4}-\d\d-\d\d)(?:-([0-9a-f]+))?$/;
-const WRITING = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
+const WRITE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
 
 const count = z.int().min(0);
 const headSchema = z.object({
@@ -45,15 +45,16 @@ const headSchema = z.object({
 /** Where a series begins and ends. */
 export type Head = Readonly<z.infer<typeof headSchema>>;
 
-const ORIGIN = '0'.repeat(64);
+/** The hash at which every chain starts. */
+const INITIAL_HASH = '0'.repeat(64);
 /** The head of a series without lines. */
 export const EMPTY_HEAD: Head = {
   first: 1,
-  start: ORIGIN,
+  start: INITIAL_HASH,
   segment: null,
   bytes: 0,
   chainBytes: 0,
-  chain: ORIGIN,
+  chain: INITIAL_HASH,
   last: 0,
   cluster: '',
   through: 0,
@@ -104,7 +105,7 @@ export async function readRows(path: string, from = 0, to = FILE_BYTES_MAX): Pro
   return rows;
 }
 
-/** A row of a chain file. */
+/** Parses a row of a chain file. A missing or damaged row gives index 0 and an empty hash. */
 export function parseRow(row = ''): { index: number; chain: string } {
   const [, index = 0, chain = ''] = /^(\d{1,15}) ([0-9a-f]{64})$/.exec(row) ?? [];
   return { index: Number(index), chain };
@@ -132,11 +133,15 @@ export async function readHead(directory: string): Promise<Head> {
 
 /** Overwrites the head. It is durable when this resolves. */
 export function writeHead(directory: string, head: Head): Promise<void> {
-  return writeDurably(join(directory, 'head'), `${JSON.stringify(head).padEnd(HEAD_BYTES - 1)}\n`, WRITING);
+  return writeDurably(join(directory, 'head'), `${JSON.stringify(head).padEnd(HEAD_BYTES - 1)}\n`, WRITE_FLAGS);
 }
 
 /** Writes to a file and syncs it to disk. Appends, unless `flags` say otherwise. */
-export async function writeDurably(path: string, text: string, flags = WRITING | constants.O_APPEND): Promise<void> {
+export async function writeDurably(
+  path: string,
+  text: string,
+  flags = WRITE_FLAGS | constants.O_APPEND,
+): Promise<void> {
   await using file = await open(path, flags, 0o600);
   await file.writeFile(text);
   await file.datasync();

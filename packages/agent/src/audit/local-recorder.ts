@@ -10,7 +10,8 @@ export class LocalRecorder {
   readonly #series: Series;
   readonly #host: () => string;
   readonly #waiting = new Set<Row>();
-  #lost = 0;
+  /** The number of dropped lines that no `lost` line has reported yet. */
+  #lostCount = 0;
 
   constructor(series: Series, host: () => string, journal: Pick<JournalPort, 'log'>) {
     this.#series = series;
@@ -21,7 +22,7 @@ export class LocalRecorder {
   /** Queues the line for the next batch. If the queue is full, the line is dropped and counted as lost. */
   add(line: AuditLine): void {
     if (this.#waiting.size < WAITING_MAX) this.#waiting.add({ index: 0, text: lineText(line) });
-    else this.#lost += 1;
+    else this.#lostCount += 1;
     this.batches.soon();
   }
 
@@ -30,18 +31,19 @@ export class LocalRecorder {
     const row = { index: 0, text: lineText(line) };
     this.#waiting.add(row);
     await this.batches.now();
+    // A successful write has removed the row from the queue already.
     return !this.#waiting.delete(row);
   }
 
   async #writeWaiting(): Promise<void> {
     const rows = [...this.#waiting];
-    const count = this.#lost;
+    const count = this.#lostCount;
     if (count > 0) {
       const text = lineText({ v: 1, time: timeText(Date.now()), type: 'lost', host: this.#host(), count });
       rows.push({ index: 0, text });
     }
     if (rows.length > 0) await this.#series.append(rows);
     for (const row of rows) this.#waiting.delete(row);
-    this.#lost -= count;
+    this.#lostCount -= count;
   }
 }

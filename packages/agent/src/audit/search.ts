@@ -1,4 +1,7 @@
-/** Finds lines in the audit log of this host. */
+/**
+ * Finds lines in the audit log of this host. The log has three series (changes, accesses and refusals), each a sequence
+ * of numbered files called segments.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { concernsProject } from '@n3x/core/access/project-audit';
 import type { AuditFilter } from '@n3x/core/api/audit-routes';
@@ -12,7 +15,7 @@ import type { SeriesView } from './series.ts';
 export const LINES_PER_TURN = 500;
 
 /** What readers need to know about the host's cluster. */
-export interface Reading {
+export interface ReadContext {
   /** The ids of the clusters that it was recovered from, followed by its own id. */
   readonly lineage: readonly string[];
   /** The applied index. */
@@ -23,14 +26,20 @@ export interface Reading {
 /** Returns a line as the caller may see it, or undefined if the line is hidden entirely. */
 export type Redactor = (line: AuditLine) => AuditLine | undefined;
 
-/** The filter is applied after `sight`, so that a caller cannot use it to probe for hidden values. */
+/**
+ * A filter, with the redactor for the caller (`sight`). Lines are redacted before they are filtered, so that a caller
+ * cannot probe for hidden values.
+ */
 type Filter = AuditFilter & { readonly sight: Redactor };
 
-interface Found {
+/** The result of searching one series. */
+interface SeriesResult {
   readonly items: AuditLine[];
   /** Where the next search continues: the number of a segment, and an offset in it. */
   place: readonly number[];
+  /** Whether more lines match than the limit allows. */
   more: boolean;
+  /** The number of lines that could not be parsed. */
   unreadable: number;
 }
 
@@ -50,14 +59,14 @@ function matches(line: AuditLine, filter: AuditFilter): boolean {
   );
 }
 
-/** Orders lines by their time. */
+/** Orders lines by their time. At the same time, changes come first, in the order of their index. */
 export function byTime(a: AuditLine, b: AuditLine): number {
   const index = (line: AuditLine): number => (line.type === 'change' ? line.index : Number.MAX_SAFE_INTEGER);
   return a.time === b.time ? index(a) - index(b) : a.time < b.time ? -1 : 1;
 }
 
 /** Adds a line to `found` if it matches. Returns false if the line would exceed the limit. */
-function take(found: Found, text: string, filter: Filter): boolean {
+function addIfMatching(found: SeriesResult, text: string, filter: Filter): boolean {
   const stored = parseAs(auditLineSchema, text);
   const line = stored && filter.sight(stored);
   if (stored === undefined) found.unreadable += 1;
@@ -68,35 +77,39 @@ function take(found: Found, text: string, filter: Filter): boolean {
   return !found.more;
 }
 
-async function lastLines(segments: SeriesView['segments'], filter: Filter, signal: AbortSignal): Promise<Found> {
+/**
+ * Returns the newest matching lines of one series, oldest first. The next search continues at the end of the series.
+ */
+async function lastLines(segments: SeriesView['segments'], filter: Filter, signal: AbortSignal): Promise<SeriesResult> {
   const last = segments.at(-1);
   const place = last === undefined ? [0, 0] : [last.number, last.bytes ?? (await sizesOf(last.path)).bytes];
-  const found: Found = { items: [], place, more: false, unreadable: 0 };
+  const found: SeriesResult = { items: [], place, more: false, unreadable: 0 };
   for (const { path, bytes, dayMs } of filter.limit === 0 ? [] : segments.toReversed()) {
     // Skip segments from before `sinceMs`. The extra day allows for the clock skew of other hosts.
     if (found.more || dayMs + 2 * DAY_MS < (filter.sinceMs ?? 0)) continue;
     for (const [at, text] of (await readRows(`${path}.jsonl`, 0, bytes)).reverse().entries()) {
       if (at % LINES_PER_TURN === 0) await setImmediate(undefined, { signal });
-      if (!take(found, text, filter)) break;
+      if (!addIfMatching(found, text, filter)) break;
     }
   }
   found.items.reverse();
   return found;
 }
 
+/** Returns the matching lines of one series that follow a position, up to the limit. */
 async function linesAfter(
   place: readonly number[],
   segments: SeriesView['segments'],
   filter: Filter,
   signal: AbortSignal,
-): Promise<Found> {
+): Promise<SeriesResult> {
   const [first = 0, start = 0] = place;
-  const found: Found = { items: [], place, more: false, unreadable: 0 };
+  const found: SeriesResult = { items: [], place, more: false, unreadable: 0 };
   for (const { number, path, bytes } of segments.filter((one) => one.number >= first)) {
     let offset = number === first ? start : 0;
     for (const [at, text] of (await readRows(`${path}.jsonl`, offset, bytes)).entries()) {
       if (at % LINES_PER_TURN === 0) await setImmediate(undefined, { signal });
-      if (!take(found, text, filter)) return found;
+      if (!addIfMatching(found, text, filter)) return found;
       offset += text.length + 1;
       found.place = [number, offset];
     }
@@ -111,11 +124,12 @@ async function linesAfter(
 export async function search(
   log: AuditLog,
   query: RouteQuery<'getLocalAudit'> & Filter,
-  { lineage, index, signal }: Reading,
+  { lineage, index, signal }: ReadContext,
 ): Promise<RouteResult<'getLocalAudit'>> {
   await log.flush(index());
+  // The cursor is two numbers for each series, a segment and an offset, all joined by dots.
   const after = query.after?.split('.').map(Number);
-  const all: Found[] = [];
+  const all: SeriesResult[] = [];
   for (const [at, name] of SERIES.entries()) {
     const segments = (await log.series[name].view()).segments.filter(
       ({ cluster }) => name !== 'changes' || (!query.withoutChanges && lineage.includes(cluster)),

@@ -1,6 +1,9 @@
 /**
  * Stores a series of hash-chained audit lines on disk, in daily files with retention. After a crash, an append is
- * either complete or absent. `files.ts` describes the files.
+ * either complete or absent.
+ *
+ * A segment is a `.jsonl` file of lines with a `.chain` file of their hashes. The head is a small file that says where
+ * the series begins and ends. A write counts only once the head includes it. `files.ts` describes the files.
  */
 
 import { dirname, join } from 'node:path';
@@ -50,7 +53,7 @@ export class Series {
   readonly #options: SeriesOptions;
   readonly #segmentBytes: number;
   #head: Head | undefined;
-  #turn: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(options: SeriesOptions) {
     this.#options = options;
@@ -59,8 +62,8 @@ export class Series {
 
   /** Runs `work` after all earlier work, with the current head. */
   #enqueue<T>(work: (head: Head) => Promise<T>): Promise<T> {
-    const done = this.#turn.then(async () => work(this.#head ?? (await this.#load())));
-    this.#turn = done.catch(() => {
+    const done = this.#queueTail.then(async () => work(this.#head ?? (await this.#load())));
+    this.#queueTail = done.catch(() => {
       // The caller gets the error. Reload the head next time, because only the disk tells how far the work got.
       this.#head = undefined;
     });
@@ -76,14 +79,17 @@ export class Series {
       const { path, name } = newest;
       const { bytes, chainBytes } = await sizesOf(path);
       if (name !== head.segment) head = { ...head, segment: null };
-      // The chain is written first. So lines without a longer chain are not from n3xd, and stay as evidence.
+      // n3xd writes `.chain` before `.jsonl`, so a longer `.chain` is an unfinished append. If only `.jsonl` grew,
+      // someone else wrote to it, so keep that as evidence.
       else if (chainBytes > head.chainBytes) {
         if (bytes > head.bytes) {
           await truncate(`${path}.jsonl`, head.bytes);
+          // Appending nothing syncs the truncation to disk.
           await writeDurably(`${path}.jsonl`, '');
         }
         await truncate(`${path}.chain`, head.chainBytes);
       }
+      // Remove a segment that was begun, but never got a line.
       if (name === head.segment && head.bytes === 0 && (await sizesOf(path)).bytes === 0) await remove(newest);
     }
     this.#head = head;
@@ -116,25 +122,26 @@ export class Series {
   }
 
   /** Appends the rows and sets fields of the head, all or nothing. Durable when it resolves. */
-  append(rows: readonly Row[], next: Partial<Head> = {}): Promise<unknown> {
+  append(rows: readonly Row[], headChanges: Partial<Head> = {}): Promise<unknown> {
     return this.#enqueue(async (before) => {
-      if (rows.length === 0) return await this.#commit({ ...before, ...next });
+      if (rows.length === 0) return await this.#commit({ ...before, ...headChanges });
       const head = await this.#withSegment(before);
       const { directory } = this.#options;
       let { chain, last } = head;
-      let links = head.chainBytes === 0 ? `${last} ${chain}\n` : '';
+      // A new chain file begins with the end of the previous segment.
+      let chainRows = head.chainBytes === 0 ? `${last} ${chain}\n` : '';
       let lines = '';
       for (const { index, text } of rows) {
         chain = link(chain, text);
         last = index;
-        links += `${index} ${chain}\n`;
+        chainRows += `${index} ${chain}\n`;
         lines += `${text}\n`;
       }
-      await writeDurably(join(directory, `${head.segment}.chain`), links);
+      await writeDurably(join(directory, `${head.segment}.chain`), chainRows);
       await writeDurably(join(directory, `${head.segment}.jsonl`), lines);
       if (head.bytes === 0) await syncDirectory(directory);
-      const sizes = { bytes: head.bytes + lines.length, chainBytes: head.chainBytes + links.length };
-      return await this.#commit({ ...head, ...sizes, chain, last, ...next });
+      const sizes = { bytes: head.bytes + lines.length, chainBytes: head.chainBytes + chainRows.length };
+      return await this.#commit({ ...head, ...sizes, chain, last, ...headChanges });
     });
   }
 
@@ -172,12 +179,15 @@ export class Series {
     let total = sizes.reduce((sum, size) => sum + size, this.#segmentBytes);
     let head = before;
     for (const [at, segment] of segments.entries()) {
+      // Move the head's start past a segment before removing it. A segment that is before the start already is only
+      // removed.
       if (segment.number >= head.first) {
         const isExpired = segment.dayMs + DAY_MS + retentionMs <= nowMs();
         if (!isExpired && total <= maxBytes) break;
         const next = segments[at + 1];
-        const rest = next === undefined ? { start: head.chain, segment: null } : { start: (await startOf(next)).chain };
-        head = await this.#commit({ ...head, ...rest, first: segment.number + 1 });
+        const newStart =
+          next === undefined ? { start: head.chain, segment: null } : { start: (await startOf(next)).chain };
+        head = await this.#commit({ ...head, ...newStart, first: segment.number + 1 });
         if (!isExpired) onCrowdedOut(`${segment.path}.jsonl`);
       }
       await remove(segment);

@@ -21,7 +21,7 @@ export function storedPosition({ applied, compacted, records }: StoredState): St
   if (to === compacted.index) return { to, reason: 'snapshot' };
   const bytes = records.get(CLUSTER_KEY);
   const cluster = bytes === undefined ? undefined : decodeRecord(CLUSTER_KEY, bytes);
-  // Versions of n3x without an audit log cannot read the command format that has permits. So only a cluster below that
-  // format may have run such a version.
+  // Versions of n3x without an audit log cannot read the command format `PERMIT_SINCE`. So only in a cluster below that
+  // format can such an older version explain the gap.
   return { to, reason: cluster?.kind === 'cluster' && cluster.commandFormat < PERMIT_SINCE ? 'older' : 'unrecorded' };
 }

@@ -9,7 +9,7 @@ import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { readArchive, writeArchive } from './archive.ts';
 import { writeIntoImages } from './image-writer.ts';
-import { type Piece, piecesOf, WINDOW } from './pieces.ts';
+import { type Piece, piecesOf, WINDOW_BYTES } from './pieces.ts';
 import { sampleImage, sampleManifest } from './test-backups.ts';
 
 async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
@@ -20,7 +20,10 @@ async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
 
 t.test('archives of VMs', async (t) => {
   const directory = await scratch(t);
-  const writes = [0, 8192, WINDOW - 100, 2 * WINDOW + 500_000].map((offset) => ({ offset, data: randomBytes(300) }));
+  const writes = [0, 8192, WINDOW_BYTES - 100, 2 * WINDOW_BYTES + 500_000].map((offset) => ({
+    offset,
+    data: randomBytes(300),
+  }));
   const image = await sampleImage(join(directory, 'image'), 40, writes);
   const archive = await buffer(writeArchive(sampleManifest(40), [image], () => undefined));
   const read = (bytes: Buffer) => readArchive(Readable.from([bytes]), 'the file', { piece: () => undefined });
@@ -58,7 +61,7 @@ t.test('archives of VMs', async (t) => {
   await t.test('a text that is too long for its VM is refused before it is read', async (t) => {
     const pieces = archive.subarray(0, archive.indexOf(INDEX_FILE));
     await t.rejects(read(Buffer.concat([pieces, tarHeader(INDEX_FILE, 1_000_000, 0)])), /too large/);
-    await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW, 0))), /too large/);
+    await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW_BYTES, 0))), /too large/);
   });
 
   await t.test('a VM without data comes back', async (t) => {
@@ -69,14 +72,14 @@ t.test('archives of VMs', async (t) => {
     const all = await listOf(piecesOf(image, 0, {}, () => undefined));
     const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
     let bytes = 0;
-    const changed = { ...image, changes: [{ offset: 2 * WINDOW, length: WINDOW / 2 }] };
+    const changed = { ...image, changes: [{ offset: 2 * WINDOW_BYTES, length: WINDOW_BYTES / 2 }] };
     const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
     t.same(
       again.map(({ name }) => name),
       all.map(({ name }) => name),
     );
     t.equal(bytes, 300);
-    const beside = { ...image, data: [], changes: [{ offset: 2 * WINDOW, length: 1 }] };
+    const beside = { ...image, data: [], changes: [{ offset: 2 * WINDOW_BYTES, length: 1 }] };
     const kept = await listOf(piecesOf(beside, 0, earlier, () => undefined));
     t.equal(kept.at(-1)?.name, all.at(-1)?.name, 'outside of the changes, the earlier pieces say where data is');
     const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));

@@ -1,7 +1,9 @@
 /**
  * Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup in format 1. The
  * stream has `vm.json` (the manifest), then the pieces (chunks of volume data, named by offset and hash), then
- * `whole.json` (the index of the pieces).
+ * `whole.json` (the index of the pieces). A `position` is a volume's place in the manifest's list.
+ *
+ * Format 2 is a newer layout of the pieces, which `download.ts` reads.
  */
 
 import { createHash } from 'node:crypto';
@@ -11,13 +13,13 @@ import { parseJson } from '@n3x/core/base/json';
 import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup/backup-job';
 import { z } from 'zod';
-import { type Image, type Index, indexSchema, piecesOf, placeOf, sha256, WINDOW } from './pieces.ts';
+import { type Image, type Index, indexSchema, parsePieceName, piecesOf, sha256, WINDOW_BYTES } from './pieces.ts';
 
 /** Maximum size in bytes of `whole.json` without its list of pieces. */
 const INDEX_REST_BYTES = 65_536;
-/** Maximum size in bytes of that list. */
+/** Maximum size in bytes of the list of pieces in `whole.json`. */
 const LIST_BYTES_MAX = 256 * 1_048_576;
-/** The text before that list. */
+/** The text that precedes the list of pieces in `whole.json`. */
 const LIST_START = '"pieces":{';
 const MIB = 1_048_576;
 
@@ -25,39 +27,40 @@ const MIB = 1_048_576;
  * Recognises a `vm.json` in format 2. The formats differ only in their pieces, so only this module sees the real
  * number, and a parsed manifest always has `format: 1`.
  */
-const secondFormatSchema = z.looseObject({ format: z.literal(2) });
+const format2Schema = z.looseObject({ format: z.literal(2) });
 
 /** The content of `vm.json`. */
 export function manifestFile(manifest: Manifest, format: 1 | 2): Buffer {
   return Buffer.from(`${JSON.stringify({ ...manifest, format }, null, 2)}\n`);
 }
 
-/** Yields the tar stream of an export. `count` is called with the number of bytes of each read from a volume. */
+/** Yields the tar stream of an export. `onRead` is called with the number of bytes of each read from a volume. */
 export async function* writeArchive(
   manifest: Manifest,
   images: readonly Image[],
-  count: (bytes: number) => void,
+  onRead: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   const entry = (name: string, data: Buffer): Uint8Array[] =>
     [tarHeader(name, data.length, manifest.atMs), data, new Uint8Array(tarPadding(data.length))].filter(
       ({ length }) => length > 0,
     );
-  const first = manifestFile(manifest, 1);
-  const index: Index = { manifest: await sha256(first), pieces: {} };
-  yield* entry(MANIFEST_FILE, first);
+  const manifestBytes = manifestFile(manifest, 1);
+  const index: Index = { manifest: await sha256(manifestBytes), pieces: {} };
+  yield* entry(MANIFEST_FILE, manifestBytes);
   for (const [position, image] of images.entries()) {
-    for await (const { name, length, data } of piecesOf({ ...image, changes: undefined }, position, {}, count)) {
+    for await (const { name, length, data } of piecesOf({ ...image, changes: undefined }, position, {}, onRead)) {
       index.pieces[name] = length;
       if (data !== undefined) yield* entry(name, data);
     }
   }
+  // An image may be a view of a running VM's disk. `confirm` rejects unless all reads have returned data of one moment.
   for (const { pooled } of images) await pooled.view?.confirm();
   yield* entry(INDEX_FILE, Buffer.from(JSON.stringify(index)));
   yield new Uint8Array(2 * TAR_BLOCK);
 }
 
 /** Returns the `N3X_CORRUPT` error for a damaged backup or file. `what` names it. */
-export function damaged(what: string, how: string): N3xError {
+export function damagedError(what: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
 }
 
@@ -67,6 +70,7 @@ export function damaged(what: string, how: string): N3xError {
  */
 class ExpectedList {
   readonly #hash = createHash('sha256');
+  /** The length of the list's text so far. */
   bytes = 0;
 
   add(name: string, length: number): void {
@@ -96,28 +100,28 @@ export async function* filesIn(
   bytesMax: (name: string) => number,
 ): AsyncGenerator<[string, Buffer], never> {
   const chunks = stream[Symbol.asyncIterator]();
-  let rest: Uint8Array = new Uint8Array(0);
+  let unread: Uint8Array = new Uint8Array(0);
   let reused = Buffer.alloc(0);
   const take = async (bytes: number, isPiece = false): Promise<Buffer> => {
     if (isPiece && reused.length < bytes) reused = Buffer.allocUnsafe(bytes);
     const taken = isPiece ? reused.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
     for (let at = 0; at < bytes; ) {
-      if (rest.length === 0) {
+      if (unread.length === 0) {
         const next = await chunks.next();
-        if (next.done === true) throw damaged(what, 'it ends too early');
-        rest = next.value;
+        if (next.done === true) throw damagedError(what, 'it ends too early');
+        unread = next.value;
       }
-      const part = rest.subarray(0, bytes - at);
+      const part = unread.subarray(0, bytes - at);
       taken.set(part, at);
       at += part.length;
-      rest = rest.subarray(part.length);
+      unread = unread.subarray(part.length);
     }
     return taken;
   };
   for (;;) {
     const header = readTarHeader(await take(TAR_BLOCK));
-    if (header === undefined) throw damaged(what, 'one of its files has no valid header');
-    if (header.bytes > bytesMax(header.name)) throw damaged(what, 'one of its files is too large');
+    if (header === undefined) throw damagedError(what, 'one of its files has no valid header');
+    if (header.bytes > bytesMax(header.name)) throw damagedError(what, 'one of its files is too large');
     const data = await take(header.bytes, header.name.startsWith('volumes/'));
     await take(tarPadding(header.bytes));
     if (header.isFile) yield [header.name, data];
@@ -126,16 +130,16 @@ export async function* filesIn(
 
 /** The format of the backup with this `vm.json`. */
 export function formatOf(text: string): 1 | 2 {
-  return secondFormatSchema.safeParse(parseJson(text)).success ? 2 : 1;
+  return format2Schema.safeParse(parseJson(text)).success ? 2 : 1;
 }
 
 /** Reads `vm.json`. Throws `N3X_CORRUPT`. `what` names the backup or the file. */
 export function parseManifest(text: string, what: string): Manifest {
   const json = parseJson(text);
-  const second = secondFormatSchema.safeParse(json).data;
-  const parsed = manifestSchema.safeParse(second === undefined ? json : { ...second, format: 1 });
+  const format2 = format2Schema.safeParse(json).data;
+  const parsed = manifestSchema.safeParse(format2 === undefined ? json : { ...format2, format: 1 });
   if (parsed.success) return parsed.data;
-  throw damaged(what, `its ${MANIFEST_FILE} is not valid, or is from a newer n3x`);
+  throw damagedError(what, `its ${MANIFEST_FILE} is not valid, or is from a newer n3x`);
 }
 
 /** Where the content of a saved VM goes. */
@@ -148,43 +152,46 @@ export interface Sink {
 
 /**
  * Reads a saved VM into `sink`, and checks every byte. Rejects with `N3X_CORRUPT` unless it is intact. The stream stays
- * open. `readSecond` reads what follows `vm.json` in format 2, which exports never use.
+ * open. `readFormat2` reads what follows `vm.json` in format 2, which exports never use.
  */
 export async function readArchive(
   stream: AsyncIterable<Uint8Array>,
   what: string,
   sink: Sink,
-  readSecond?: (manifest: Manifest, files: ReturnType<typeof filesIn>) => Promise<void>,
+  readFormat2?: (manifest: Manifest, files: ReturnType<typeof filesIn>) => Promise<void>,
 ): Promise<void> {
   const list = new ExpectedList();
   const files = filesIn(stream, what, (name) => {
     if (name === INDEX_FILE) return Math.min(list.bytes, LIST_BYTES_MAX) + INDEX_REST_BYTES;
-    return name === MANIFEST_FILE ? MANIFEST_BYTES_MAX : WINDOW;
+    return name === MANIFEST_FILE ? MANIFEST_BYTES_MAX : WINDOW_BYTES;
   });
   const [firstName, first] = (await files.next()).value;
-  if (firstName !== MANIFEST_FILE) throw damaged(what, `it does not begin with ${MANIFEST_FILE}`);
+  if (firstName !== MANIFEST_FILE) throw damagedError(what, `it does not begin with ${MANIFEST_FILE}`);
   const manifest = parseManifest(first.toString(), what);
   sink.begin?.(manifest);
-  if (readSecond !== undefined && formatOf(first.toString()) === 2) return await readSecond(manifest, files);
-  let end = { position: 0, offset: 0 };
+  if (readFormat2 !== undefined && formatOf(first.toString()) === 2) return await readFormat2(manifest, files);
+  // Where the previous piece ended. Pieces must come in order, and must not overlap.
+  let previousEnd = { position: 0, offset: 0 };
   for await (const [name, data] of files) {
     if (name === INDEX_FILE) {
-      const rest = await list.cutFrom(data);
-      if (rest === undefined) throw damaged(what, `its pieces do not match ${INDEX_FILE}`);
-      const index = indexSchema.safeParse(parseJson(rest)).data;
+      const indexText = await list.cutFrom(data);
+      if (indexText === undefined) throw damagedError(what, `its pieces do not match ${INDEX_FILE}`);
+      const index = indexSchema.safeParse(parseJson(indexText)).data;
       if (index?.manifest !== (await sha256(first)))
-        throw damaged(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
+        throw damagedError(what, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
       return;
     }
-    const { position = -1, offset = 0, hash } = placeOf(name) ?? {};
+    const { position = -1, offset = 0, hash } = parsePieceName(name) ?? {};
     const volume = manifest.volumes[position];
-    const isInOrder = position > end.position || (position === end.position && offset >= end.offset);
+    const isInOrder =
+      position > previousEnd.position || (position === previousEnd.position && offset >= previousEnd.offset);
     if (volume === undefined || !isInOrder || data.length === 0 || offset + data.length > volume.sizeMib * MIB) {
-      throw damaged(what, 'it contains a file that belongs to none of its volumes');
+      throw damagedError(what, 'it contains a file that belongs to none of its volumes');
     }
-    if ((await sha256(data)) !== hash) throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
+    if ((await sha256(data)) !== hash)
+      throw damagedError(what, `volume ${volume.name} has wrong data after byte ${offset}`);
     await sink.piece(position, offset, data);
     list.add(name, data.length);
-    end = { position, offset: offset + data.length };
+    previousEnd = { position, offset: offset + data.length };
   }
 }

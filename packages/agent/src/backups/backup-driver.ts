@@ -1,4 +1,7 @@
-/** The backups port: runs restic, and reads and writes the files of exports. The loop decides what to do, and when. */
+/**
+ * The backups port: runs restic, and reads and writes the files of exports. The host's control loop decides which
+ * action to run, and when. It identifies each action by a token.
+ */
 
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -33,10 +36,11 @@ const CHECK_CACHE = 'restic-check-cache-';
 export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'templates' | 'mirrors'> {
   readonly name: string;
   readonly dataDir: string;
+  /** The cluster that this host belongs to, and its id there. */
   readonly membership: { readonly clusterId: string; readonly hostId: number };
   readonly journal: JournalPort;
   /** Called when an action has created volumes. */
-  onFilled(): void;
+  onVolumesFilled(): void;
   /** Called when a job may have failed and left half-filled volumes. */
   onAbandoned(): void;
   /** Returns the host's loop, which exists once the driver starts. */
@@ -58,6 +62,7 @@ async function runAction(work: Work, action: BackupAction): Promise<BackupResult
     if (action.checks) await checkRepository(work.restic(action.target), false);
     return { listing: await listStored(work.restic(action.target)) };
   }
+  // `mayStay` allows an append-only server to keep the snapshots. The result then says that nothing was deleted.
   if (action.type === 'forget' && action.mayStay && (await isAppendOnly(work.restic(action.target))))
     return { isAppendOnly: true };
   if (action.type === 'forget') await forget(work.restic(action.target), action.ids);
@@ -77,6 +82,10 @@ function isPermanent(error: unknown): boolean {
   return ['key', 'full', 'hostFull', 'damaged'].includes(error.problem);
 }
 
+/**
+ * Turns an action's error into its outcome. `isPassing` marks a failure that may be transient, so that another attempt
+ * is worthwhile.
+ */
 function failedOutcome(error: unknown, host: string): BackupOutcome {
   const code = errorCode(error) ?? '';
   if (code === 'ENOSPC' || code === 'EDQUOT')
@@ -95,6 +104,7 @@ function failedOutcome(error: unknown, host: string): BackupOutcome {
 
 /** The backup driver of one member. */
 export class BackupDriver implements BackupPort {
+  /** The connections of the clients that send or receive the file of an import or export. */
   readonly clients = new Clients((job) => this.#isActive(job));
   readonly #options: BackupDriverOptions;
   readonly #host: ResticHost;
@@ -106,21 +116,21 @@ export class BackupDriver implements BackupPort {
 
   constructor(options: BackupDriverOptions) {
     this.#options = options;
-    this.#host = resticHost(options.name, this.#home, options.journal);
+    this.#host = resticHost(options.name, this.#resticDirectory, options.journal);
   }
 
   /** Call this before the loop starts. */
   start(): void {
     const { loop, store } = this.#options;
     this.#unsubscribe = loop().subscribe({
-      changed: (changes) => this.#sweepJobs(changes.some((change) => this.#abandons(change))),
+      changed: (changes) => this.#sweepJobs(changes.some((change) => this.#isFailedRestore(change))),
       reset: () => this.#sweepJobs(true),
     });
-    for (const directory of [this.#home, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
+    for (const directory of [this.#resticDirectory, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
       // Older versions of n3x kept their staging folders in the pools, at first one folder for all targets.
-      this.#sweeps.set(directory, this.#sweep(directory, this.#stagePrefix));
+      this.#sweeps.set(directory, this.#removeByPrefix(directory, this.#stagePrefix));
     }
-    this.#sweeps.set(cacheOf(this.#host), this.#sweep(cacheOf(this.#host), CHECK_CACHE));
+    this.#sweeps.set(cacheOf(this.#host), this.#removeByPrefix(cacheOf(this.#host), CHECK_CACHE));
   }
 
   /** Aborts all work. The jobs stay in the log, and the next n3xd continues them. */
@@ -135,7 +145,7 @@ export class BackupDriver implements BackupPort {
 
   perform(token: number, action: BackupAction): void {
     const controller = new AbortController();
-    // No run of restic outlives its action.
+    // Abort the signal when an action on a target ends, so that no run of restic outlives it.
     const ended = this.#runAndReport(token, action, controller.signal).finally(
       () => action.target && controller.abort(),
     );
@@ -156,12 +166,12 @@ export class BackupDriver implements BackupPort {
     return new Restic(target, this.#host, signal);
   }
 
-  /** Writes the backup of a template into an image. */
+  /** Writes the backup of a template (an image that was made from a VM) into an image. */
   readTemplate({ target, backup }: Extract<ImageAction, { type: 'restore' }>, sink: ImageSink): Promise<void> {
     return readTemplate(this.restic(target, sink.signal), backup, sink);
   }
 
-  get #home(): string {
+  get #resticDirectory(): string {
     return resticDirectory(this.#options.dataDir);
   }
 
@@ -175,11 +185,12 @@ export class BackupDriver implements BackupPort {
   }
 
   /** Whether the change shows a failed job of this host that was creating or replacing volumes. */
-  #abandons({ object }: ObjectChange): boolean {
+  #isFailedRestore({ object }: ObjectChange): boolean {
     if (object?.kind !== 'backup' || object.hostId !== this.#options.membership.hostId) return false;
     return object.state === 'failed' && (object.creates ?? object.replaces) !== undefined;
   }
 
+  /** Drops the clients of ended jobs. With `mayHaveVolumes`, also tells the host to look for half-filled volumes. */
   #sweepJobs(mayHaveVolumes: boolean): void {
     this.clients.sweep();
     if (mayHaveVolumes) this.#options.onAbandoned();
@@ -191,7 +202,7 @@ export class BackupDriver implements BackupPort {
   }
 
   /** Removes the entries of `directory` that begin with `prefix`. Failures are only logged. */
-  async #sweep(directory: string, prefix: string): Promise<void> {
+  async #removeByPrefix(directory: string, prefix: string): Promise<void> {
     try {
       const names = (await readdir(directory)).filter((name) => `${name}-`.startsWith(prefix));
       for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
@@ -206,11 +217,11 @@ export class BackupDriver implements BackupPort {
     const { store, images, templates, mirrors, name, loop } = this.#options;
     let bytes = 0;
     let cursor: Cursor | undefined;
-    let known: { readonly totalBytes?: number; readonly share?: number } = {};
+    let estimate: { readonly totalBytes?: number; readonly share?: number } = {};
     let reportedAtMs = Number.NEGATIVE_INFINITY;
     const report = (): void => {
       reportedAtMs = performance.now();
-      loop().handle({ type: 'backupMoved', token, bytes, ...known, ...(cursor && { cursor }) });
+      loop().handle({ type: 'backupMoved', token, bytes, ...estimate, ...(cursor && { cursor }) });
     };
     const work: Work = {
       signal,
@@ -222,8 +233,8 @@ export class BackupDriver implements BackupPort {
       restic: (target) => this.restic(target, signal),
       client: () => this.clients.wait(action.job, signal),
       stage: async (target) => {
-        await Promise.all([this.#home, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
-        return join(this.#home, `${this.#stagePrefix}${target}-${action.job}`);
+        await Promise.all([this.#resticDirectory, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
+        return join(this.#resticDirectory, `${this.#stagePrefix}${target}-${action.job}`);
       },
       count: (more, upTo) => {
         signal.throwIfAborted();
@@ -232,11 +243,11 @@ export class BackupDriver implements BackupPort {
         if (performance.now() - reportedAtMs >= PROGRESS_INTERVAL_MS) report();
       },
       expect: (totalBytes) => {
-        known = { totalBytes };
+        estimate = { totalBytes };
         report();
       },
-      reach: (share) => {
-        known = { share };
+      reportShare: (share) => {
+        estimate = { share };
         report();
       },
     };
@@ -246,7 +257,7 @@ export class BackupDriver implements BackupPort {
       (error: unknown) => failedOutcome(error, name),
     );
     this.#running.delete(token);
-    if (outcome.ok && 'volumes' in action) this.#options.onFilled();
+    if (outcome.ok && 'volumes' in action) this.#options.onVolumesFilled();
     loop().handle({ type: 'backupDone', token, bytes, outcome });
   }
 }

@@ -8,7 +8,7 @@ import type { BackupHeader } from '@n3x/core/api/backup-file';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
-import type { Listing, SavedState, Stored } from '@n3x/core/model/backup/stored-backup';
+import type { Listing, SavedState, StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import type { Recovery } from '@n3x/core/model/cluster/cluster';
 import { vmNameSchema } from '@n3x/core/model/vm/vm-name';
 import type { BackupFacts } from '@n3x/core/ports/backups';
@@ -17,15 +17,19 @@ import type { Restic } from './restic.ts';
 import { ResticError } from './restic-error.ts';
 
 /** The tags of a complete backup, and of a step. */
-export const WHOLE_TAG = 'n3x';
+export const COMPLETE_TAG = 'n3x';
 export const STEP_TAG = 'n3x-step';
-/** The tag of a template's backup, which has the same files as the backup of a VM with one volume. */
+/**
+ * The tag of the backup of a template (an image that was made from a VM). It has the same files as the backup of a VM
+ * with one volume.
+ */
 export const TEMPLATE_TAG = 'n3x-template';
 /** The tag of a cluster's state. */
 export const STATE_TAG = 'n3x-state';
 
-/** Maximum number of additional runs of restic for one listing, and of ids per run. */
+/** Maximum number of additional runs of restic for one listing. */
 const REREADS_MAX = 4;
+/** Maximum number of snapshot ids in one run. */
 const IDS_MAX = 10_000;
 
 const snapshotsSchema = z
@@ -40,7 +44,7 @@ const snapshotsSchema = z
   )
   .nullable();
 
-/** The tags that describe a backup. */
+/** The tags that describe a backup. Its `order` is the log index of its job. */
 export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, facts: BackupFacts): string[] {
   const size = volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
   const { schedule, order, scheduleIndex } = facts;
@@ -59,22 +63,25 @@ export function stateTags({ clusterId, index, madeOn }: BackupHeader, recoveries
   return [STATE_TAG, `n3x-cluster=${clusterId}`, `n3x-order=${index}`, `n3x-host=${madeOn}`, ...formerly];
 }
 
-function statesIn(snapshots: Read['snapshots']): SavedState[] {
+function statesIn(snapshots: SnapshotsRead['snapshots']): SavedState[] {
   return snapshots.flatMap(({ id, time, hostname = '', tags }) => {
     if (!tags?.includes(STATE_TAG)) return [];
-    const facts = (key: string) => tags.flatMap((tag) => (tag.startsWith(`n3x-${key}=`) && tag.split('=')[1]) || []);
-    const [clusterId] = facts('cluster');
-    const [host = ''] = facts('host');
-    const index = Number(facts('order')[0]);
+    const tagValues = (key: string) =>
+      tags.flatMap((tag) => (tag.startsWith(`n3x-${key}=`) && tag.split('=')[1]) || []);
+    const [clusterId] = tagValues('cluster');
+    const [host = ''] = tagValues('host');
+    const index = Number(tagValues('order')[0]);
     const atMs = Date.parse(time);
-    const formerly = facts('formerly').map((one) => ({ clusterId: one.slice(0, 32), atMs: Number(one.slice(33)) }));
+    // Each value is `ID@TIME`: an earlier id of the cluster (32 hex digits), and the time of the recovery that ended
+    // it.
+    const formerly = tagValues('formerly').map((one) => ({ clusterId: one.slice(0, 32), atMs: Number(one.slice(33)) }));
     if (clusterId === undefined || Number.isNaN(index + atMs)) return [];
     return { id, cluster: hostname, clusterId, host, index, atMs, formerly };
   });
 }
 
 /** What one run of restic has read. */
-interface Read {
+interface SnapshotsRead {
   readonly snapshots: NonNullable<z.infer<typeof snapshotsSchema>>;
   /** Whether restic wrote nothing to stderr. */
   readonly isClean: boolean;
@@ -83,7 +90,7 @@ interface Read {
 }
 
 /** Runs `restic snapshots`, with extra arguments that may select some snapshots. */
-async function readSnapshots(restic: Restic, args: readonly string[]): Promise<Read> {
+async function readSnapshots(restic: Restic, args: readonly string[]): Promise<SnapshotsRead> {
   try {
     const { stdout, stderr } = await restic.run(['snapshots', '--no-lock', '--json', ...args], { isImpatient: true });
     const parsed = snapshotsSchema.safeParse(parseJson(stdout));
@@ -102,18 +109,19 @@ export async function lastStep(
   { uid, cluster }: Manifest,
 ): Promise<{ readonly id: string; readonly number: number } | undefined> {
   const { snapshots } = await readSnapshots(restic, ['--tag', `n3x-uid=${uid},n3x-cluster=${cluster}`]);
-  const own = snapshots.map(({ id, time, tags }) => {
-    const fact = (key: string) => Number(tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1]) || 1;
+  const ofVm = snapshots.map(({ id, time, tags }) => {
+    const numberTag = (key: string) => Number(tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1]) || 1;
     const isStep = tags?.includes(STEP_TAG) === true;
-    return { id, isStep, order: fact('order'), atMs: Date.parse(time), number: fact('number') };
+    return { id, isStep, order: numberTag('order'), atMs: Date.parse(time), number: numberTag('number') };
   });
-  const last = own
+  // Sort by job, then by time. Within one backup, the steps come first, in their own order.
+  const last = ofVm
     .sort((a, b) => a.order - b.order || a.atMs - b.atMs || Number(b.isStep) - Number(a.isStep) || a.number - b.number)
     .at(-1);
   return last?.isStep === true ? last : undefined;
 }
 
-function gapText({ target }: Restic, unread: readonly string[]): string {
+function unreadableText({ target }: Restic, unread: readonly string[]): string {
   const [id = ''] = unread;
   const what = unread.length === 1 ? 'a snapshot' : `${unread.length} snapshots`;
   const file = `snapshots/${id}${unread.length === 1 ? '' : ' (the first)'}`;
@@ -125,7 +133,9 @@ function gapText({ target }: Restic, unread: readonly string[]): string {
  * with 0. Its warnings may also be harmless, so after any warning the result is compared with the repository's list of
  * snapshot files.
  */
-async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { readonly unread: readonly string[] }> {
+async function readAll(
+  restic: Restic,
+): Promise<Pick<SnapshotsRead, 'snapshots'> & { readonly unread: readonly string[] }> {
   const reads = [await readSnapshots(restic, [])];
   const snapshots = () => reads.flatMap((read) => read.snapshots);
   const unreadOf = (ids: readonly string[]): string[] => {
@@ -145,13 +155,13 @@ async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { read
 }
 
 /** The snapshots with one of these tags. */
-function storedIn(restic: Restic, snapshots: Read['snapshots'], ...wanted: string[]): Stored[] {
-  return snapshots.flatMap(({ id, time, hostname = '', tags, original }): Stored[] => {
+function storedIn(restic: Restic, snapshots: SnapshotsRead['snapshots'], ...wanted: string[]): StoredBackup[] {
+  return snapshots.flatMap(({ id, time, hostname = '', tags, original }): StoredBackup[] => {
     if (!tags?.some((tag) => wanted.includes(tag))) return [];
-    const fact = (key: string) => tags.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
-    const vm = vmNameSchema.safeParse(fact('vm')).data;
-    const vmUid = fact('uid');
-    const clusterId = fact('cluster');
+    const tagValue = (key: string) => tags.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1];
+    const vm = vmNameSchema.safeParse(tagValue('vm')).data;
+    const vmUid = tagValue('uid');
+    const clusterId = tagValue('cluster');
     if (vm === undefined || vmUid === undefined || clusterId === undefined) return [];
     return [
       {
@@ -163,19 +173,19 @@ function storedIn(restic: Restic, snapshots: Read['snapshots'], ...wanted: strin
         clusterId,
         cluster: hostname,
         atMs: Date.parse(time),
-        schedule: fact('schedule') ?? null,
-        consistency: fact('consistency') ?? '',
-        order: Number(fact('order')) || undefined,
-        scheduleIndex: Number(fact('schedule-index')) || undefined,
-        sizeMib: Number(fact('size')) || 0,
-        isWhole: tags.includes(WHOLE_TAG) || tags.includes(TEMPLATE_TAG),
+        schedule: tagValue('schedule') ?? null,
+        consistency: tagValue('consistency') ?? '',
+        order: Number(tagValue('order')) || undefined,
+        scheduleIndex: Number(tagValue('schedule-index')) || undefined,
+        sizeMib: Number(tagValue('size')) || 0,
+        isWhole: tags.includes(COMPLETE_TAG) || tags.includes(TEMPLATE_TAG),
       },
     ];
   });
 }
 
 /** The templates in a repository. Rejects when it cannot be listed. */
-export async function listTemplates(restic: Restic): Promise<Stored[]> {
+export async function listTemplates(restic: Restic): Promise<StoredBackup[]> {
   return storedIn(restic, (await readSnapshots(restic, ['--tag', TEMPLATE_TAG])).snapshots, TEMPLATE_TAG);
 }
 
@@ -185,9 +195,9 @@ export async function listStored(restic: Restic): Promise<Listing> {
   const states = statesIn(snapshots);
   const templates = storedIn(restic, snapshots, TEMPLATE_TAG);
   return {
-    stored: storedIn(restic, snapshots, WHOLE_TAG, STEP_TAG),
+    stored: storedIn(restic, snapshots, COMPLETE_TAG, STEP_TAG),
     ...(states.length > 0 && { states }),
     ...(templates.length > 0 && { templates }),
-    ...(unread.length > 0 && { gap: gapText(restic, unread) }),
+    ...(unread.length > 0 && { gap: unreadableText(restic, unread) }),
   };
 }

@@ -14,7 +14,10 @@ import type { ResticHost } from './restic-host.ts';
 /** The system's CA bundle on NixOS and Debian. */
 const SYSTEM_AUTHORITIES = '/etc/ssl/certs/ca-certificates.crt';
 
-/** Takes the place of ssh in restic's PATH, and runs the command of the target that restic asks for. */
+/**
+ * A script that takes the place of ssh in restic's PATH. It runs the source's ssh command if restic asks for the
+ * placeholder host `from.invalid`, and otherwise the destination's.
+ */
 const SSH_SWITCH = `#!/bin/sh
 set -f
 PATH=$N3X_PATH
@@ -25,7 +28,7 @@ esac
 `;
 
 /** Rewrites an SFTP repository address to name `server`, and drops its user and port. */
-function onServer(server: string, { repository }: TargetSettings): string {
+function withServer(server: string, { repository }: TargetSettings): string {
   return repository.startsWith('sftp://')
     ? repository.replace(/^sftp:\/\/[^/]+/, `sftp://${server}`)
     : repository.replace(/^sftp:[^:]+/, `sftp:${server}`);
@@ -45,8 +48,8 @@ async function switchedSsh(from: TargetSettings, to: TargetSettings, host: Resti
     N3X_PATH: path,
     N3X_SSH_FROM: sshCommand(from),
     N3X_SSH_TO: sshCommand(to),
-    RESTIC_FROM_REPOSITORY: onServer('from.invalid', from),
-    RESTIC_REPOSITORY: onServer('to.invalid', to),
+    RESTIC_FROM_REPOSITORY: withServer('from.invalid', from),
+    RESTIC_REPOSITORY: withServer('to.invalid', to),
   };
 }
 
@@ -70,22 +73,24 @@ export async function copyAccess(from: TargetSettings, to: TargetSettings, host:
       'N3X_REFUSED',
       'restic cannot copy between S3 targets with different credentials: use one credentials file',
     );
-  // Each REST login is already in its URL. restic would send these two variables to a server whose URL has no login.
+  // Take the environment of the source if that is S3, for its keys, and otherwise that of the destination. Drop the
+  // REST login: each one is already in its URL, and restic would send these two variables to a server whose URL has
+  // none.
   const {
     RESTIC_REST_USERNAME: _user,
     RESTIC_REST_PASSWORD: _password,
     ...env
   } = from.repository.startsWith('s3:') ? source.env : target.env;
-  const isSwitched = both.every(({ repository }) => sftpLogin(repository) !== undefined);
+  const bothSftp = both.every(({ repository }) => sftpLogin(repository) !== undefined);
   return {
-    options: [...(isSwitched ? [] : both.flatMap(sftpCommandOption)), ...authorityOptions(both, env['SSL_CERT_FILE'])],
+    options: [...(bothSftp ? [] : both.flatMap(sftpCommandOption)), ...authorityOptions(both, env['SSL_CERT_FILE'])],
     env: {
       ...env,
       RESTIC_FROM_REPOSITORY: source.env['RESTIC_REPOSITORY'],
       RESTIC_FROM_PASSWORD_FILE: from.keyFile,
       RESTIC_REPOSITORY: target.env['RESTIC_REPOSITORY'],
       RESTIC_PASSWORD_FILE: to.keyFile,
-      ...(isSwitched && (await switchedSsh(from, to, host, env['PATH']))),
+      ...(bothSftp && (await switchedSsh(from, to, host, env['PATH']))),
     },
     secrets: [...source.secrets, ...target.secrets],
   };

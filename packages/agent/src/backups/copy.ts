@@ -1,11 +1,11 @@
-/** Copies snapshots from one repository to another. */
+/** Copies snapshots from one restic repository to another. A pack is one of restic's data files. */
 import { N3xError } from '@n3x/core/base/errors';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
 import { listStored } from './catalog.ts';
 import { keepReserve } from './reserve.ts';
 import { type Restic, ResticError } from './restic.ts';
-import { copyNewsIn, packsShareIn } from './restic-words.ts';
+import { copyEventIn, packsShareIn } from './restic-words.ts';
 import type { Work } from './work.ts';
 
 /** Receives the number of copied snapshots. Its fraction is the share of packs copied for the snapshots in progress. */
@@ -15,9 +15,9 @@ type OnCopied = (count: number) => void;
 function progressParser(onCopied: OnCopied): (line: string) => void {
   const seen = { begun: 0, saved: 0 };
   return (line) => {
-    const news = copyNewsIn(line);
-    if (news !== undefined) seen[news] += 1;
-    const share = news === undefined ? packsShareIn(line) : 0;
+    const event = copyEventIn(line);
+    if (event !== undefined) seen[event] += 1;
+    const share = event === undefined ? packsShareIn(line) : 0;
     if (share !== undefined) onCopied(seen.saved + share * (seen.begun - seen.saved));
   };
 }
@@ -61,24 +61,26 @@ export async function copySnapshots(
 ): Promise<string | undefined> {
   // Without an id, restic would copy everything.
   if (ids.length === 0) return undefined;
-  // Open the repository first, so that the space reserve is not written below the mount point of a missing disk.
+  // Open the repository first. Otherwise the reserve (a file that holds back space for a later prune) might be written
+  // below the mount point of a missing disk.
   await to.open();
   await keepReserve(to);
+  // Try all snapshots in one run first. If that fails, copy them one by one.
   if (ids.length > 1 && (await tryCopy(from, to, ids, onCopied)) === undefined) return undefined;
   let failure: string | undefined;
   // One damaged pack can fail the backups of all VMs from one image, so no number of failures ends the copy.
-  for (const [before, id] of ids.entries()) {
-    const message = await tryCopy(from, to, [id], (count) => onCopied(before + count));
+  for (const [copiedCount, id] of ids.entries()) {
+    const message = await tryCopy(from, to, [id], (count) => onCopied(copiedCount + count));
     if (message !== undefined) failure ??= `backup ${shortId(id)} was not copied from ${from.target.name}: ${message}`;
   }
   return failure;
 }
 
-/** The action `copy`. */
+/** Runs the action `copy`. Without ids it only lists both repositories, so that the job can choose what to copy. */
 export async function copy(work: Work, { source, target, ids }: BackupActionOf<'copy'>): Promise<BackupResult> {
   const from = work.restic(source);
   const to = work.restic(target);
   if (ids.length === 0) return { listing: await listStored(to), sourceListing: await listStored(from) };
-  const failure = await copySnapshots(from, to, ids, (count) => work.reach(count / ids.length));
+  const failure = await copySnapshots(from, to, ids, (count) => work.reportShare(count / ids.length));
   return { tried: { ids, failure }, listing: await listStored(to) };
 }

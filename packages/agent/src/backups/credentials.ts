@@ -10,7 +10,7 @@ import { childEnvironment } from '../base/exec.ts';
 import { readSmallText } from '../base/small-file.ts';
 
 /** Variables that a credentials file may set, and whether their values are secret. */
-const VARIABLES: Readonly<Record<string, boolean>> = {
+const IS_SECRET_VARIABLE: Readonly<Record<string, boolean>> = {
   AWS_ACCESS_KEY_ID: true,
   AWS_SECRET_ACCESS_KEY: true,
   AWS_SESSION_TOKEN: true,
@@ -31,10 +31,10 @@ export interface Access {
 
 async function checkFile(what: string, path: string, host: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
-  const isPlain = found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX;
-  const file = isPlain ? await open(path, 'r').catch(() => undefined) : undefined;
+  const isUsable = found?.isFile() === true && found.size > 0 && found.size <= FILE_BYTES_MAX;
+  const file = isUsable ? await open(path, 'r').catch(() => undefined) : undefined;
   if (file !== undefined) return await file.close();
-  const flaw = isPlain ? 'cannot be read' : 'is empty, too large or not a regular file';
+  const flaw = isUsable ? 'cannot be read' : 'is empty, too large or not a regular file';
   const problem = found === undefined ? 'does not exist' : flaw;
   throw new N3xError('N3X_REFUSED', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
 }
@@ -44,8 +44,8 @@ async function readVariables(path: string, host: string): Promise<Record<string,
   for (const [at, line] of (await readSmallText(path)).split('\n').entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue;
     const [, name = '', , value = ''] = /^(?:export )?(\w+)=(["']?)(\P{Cc}*)\2$/u.exec(line.trim()) ?? [];
-    if (!Object.hasOwn(VARIABLES, name)) {
-      const names = Object.keys(VARIABLES).join(', ');
+    if (!Object.hasOwn(IS_SECRET_VARIABLE, name)) {
+      const names = Object.keys(IS_SECRET_VARIABLE).join(', ');
       throw new N3xError(
         'N3X_REFUSED',
         `line ${at + 1} of ${path} on host ${host} must be NAME=VALUE, with one of ${names}`,
@@ -108,7 +108,9 @@ export async function accessTo(settings: TargetSettings, host: string): Promise<
   const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: password = '' } = variables;
   const login = user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(password)}@`;
   const inherited = Object.entries(childEnvironment()).filter(([name]) => !/^(?:RESTIC|AWS|MINIO)_/.test(name));
-  const secrets = Object.entries(variables).flatMap(([name, value]) => (VARIABLES[name] === true && value) || []);
+  const secrets = Object.entries(variables).flatMap(
+    ([name, value]) => (IS_SECRET_VARIABLE[name] === true && value) || [],
+  );
   return {
     options: [...sftpCommandOption(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
     env: {

@@ -1,4 +1,8 @@
-/** Reads backups of both formats from a repository. */
+/**
+ * Reads backups from a restic repository. A backup stores a volume's data in files called pieces. Format 1 is read by
+ * `archive.ts`. In format 2, each piece holds one window (4 MiB of a volume), each folder holds a GiB of windows, and a
+ * list has the length and CRC of every piece: see `piece-list.ts`.
+ */
 import { PassThrough } from 'node:stream';
 import { crc32 } from 'node:zlib';
 import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -6,7 +10,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
-import { damaged, filesIn, formatOf, parseManifest, readArchive, type Sink } from './archive.ts';
+import { damagedError, filesIn, formatOf, parseManifest, readArchive, type Sink } from './archive.ts';
 import {
   FACTS_FILE,
   type Facts,
@@ -24,7 +28,7 @@ import {
 import { type Restic, ResticError } from './restic.ts';
 
 const MIB = 1_048_576;
-/** Enough for 160 TiB of data. */
+/** Maximum size in bytes of a list of pieces. It is enough for 160 TiB of data. */
 const LIST_BYTES_MAX = 512 * MIB;
 /** restic may get this many bytes ahead of the writes. */
 const AHEAD_BYTES = 16 * MIB;
@@ -40,19 +44,22 @@ const WITH_BUFFER = [
   `setsockopt(STDOUT, 1, $_, ${AHEAD_BYTES}) and last for 32, 7; exec @ARGV; exit 127`,
 ];
 
-/** The address of a byte in a backup: the position of its volume, and the offset in that volume. */
-export interface Place {
+/** The address of a byte in a backup: the position of its volume in the manifest, and the offset in that volume. */
+export interface ByteAddress {
   readonly position: number;
   readonly offset: number;
 }
 
-/** The folder `whole` of a backup in format 2. */
-export interface Listed {
+/**
+ * The content of the folder `whole` of a backup in format 2: the facts that the next backup builds on, and the list of
+ * pieces.
+ */
+export interface BackupListing {
   readonly facts: Facts;
   readonly list: PieceList;
 }
 
-const nameOf = (id: string): string => `backup ${shortId(id)}`;
+const backupLabel = (id: string): string => `backup ${shortId(id)}`;
 
 /**
  * Runs `restic dump` on a folder, and passes the tar stream to `read`. If both fail, this rejects with restic's error,
@@ -87,17 +94,18 @@ async function dump<T>(
 }
 
 /**
- * Loads the facts and the list of pieces of a backup in format 2. Rejects with a `ResticError` for a backup in format
- * 1.
+ * Loads the facts and the list of pieces of a backup in format 2. With `isImpatient`, restic gives up soon when a
+ * request fails. Rejects with a `ResticError` for a backup in format 1.
  */
-export function loadList(restic: Restic, id: string, isImpatient: boolean): Promise<Listed> {
+export function loadList(restic: Restic, id: string, isImpatient: boolean): Promise<BackupListing> {
   return dump(restic, id, { path: `/${LIST_FOLDER}`, isImpatient }, async (stream) => {
-    const files = filesIn(stream, nameOf(id), (name) => (name.endsWith(FACTS_FILE) ? MIB : LIST_BYTES_MAX));
+    const files = filesIn(stream, backupLabel(id), (name) => (name.endsWith(FACTS_FILE) ? MIB : LIST_BYTES_MAX));
     const [, text] = (await files.next()).value;
     const [name, bytes] = (await files.next()).value;
     const facts = factsSchema.safeParse(parseJson(text.toString())).data;
     const list = name.endsWith(LIST_FILE) ? PieceList.decode(bytes) : undefined;
-    if (facts === undefined || list === undefined) throw damaged(nameOf(id), 'its list of pieces is not valid');
+    if (facts === undefined || list === undefined)
+      throw damagedError(backupLabel(id), 'its list of pieces is not valid');
     return { facts, list };
   });
 }
@@ -110,6 +118,7 @@ export function isPieceOf(list: PieceList, window: number, data: Buffer): boolea
 
 /** The context for reading one backup in format 2. */
 interface Reading {
+  /** The backup's name in error messages. */
   readonly what: string;
   readonly manifest: Manifest;
   readonly list: PieceList;
@@ -132,9 +141,9 @@ async function readPieces(
     const { position, offset } = startOf(window);
     const volume = manifest.volumes[position];
     if (volume === undefined || name !== piecePath(window) || offset + data.length > volume.sizeMib * MIB)
-      throw damaged(what, 'its pieces do not match its list of pieces');
+      throw damagedError(what, 'its pieces do not match its list of pieces');
     if (!isPieceOf(list, window, data))
-      throw damaged(what, `volume ${volume.name} has wrong data after byte ${offset}`);
+      throw damagedError(what, `volume ${volume.name} has wrong data after byte ${offset}`);
     await sink.piece(position, offset, data);
   }
 }
@@ -143,22 +152,30 @@ async function readPieces(
  * Returns the fewest paths to dump that cover the folder with `from` and all later folders, but no earlier one. Each
  * path maps to its folders.
  */
-function pathsFrom(list: PieceList, from: Place): Map<string, number[]> {
+function pathsFrom(list: PieceList, from: ByteAddress): Map<string, number[]> {
   const first = folderAt(windowAt(from.position, from.offset));
   const all = list.folders();
-  const before = all.findLast((folder) => folder < first);
-  const skipped = before === undefined ? [] : folderNames(before);
+  const lastSkipped = all.findLast((folder) => folder < first);
+  const skippedNames = lastSkipped === undefined ? [] : folderNames(lastSkipped);
   return Map.groupBy(
     all.filter((folder) => folder >= first),
     (folder) => {
       const names = folderNames(folder);
-      return ['/volumes', ...names.slice(0, names.findIndex((name, at) => name !== skipped[at]) + 1)].join('/');
+      // Use the shortest path to this folder that does not also contain the last skipped one.
+      return ['/volumes', ...names.slice(0, names.findIndex((name, at) => name !== skippedNames[at]) + 1)].join('/');
     },
   );
 }
 
-async function readFrom(restic: Restic, id: string, sink: Sink, from: Place, listed: Promise<Listed>): Promise<void> {
-  const what = nameOf(id);
+/** Reads a backup from the folder that contains `from` onwards. A backup in format 1 is read from its start. */
+async function readFrom(
+  restic: Restic,
+  id: string,
+  sink: Sink,
+  from: ByteAddress,
+  listed: Promise<BackupListing>,
+): Promise<void> {
+  const what = backupLabel(id);
   const text = await restic.file(id, MANIFEST_FILE);
   if (formatOf(text) === 1) return await dump(restic, id, { path: '/' }, (stream) => readArchive(stream, what, sink));
   const reading = { what, sink, manifest: parseManifest(text, what), list: (await listed).list };
@@ -174,8 +191,8 @@ async function readFrom(restic: Restic, id: string, sink: Sink, from: Place, lis
   }
 }
 
-function readAll(restic: Restic, id: string, sink: Sink, listed: Promise<Listed>): Promise<void> {
-  const what = nameOf(id);
+function readAll(restic: Restic, id: string, sink: Sink, listed: Promise<BackupListing>): Promise<void> {
+  const what = backupLabel(id);
   return dump(restic, id, { path: '/' }, (stream) =>
     readArchive(stream, what, sink, async (manifest, files) => {
       const { list } = await listed;
@@ -189,29 +206,30 @@ function readAll(restic: Restic, id: string, sink: Sink, listed: Promise<Listed>
  * that byte, and in format 2 it downloads at most a GiB of those. Rejects with `N3X_CORRUPT` if the repository opens,
  * but the backup cannot be read.
  */
-export async function readBackup(restic: Restic, id: string, sink: Sink, from?: Place): Promise<void> {
-  const over = new AbortController();
+export async function readBackup(restic: Restic, id: string, sink: Sink, from?: ByteAddress): Promise<void> {
+  const finished = new AbortController();
   // The format is not known yet, and only format 2 has a list. Load it in parallel anyway, because each run of restic
   // takes a while to start.
-  const listed = loadList(restic.until(over.signal), id, false);
+  const listed = loadList(restic.until(finished.signal), id, false);
   const settled = Promise.allSettled([listed]);
   try {
     if (from === undefined) return await readAll(restic, id, sink, listed);
     const piece: Sink['piece'] = (position, offset, data) => {
-      const isDue = position === from.position ? offset + data.length > from.offset : position > from.position;
-      return isDue ? sink.piece(position, offset, data) : undefined;
+      const isAfterStart = position === from.position ? offset + data.length > from.offset : position > from.position;
+      return isAfterStart ? sink.piece(position, offset, data) : undefined;
     };
     await readFrom(restic, id, { begin: (manifest) => sink.begin?.(manifest), piece }, from, listed);
   } catch (error) {
-    const isCut = error instanceof N3xError && !(error instanceof ResticError) && error.code === 'N3X_CORRUPT';
-    if (!isCut && (!(error instanceof ResticError) || error.problem !== 'other')) throw error;
+    const isBadContent = error instanceof N3xError && !(error instanceof ResticError) && error.code === 'N3X_CORRUPT';
+    // Only bad content, or a failure of restic without a known cause, may mean that the backup is damaged.
+    if (!isBadContent && (!(error instanceof ResticError) || error.problem !== 'other')) throw error;
     // Check that the repository still opens, because a refused login or certificate is not damage. Nor is an outage, in
     // which restic before 0.19 may end its dump silently.
     await restic.open();
     if (!(error instanceof ResticError)) throw error;
-    throw new N3xError('N3X_CORRUPT', `${nameOf(id)} cannot be read from ${restic.target.name}: ${error.said}`);
+    throw new N3xError('N3X_CORRUPT', `${backupLabel(id)} cannot be read from ${restic.target.name}: ${error.said}`);
   } finally {
-    over.abort();
+    finished.abort();
     await settled;
   }
 }

@@ -20,11 +20,15 @@ export interface TreeFolder {
   entries(): readonly (TreeFile | TreeFolder)[];
 }
 
-/** The files of one snapshot. `lastFile` always has `read`, and describes the other files. */
+/**
+ * The files of one snapshot. `lastFile` is the one that restic reads last. It always has `read`, and holds the index of
+ * the other files.
+ */
 export interface FileTree {
   readonly root: TreeFolder;
-  /** The numbers of the files with and without `read`. */
+  /** The number of files with `read`, which restic must read. */
   readonly newFiles: number;
+  /** The number of files without `read`, which restic must take from the parent snapshot. */
   readonly knownFiles: number;
   readonly lastFile: TreeFile;
 }

@@ -1,5 +1,6 @@
 /**
- * A FUSE server that presents a read-only file tree to restic. Sources: fuse(4) and `linux/fuse.h`, protocol 7.28.
+ * A FUSE server that presents a read-only file tree to restic. Sources: fuse(4) and `linux/fuse.h`, protocol 7.28. The
+ * numeric offsets in this file are those of the structs in that header.
  *
  * restic skips a file that it cannot read, and still makes its snapshot. But it cannot finish without the last file. So
  * a read of the last file gets no reply, not even an error, unless all other files are in memory or delivered.
@@ -31,11 +32,16 @@ const ENTRY_BYTES = 128;
 const DIRENT_BYTES = 24;
 /** For how many seconds the kernel may keep names and attributes. They never change. */
 const VALID_SECONDS = 1e8;
+/** The fixed modification time of all folders. */
 const FOLDER_TIME_MS = 1e12;
-/** A node's id is the number of its folder times this, plus its position there. Both count from 1, apart from the root's folder. */
-const FOLDER_IDS = 2 ** 28;
-/** Maximum numbers of listings in memory, and of open files. restic has about three open. */
+/**
+ * A node's id is the number of its parent folder times this, plus its position there, counted from 1. The root is the
+ * only entry of folder 0, so its id is 1, as FUSE requires.
+ */
+const IDS_PER_FOLDER = 2 ** 28;
+/** Maximum number of folder listings in memory. */
 const LISTINGS_MAX = 16;
+/** Maximum number of open files. restic has about three open. */
 const OPEN_MAX = 64;
 const EMPTY = Buffer.alloc(0);
 const { EBADF, EIO, EMFILE, ENOENT, ENOSYS } = constants.errno;
@@ -44,17 +50,18 @@ type TreeNode = TreeFile | TreeFolder;
 
 interface Listing {
   readonly entries: readonly TreeNode[];
+  /** The position of each entry by its name. It is built at the first lookup. */
   positions?: ReadonlyMap<string, number>;
 }
 
 interface OpenFile {
   readonly file: TreeFile;
-  /** Undefined after a failure. */
+  /** The file's content, and the buffer that holds it. Undefined after a failure. */
   readonly loaded: Promise<{ readonly buffer: Buffer; readonly content: Buffer } | undefined>;
 }
 
 /** The callbacks from a server to its owner. */
-export interface FuseLink {
+export interface FuseCallbacks {
   /** Writes one reply to the device. */
   send(parts: readonly Buffer[]): void;
   /** Reports that the tree cannot be delivered. The owner must end the reading process. */
@@ -63,9 +70,9 @@ export interface FuseLink {
   mismatch(): Error;
 }
 
-const readNumber = (buffer: Buffer, at: number): number => Number(buffer.readBigUInt64LE(at));
+const readUint64 = (buffer: Buffer, at: number): number => Number(buffer.readBigUInt64LE(at));
 
-function writeNumber(buffer: Buffer, value: number, at: number): void {
+function writeUint64(buffer: Buffer, value: number, at: number): void {
   buffer.writeUInt32LE(value % 2 ** 32, at);
   buffer.writeUInt32LE(Math.floor(value / 2 ** 32), at + 4);
 }
@@ -75,9 +82,9 @@ function writeAttributes(buffer: Buffer, node: TreeNode, at: number): void {
   const isFile = 'bytes' in node;
   const timeMs = isFile ? node.timeMs : FOLDER_TIME_MS;
   // The inode number stays 0. An old `restic stats` takes files with any other equal number for hard links.
-  writeNumber(buffer, isFile ? node.bytes : 0, at + 8);
+  writeUint64(buffer, isFile ? node.bytes : 0, at + 8);
   for (let time = 0; time < 3; time++) {
-    writeNumber(buffer, Math.floor(timeMs / 1000), at + 24 + 8 * time);
+    writeUint64(buffer, Math.floor(timeMs / 1000), at + 24 + 8 * time);
     buffer.writeUInt32LE((timeMs % 1000) * 1e6, at + 48 + 4 * time);
   }
   buffer.writeUInt32LE(isFile ? 0o100600 : 0o040700, at + 60);
@@ -86,9 +93,9 @@ function writeAttributes(buffer: Buffer, node: TreeNode, at: number): void {
 
 /** Writes a `fuse_entry_out`. */
 function writeEntry(buffer: Buffer, id: number, node: TreeNode, at: number): void {
-  writeNumber(buffer, id, at);
-  writeNumber(buffer, VALID_SECONDS, at + 16);
-  writeNumber(buffer, VALID_SECONDS, at + 24);
+  writeUint64(buffer, id, at);
+  writeUint64(buffer, VALID_SECONDS, at + 16);
+  writeUint64(buffer, VALID_SECONDS, at + 24);
   writeAttributes(buffer, node, at + 40);
 }
 
@@ -108,38 +115,38 @@ function initReply(request: Buffer): Buffer {
 /** The server of one mount. Its memory grows with the folders, and not with the files. */
 export class FuseServer {
   readonly #tree: FileTree;
-  readonly #link: FuseLink;
+  readonly #callbacks: FuseCallbacks;
   /** The folders, by number. Folder 0 is artificial, and contains only the root. */
   readonly #folders: TreeFolder[];
   /** The numbers of folders by their ids. */
-  readonly #numbers = new Map<number, number>();
+  readonly #folderNumbers = new Map<number, number>();
   /** An LRU cache of listings, by folder number. */
   readonly #listings = new Map<number, Listing>();
-  readonly #open = new Map<number, OpenFile>();
-  readonly #spare: Buffer[] = [];
-  #opened = 0;
-  /** Whether all loads so far have gone well. */
+  readonly #openFiles = new Map<number, OpenFile>();
+  readonly #spareBuffers: Buffer[] = [];
+  #openedCount = 0;
+  /** Resolves after the last queued load, with whether all loads so far have succeeded. */
   #loads = Promise.resolve(true);
-  #rest: Buffer = EMPTY;
+  #partialRequest: Buffer = EMPTY;
   /** Whether the server is waiting for the content of a file. */
   isLoading = false;
 
-  constructor(tree: FileTree, link: FuseLink) {
+  constructor(tree: FileTree, link: FuseCallbacks) {
     this.#tree = tree;
-    this.#link = link;
+    this.#callbacks = link;
     this.#folders = [{ name: '', entries: () => [tree.root] }];
   }
 
   /** Takes the next bytes of the requests. */
   receive(chunk: Buffer): void {
-    let rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let rest = this.#partialRequest.length === 0 ? chunk : Buffer.concat([this.#partialRequest, chunk]);
     while (rest.length >= HEADER_BYTES && rest.length >= rest.readUInt32LE(0)) {
       const request = rest.subarray(0, rest.readUInt32LE(0));
       rest = rest.subarray(request.length);
       const reply = this.#answer(request);
       if (reply !== undefined) this.#reply(request, reply);
     }
-    this.#rest = rest;
+    this.#partialRequest = rest;
   }
 
   /** Sends the reply to a request. A numeric `reply` is an errno. */
@@ -149,12 +156,12 @@ export class FuseServer {
     header.writeUInt32LE(header.length + body.length, 0);
     header.writeInt32LE(typeof reply === 'number' ? -reply : 0, 4);
     request.copy(header, 8, 8, 16);
-    this.#link.send([header, body]);
+    this.#callbacks.send([header, body]);
   }
 
   /** Handles one request and returns its reply. Returns undefined if the request has no reply, or gets it later. */
   #answer(request: Buffer): Buffer | number | undefined {
-    const id = readNumber(request, 16);
+    const id = readUint64(request, 16);
     const body = request.subarray(HEADER_BYTES);
     switch (request.readUInt32LE(4)) {
       case OPCODE.init:
@@ -166,15 +173,15 @@ export class FuseServer {
       case OPCODE.opendir:
         return Buffer.alloc(16);
       case OPCODE.readdirplus:
-        return this.#list(id, readNumber(body, 8), body.readUInt32LE(16));
+        return this.#list(id, readUint64(body, 8), body.readUInt32LE(16));
       case OPCODE.releasedir:
         return EMPTY;
       case OPCODE.open:
         return this.#openFile(id);
       case OPCODE.read:
-        return this.#read(request, readNumber(body, 0), readNumber(body, 8), body.readUInt32LE(16));
+        return this.#read(request, readUint64(body, 0), readUint64(body, 8), body.readUInt32LE(16));
       case OPCODE.release:
-        return this.#release(readNumber(body, 0));
+        return this.#release(readUint64(body, 0));
       case OPCODE.forget:
       case OPCODE.batchForget:
       case OPCODE.interrupt:
@@ -194,15 +201,18 @@ export class FuseServer {
   }
 
   #node(id: number): TreeNode | undefined {
-    return this.#listing(Math.floor(id / FOLDER_IDS)).entries[(id % FOLDER_IDS) - 1];
+    return this.#listing(Math.floor(id / IDS_PER_FOLDER)).entries[(id % IDS_PER_FOLDER) - 1];
   }
 
-  /** The number of the folder with this id. */
+  /**
+   * Returns the number of the folder with this node id, and assigns one at its first use. Undefined if the id is not a
+   * folder.
+   */
   #numberOf(id: number): number | undefined {
-    const known = this.#numbers.get(id);
+    const known = this.#folderNumbers.get(id);
     const node = known === undefined ? this.#node(id) : undefined;
     if (node === undefined || 'bytes' in node) return known;
-    this.#numbers.set(id, this.#folders.length);
+    this.#folderNumbers.set(id, this.#folders.length);
     return this.#folders.push(node) - 1;
   }
 
@@ -215,7 +225,7 @@ export class FuseServer {
     const node = listing.entries[position];
     if (node === undefined) return ENOENT;
     const reply = Buffer.alloc(ENTRY_BYTES);
-    writeEntry(reply, number * FOLDER_IDS + position + 1, node, 0);
+    writeEntry(reply, number * IDS_PER_FOLDER + position + 1, node, 0);
     return reply;
   }
 
@@ -223,7 +233,7 @@ export class FuseServer {
     const node = this.#node(id);
     if (node === undefined) return ENOENT;
     const reply = Buffer.alloc(104);
-    writeNumber(reply, VALID_SECONDS, 0);
+    writeUint64(reply, VALID_SECONDS, 0);
     writeAttributes(reply, node, 16);
     return reply;
   }
@@ -242,11 +252,12 @@ export class FuseServer {
       const node = entries[position];
       const end = at + ENTRY_BYTES + DIRENT_BYTES + Math.ceil((node?.name.length ?? 0) / 8) * 8;
       if (node === undefined || end > bytes) return reply.subarray(0, at);
-      writeEntry(reply, number * FOLDER_IDS + position + 1, node, at);
+      writeEntry(reply, number * IDS_PER_FOLDER + position + 1, node, at);
       const dirent = at + ENTRY_BYTES;
-      writeNumber(reply, 1, dirent);
-      writeNumber(reply, position + 1, dirent + 8);
+      writeUint64(reply, 1, dirent);
+      writeUint64(reply, position + 1, dirent + 8);
       reply.writeUInt32LE(node.name.length, dirent + 16);
+      // The entry's type: `DT_REG` or `DT_DIR`.
       reply.writeUInt32LE('bytes' in node ? 8 : 4, dirent + 20);
       reply.write(node.name, dirent + DIRENT_BYTES, 'latin1');
       at = end;
@@ -260,13 +271,13 @@ export class FuseServer {
   #openFile(id: number): Buffer | number {
     const file = this.#node(id);
     if (file === undefined || !('bytes' in file)) return ENOENT;
-    if (this.#open.size >= OPEN_MAX) return EMFILE;
-    const handle = ++this.#opened;
-    const loaded = this.#loads.then((isSound) => (isSound ? this.#load(file, handle) : undefined));
+    if (this.#openFiles.size >= OPEN_MAX) return EMFILE;
+    const handle = ++this.#openedCount;
+    const loaded = this.#loads.then((allLoaded) => (allLoaded ? this.#load(file, handle) : undefined));
     this.#loads = loaded.then((result) => result !== undefined);
-    this.#open.set(handle, { file, loaded });
+    this.#openFiles.set(handle, { file, loaded });
     const reply = Buffer.alloc(16);
-    writeNumber(reply, handle, 0);
+    writeUint64(reply, handle, 0);
     reply.writeUInt32LE(DIRECT_IO, 8);
     return reply;
   }
@@ -279,20 +290,24 @@ export class FuseServer {
     const { lastFile, newFiles } = this.#tree;
     this.isLoading = true;
     try {
-      if (file.read === undefined || (file === lastFile && count !== newFiles)) throw this.#link.mismatch();
-      const spare = this.#spare.pop();
+      if (file.read === undefined || (file === lastFile && count !== newFiles)) throw this.#callbacks.mismatch();
+      const spare = this.#spareBuffers.pop();
       const buffer = spare !== undefined && spare.length >= file.bytes ? spare : Buffer.allocUnsafeSlow(file.bytes);
       return { buffer, content: await file.read(buffer) };
     } catch (error) {
-      this.#link.fail(error);
+      this.#callbacks.fail(error);
       return undefined;
     } finally {
       this.isLoading = false;
     }
   }
 
+  /**
+   * Replies with the data once the file is loaded. After a failure it replies `EIO`, except for the last file, which
+   * gets no reply.
+   */
   #read(request: Buffer, handle: number, offset: number, bytes: number): number | undefined {
-    const open = this.#open.get(handle);
+    const open = this.#openFiles.get(handle);
     if (open === undefined) return EBADF;
     void open.loaded.then((result) => {
       if (result !== undefined) this.#reply(request, result.content.subarray(offset, offset + bytes));
@@ -302,8 +317,8 @@ export class FuseServer {
   }
 
   #release(handle: number): Buffer {
-    void this.#open.get(handle)?.loaded.then((result) => result && this.#spare.push(result.buffer));
-    this.#open.delete(handle);
+    void this.#openFiles.get(handle)?.loaded.then((result) => result && this.#spareBuffers.push(result.buffer));
+    this.#openFiles.delete(handle);
     return EMPTY;
   }
 }

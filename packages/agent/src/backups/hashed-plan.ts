@@ -1,6 +1,7 @@
 /**
- * Writes a backup in format 1, for a cluster with hosts that cannot restore format 2. The name of a piece has its SHA-256,
- * so each new piece is read twice: for its name, and for restic.
+ * Plans a backup in format 1, for a cluster with hosts that cannot restore format 2. A piece is a file with one range
+ * of a volume's data. Its name has its SHA-256, so each new piece is read twice: once for its name, and once for
+ * restic.
  */
 import { basename } from 'node:path';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -15,8 +16,8 @@ import {
   type Index,
   indexSchema,
   PIECE_TIME_MS,
+  parsePieceName,
   piecesOf,
-  placeOf,
   sha256,
   windowsOf,
 } from './pieces.ts';
@@ -24,9 +25,10 @@ import type { Plan, Run, RunLimits, Source } from './plan.ts';
 import { ResticError } from './restic.ts';
 
 /** After this many ms a backup reads all data again, whatever the pool says about changes. */
-const TRUST_MS = 30 * 86_400_000;
+const FULL_READ_AFTER_MS = 30 * 86_400_000;
 
-async function indexOf({ restic, parent }: Source): Promise<Index | undefined> {
+/** Reads the index of pieces of the parent backup. Undefined if there is no parent, or its index cannot be read. */
+async function parentIndex({ restic, parent }: Source): Promise<Index | undefined> {
   try {
     return parent && indexSchema.safeParse(parseJson(await restic.file(parent.id, INDEX_FILE))).data;
   } catch (error) {
@@ -45,14 +47,20 @@ async function readPiece({ pooled }: Image, offset: number, into: Buffer): Promi
 export async function planHashed(source: Source): Promise<Plan> {
   const { manifest, snapshot, parent } = source;
   const { cluster, atMs } = manifest;
-  const earlier = await indexOf(source);
-  const last = earlier?.source;
+  const earlier = await parentIndex(source);
+  const earlierSource = earlier?.source;
+  // Rely on the pool's list of changes only if the parent was made from the expected snapshot, and the last full read
+  // is recent.
   const isTrusted =
-    last?.cluster === cluster && last.snapshot === parent?.base && Math.abs(atMs - last.readAtMs) < TRUST_MS;
+    earlierSource?.cluster === cluster &&
+    earlierSource.snapshot === parent?.base &&
+    Math.abs(atMs - earlierSource.readAtMs) < FULL_READ_AFTER_MS;
   const images = await source.images(isTrusted);
-  const readAtMs = last !== undefined && images.some(({ changes }) => changes !== undefined) ? last.readAtMs : atMs;
-  const first = manifestFile(manifest, 1);
-  const index: Index = { manifest: await sha256(first), pieces: {} };
+  // The time of the last full read: the parent's if any image is read by its changes, and otherwise this backup's.
+  const readAtMs =
+    earlierSource !== undefined && images.some(({ changes }) => changes !== undefined) ? earlierSource.readAtMs : atMs;
+  const manifestBytes = manifestFile(manifest, 1);
+  const index: Index = { manifest: await sha256(manifestBytes), pieces: {} };
   if (snapshot !== undefined) index.source = { cluster, snapshot, readAtMs };
   const known = earlier?.pieces ?? {};
   /** The pieces that the latest run of restic has stored, with their lengths. */
@@ -70,38 +78,41 @@ export async function planHashed(source: Source): Promise<Plan> {
   })();
   let piece = await pieces.next();
 
+  // Plans one run of restic: takes pieces until the new ones reach the limit, and builds the tree of files for them.
   const next = async ({ newBytes, stagedBytes = newBytes }: RunLimits): Promise<Run> => {
-    const fresh = new Set<string>();
+    const newPieces = new Set<string>();
     for (let bytes = 0; piece.done !== true; piece = await pieces.next()) {
       const { name, length } = piece.value;
       if (!stored.has(name)) {
         bytes += length;
-        if (fresh.size > 0 && bytes > Math.min(newBytes, stagedBytes)) break;
-        fresh.add(name);
+        if (newPieces.size > 0 && bytes > Math.min(newBytes, stagedBytes)) break;
+        newPieces.add(name);
       }
       index.pieces[name] = length;
       stored.set(name, length);
     }
     const isWhole = piece.done === true;
     const volumes = images.map((): TreeFile[] => []);
+    // The last run has exactly this backup's pieces. An earlier run also keeps all that were stored before, so that
+    // later runs can reuse them.
     for (const [path, bytes] of isWhole ? Object.entries(index.pieces) : [...stored].sort()) {
-      const { position = 0, offset = 0 } = placeOf(path) ?? {};
+      const { position = 0, offset = 0 } = parsePieceName(path) ?? {};
       const image = images[position];
       const read =
-        image && fresh.has(path) && ((buffer: Buffer) => readPiece(image, offset, buffer.subarray(0, bytes)));
+        image && newPieces.has(path) && ((buffer: Buffer) => readPiece(image, offset, buffer.subarray(0, bytes)));
       volumes[position]?.push({ name: basename(path), bytes, timeMs: PIECE_TIME_MS, ...(read && { read }) });
     }
     const text = Buffer.from(isWhole ? JSON.stringify(index) : '{}');
     const lastFile = newFile(INDEX_FILE, text.length, () => text);
     const folders = volumes.map((files, position) => folderWith(basename(folderOf(position)), files));
     const root = folderWith('', [
-      newFile(MANIFEST_FILE, first.length, () => first),
+      newFile(MANIFEST_FILE, manifestBytes.length, () => manifestBytes),
       folderWith('volumes', folders),
       lastFile,
     ]);
     return {
       isWhole,
-      tree: { root, lastFile, newFiles: fresh.size + 2, knownFiles: volumes.flat().length - fresh.size },
+      tree: { root, lastFile, newFiles: newPieces.size + 2, knownFiles: volumes.flat().length - newPieces.size },
     };
   };
 

@@ -1,4 +1,7 @@
-/** Writes the pieces of a saved VM into its volumes. */
+/**
+ * Writes the pieces (chunks of volume data) of a saved VM into its volumes. A `position` is a volume's place in the
+ * list of paths.
+ */
 import { type FileHandle, open } from '../base/disk.ts';
 import type { Sink } from './archive.ts';
 import { nonZeroRanges } from './pieces.ts';
@@ -32,19 +35,19 @@ export async function writeIntoImages(
   let syncing = Promise.resolve();
   let bytes = 0;
   let unsynced = 0;
-  let current = 0;
+  let currentPosition = 0;
   const beginSync = async (offset: Synced['offset']): Promise<void> => {
-    const synced = { position: current, offset, bytes };
+    const synced = { position: currentPosition, offset, bytes };
     await syncing;
     unsynced = 0;
-    syncing = Promise.resolve(files[current]?.datasync()).then(() => onSynced?.(synced));
-    // The next sync, or the end, reports its failure.
+    syncing = Promise.resolve(files[currentPosition]?.datasync()).then(() => onSynced?.(synced));
+    // Avoid an unhandled rejection. The next sync, or the end, reports the failure.
     void Promise.allSettled([syncing]);
   };
   try {
     for (const path of paths) files.push(path === undefined ? undefined : await open(path, 'r+'));
     await read(async (position, start, data) => {
-      for (; current < position; current++) await beginSync('all');
+      for (; currentPosition < position; currentPosition++) await beginSync('all');
       bytes += data.length;
       const file = files[position];
       if (file === undefined) return;

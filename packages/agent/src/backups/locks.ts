@@ -38,12 +38,14 @@ export interface Locks {
   readonly others: readonly Lock[];
 }
 
+/** What this host remembers of a lock that it has seen. `lock` is undefined until its content has been read. */
 interface Sighting {
   /** When this host first saw the lock, by the monotonic clock. */
   readonly sinceMs: number;
   lock?: Lock | undefined;
 }
 
+/** Whether a lock matches a restic process that this host has started, by host name, pid, kind and time. */
 function isLockOfRun(run: OwnRun, lock: Lock | undefined): boolean {
   if (lock?.hostname !== run.hostname || lock.pid !== run.pid || lock.exclusive !== run.isExclusive) return false;
   return run.fromMs <= Date.parse(lock.time) && Date.parse(lock.time) <= run.untilMs;
@@ -65,9 +67,9 @@ export class LockWatch {
   /** Lists the locks, and separates the dead ones from the others. Rejects when the repository cannot be listed. */
   async inspect({ repository, ids, read }: LockReader): Promise<Locks> {
     // Take the ended runs and the time before listing. A listed lock has then outlived those runs, and still existed at
-    // `askedMs`.
-    const ended = await this.#runs.dead(repository);
-    const askedMs = performance.now();
+    // `listedAtMs`.
+    const endedRuns = await this.#runs.dead(repository);
+    const listedAtMs = performance.now();
     const listed = await ids();
     const before = this.#seen.get(repository);
     const seen = new Map(
@@ -78,11 +80,12 @@ export class LockWatch {
     for (const [id, sighting] of unread().slice(0, READS_MAX)) sighting.lock = await read(id);
 
     const locksOf = (run: OwnRun) => [...seen].flatMap(([id, { lock }]) => (isLockOfRun(run, lock) ? id : []));
-    if (unread().length === 0) await this.#runs.drop(ended.filter((run) => locksOf(run).length === 0));
+    // Forget the ended runs that have left no lock. That is certain only once all locks have been read.
+    if (unread().length === 0) await this.#runs.drop(endedRuns.filter((run) => locksOf(run).length === 0));
     // When two locks match one run, either may belong to another machine, so neither counts as this host's.
-    const own = ended.map(locksOf).filter(({ length }) => length === 1);
-    const old = [...seen].flatMap(([id, { sinceMs }]) => (askedMs - sinceMs >= this.#staleMs ? id : []));
-    const dead = new Set([...own.flat(), ...old]);
+    const ofEndedRuns = endedRuns.map(locksOf).filter(({ length }) => length === 1);
+    const stale = [...seen].flatMap(([id, { sinceMs }]) => (listedAtMs - sinceMs >= this.#staleMs ? id : []));
+    const dead = new Set([...ofEndedRuns.flat(), ...stale]);
     return { dead: [...dead], others: [...seen].flatMap(([id, { lock }]) => (dead.has(id) ? [] : (lock ?? []))) };
   }
 }

@@ -15,13 +15,14 @@ import { readBootId, readProcess } from '../base/process-identity.ts';
 /** Maximum number of runs that are kept. The lock of a forgotten run is treated like another machine's. */
 const RUNS_MAX = 256;
 /** While restic runs, its recorded `untilMs` is set this many ms into the future. */
-const AHEAD_MS = 60_000;
+const UNTIL_MARGIN_MS = 60_000;
 
 const runSchema = z.object({
   repository: z.string(),
   hostname: z.string(),
   pid: z.int(),
   isExclusive: z.boolean(),
+  /** The boot and the start time in clock ticks, which tell the process from a later one with the same pid. */
   bootId: z.string(),
   startTicks: z.string(),
   /** Its lock has a time between these two, by this host's wall clock. */
@@ -37,7 +38,7 @@ export class OwnRuns {
   readonly #warn: (error: unknown) => void;
   #runs: OwnRun[] = [];
   /** Resolves when the latest change is written. Undefined until the file is first needed. */
-  #changed: Promise<void> | undefined;
+  #lastWrite: Promise<void> | undefined;
 
   constructor(path: string, warn: (error: unknown) => void) {
     this.#path = path;
@@ -50,7 +51,13 @@ export class OwnRuns {
     await this.#change(async () => {
       const [found, bootId] = await Promise.all([readProcess(started.pid), readBootId()]);
       if (found === undefined) return;
-      run = { ...started, hostname: hostname(), bootId, startTicks: found.startTicks, untilMs: Date.now() + AHEAD_MS };
+      run = {
+        ...started,
+        hostname: hostname(),
+        bootId,
+        startTicks: found.startTicks,
+        untilMs: Date.now() + UNTIL_MARGIN_MS,
+      };
       this.#runs = [...this.#runs, run].slice(-RUNS_MAX);
     });
     return run;
@@ -58,9 +65,9 @@ export class OwnRuns {
 
   /** Moves the run's `untilMs` forward. Call this at least every 20 s while the process runs. */
   async extend(run: OwnRun): Promise<void> {
-    if (Math.abs(Date.now() + AHEAD_MS - run.untilMs) < AHEAD_MS / 2) return;
+    if (Math.abs(Date.now() + UNTIL_MARGIN_MS - run.untilMs) < UNTIL_MARGIN_MS / 2) return;
     await this.#change(() => {
-      run.untilMs = Date.now() + AHEAD_MS;
+      run.untilMs = Date.now() + UNTIL_MARGIN_MS;
     });
   }
 
@@ -90,21 +97,23 @@ export class OwnRuns {
     return dead;
   }
 
+  /** Loads the file at the first call. Resolves once all changes so far are written. */
   #loaded(): Promise<void> {
-    this.#changed ??= readJsonFile(this.#path, z.array(runSchema)).then((runs) => {
+    this.#lastWrite ??= readJsonFile(this.#path, z.array(runSchema)).then((runs) => {
       this.#runs = runs ?? [];
     }, this.#warn);
-    return this.#changed;
+    return this.#lastWrite;
   }
 
+  /** Applies a change after all earlier ones, and writes the file. */
   #change(change: () => void | Promise<void>): Promise<void> {
-    this.#changed = this.#loaded()
+    this.#lastWrite = this.#loaded()
       .then(async () => {
         await change();
         await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
         await writeFileAtomically(this.#path, JSON.stringify(this.#runs), 0o600);
       })
       .catch(this.#warn);
-    return this.#changed;
+    return this.#lastWrite;
   }
 }

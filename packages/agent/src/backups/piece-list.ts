@@ -1,7 +1,8 @@
 /**
  * The list of pieces of a backup in format 2, which `@n3x/core/api/vm-archive` describes. A volume is divided into
  * windows of 4 MiB. A piece is the file with a window's data, from its start to its last non-zero block, so a window of
- * zeros has none. A window's stamp is a version number that rises when the window is read again.
+ * zeros has none. A window's stamp is a version number that rises when the window is read again. A `position` is a
+ * volume's place in the backup's list of volumes.
  */
 import { z } from 'zod';
 
@@ -13,10 +14,12 @@ export const FOLDER_PIECES = 256;
 const GROUP_FOLDERS = 32;
 /** Windows of the largest volume. */
 const VOLUME_PIECES = 2 ** 24;
+/** Bytes of one window's entry: its length, stamp and CRC-32. */
 const ENTRY_BYTES = 12;
+/** Bytes of one folder's record: the number of its first window, and its entries. */
 const RECORD_BYTES = 4 + FOLDER_PIECES * ENTRY_BYTES;
 
-/** The last folder of a backup, and its two files. */
+/** The folder of a backup that restic stores last, and its two files. */
 export const LIST_FOLDER = 'whole';
 export const FACTS_FILE = 'facts.json';
 export const LIST_FILE = 'pieces';
@@ -31,7 +34,10 @@ export const factsSchema = z.object({
   stamp: z.int().min(1),
   /** Only in a step (a partial backup): the snapshot from which the windows with the highest stamp were read. */
   source: snapshotSchema.optional(),
-  /** Windows with a stamp up to `base.stamp` match this snapshot. `readAtMs` is the time of the last full read. */
+  /**
+   * Windows with a stamp up to `base.stamp` match this snapshot, whose data is from `atMs`. `readAtMs` is the time of
+   * the last full read.
+   */
   base: snapshotSchema.extend({ stamp: z.int(), atMs: z.number(), readAtMs: z.number() }).optional(),
 });
 /** `whole/facts.json`. */
@@ -39,7 +45,7 @@ export type Facts = z.infer<typeof factsSchema>;
 
 /** What is known of one window. */
 export interface Entry {
-  /** 0 if it has no piece. */
+  /** Bytes of the window's piece; 0 if it has none. */
   readonly length: number;
   /**
    * Rises when the window is read again, and determines the modification time of its file. 0 if the window has never

@@ -1,26 +1,30 @@
 /**
  * Splits the images of volumes into the pieces of backup format 1. A piece is a file with one range of data, named by
- * its offset and SHA-256. Long runs of zeros are left out.
+ * its offset and SHA-256. Long runs of zeros are left out. A `position` is a volume's place in the backup's list of
+ * volumes.
  */
 import { subtle } from 'node:crypto';
 import { z } from 'zod';
 import { ImageFile } from '../drivers/storage/copy/image-file.ts';
-import { common, endOf, span, union, without } from '../drivers/storage/copy/ranges.ts';
+import { endOf, intersect, span, union, without } from '../drivers/storage/copy/ranges.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the boundary of a window. */
-export const WINDOW = 16 * 1_048_576;
-/** The modification time of a piece's file. Format 2 adds the piece's stamp to it. */
+export const WINDOW_BYTES = 16 * 1_048_576;
+/**
+ * The fixed modification time of a piece's file. Format 2 adds the piece's version number (its stamp) to it, in
+ * seconds.
+ */
 export const PIECE_TIME_MS = 1e12;
 /** Zeros are found in blocks of this many bytes. */
-const BLOCK = 4096;
+const BLOCK_BYTES = 4096;
 /** Fewer zero bytes than this do not end a piece, so that a fragmented image has few pieces. */
-const GAP = 262_144;
-const ZEROS = Buffer.alloc(BLOCK);
-const NAME = /^volumes\/(\d{2})\/(\d{14})-([0-9a-f]{64})$/;
+const MIN_GAP_BYTES = 262_144;
+const ZEROS = Buffer.alloc(BLOCK_BYTES);
+const PIECE_NAME = /^volumes\/(\d{2})\/(\d{14})-([0-9a-f]{64})$/;
 
-/** `whole.json`. */
+/** `whole.json`: the index of a backup's pieces. */
 export const indexSchema = z.object({
   /** The SHA-256 of `vm.json`. */
   manifest: z.string(),
@@ -28,7 +32,7 @@ export const indexSchema = z.object({
    * The length of each piece by its name, sorted by name. Readers compare the JSON text of this list, so it must have
    * no spaces.
    */
-  pieces: z.record(z.string().regex(NAME), z.int().min(1).max(WINDOW)),
+  pieces: z.record(z.string().regex(PIECE_NAME), z.int().min(1).max(WINDOW_BYTES)),
   /** The snapshot that was read, and when all its data was last read. */
   source: z.object({ cluster: z.string(), snapshot: z.string(), readAtMs: z.number() }).optional(),
 });
@@ -44,9 +48,10 @@ export interface Piece {
 
 /** The image of a volume to back up. Nobody writes to it. */
 export interface Image {
+  /** Where the image is in its pool. */
   readonly pooled: PooledImage;
   readonly bytes: number;
-  /** The ranges that may hold data. With `changes`, this needs to be right only inside those. */
+  /** The ranges that may hold data. If `changes` is set, this needs to be right only inside the changed ranges. */
   readonly data: readonly ByteRange[];
   /** The ranges that may differ from the earlier backup. Absent when that is not known. */
   readonly changes?: readonly ByteRange[] | undefined;
@@ -58,8 +63,8 @@ export async function sha256(data: Uint8Array): Promise<string> {
 }
 
 /** Parses a piece's name into its volume position, offset and hash. Returns undefined for other names. */
-export function placeOf(name: string): { position: number; offset: number; hash: string } | undefined {
-  const [, position, offset, hash] = NAME.exec(name) ?? [];
+export function parsePieceName(name: string): { position: number; offset: number; hash: string } | undefined {
+  const [, position, offset, hash] = PIECE_NAME.exec(name) ?? [];
   return hash === undefined ? undefined : { position: Number(position), offset: Number(offset), hash };
 }
 
@@ -71,8 +76,8 @@ export function folderOf(position: number): string {
 /** The parts of `data` that are not zeros. Parts that are less than `gap` bytes apart are joined. */
 export function nonZeroRanges(data: Buffer, gap: number): ByteRange[] {
   const found: { offset: number; length: number }[] = [];
-  for (let offset = 0; offset < data.length; offset += BLOCK) {
-    const end = Math.min(offset + BLOCK, data.length);
+  for (let offset = 0; offset < data.length; offset += BLOCK_BYTES) {
+    const end = Math.min(offset + BLOCK_BYTES, data.length);
     if (data.compare(ZEROS, 0, end - offset, offset, end) === 0) continue;
     const last = found.at(-1);
     if (last !== undefined && offset - last.offset - last.length < gap) last.length = end - last.offset;
@@ -84,7 +89,7 @@ export function nonZeroRanges(data: Buffer, gap: number): ByteRange[] {
 /** `data` up to its last block that is not zeros. */
 export function withoutZeroEnd(data: Buffer): Buffer {
   for (let end = data.length; end > 0; ) {
-    const start = Math.floor((end - 1) / BLOCK) * BLOCK;
+    const start = Math.floor((end - 1) / BLOCK_BYTES) * BLOCK_BYTES;
     if (data.compare(ZEROS, 0, end - start, start, end) !== 0) return data.subarray(0, end);
     end = start;
   }
@@ -92,25 +97,25 @@ export function withoutZeroEnd(data: Buffer): Buffer {
 }
 
 /**
- * Returns the ranges in a window that may hold data. `earlier` has the window's pieces in the backup that
- * `image.changes` refers to.
+ * Returns the ranges in a window that may hold data: the image's data where it has changed, and elsewhere the ranges of
+ * `earlier`, the window's pieces in the backup that `image.changes` refers to.
  */
 export function mayHoldData(image: Image, window: readonly ByteRange[], earlier: readonly ByteRange[]): ByteRange[] {
-  const changed = image.changes === undefined ? window : common(window, image.changes);
-  return union(common(changed, image.data), without(common(window, earlier), changed));
+  const changed = image.changes === undefined ? window : intersect(window, image.changes);
+  return union(intersect(changed, image.data), without(intersect(window, earlier), changed));
 }
 
 /** The windows of the volume at `position`. Each has either the pieces that it keeps from `earlier`, or ranges to read. */
 export function* windowsOf(image: Image, position: number, earlier: Index['pieces']) {
   const pieces = Object.entries(earlier).flatMap(([name, length]) => {
-    const place = placeOf(name);
+    const place = parsePieceName(name);
     return place?.position === position ? { name, offset: place.offset, length } : [];
   });
-  const known = Map.groupBy(pieces, ({ offset }) => offset - (offset % WINDOW));
-  for (let start = 0; start < image.bytes; start += WINDOW) {
-    const window = span(start, Math.min(image.bytes, start + WINDOW));
-    const old = known.get(start) ?? [];
-    const isSame = image.changes !== undefined && common(window, image.changes).length === 0;
+  const earlierByWindow = Map.groupBy(pieces, ({ offset }) => offset - (offset % WINDOW_BYTES));
+  for (let start = 0; start < image.bytes; start += WINDOW_BYTES) {
+    const window = span(start, Math.min(image.bytes, start + WINDOW_BYTES));
+    const old = earlierByWindow.get(start) ?? [];
+    const isSame = image.changes !== undefined && intersect(window, image.changes).length === 0;
     yield { start, kept: isSame ? old : [], ranges: isSame ? [] : mayHoldData(image, window, old) };
   }
 }
@@ -129,12 +134,12 @@ export async function* piecesOf(
   for (const { start, kept, ranges } of windowsOf(image, position, earlier)) {
     for (const { name, length } of kept) yield { name, length };
     if (ranges.length === 0) continue;
-    const window = Buffer.alloc(Math.min(WINDOW, image.bytes - start));
+    const window = Buffer.alloc(Math.min(WINDOW_BYTES, image.bytes - start));
     for (const range of ranges) {
       await file.read([range], window.subarray(range.offset - start, endOf(range) - start));
       count(range.length);
     }
-    for (const { offset, length } of nonZeroRanges(window, GAP)) {
+    for (const { offset, length } of nonZeroRanges(window, MIN_GAP_BYTES)) {
       const piece = window.subarray(offset, offset + length);
       const name = `${folderOf(position)}/${String(start + offset).padStart(14, '0')}-${await sha256(piece)}`;
       yield { name, length, data: piece };

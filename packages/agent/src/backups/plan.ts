@@ -1,4 +1,7 @@
-/** The types that the backup writers of both formats share. A plan splits a backup into one or more runs of restic. */
+/**
+ * The types that the backup writers of both formats share. A backup stores volumes as files called pieces. A plan
+ * splits it into one or more runs of restic.
+ */
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { FileTree } from './file-tree.ts';
 import type { Image } from './pieces.ts';
@@ -10,7 +13,7 @@ export interface Source {
   readonly manifest: Manifest;
   /** The id of the snapshot that has the images. */
   readonly snapshot?: string | undefined;
-  /** An earlier backup, and the id of the snapshot that it was made from. */
+  /** An earlier backup (`id`), and the id of the volume snapshot that it was made from (`base`). */
   readonly parent?: { readonly id: string; readonly base: string } | undefined;
   /** Returns the images. With `sinceBase`, they may include their changes since the snapshot `parent.base`. */
   images(sinceBase: boolean): Promise<readonly Image[]>;
@@ -36,6 +39,7 @@ export interface Run {
 export interface Plan extends AsyncDisposable {
   /** The restic snapshot that the first run builds on. Each later run builds on the one before. */
   readonly parentId: string | undefined;
+  /** The total number of bytes that the backup reads from the images. */
   readonly readBytes: number;
   /** The bytes that no run has taken yet, and that may be new to the repository. */
   readonly leftBytes: number;

@@ -9,7 +9,7 @@ import { MIB } from '../drivers/storage/mirrors/engine.ts';
 import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
 import type { Filling } from '../drivers/storage/volumes/volume-store.ts';
 import { readArchive, type Sink } from './archive.ts';
-import { type Place, readBackup } from './download.ts';
+import { type ByteAddress, readBackup } from './download.ts';
 import { writeIntoImages } from './image-writer.ts';
 import { checkRepository, checkSlice } from './repository.ts';
 import type { Restic } from './restic.ts';
@@ -39,7 +39,10 @@ async function withEstimate(work: Work, restic: Restic, id: string, read: () => 
   }
 }
 
-/** The open image that a volume is restored into. A mirror does not record its progress, so its restore cannot resume. */
+/**
+ * The open image that a volume is restored into. `durable` says how far an earlier attempt got, and `note` records
+ * further progress. A mirror has neither, so its restore cannot resume.
+ */
 type RestoreTarget = RawImage & Partial<Filling>;
 
 /**
@@ -58,13 +61,17 @@ function withRestoreTargets(
   const { mirror, origin, pool, sizeMib } = volume;
   if (mirror === undefined)
     return work.store.fill(volume, source, (image) => openOthers(image && { ...image, bytes: sizeMib * MIB }));
+  // A mirror without `origin` has its data already.
   return origin === undefined
     ? openOthers(undefined)
     : work.mirrors.restore(pool, mirror.name, work.signal, openOthers);
 }
 
 /** Where an interrupted restore resumes, and how many bytes it had written by then. Undefined if it starts from the beginning. */
-function resumeAt(images: readonly (RestoreTarget | undefined)[]): (Place & { readonly bytes: number }) | undefined {
+function resumeAt(
+  images: readonly (RestoreTarget | undefined)[],
+): (ByteAddress & { readonly bytes: number }) | undefined {
+  // The first volume that is not completely written. The restore resumes at its durable offset.
   const first = images.findIndex((image) => image !== undefined && (image.durable?.offset ?? 0) < image.bytes);
   const position = first < 0 ? images.length : first;
   const offset = images[position]?.durable?.offset ?? 0;
@@ -73,17 +80,20 @@ function resumeAt(images: readonly (RestoreTarget | undefined)[]): (Place & { re
 }
 
 /** A DRBD device is slightly smaller than a plain volume of the same size, so the backup of a plain volume may not fit. */
-function tooSmall(name = ''): N3xError {
+function tooSmallError(name = ''): N3xError {
   const message = `volume ${name} is larger in the backup: enlarge it with \`n3xctl volume grow\`, and try again`;
   return new N3xError('N3X_INVALID', message);
 }
 
-/** Writes the data that `read` delivers into the volumes. It resumes an interrupted call with the same `source`. */
+/**
+ * Writes the data that `read` delivers into the volumes. `source` is the id of the backup, if any: an interrupted call
+ * with the same one is resumed.
+ */
 async function fillVolumes(
   work: Work,
   volumes: readonly FilledVolume[],
   source: string | undefined,
-  read: (sink: Sink, from?: Place) => Promise<void>,
+  read: (sink: Sink, from?: ByteAddress) => Promise<void>,
 ): Promise<void> {
   let saved: Manifest['volumes'] = [];
   const begin = (manifest: Manifest): void => {
@@ -101,7 +111,7 @@ async function fillVolumes(
     const readInto = (write: Sink['piece']): Promise<void> => {
       const piece: Sink['piece'] = async (position, offset, data) => {
         if (offset + data.length > (images[position]?.bytes ?? Number.POSITIVE_INFINITY))
-          throw tooSmall(saved[position]?.name);
+          throw tooSmallError(saved[position]?.name);
         work.count(data.length);
         await write(position, offset, data);
       };
@@ -128,14 +138,19 @@ export async function receiveFile(work: Work, { volumes }: BackupActionOf<'impor
   await fillVolumes(work, volumes, undefined, (sink) => readArchive(client, 'the file', sink));
 }
 
-/** Checks the structure of the repository, and reads one backup or all data. With `after`, it does only the next slice of that work. */
+/**
+ * Checks the structure of the repository, and reads the data of `backup`, or without one all data. With `after`, it
+ * does only the next slice of that work: the first one for `none`, else the one after those done. `from` is how far an
+ * earlier action has read the backup.
+ */
 export async function verify(
   work: Work,
   { target, backup, after, from }: BackupActionOf<'verify'>,
 ): Promise<BackupResult> {
   const restic = work.restic(target);
   if (backup === undefined && after !== undefined)
-    return { slices: await checkSlice(restic, after === 'none' ? undefined : after, work.reach) };
+    return { slices: await checkSlice(restic, after === 'none' ? undefined : after, work.reportShare) };
+  // A check of one backup has two slices: first the structure, then the backup's data. Without `after`, do both.
   if (typeof after !== 'object') await checkRepository(restic, backup === undefined);
   if (after === 'none') return { slices: { done: 1, total: 2 } };
   if (backup === undefined) return {};

@@ -13,20 +13,23 @@ import { restFiles, s3Files } from './repository-http.ts';
 import type { RepositoryContext, RepositoryFiles } from './repository-reach.ts';
 import { ResticError } from './restic-error.ts';
 import type { ResticHost } from './restic-host.ts';
-import { findingOf, isAbsent, linesOf } from './restic-words.ts';
+import { diagnose, isAbsent, linesOf } from './restic-words.ts';
 
-/** Matches the temporary names that restic gives to a pack while it writes it, in a directory and over SFTP. */
-const UNFINISHED = /(?:^|\/)(data\/[0-9a-f]{2}\/[0-9a-f]{64}-(?:tmp|restic-temp)-[0-9a-f]+)$/gm;
+/**
+ * Matches the temporary names that restic gives to a pack (a data file) while it writes it, in a directory and over
+ * SFTP.
+ */
+const UNFINISHED_PACK = /(?:^|\/)(data\/[0-9a-f]{2}\/[0-9a-f]{64}-(?:tmp|restic-temp)-[0-9a-f]+)$/gm;
 /** Time in ms that a killed program gets to end. */
 const KILL_MS = 10_000;
 
 /** Runs a tool, and returns its output. Undefined when sftp finds no such file. */
 async function runTool(
-  reach: RepositoryContext,
+  context: RepositoryContext,
   argv: [string, ...string[]],
   input?: string,
 ): Promise<string | undefined> {
-  const { target, host, signal } = reach;
+  const { target, host, signal } = context;
   const timeoutMs = host.limits.stallMs;
   const piped = input === undefined ? {} : { input: Readable.from([input]) };
   const running = exec(argv, { env: toolEnvironment(), timeoutMs, signal, ...piped });
@@ -37,14 +40,15 @@ async function runTool(
   throw new ResticError(target, host.name, failureOf(argv[0], result, host));
 }
 
+/** Classifies the failure of a tool like a failure of restic. */
 function failureOf(program: string, result: RunResult, host: ResticHost) {
   if (result.timedOut) return { problem: 'silent', said: `${program} has not ended` } as const;
   const stderr = linesOf(result.stderr, []).slice(-2).join('; ') || `${program}: ${result.spawnError ?? 'failed'}`;
-  return findingOf({ ...result, code: 1, stderr }, { secrets: [], cache: join(host.directory, 'cache') });
+  return diagnose({ ...result, code: 1, stderr }, { secrets: [], cache: join(host.directory, 'cache') });
 }
 
 function unfinishedIn(listing = ''): string[] {
-  return [...listing.matchAll(UNFINISHED)].flatMap(([, name]) => name ?? []);
+  return [...listing.matchAll(UNFINISHED_PACK)].flatMap(([, name]) => name ?? []);
 }
 
 /** Returns the number in column `at` of the output's last line. */
@@ -53,8 +57,8 @@ function column(output: string | undefined, at: number): number | undefined {
   return word !== undefined && /^\d+$/.test(word) ? Number(word) : undefined;
 }
 
-function directoryFiles(reach: RepositoryContext, root: string): RepositoryFiles {
-  const run = (...argv: [string, ...string[]]) => runTool(reach, argv);
+function directoryFiles(context: RepositoryContext, root: string): RepositoryFiles {
+  const run = (...argv: [string, ...string[]]) => runTool(context, argv);
   return {
     remove: async (names) => {
       for (const name of names) await run('rm', '-f', join(root, name));
@@ -77,13 +81,14 @@ export function sftpRoot(repository: string): string {
   return path.startsWith('/') ? path : `./${path}`;
 }
 
-function sftpFiles(reach: RepositoryContext, server: string): RepositoryFiles {
-  const { settings } = reach.target;
+function sftpFiles(context: RepositoryContext, server: string): RepositoryFiles {
+  const { settings } = context.target;
   const quoted = (path: string): string => `"${path.replace(/["\\]/g, '\\$&').replace(/\p{Cc}/gu, '?')}"`;
   const run = (command: string) =>
     runTool(
-      reach,
+      context,
       ['sftp', '-b', '-', ...sshOptions(settings), server],
+      // In a batch, `@` keeps sftp from echoing the command.
       `@cd ${quoted(sftpRoot(settings.repository))}\n@${command}\n`,
     );
   return {
@@ -100,10 +105,10 @@ function sftpFiles(reach: RepositoryContext, server: string): RepositoryFiles {
 }
 
 /** The files of a target's repository. */
-export function filesOf(reach: RepositoryContext): RepositoryFiles {
-  const { repository } = reach.target.settings;
+export function filesOf(context: RepositoryContext): RepositoryFiles {
+  const { repository } = context.target.settings;
   const server = sftpLogin(repository)?.host;
-  if (server !== undefined) return sftpFiles(reach, server);
-  if (repository.startsWith('rest:')) return restFiles(reach);
-  return repository.startsWith('s3:') ? s3Files(reach) : directoryFiles(reach, repository);
+  if (server !== undefined) return sftpFiles(context, server);
+  if (repository.startsWith('rest:')) return restFiles(context);
+  return repository.startsWith('s3:') ? s3Files(context) : directoryFiles(context, repository);
 }

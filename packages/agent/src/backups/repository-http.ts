@@ -27,19 +27,19 @@ interface Answer {
 }
 
 /** Sends DELETE with the certificates and the proxy that restic would use. */
-async function sendDelete(reach: RepositoryContext, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
-  const { target, host } = reach;
+async function sendDelete(context: RepositoryContext, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
+  const { target, host } = context;
   const { caFile } = target.settings;
-  const signal = AbortSignal.any([reach.signal, AbortSignal.timeout(REQUEST_MS)]);
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(REQUEST_MS)]);
   try {
     const ca = caFile === undefined ? undefined : await readFile(caFile, 'utf8');
     const response = await sendRequest(url, { method: 'DELETE', headers, ca, signal, proxyMs: REQUEST_MS });
     const body = new Tail(ANSWER_BYTES);
     for await (const chunk of response) body.add(chunk);
-    const named = response.headers['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.text())?.[1];
-    return { status: response.statusCode ?? 0, region: /^[\w-]{1,64}$/.exec(String(named ?? ''))?.[0] };
+    const namedRegion = response.headers['x-amz-bucket-region'] ?? /<Region>(.*?)</.exec(body.text())?.[1];
+    return { status: response.statusCode ?? 0, region: /^[\w-]{1,64}$/.exec(String(namedRegion ?? ''))?.[0] };
   } catch (error) {
-    reach.signal.throwIfAborted();
+    context.signal.throwIfAborted();
     throw new ResticError(target, host.name, { problem: 'silent', said: describeError(error) });
   }
 }
@@ -48,6 +48,7 @@ function isGone({ status }: Answer): boolean {
   return status === 404 || (status >= 200 && status < 300);
 }
 
+/** Builds `RepositoryFiles.remove` from a function that sends one DELETE. */
 function remover(
   { target, host }: RepositoryContext,
   send: (name: string) => Promise<Answer>,
@@ -62,11 +63,11 @@ function remover(
 }
 
 /** The files on a REST server. */
-export function restFiles(reach: RepositoryContext): RepositoryFiles {
+export function restFiles(context: RepositoryContext): RepositoryFiles {
   // This URL includes the login.
-  const root = (reach.access.env['RESTIC_REPOSITORY'] ?? '').replace(/^rest:|\/$/g, '');
-  const send = (name: string) => sendDelete(reach, new URL(`${root}/${name}`));
-  return { remove: remover(reach, send), isAppendOnly: async () => (await send(NO_SNAPSHOT)).status === 403 };
+  const root = (context.access.env['RESTIC_REPOSITORY'] ?? '').replace(/^rest:|\/$/g, '');
+  const send = (name: string) => sendDelete(context, new URL(`${root}/${name}`));
+  return { remove: remover(context, send), isAppendOnly: async () => (await send(NO_SNAPSHOT)).status === 403 };
 }
 
 function sha256(text: string): string {
@@ -74,7 +75,7 @@ function sha256(text: string): string {
 }
 
 /** The headers that sign a DELETE. */
-function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv): Record<string, string> {
+function signedHeaders({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv): Record<string, string> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const token = env['AWS_SESSION_TOKEN'];
   // The signature needs the headers sorted by name.
@@ -97,21 +98,22 @@ function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv)
 }
 
 /** The objects in a bucket. */
-export function s3Files(reach: RepositoryContext): RepositoryFiles {
-  const { env } = reach.access;
+export function s3Files(context: RepositoryContext): RepositoryFiles {
+  const { env } = context.access;
   const [, scheme, server = '', path = ''] =
-    /^s3:(https?:\/\/)?([^/]+)(.*)$/.exec(reach.target.settings.repository) ?? [];
+    /^s3:(https?:\/\/)?([^/]+)(.*)$/.exec(context.target.settings.repository) ?? [];
   // restic decodes the path only in a URL.
   const root = scheme === undefined ? path.replaceAll('%', '%25') : path;
   const sendTo = (region: string, name: string) => {
     const host = AMAZON.test(server) ? `s3.${region}.amazonaws.com` : server;
     const url = new URL(`${scheme ?? 'https://'}${host}${posix.join(root, name)}`);
-    return sendDelete(reach, url, signed(url, region, env));
+    return sendDelete(context, url, signedHeaders(url, region, env));
   };
   const send = async (name: string): Promise<Answer> => {
     const region = env['AWS_DEFAULT_REGION'] || 'us-east-1';
     const answer = await sendTo(region, name);
+    // If the deletion failed and the server names another region for the bucket, try once more there.
     return isGone(answer) || (answer.region ?? region) === region ? answer : sendTo(answer.region ?? region, name);
   };
-  return { remove: remover(reach, send) };
+  return { remove: remover(context, send) };
 }

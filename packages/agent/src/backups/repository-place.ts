@@ -11,7 +11,7 @@ import { withDeadline } from '../base/waiting.ts';
 import type { Target } from './restic-error.ts';
 
 /** The tables of file systems that should be mounted, and that are mounted. Both have the format of fstab(5). */
-const TABLES = { wanted: '/etc/fstab', mounted: '/proc/self/mounts' };
+const MOUNT_TABLES = { wanted: '/etc/fstab', mounted: '/proc/self/mounts' };
 /** Time limit in ms for resolving symbolic links, because a link may lead to a NAS that hangs. */
 const LINKS_MS = 5_000;
 
@@ -42,23 +42,27 @@ async function withoutLinks(path: string): Promise<string> {
  * mounted. Returns a note if the path is on the root file system, which is also the case for an unmounted NAS that the
  * fstab does not list.
  */
-export async function checkRepositoryPlace({ name, settings }: Target, host: string, tables = TABLES): Promise<Note[]> {
+export async function checkRepositoryPlace(
+  { name, settings }: Target,
+  host: string,
+  tables = MOUNT_TABLES,
+): Promise<Note[]> {
   const { repository } = settings;
   if (!repository.startsWith('/')) return [];
   const mounted = await mountPoints(tables.mounted);
-  const given = resolve(repository);
+  const absolute = resolve(repository);
   // A path on a mounted file system is not touched here, because that may hang.
   const path =
-    mountsAbove(given, mounted).length > 0
-      ? given
-      : await withDeadline(withoutLinks(given), LINKS_MS, `reading ${repository} on host ${host}`, () => undefined);
+    mountsAbove(absolute, mounted).length > 0
+      ? absolute
+      : await withDeadline(withoutLinks(absolute), LINKS_MS, `reading ${repository} on host ${host}`, () => undefined);
   const missing = mountsAbove(path, await mountPoints(tables.wanted)).find((point) => !mounted.includes(point));
   if (missing !== undefined) {
     const message = `${missing} is not mounted on host ${host}, so backups to ${repository} would fill the disk beneath it: mount it there, and repeat this`;
     throw new N3xError('N3X_REFUSED', message);
   }
   if (mountsAbove(path, mounted).length > 0) return [];
-  const wayOut = `If a NAS or a disk belongs there, run \`n3xctl backup target delete ${name}\`, mount it, and create the target again`;
-  const message = `${repository} is on the root file system of ${host}, so its backups are lost with that host. ${wayOut}`;
+  const advice = `If a NAS or a disk belongs there, run \`n3xctl backup target delete ${name}\`, mount it, and create the target again`;
+  const message = `${repository} is on the root file system of ${host}, so its backups are lost with that host. ${advice}`;
   return [{ code: 'TargetOnOwnDisk', message }];
 }

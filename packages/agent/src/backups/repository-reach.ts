@@ -10,7 +10,7 @@ export interface RepositoryDisk {
   /** Copies a file from this host into the repository. A failure may leave a partial file. */
   put(source: string, name: string): Promise<void>;
   freeBytes(): Promise<number>;
-  /** The packs that restic has begun to write, and has not finished. */
+  /** The packs (data files) that restic has begun to write, and has not finished. */
   unfinished(): Promise<string[]>;
 }
 
@@ -20,6 +20,7 @@ export interface RepositoryFiles {
   remove(names: readonly string[]): Promise<void>;
   /** Probes whether the server is append-only, which means that it deletes nothing but locks. */
   isAppendOnly?(): Promise<boolean>;
+  /** Absent for REST and S3. */
   readonly disk?: RepositoryDisk;
 }
 

@@ -1,4 +1,7 @@
-/** Work on a whole repository: checks and prunes. */
+/**
+ * Checks and prunes a whole restic repository. A pack is one of restic's data files. To forget a snapshot deletes it,
+ * and a prune then frees the data that nothing refers to.
+ */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Slices } from '@n3x/core/model/backup/backup-target';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
@@ -44,15 +47,16 @@ async function damageIn(restic: Restic, args: readonly string[], onRead: OnRead)
  * files. Rejects instead of reporting damage if another program has used the repository meanwhile.
  */
 async function damageWithoutLock(restic: Restic, args: readonly string[], onRead: OnRead): Promise<string | undefined> {
-  const content = async () => [...(await restic.list('index')), ...(await restic.list('snapshots'))].join();
-  const before = await content();
+  const fileIds = async () => [...(await restic.list('index')), ...(await restic.list('snapshots'))].join();
+  const before = await fileIds();
   const damage = await damageIn(restic, [...args, '--no-lock'], onRead);
-  if (damage === undefined || ((await restic.list('locks')).length === 0 && (await content()) === before))
+  if (damage === undefined || ((await restic.list('locks')).length === 0 && (await fileIds()) === before))
     return damage;
   const message = `host ${restic.host.name} cannot lock backup target ${restic.target.name}, and another program uses it, so the repository may not be damaged: ${damage}. Verify it again later`;
   throw new N3xError('N3X_DRIVER', message);
 }
 
+/** Runs `restic check`, without a lock if the target accepts no writes. Throws `N3X_CORRUPT` for damage. */
 async function check(restic: Restic, flags: readonly string[], onRead: OnRead): Promise<void> {
   const args = ['check', ...flags];
   const damage = await damageIn(restic, args, onRead).catch((error: unknown) => {
@@ -80,13 +84,15 @@ export async function checkSlice(restic: Restic, after: Slices | undefined, onRe
   await restic.open();
   const wanted = after?.total ?? Math.ceil((await restic.list('packs')).length / SLICE_PACKS);
   const total = Math.max(1, Math.min(SLICES_MAX, wanted));
-  const before = after?.done ?? 0;
-  onRead(before / total);
-  await check(restic, [`--read-data-subset=${before + 1}/${total}`], (share) => onRead((before + share) / total));
-  return { done: before + 1, total };
+  const doneSlices = after?.done ?? 0;
+  onRead(doneSlices / total);
+  await check(restic, [`--read-data-subset=${doneSlices + 1}/${total}`], (share) =>
+    onRead((doneSlices + share) / total),
+  );
+  return { done: doneSlices + 1, total };
 }
 
-function notDeleted({ host, target }: Restic, ids: readonly string[], why: string): N3xError {
+function notDeletedError({ host, target }: Restic, ids: readonly string[], why: string): N3xError {
   const what = ids.length === 1 ? `backup ${shortId(ids[0] ?? '')}` : `${ids.length} backups`;
   const message = `host ${host.name} could not delete ${what} from backup target ${target.name}: ${why}. Allow it to delete there, or run \`restic forget --prune\` on the server`;
   return new N3xError('N3X_DRIVER', message);
@@ -98,23 +104,23 @@ function notDeleted({ host, target }: Restic, ids: readonly string[], why: strin
  */
 async function forgetSnapshots(restic: Restic, ids: readonly string[]): Promise<void> {
   for (let at = 0; at < ids.length; at += FORGET_MAX) {
-    const some = ids.slice(at, at + FORGET_MAX);
-    const failure = await restic.run(['forget', ...some]).then(
+    const batch = ids.slice(at, at + FORGET_MAX);
+    const failure = await restic.run(['forget', ...batch]).then(
       () => undefined,
       (error: unknown) => {
         if (error instanceof ResticError && error.problem === 'other' && !error.lacksLock) return error;
         throw error;
       },
     );
-    const there = new Set(await restic.list('snapshots'));
-    if (!some.some((id) => there.has(id))) continue;
-    const left = ids.filter((id) => there.has(id));
-    throw notDeleted(restic, left, failure?.said ?? 'the target refused the deletion');
+    const remaining = new Set(await restic.list('snapshots'));
+    if (!batch.some((id) => remaining.has(id))) continue;
+    const undeleted = ids.filter((id) => remaining.has(id));
+    throw notDeletedError(restic, undeleted, failure?.said ?? 'the target refused the deletion');
   }
 }
 
 /** Awaits `work`. Returns false if it failed because the target is full, and rethrows other errors. */
-async function fits(work: Promise<unknown>): Promise<boolean> {
+async function succeedsUnlessFull(work: Promise<unknown>): Promise<boolean> {
   try {
     await work;
     return true;
@@ -129,21 +135,22 @@ async function fits(work: Promise<unknown>): Promise<boolean> {
  * which needs free space before it frees any.
  */
 async function prune(restic: Restic, repacks: boolean): Promise<void> {
-  const before = await restic.unlessFailed('backup.unfinishedUnknown', async ({ disk }) => disk?.unfinished());
+  const unfinishedPacks = await restic.unlessFailed('backup.unfinishedUnknown', async ({ disk }) => disk?.unfinished());
   await restic.run(['prune', ...(repacks ? [] : ['--max-repack-size', '0'])]);
   // restic never removes unfinished packs. Their writers have ended, or the prune would not have got its lock.
-  if (before?.length) await (await restic.files()).remove(before);
+  if (unfinishedPacks?.length) await (await restic.files()).remove(unfinishedPacks);
 }
 
 /**
- * Deletes snapshots and prunes on a target that restic has just reported as full. It first releases the reserved space.
+ * Deletes snapshots and prunes on a target that restic has just reported as full. It first deletes the reserve, a file
+ * that holds back space for this case.
  */
 async function forgetWhenFull(restic: Restic, ids: readonly string[]): Promise<void> {
   await releaseReserve(restic);
   await forgetSnapshots(restic, ids);
   await prune(restic, false);
   // There may now be enough space to repack. If not, another prune removes the copies that the failed attempt has left.
-  if (!(await fits(prune(restic, true)))) await prune(restic, false);
+  if (!(await succeedsUnlessFull(prune(restic, true)))) await prune(restic, false);
 }
 
 /** Whether the server says that it deletes nothing but locks. */
@@ -157,13 +164,14 @@ export async function isAppendOnly(restic: Restic): Promise<boolean> {
  */
 export async function forget(restic: Restic, ids: readonly string[]): Promise<void> {
   if (await isAppendOnly(restic)) {
-    const whole = (await listStored(restic)).stored.flatMap(({ id, isWhole }) =>
+    const complete = (await listStored(restic)).stored.flatMap(({ id, isWhole }) =>
       isWhole && ids.includes(id) ? id : [],
     );
-    if (whole.length > 0) throw notDeleted(restic, whole, 'its server is append-only');
+    if (complete.length > 0) throw notDeletedError(restic, complete, 'its server is append-only');
     return;
   }
-  const isForgotten = await fits(forgetSnapshots(restic, ids));
-  if (!isForgotten || !(await fits(prune(restic, true)))) await forgetWhenFull(restic, isForgotten ? [] : ids);
+  const isForgotten = await succeedsUnlessFull(forgetSnapshots(restic, ids));
+  if (!isForgotten || !(await succeedsUnlessFull(prune(restic, true))))
+    await forgetWhenFull(restic, isForgotten ? [] : ids);
   await keepReserve(restic);
 }

@@ -1,14 +1,16 @@
 /** The error class for failures of a backup target, with the messages that users see. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
-import type { Finding, ResticProblem, Retry } from './restic-words.ts';
+import type { Diagnosis, ResticProblem, Retry } from './restic-words.ts';
 
 /** The parts of a target that the driver needs. */
 export type Target = Pick<BackupTarget, 'name' | 'settings'>;
 
-type Facts = Pick<Finding, 'problem' | 'said'> & Partial<Finding> & { readonly gaveUpOn?: Retry | undefined };
+/** What is known of a failure: its kind (`problem`) and the program's own message (`said`). */
+type FailureFacts = Pick<Diagnosis, 'problem' | 'said'> &
+  Partial<Diagnosis> & { readonly gaveUpOn?: Retry | undefined };
 
-function messageOf({ name, settings }: Target, host: string, { problem, said }: Facts): string {
+function messageOf({ name, settings }: Target, host: string, { problem, said }: FailureFacts): string {
   const { keyFile, repository } = settings;
   switch (problem) {
     case 'key':
@@ -39,7 +41,7 @@ export class ResticError extends N3xError {
   /** The request whose failures made n3x end the run. */
   readonly gaveUpOn: Retry | undefined;
 
-  constructor(target: Target, host: string, facts: Facts) {
+  constructor(target: Target, host: string, facts: FailureFacts) {
     const isRefused = facts.problem === 'key' || facts.problem === 'missing';
     super(isRefused ? 'N3X_REFUSED' : 'N3X_DRIVER', messageOf(target, host, facts));
     this.problem = facts.problem;

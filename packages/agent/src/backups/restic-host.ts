@@ -19,12 +19,14 @@ export interface ResticLimits {
 
 const LIMITS: ResticLimits = { staleMs: 30 * 60_000, lockWaitMs: 35 * 60_000, stallMs: 15 * 60_000, fullMs: 60_000 };
 
+/** This host, as its runs of restic need it. */
 export interface ResticHost {
   readonly name: string;
   /** A folder for n3xd alone. It may not exist yet. */
   readonly directory: string;
   readonly limits: ResticLimits;
   readonly journal: Pick<JournalPort, 'log'>;
+  /** The restic processes that this host has started, which tell its own locks from those of others. */
   readonly runs: OwnRuns;
   readonly locks: LockWatch;
 }

@@ -8,7 +8,7 @@ import { pause } from '../base/waiting.ts';
 import type { Access } from './credentials.ts';
 import type { OwnRun } from './own-runs.ts';
 import { cacheOf, limitText, type ResticHost } from './restic-host.ts';
-import { type Finding, findingOf, losesLock, mayLeaveLock, type Retry, retryIn } from './restic-words.ts';
+import { type Diagnosis, diagnose, losesLock, mayLeaveLock, type Retry, retryIn } from './restic-words.ts';
 import { Stall } from './stall.ts';
 
 /**
@@ -16,33 +16,37 @@ import { Stall } from './stall.ts';
  */
 const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10'] as const;
 /** Time limit in ms of a run that keeps making progress. */
-const RUN_MS = 21 * 86_400_000;
-/** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
+const RUN_LIMIT_MS = 21 * 86_400_000;
+/** Time in ms that an interrupted restic gets to remove its lock. */
 const UNLOCK_MS = 3_000;
+/** Time in ms after which n3xd stops waiting for a process that it has tried to end. */
 const ABANDON_MS = 30_000;
 /** Maximum time in ms between two polls of the process. */
 const POLL_MS = 10_000;
 /** n3x gives up when one request has failed this often. restic itself tries for up to 15 minutes. */
 const TRIES_MAX = 3;
-/** Limits: bytes of output, characters that are read of a line, and failing requests that are counted. */
+/** Maximum number of bytes of output that are kept. */
 const OUTPUT_BYTES_MAX = 256 * 1_048_576;
+/** Maximum number of characters that are kept of an incomplete line. */
 const LINE_MAX = 8192;
+/** Maximum number of failing requests whose tries are counted. */
 const REQUESTS_MAX = 10_000;
 /** The commands that take an exclusive lock. */
-const EXCLUSIVE = new Set(['check', 'forget', 'prune']);
+const EXCLUSIVE_COMMANDS = new Set(['check', 'forget', 'prune']);
 
 /** The commands that write into a repository that exists. */
-const WRITING = new Set(['backup', 'copy', 'forget', 'prune']);
+const WRITING_COMMANDS = new Set(['backup', 'copy', 'forget', 'prune']);
 /**
- * restic writes to a local repository through this file descriptor, which {@link PIN} opens. With a path, it would
+ * restic writes to a local repository through this file descriptor, which {@link OPEN_REPOSITORY_FD} opens. With a path, it would
  * continue below the mount point of a disk that somebody has unmounted, and report a snapshot whose data is in two
  * places.
  */
-const PINNED = '/proc/self/fd/9';
-const PIN = [
+const REPOSITORY_FD_PATH = '/proc/self/fd/9';
+/** A command prefix that opens the repository's directory as descriptor 9, and points restic at that descriptor. */
+const OPEN_REPOSITORY_FD = [
   '/bin/sh',
   '-c',
-  `{ command exec 9<"$RESTIC_REPOSITORY"; } 2>/dev/null && RESTIC_REPOSITORY=${PINNED}; exec "$@"`,
+  `{ command exec 9<"$RESTIC_REPOSITORY"; } 2>/dev/null && RESTIC_REPOSITORY=${REPOSITORY_FD_PATH}; exec "$@"`,
   'sh',
 ];
 
@@ -79,13 +83,15 @@ export interface Launch extends ResticRun {
 export interface Ended {
   readonly result: RunResult;
   /** Undefined after a success. */
-  readonly failure?: Finding & { readonly gaveUpOn?: Retry | undefined };
+  readonly failure?: Diagnosis & { readonly gaveUpOn?: Retry | undefined };
 }
 
 /** Why n3x has ended a process. */
-interface Reason {
+interface GiveUpReason {
+  /** The line of stderr that was the cause. */
   readonly line?: string;
   readonly retry?: Retry | undefined;
+  /** For how long the process had made no progress. */
   readonly stalledMs?: number;
 }
 
@@ -99,18 +105,20 @@ class ResticProcess {
   readonly #stall: Stall;
   readonly #takesLock: boolean;
   readonly #isExclusive: boolean;
-  /** The local repository that the process writes to, if any. See {@link PINNED}. */
-  readonly #pinned: string | undefined;
+  /** The local repository that the process writes to, if any. See {@link REPOSITORY_FD_PATH}. */
+  readonly #localRepository: string | undefined;
   readonly #givenUp = new AbortController();
-  readonly #over = new AbortController();
+  readonly #ended = new AbortController();
   readonly #abandoned = Promise.withResolvers<RunResult>();
+  /** The timers of `#end`. Empty unless n3xd has begun to end the process. */
   readonly #timers: NodeJS.Timeout[] = [];
+  /** The number of failed tries of each request. */
   readonly #tries = new Map<string, number>();
   /** The incomplete last line of stderr. */
   #partialStderr = '';
   /** The incomplete last line of stdout. */
   #partialStdout = '';
-  #reason: Reason | undefined;
+  #reason: GiveUpReason | undefined;
   /**
    * Whether the target's disk is full. It is queried once each time the process goes quiet. A dead target never
    * answers.
@@ -121,9 +129,10 @@ class ResticProcess {
     this.#launch = launch;
     this.#stall = new Stall(launch.host.limits.stallMs);
     this.#takesLock = !launch.args.includes('--no-lock');
-    this.#isExclusive = EXCLUSIVE.has(launch.args[0] ?? '');
+    this.#isExclusive = EXCLUSIVE_COMMANDS.has(launch.args[0] ?? '');
     const [repository] = launch.repositories;
-    this.#pinned = WRITING.has(launch.args[0] ?? '') && repository?.startsWith('/') ? repository : undefined;
+    this.#localRepository =
+      WRITING_COMMANDS.has(launch.args[0] ?? '') && repository?.startsWith('/') ? repository : undefined;
   }
 
   async run(): Promise<Ended> {
@@ -134,41 +143,45 @@ class ResticProcess {
     const showsCounters = this.#isExclusive || this.#launch.onLine !== undefined;
     const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
-    const pin = this.#pinned === undefined ? [] : PIN;
-    const running = exec([...PREFIX, ...prefix, ...pin, 'restic', '--cache-dir', cache, ...access.options, ...args], {
-      env,
-      timeoutMs: RUN_MS,
-      keepBytes: OUTPUT_BYTES_MAX,
-      cwd,
-      ...(output === undefined ? {} : { output }),
-      signal: AbortSignal.any([signal, this.#givenUp.signal]),
-      onStart: (pid) => {
-        watching = this.#watch(pid, fromMs);
+    const fdPrefix = this.#localRepository === undefined ? [] : OPEN_REPOSITORY_FD;
+    const running = exec(
+      [...PREFIX, ...prefix, ...fdPrefix, 'restic', '--cache-dir', cache, ...access.options, ...args],
+      {
+        env,
+        timeoutMs: RUN_LIMIT_MS,
+        keepBytes: OUTPUT_BYTES_MAX,
+        cwd,
+        ...(output === undefined ? {} : { output }),
+        signal: AbortSignal.any([signal, this.#givenUp.signal]),
+        onStart: (pid) => {
+          watching = this.#watch(pid, fromMs);
+        },
+        onOutput: (chunk, stream) => this.#onOutput(Buffer.from(chunk), stream),
+        end: (pid) => this.#end(pid),
       },
-      onOutput: (chunk, stream) => this.#onOutput(Buffer.from(chunk), stream),
-      end: (pid) => this.#end(pid),
-    });
+    );
     const result = await Promise.race([running, this.#abandoned.promise]);
     for (const timer of this.#timers) clearTimeout(timer);
-    this.#over.abort();
-    const own = (await watching) ?? [];
-    const mayLeave = this.#timers.length > 0 || mayLeaveLock(result);
-    for (const run of own) await (mayLeave ? host.runs.close(run) : host.runs.drop([run]));
-    return this.#judge({ ...result, stderr: this.#withPath(result.stderr) }, cache);
+    this.#ended.abort();
+    const runRecords = (await watching) ?? [];
+    // Keep the records of the run only if it may have left a lock, as it may whenever n3xd has ended it.
+    const mayHaveLeftLock = this.#timers.length > 0 || mayLeaveLock(result);
+    for (const run of runRecords) await (mayHaveLeftLock ? host.runs.close(run) : host.runs.drop([run]));
+    return this.#classify({ ...result, stderr: this.#withPath(result.stderr) }, cache);
   }
 
-  /** Replaces {@link PINNED} in restic's output with the path that the user knows. */
+  /** Replaces {@link REPOSITORY_FD_PATH} in restic's output with the path that the user knows. */
   #withPath(text: string): string {
-    return text.replaceAll(PINNED, () => this.#pinned ?? PINNED);
+    return text.replaceAll(REPOSITORY_FD_PATH, () => this.#localRepository ?? REPOSITORY_FD_PATH);
   }
 
   /** Decides whether the run has succeeded, and classifies a failure. */
-  #judge(result: RunResult, cache: string): Ended {
+  #classify(result: RunResult, cache: string): Ended {
     const { access, alsoFine } = this.#launch;
     const reason = this.#reason;
     // An interrupted restic 0.14 may exit with 0.
     if (reason === undefined && !result.timedOut && (result.code === 0 || result.code === alsoFine)) return { result };
-    const finding = findingOf(result, { secrets: access.secrets, cache, fatal: reason?.line });
+    const finding = diagnose(result, { secrets: access.secrets, cache, fatal: reason?.line });
     if (reason?.stalledMs === undefined) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
     const said = `no data was transferred for ${limitText(reason.stalledMs)}`;
     const problem = this.#diskSpace === 'full' ? 'full' : 'silent';
@@ -186,12 +199,13 @@ class ResticProcess {
     const added = await Promise.all(
       locked.map((repository) => host.runs.add({ repository, pid, isExclusive, fromMs })),
     );
-    const own = added.filter((run) => run !== undefined);
-    for (const { signal } = this.#over; ; ) {
+    const runRecords = added.filter((run) => run !== undefined);
+    for (const { signal } = this.#ended; ; ) {
       await pause(Math.min(POLL_MS, host.limits.stallMs / 8, host.limits.fullMs / 4), signal);
-      if (signal.aborted) return own;
-      for (const run of own) await host.runs.extend(run);
-      if (output?.writableNeedDrain === true) this.#stall.excuse();
+      if (signal.aborted) return runRecords;
+      for (const run of runRecords) await host.runs.extend(run);
+      // The process is not stalled while it waits for n3xd to read its output.
+      if (output?.writableNeedDrain === true) this.#stall.resetTimer();
       const hasStalled = await this.#stall.isOver(pid).catch((error: unknown) => {
         host.journal.log('warn', 'backup.watchFailed', { error: String(error) });
         return false;
@@ -207,52 +221,53 @@ class ResticProcess {
    */
   #checkDiskSpace(): void {
     const { host, args, isFull } = this.#launch;
-    const adds = args[0] === 'backup' || args[0] === 'copy';
-    if ((!adds && args[0] !== 'prune') || this.#diskSpace === 'asked') return;
+    const addsData = args[0] === 'backup' || args[0] === 'copy';
+    if ((!addsData && args[0] !== 'prune') || this.#diskSpace === 'asked') return;
     if (this.#stall.quietMs < host.limits.fullMs) this.#diskSpace = 'unknown';
-    else if (this.#diskSpace === 'full' && adds) this.#giveUp({ stalledMs: host.limits.fullMs });
+    else if (this.#diskSpace === 'full' && addsData) this.#giveUp({ stalledMs: host.limits.fullMs });
     else if (this.#diskSpace === 'unknown') {
       this.#diskSpace = 'asked';
-      const answer = (isSo: boolean): void => {
-        this.#diskSpace = isSo ? 'full' : 'free';
+      const answer = (isDiskFull: boolean): void => {
+        this.#diskSpace = isDiskFull ? 'full' : 'free';
       };
-      isFull(this.#over.signal).then(answer, () => answer(false));
+      isFull(this.#ended.signal).then(answer, () => answer(false));
     }
   }
 
   #onOutput(chunk: Buffer, stream: 'stdout' | 'stderr'): void {
     this.#stall.printed(chunk.length);
     if (stream === 'stdout') {
-      this.#stall.showed(chunk.toString());
+      this.#stall.noteCounters(chunk.toString());
       const { onLine } = this.#launch;
       if (onLine === undefined) return;
-      const shown = (this.#partialStdout + chunk.toString()).split('\n');
-      this.#partialStdout = (shown.pop() ?? '').slice(0, LINE_MAX);
-      for (const line of shown) onLine(line);
+      const stdoutLines = (this.#partialStdout + chunk.toString()).split('\n');
+      this.#partialStdout = (stdoutLines.pop() ?? '').slice(0, LINE_MAX);
+      for (const line of stdoutLines) onLine(line);
       return;
     }
     const lines = (this.#partialStderr + chunk.toString()).split('\n');
     this.#partialStderr = (lines.pop() ?? '').slice(0, LINE_MAX);
     for (const line of lines.map((one) => this.#withPath(one))) {
       const retry = retryIn(line);
-      if (retry !== undefined) this.#stall.retried();
+      if (retry !== undefined) this.#stall.noteRetry();
       if (retry === undefined ? losesLock(line) : this.#shouldGiveUp(retry)) this.#giveUp({ line, retry });
     }
   }
 
   /** Counts a retry, and returns whether n3x should give up on the run. */
   #shouldGiveUp({ request, verb, type, isHopeless }: Retry): boolean {
-    // After its last try, restic 0.14 would act as if that lock did not exist.
+    // Give up at once if restic cannot read a lock. After its last try, restic 0.14 would act as if that lock did not
+    // exist.
     if (this.#takesLock && type === 'lock' && verb === 'Load') return true;
     if (this.#tries.size >= REQUESTS_MAX) this.#tries.clear();
     const tries = (this.#tries.get(request) ?? 0) + 1;
     this.#tries.set(request, tries);
     const { isImpatient } = this.#launch;
-    const isHurried = isImpatient === 'forLock' ? type === 'lock' && verb === 'Save' : isImpatient === true;
-    return tries >= TRIES_MAX && (isHurried || isHopeless);
+    const givesUpEarly = isImpatient === 'forLock' ? type === 'lock' && verb === 'Save' : isImpatient === true;
+    return tries >= TRIES_MAX && (givesUpEarly || isHopeless);
   }
 
-  #giveUp(reason: Reason): void {
+  #giveUp(reason: GiveUpReason): void {
     this.#reason ??= reason;
     this.#givenUp.abort();
   }

@@ -15,7 +15,7 @@ import type { RunResult } from '../base/exec.ts';
 export type ResticProblem = 'key' | 'missing' | 'locked' | 'full' | 'hostFull' | 'silent' | 'damaged' | 'other';
 
 /** The diagnosis of a failed run. */
-export interface Finding {
+export interface Diagnosis {
   readonly problem: ResticProblem;
   /** The error message, in one line. For `silent`, it has only the cause. */
   readonly said: string;
@@ -49,7 +49,8 @@ const WRITE_FAILED = /(?:Write|OpenFile|Close): sftp: .*SSH_FX_FAILURE/;
  * Matches a missing repository. The `Load` form appears when the repository disappears just after restic has found it.
  */
 const NO_CONFIG = /(?:unable to open config file|Load\(<config\/).*(?:does not exist|no such file)/;
-const OWN_FILES = /restic-temp-pack-|restic-check-cache-/;
+/** Matches restic's temporary files on this host, as opposed to files in the repository. */
+const LOCAL_FILES = /restic-temp-pack-|restic-check-cache-/;
 const REFUSED = /read-only file system|permission denied|access denied|forbidden|x509: |\(40[13]\)/i;
 const NO_ANSWER =
   /connection (?:refused|timed out|reset|lost)|no route to host|network is unreachable|no such host|could not resolve hostname|i\/o timeout|broken pipe|(?<=": )EOF/i;
@@ -63,7 +64,7 @@ const DAMAGE =
 const BROKEN_OFF = /unexpected EOF|partial download error|successful on second attempt/;
 const CHECK_FAILED = /repository contains errors|LoadIndex returned errors/;
 /** How often restic 0.14 repeats a request. */
-const OLD_TRIES = 10;
+const RESTIC_014_TRIES = 10;
 const FROM_SSH = /^subprocess ssh: /;
 
 /** The retry that a line of restic's standard error announces. */
@@ -82,7 +83,7 @@ export function packsShareIn(line: string): number | undefined {
 }
 
 /** What a line of `restic copy` says about one snapshot. */
-export function copyNewsIn(line: string): 'begun' | 'saved' | undefined {
+export function copyEventIn(line: string): 'begun' | 'saved' | undefined {
   if (/^\s*copy started/.test(line)) return 'begun';
   return /^snapshot \w+ saved/.test(line) ? 'saved' : undefined;
 }
@@ -94,6 +95,7 @@ export function losesLock(line: string): boolean {
 
 /** Whether a run may have left its lock in the repository. restic removes it before every exit but a crash. */
 export function mayLeaveLock({ code, stderr }: RunResult): boolean {
+  // No exit code or one above 128 means a signal, and 2 is a panic of Go.
   return (
     code === null || code === 2 || code > 128 || /error while unlocking|unable to refresh lock|<lock\//.test(stderr)
   );
@@ -107,15 +109,17 @@ export function isAbsent({ stderr }: RunResult): boolean {
 /** The lines of a text, without secrets and control characters. */
 export function linesOf(text: string, secrets: readonly string[]): string[] {
   const clean = secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text);
-  // Newer versions write the verdict as JSON when they run with --json.
+  // With --json, newer versions write their final error as JSON. Take its message.
   const plain = clean.replace(/^\{.*"message":"(.*)"\}$/gm, (_, words: string) => words.replaceAll('\\n', '\n'));
   return plain.split('\n').flatMap((line) => line.replace(/\p{Cc}+/gu, ' ').trim() || []);
 }
 
-/** The cause that one of these lines names. */
+/**
+ * Returns the problem that one of these lines names, with that line. For `silent` it returns only the matching words.
+ */
 function causeIn(lines: readonly string[], cache: string): readonly [ResticProblem, string] | undefined {
   const full = lines.find((line) => FULL.test(line));
-  if (full !== undefined) return [OWN_FILES.test(full) || full.includes(cache) ? 'hostFull' : 'full', full];
+  if (full !== undefined) return [LOCAL_FILES.test(full) || full.includes(cache) ? 'hostFull' : 'full', full];
   const silent = NO_ANSWER.exec(lines.join('\n'))?.[0];
   if (silent !== undefined) return ['silent', silent.toLowerCase()];
   const unread = lines.find((line) => REFUSED.test(line) || NOT_RECEIVED.test(line));
@@ -128,6 +132,7 @@ function causeIn(lines: readonly string[], cache: string): readonly [ResticProbl
  */
 function problemIn(code: number | null, lines: readonly string[], cache: string): readonly [ResticProblem, string?] {
   const text = lines.join('\n');
+  // Exit codes since restic 0.17: 10 for no repository, 11 for a failed lock, 12 for a wrong password.
   if (code === 12 || /wrong password/.test(text)) return ['key'];
   if (code === 11 || /already locked|invalid lock file/.test(text)) return ['locked'];
   if (/Load\(<lock\/(?:.* returned error|[\s\S]*unable to create lock)/.test(text)) return ['locked'];
@@ -142,25 +147,34 @@ function problemIn(code: number | null, lines: readonly string[], cache: string)
  * Explains a failed run. `fatal` is the line that made n3x end the run, and `cache` is the folder of restic's cache. A
  * retry message counts only if restic ended before it gave a final error. Of ssh's lines, only the last one counts.
  */
-export function findingOf(
+export function diagnose(
   { code, signal, stderr }: RunResult,
   known: { readonly secrets: readonly string[]; readonly cache: string; readonly fatal?: string | undefined },
-): Finding {
+): Diagnosis {
   const all = linesOf(stderr, known.secrets);
-  const crash = all.findIndex((line) => line.startsWith('panic: '));
-  const before = crash < 0 ? all : all.slice(0, crash + 1);
-  const own = before.filter((line) => !RETRY.test(line) && !RECOVERED.test(line) && !FROM_SSH.test(line));
+  const panicAt = all.findIndex((line) => line.startsWith('panic: '));
+  // Drop the stack trace that follows a panic.
+  const withoutTrace = panicAt < 0 ? all : all.slice(0, panicAt + 1);
+  const resticLines = withoutTrace.filter((line) => !RETRY.test(line) && !RECOVERED.test(line) && !FROM_SSH.test(line));
   const hasSshFailed = /sftp session|ssh command exited/.test(stderr);
-  const ssh = hasSshFailed ? before.findLast((line) => FROM_SSH.test(line)) : undefined;
-  const retry = crash < 0 ? undefined : before.findLast((line) => RETRY.test(line));
-  // restic 0.14 does not say when it gives a request up.
-  const lists = before.filter((line) => retryIn(line)?.verb === 'List');
-  const list = lists.length < OLD_TRIES ? [] : lists.slice(-1).map((line) => line.replace(RETRY, '$1 failed: '));
+  const sshLine = hasSshFailed ? withoutTrace.findLast((line) => FROM_SSH.test(line)) : undefined;
+  const lastRetry = panicAt < 0 ? undefined : withoutTrace.findLast((line) => RETRY.test(line));
+  // restic 0.14 does not say when it gives a request up. So a listing that has used up its tries counts as failed.
+  const listRetries = withoutTrace.filter((line) => retryIn(line)?.verb === 'List');
+  const failedList =
+    listRetries.length < RESTIC_014_TRIES
+      ? []
+      : listRetries.slice(-1).map((line) => line.replace(RETRY, '$1 failed: '));
+  // The lines to classify, with the likeliest cause first. If n3x has ended the run, only the line that made it do so
+  // counts.
   const lines =
-    known.fatal === undefined ? [ssh ?? retry ?? [], list, own].flat() : linesOf(known.fatal, known.secrets);
+    known.fatal === undefined
+      ? [sshLine ?? lastRetry ?? [], failedList, resticLines].flat()
+      : linesOf(known.fatal, known.secrets);
   const [problem, cause = lines[0]] = problemIn(code, lines, known.cache);
-  const verdict = problem === 'silent' ? undefined : lines.find((line) => line.startsWith('Fatal:'));
-  const words = [...new Set([cause, verdict])].flatMap(
+  const fatalLine = problem === 'silent' ? undefined : lines.find((line) => line.startsWith('Fatal:'));
+  // The message has the cause, and then restic's final error if that is another line.
+  const words = [...new Set([cause, fatalLine])].flatMap(
     (line) =>
       line
         ?.replace(/^Fatal: /, '')
@@ -171,7 +185,7 @@ export function findingOf(
     problem,
     said: words.join('; ') || `restic ended with ${signal ?? `code ${code}`}`,
     lacksLock: problem !== 'locked' && lines.some((line) => /unable to create lock|Save\(<lock\//.test(line)),
-    mayBeFull: problem === 'other' && (crash >= 0 || lines.some((line) => WRITE_FAILED.test(line))),
-    ...(hasSshFailed && ssh === undefined && { lacksCause: true }),
+    mayBeFull: problem === 'other' && (panicAt >= 0 || lines.some((line) => WRITE_FAILED.test(line))),
+    ...(hasSshFailed && sshLine === undefined && { lacksCause: true }),
   };
 }

@@ -46,7 +46,10 @@ export class Restic {
     return new Restic(this.target, this.host, AbortSignal.any([this.#signal, signal]));
   }
 
-  /** Runs a command and returns its output. It removes dead locks, and waits a limited time for all others. */
+  /**
+   * Runs a command and returns its output. If the repository is locked, it removes dead locks (those that their process
+   * has left behind), and waits a limited time for all others.
+   */
   async run(args: readonly string[], run: Run = {}): Promise<RunResult> {
     const { lockWaitMs } = this.host.limits;
     const dueMs = performance.now() + lockWaitMs;
@@ -57,14 +60,15 @@ export class Restic {
       } catch (error) {
         if (!hasProblem(error, 'locked') || args.includes('--no-lock')) throw error;
       }
-      const known = removed.size;
+      const removedBefore = removed.size;
       const holder = await this.#clearLocks(removed);
-      const ofSource = run.from && (await run.from.#clearLocks(removed));
-      if (removed.size > known) continue;
+      const sourceHolder = run.from && (await run.from.#clearLocks(removed));
+      if (removed.size > removedBefore) continue;
       const leftMs = dueMs - performance.now();
       if (leftMs <= 0) {
-        const locked = holder === undefined && ofSource !== undefined ? (run.from ?? this) : this;
-        const said = `${holder ?? ofSource ?? holderText([])}, still after ${limitText(lockWaitMs)}`;
+        // Name the source of a copy in the error only if it alone has a known holder.
+        const locked = holder === undefined && sourceHolder !== undefined ? (run.from ?? this) : this;
+        const said = `${holder ?? sourceHolder ?? holderText([])}, still after ${limitText(lockWaitMs)}`;
         throw locked.#error({ problem: 'locked', said });
       }
       await pause(Math.min(leftMs, backoffDelay(tries, LOCK_PAUSES)), this.#signal);
@@ -101,6 +105,7 @@ export class Restic {
 
   /** The files of the repository, for the few things that restic has no command for. */
   async files(): Promise<RepositoryFiles> {
+    // Stand-ins are key and credential files from `cluster restore`, which this host uses in place of the target's own.
     const target = await withStandIns(this.host.directory, this.target);
     const access = await accessTo(target.settings, this.host.name);
     return filesOf({ target, host: this.host, access, signal: this.#signal });
@@ -172,8 +177,8 @@ export class Restic {
       throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
     // The message of ssh was lost. Run sftp, which hits the same failure and rejects with its cause.
     if (failure.lacksCause) await (await this.files()).disk?.bytesOf('config');
-    const isFilled = failure.mayBeFull && (await this.#isFull());
-    throw new ResticError(target, host.name, isFilled ? { ...failure, problem: 'full' } : failure);
+    const isTargetFull = failure.mayBeFull && (await this.#isFull());
+    throw new ResticError(target, host.name, isTargetFull ? { ...failure, problem: 'full' } : failure);
   }
 
   async #isFull(): Promise<boolean> {

@@ -1,4 +1,4 @@
-/** Actions that read a snapshot: backups and exports. */
+/** The actions that read a VM's snapshot: a backup into a repository, and an export to a client. */
 import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Snapshot } from '@n3x/core/model/snapshot/snapshot';
@@ -14,24 +14,28 @@ import type { Work } from './work.ts';
 
 const MIB = 1_048_576;
 
-/** The images of a snapshot, with their changes since `base` as far as the pools know them. */
+/**
+ * Returns the image of each volume (part) of a snapshot, with its changes since the snapshot `base` as far as the pools
+ * know them.
+ */
 async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined, base?: Snapshot): Promise<Image[]> {
   const found: Image[] = [];
   for (const [position, { uid, name, sizeMib }] of (snapshot?.parts ?? []).entries()) {
     const pooled = await images.partOrView({ snapshot: snapshot?.id ?? '', uid });
     if (pooled === undefined) throw new N3xError('N3X_DRIVER', `the snapshot of volume ${name} is gone from its pool`);
-    const was = base?.parts[position];
-    const isSame = base !== undefined && was?.uid === uid && was.sizeMib === sizeMib;
-    const old = isSame ? await images.partOrView({ snapshot: base.id, uid }) : undefined;
-    const { bytes, data, base: since } = await surveyImage(pooled, old, true, signal);
-    // A volume that was grown has its new size in the log before its image has it.
+    const basePart = base?.parts[position];
+    const isComparable = base !== undefined && basePart?.uid === uid && basePart.sizeMib === sizeMib;
+    const baseImage = isComparable ? await images.partOrView({ snapshot: base.id, uid }) : undefined;
+    const { bytes, data, base: since } = await surveyImage(pooled, baseImage, true, signal);
+    // Use the changes only if both images have the same size. The sizes in the log do not prove that: a grown volume
+    // has its new size there before its image has it.
     const changes = since?.bytes === bytes ? since.changes : undefined;
     found.push({ pooled, bytes: Math.min(sizeMib * MIB, bytes), data, changes });
   }
   return found;
 }
 
-/** Stores the VM in the repository. */
+/** Stores the VM in the repository, and then the cluster's state and its templates if the action asks for them. */
 export async function save(work: Work, action: BackupActionOf<'save'>): Promise<BackupResult> {
   const { target, manifest, snapshot, facts, parent, isForOldHosts } = action;
   const stage = await work.stage(target.name);

@@ -8,26 +8,27 @@ import { readFile } from '../base/disk.ts';
 import { unlessGone } from '../base/files.ts';
 
 /** Minimum I/O in bytes that counts as progress. Less may be only keep-alives, and the renewal of a lock. */
-const MOVED_BYTES = 64 * 1024;
+const PROGRESS_BYTES = 64 * 1024;
 /** Bytes that a failed request may have cost. */
 const RETRY_BYTES = 16 * 1024;
 /** A process that uses more than this share of a core counts as busy. Less may be only its garbage collector. */
 const BUSY_SHARE = 0.05;
 const MS_PER_TICK = 10;
 
-interface Used {
+interface ProcessUsage {
   readonly bytes: number;
   readonly cpuMs: number;
 }
 
 /** What a process has read, written and computed. Undefined when the kernel does not say. */
-async function usedBy(pid: number): Promise<Used | undefined> {
+async function usedBy(pid: number): Promise<ProcessUsage | undefined> {
   const [io, stat] = await Promise.all(
     ['io', 'stat'].map((name) => unlessGone(readFile(`/proc/${pid}/${name}`, 'utf8'))),
   );
   if (io === undefined || stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const bytes = [...io.matchAll(/^[rw]char: (\d+)/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
+  // These fields are `utime` and `stime`, in clock ticks.
   return { bytes, cpuMs: (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK };
 }
 
@@ -37,12 +38,12 @@ async function usedBy(pid: number): Promise<Used | undefined> {
  */
 export class Stall {
   readonly #limitMs: number;
-  #base: Used = { bytes: 0, cpuMs: 0 };
+  #usageAtProgress: ProcessUsage = { bytes: 0, cpuMs: 0 };
   /** I/O bytes since the last progress that do not count as a transfer. */
-  #idleBytes = 0;
+  #ignoredBytes = 0;
   #counters = '';
-  #movedMs = bootMs();
-  #polledMs = bootMs();
+  #lastProgressMs = bootMs();
+  #lastPollMs = bootMs();
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
@@ -50,29 +51,29 @@ export class Stall {
 
   /** Notes bytes that the process has printed. They do not count as a transfer. */
   printed(bytes: number): void {
-    this.#idleBytes += bytes;
+    this.#ignoredBytes += bytes;
   }
 
   /** Notes a failed request. Its bytes do not count as a transfer. */
-  retried(): void {
-    this.#idleBytes += RETRY_BYTES;
+  noteRetry(): void {
+    this.#ignoredBytes += RETRY_BYTES;
   }
 
   /** Notes printed counters, such as `[0:10] 12.00%  12 / 100 files deleted`. A change in them counts as progress. */
-  showed(text: string): void {
+  noteCounters(text: string): void {
     const counters = text.replace(/^\s*\[[\d:]+\]/gm, '');
-    if (counters !== this.#counters) this.excuse();
+    if (counters !== this.#counters) this.resetTimer();
     this.#counters = counters;
   }
 
   /** Restarts the stall timer, for example because the process waits for n3xd. */
-  excuse(): void {
-    this.#movedMs = bootMs();
+  resetTimer(): void {
+    this.#lastProgressMs = bootMs();
   }
 
   /** Time in ms without progress, as of the last poll. */
   get quietMs(): number {
-    return this.#polledMs - this.#movedMs;
+    return this.#lastPollMs - this.#lastProgressMs;
   }
 
   /**
@@ -82,16 +83,16 @@ export class Stall {
   async isOver(pid: number): Promise<boolean> {
     const used = await usedBy(pid);
     const nowMs = bootMs();
-    if (nowMs - this.#polledMs > this.#limitMs) return true;
-    this.#polledMs = nowMs;
-    const hasMoved =
+    if (nowMs - this.#lastPollMs > this.#limitMs) return true;
+    this.#lastPollMs = nowMs;
+    const hasProgressed =
       used === undefined ||
-      used.bytes - this.#base.bytes - this.#idleBytes >= MOVED_BYTES ||
-      used.cpuMs - this.#base.cpuMs >= this.#limitMs * BUSY_SHARE;
-    if (!hasMoved) return nowMs - this.#movedMs > this.#limitMs;
-    this.#base = used ?? this.#base;
-    this.#idleBytes = 0;
-    this.#movedMs = nowMs;
+      used.bytes - this.#usageAtProgress.bytes - this.#ignoredBytes >= PROGRESS_BYTES ||
+      used.cpuMs - this.#usageAtProgress.cpuMs >= this.#limitMs * BUSY_SHARE;
+    if (!hasProgressed) return nowMs - this.#lastProgressMs > this.#limitMs;
+    this.#usageAtProgress = used ?? this.#usageAtProgress;
+    this.#ignoredBytes = 0;
+    this.#lastProgressMs = nowMs;
     return false;
   }
 }

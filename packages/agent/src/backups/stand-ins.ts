@@ -15,7 +15,10 @@ import type { Target } from './restic-error.ts';
 
 const FILE = 'stand-ins.json';
 
-/** The stored record. It applies only while the target's settings equal `own`, so `backup target set` ends it. */
+/**
+ * The stored record: `own` has the target's settings in the cluster, and `given` those with the stand-ins. It applies
+ * only while the target's settings equal `own`, so `backup target set` ends it.
+ */
 const recordSchema = z.object({ name: z.string(), own: targetSettingsSchema, given: targetSettingsSchema });
 
 /** Stores the settings with which this host has opened a target. `directory` is the host's restic directory. */
@@ -34,13 +37,13 @@ export async function withStandIns(directory: string, target: Target): Promise<T
   const record = recordSchema.safeParse(parseJson((await readIfThere(join(directory, FILE))) ?? '')).data;
   if (record?.name !== name || !same(record.own, settings)) return target;
   const mixed = { ...settings };
-  let isWhole = true;
+  let allFilesExist = true;
   for (const field of TARGET_FILES) {
     const path = record.given[field];
     if (path === undefined) continue;
     if (await exists(path)) mixed[field] = path;
-    else isWhole = false;
+    else allFilesExist = false;
   }
   // If all stand-ins exist, use exactly the given settings. The user may have needed fewer files than the target names.
-  return { name, settings: isWhole ? record.given : mixed };
+  return { name, settings: allFilesExist ? record.given : mixed };
 }

@@ -1,4 +1,7 @@
-/** Stores templates in a repository, and reads them back. Each is stored like a VM with one volume. */
+/**
+ * Stores templates (images that were made from a VM) in a repository, and reads them back. Each is stored like a VM
+ * with one volume.
+ */
 import { assert } from '@n3x/core/base/assert';
 import { savedTemplates } from '@n3x/core/machine/backup/templates';
 import { clip } from '@n3x/core/machine/state/transaction';
@@ -10,7 +13,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { BackupResult } from '@n3x/core/ports/backups';
 import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
 import type { ImageSink } from '../drivers/storage/images/image-store.ts';
-import { damaged } from './archive.ts';
+import { damagedError } from './archive.ts';
 import { listTemplates, TEMPLATE_TAG } from './catalog.ts';
 import { readBackup } from './download.ts';
 import { writeIntoImages } from './image-writer.ts';
@@ -18,7 +21,7 @@ import type { Restic } from './restic.ts';
 import { type Uploaded, upload } from './upload.ts';
 import type { Work } from './work.ts';
 
-async function saveOne(work: Work, restic: Restic, stage: string, image: Image): Promise<Uploaded> {
+async function saveTemplate(work: Work, restic: Restic, stage: string, image: Image): Promise<Uploaded> {
   const { name, id, createdAtMs, moment: { atMs = createdAtMs, consistency = 'stopped' } = {} } = image;
   const { cluster } = work.loop().state;
   assert(cluster !== undefined, 'this host belongs to no cluster, so it has no images');
@@ -67,14 +70,20 @@ export async function saveTemplates(
     failure ??= clip(error instanceof Error ? error.message : String(error), 256);
   };
   const listed = await listTemplates(restic).catch(noteFailure);
-  const there = savedTemplates(work.loop().state, listed ?? []);
-  const result = { saved: there.filter((one) => images.some(({ id }) => id === one.image)), added: 0, hasSteps: false };
+  const alreadySaved = savedTemplates(work.loop().state, listed ?? []);
+  const result = {
+    saved: alreadySaved.filter((one) => images.some(({ id }) => id === one.image)),
+    added: 0,
+    hasSteps: false,
+  };
+  // Without a listing it is unknown what the target lacks, so store nothing.
   for (const image of listed === undefined ? [] : images) {
-    if (there.some((one) => one.image === image.id)) continue;
-    const made = await saveOne(work, restic, await work.stage(target.name), image).catch(noteFailure);
-    result.hasSteps ||= made?.hasSteps ?? true;
-    if (made === undefined) continue;
-    result.saved.push({ image: image.id, backup: made.id });
+    if (alreadySaved.some((one) => one.image === image.id)) continue;
+    const uploaded = await saveTemplate(work, restic, await work.stage(target.name), image).catch(noteFailure);
+    // Steps are partial snapshots that an upload leaves in the repository. A failed upload may have left some.
+    result.hasSteps ||= uploaded?.hasSteps ?? true;
+    if (uploaded === undefined) continue;
+    result.saved.push({ image: image.id, backup: uploaded.id });
     result.added += 1;
   }
   return { templates: { ...result, ...(failure !== undefined && { failure }) } };
@@ -85,7 +94,8 @@ export function readTemplate(restic: Restic, backup: string, { path, bytes, onWr
   return writeIntoImages([path], (write) =>
     readBackup(restic, backup, {
       piece: async (position, offset, data) => {
-        if (position > 0 || offset + data.length > bytes) throw damaged('the template', 'it is larger than its image');
+        if (position > 0 || offset + data.length > bytes)
+          throw damagedError('the template', 'it is larger than its image');
         await write(position, offset, data);
         onWritten(offset + data.length);
       },

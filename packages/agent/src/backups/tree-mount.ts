@@ -13,14 +13,14 @@ import { writevSync } from 'node:fs';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { type FileHandle, mkdir, open } from '../base/disk.ts';
-import { execReading, IN_UNIT, type Reading, Tail, toolEnvironment } from '../base/exec.ts';
+import { execReading, IN_UNIT, type ReadingChild, Tail, toolEnvironment } from '../base/exec.ts';
 import { exists, hasCode } from '../base/files.ts';
 import { type FileTree, ParentLost } from './file-tree.ts';
 import { FuseServer } from './fuse-server.ts';
 import type { Restic } from './restic.ts';
 
 /** Prints the pid, and waits until n3xd closes the socket or dies. */
-const STAY = 'echo $$; read -r _ <&1';
+const PRINT_PID_AND_WAIT = 'echo $$; read -r _ <&1';
 /**
  * Forces the old mount(2) call. The newer system calls may query the FUSE server, which cannot listen before the mount
  * exists.
@@ -35,7 +35,7 @@ export class TreeMount implements AsyncDisposable {
   readonly #device: FileHandle;
   readonly #server: FuseServer;
   readonly #failed = new AbortController();
-  readonly #programs: { readonly child: Reading; readonly ended: Promise<unknown> }[] = [];
+  readonly #programs: { readonly child: ReadingChild; readonly ended: Promise<unknown> }[] = [];
   #closed: Promise<unknown> | undefined;
   /** Where other processes find the tree. */
   path = '';
@@ -51,11 +51,11 @@ export class TreeMount implements AsyncDisposable {
 
   /** Mounts the tree. Rejects if this host cannot mount it. */
   static async of(tree: FileTree, restic: Restic): Promise<TreeMount> {
-    const point = join(restic.host.directory, 'tree');
-    await mkdir(point, { recursive: true, mode: 0o700 });
+    const mountPoint = join(restic.host.directory, 'tree');
+    await mkdir(mountPoint, { recursive: true, mode: 0o700 });
     const mount = new TreeMount(await open('/dev/fuse', 'r+'), tree, restic.target.name);
     try {
-      await mount.#attach(point);
+      await mount.#attach(mountPoint);
       return mount;
     } catch (error) {
       await mount.close();
@@ -68,7 +68,7 @@ export class TreeMount implements AsyncDisposable {
     return this.#failed.signal;
   }
 
-  /** Whether the reader is waiting for an image. */
+  /** Whether the reader (restic) is waiting for data from a volume's image. */
   get isLoading(): boolean {
     return this.#server.isLoading;
   }
@@ -93,25 +93,37 @@ export class TreeMount implements AsyncDisposable {
     await this.close();
   }
 
-  async #attach(point: string): Promise<void> {
+  /** Starts the mounter, the relay and the holder, and sets `path`. */
+  async #attach(mountPoint: string): Promise<void> {
     const options = `ro,nosuid,nodev,noexec,fd=0,rootmode=40000,user_id=${process.getuid?.()},group_id=${process.getgid?.()}`;
-    const command = ['unshare', '--mount', '/bin/sh', '-c', `${MOUNT} || exit; ${STAY}`, point, options] as const;
+    const command = [
+      'unshare',
+      '--mount',
+      '/bin/sh',
+      '-c',
+      `${MOUNT} || exit; ${PRINT_PID_AND_WAIT}`,
+      mountPoint,
+      options,
+    ] as const;
     const { fd } = this.#device;
-    const mounter = await this.#ready(command, fd).catch(async (error: unknown) => {
+    const mounter = await this.#startAndGetPid(command, fd).catch(async (error: unknown) => {
       if (process.geteuid?.() !== 0 || !(await exists('/run/systemd/system'))) throw error;
       // The sandbox of n3xd's unit may forbid mounts, so retry in a separate unit. Escape each `$`, because systemd
       // expands variables.
       const words = command.map((word) => word.replaceAll('$', '$$$$'));
-      return this.#ready([...IN_UNIT, '--pipe', `--setenv=PATH=${toolEnvironment()['PATH']}`, '--', ...words], fd);
+      return this.#startAndGetPid(
+        [...IN_UNIT, '--pipe', `--setenv=PATH=${toolEnvironment()['PATH']}`, '--', ...words],
+        fd,
+      );
     });
     const relay = this.#start(RELAY, fd);
     relay.child.stdout.on('data', (chunk: Buffer) => this.#receive(chunk));
     void relay.ended.then((error) => this.#failed.abort(error));
-    const holder = await this.#ready([
+    const holder = await this.#startAndGetPid([
       '/bin/sh',
       '-c',
-      `cd -P "$0" || exit; ${STAY}`,
-      `/proc/${mounter.pid}/root${point}`,
+      `cd -P "$0" || exit; ${PRINT_PID_AND_WAIT}`,
+      `/proc/${mounter.pid}/root${mountPoint}`,
     ]);
     void holder.ended.then((error) => this.#failed.abort(error));
     this.path = `/proc/${holder.pid}/cwd`;
@@ -132,7 +144,7 @@ export class TreeMount implements AsyncDisposable {
   }
 
   /** Starts a program, and waits for the pid that it prints. */
-  async #ready(argv: readonly [string, ...string[]], input?: number) {
+  async #startAndGetPid(argv: readonly [string, ...string[]], input?: number) {
     const { child, ended } = this.#start(argv, input);
     const signal = AbortSignal.any([this.failure, AbortSignal.timeout(READY_MS)]);
     const first = await Promise.race([once(child.stdout, 'data', { signal }), ended]);

@@ -1,6 +1,10 @@
 /**
- * Stores a VM in a repository. restic reads only files, so it gets the pieces of the images as a file tree. A long backup
- * takes several runs. Each but the last leaves a step: a snapshot that the next run builds on, and so does the next attempt.
+ * Stores a VM in a repository. restic reads only files, so it gets the volumes as a tree of files, each with one chunk
+ * of data (a piece). The tree is mounted with FUSE, or staged (written to a folder in memory) if this host cannot
+ * mount.
+ *
+ * A long backup takes several runs. Each but the last leaves a step: a partial snapshot that the next run builds on,
+ * and so does the next attempt.
  */
 
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -8,20 +12,20 @@ import { parseJson } from '@n3x/core/base/json';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import type { RunResult } from '../base/exec.ts';
-import { lastStep, stepTags, tagsOf, WHOLE_TAG } from './catalog.ts';
+import { COMPLETE_TAG, lastStep, stepTags, tagsOf } from './catalog.ts';
 import { type FileTree, folderWith, newFile, ParentLost } from './file-tree.ts';
 import { planHashed } from './hashed-plan.ts';
 import type { Plan, Source } from './plan.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { hasProblem } from './restic-error.ts';
 import type { ResticRun } from './restic-process.ts';
-import { type Pace, stepBytes } from './step-size.ts';
+import { type LastStep, stepBytes } from './step-size.ts';
 import { TreeMount } from './tree-mount.ts';
 import { stageBytes, withStage } from './tree-stage.ts';
 import { planWindows } from './window-plan.ts';
 
 /** restic's exit code for a snapshot that it has made although it could not read a file. */
-const INCOMPLETE = 3;
+const EXIT_INCOMPLETE = 3;
 /**
  * A feature flag of restic 0.17. Without it, restic stores the mount's device number with each folder, and that number
  * may differ next time.
@@ -37,10 +41,11 @@ const summarySchema = z.object({
 
 /** One backup. */
 export interface Upload extends Source {
+  /** What the snapshot's tags record besides the manifest, such as the schedule. */
   readonly facts: BackupFacts;
   /** The tag of the final snapshot. Default: the tag of a VM's backup. */
   readonly tag?: string;
-  /** Whether it must be in format 1. */
+  /** Whether it must be in the older format 1, which hosts of earlier releases can restore. */
   readonly isForOldHosts?: boolean | undefined;
   /** A path whose base name becomes the prefix of this backup's staging folders. */
   readonly stage: string;
@@ -48,8 +53,9 @@ export interface Upload extends Source {
   readonly prepare?: () => Promise<void>;
   /** Receives the total number of bytes that the backup will read. */
   readonly expect?: (bytes: number) => void;
-  /** For tests: the size of all steps, and whether to act like a host that cannot mount. */
+  /** For tests: the size in bytes of all steps. */
   readonly stepBytes?: number;
+  /** For tests: act like a host that cannot mount. */
   readonly isStaged?: boolean;
 }
 
@@ -93,21 +99,21 @@ class Uploader {
   readonly #variables: readonly string[];
   readonly #isStaged: boolean;
   /** The number of the VM's last step. */
-  #steps: number;
+  #lastStepNumber: number;
   #addedBytes = 0;
 
   constructor(upload: Upload, variables: readonly string[], isStaged: boolean, steps: number) {
     this.#upload = upload;
     this.#variables = variables;
     this.#isStaged = isStaged;
-    this.#steps = steps;
+    this.#lastStepNumber = steps;
   }
 
   async upload(plan: Plan): Promise<Uploaded> {
-    const { restic, tag = WHOLE_TAG } = this.#upload;
+    const { restic, tag = COMPLETE_TAG } = this.#upload;
     const totalBytes = plan.leftBytes;
     let parentId = plan.parentId;
-    for (let pace: Pace | undefined; ; ) {
+    for (let pace: LastStep | undefined; ; ) {
       const { leftBytes } = plan;
       const fromMs = performance.now();
       const newBytes = this.#upload.stepBytes ?? stepBytes(totalBytes, leftBytes, pace);
@@ -115,16 +121,16 @@ class Uploader {
         newBytes,
         stagedBytes: this.#isStaged ? await stageBytes() : undefined,
       });
-      const made = await this.#store(tree, isWhole ? [tag] : stepTags(++this.#steps), parentId);
+      const made = await this.#store(tree, isWhole ? [tag] : stepTags(++this.#lastStepNumber), parentId);
       parentId = made.snapshot_id;
       this.#addedBytes += made.data_added;
       pace = { ms: performance.now() - fromMs, readBytes: leftBytes - plan.leftBytes, addedBytes: made.data_added };
       if (!isWhole) continue;
-      // Old versions of restic report only the first digits.
+      // Old versions of restic report only the first digits of the snapshot's id. Look up the rest.
       const ids = parentId.length === 64 ? [parentId] : await restic.list('snapshots');
       const id = ids.find((one) => one.startsWith(made.snapshot_id));
       if (id === undefined) throw new ParentLost(restic.target.name);
-      return { id, addedBytes: this.#addedBytes, hasSteps: this.#steps > 0 };
+      return { id, addedBytes: this.#addedBytes, hasSteps: this.#lastStepNumber > 0 };
     }
   }
 
@@ -150,7 +156,7 @@ class Uploader {
       .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
       .at(-1);
     if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic did not report the id of its snapshot');
-    if (code !== INCOMPLETE && summary.files_unmodified === tree.knownFiles) return summary;
+    if (code !== EXIT_INCOMPLETE && summary.files_unmodified === tree.knownFiles) return summary;
     await restic.run(['forget', summary.snapshot_id]);
     throw new ParentLost(restic.target.name);
   }
@@ -160,7 +166,7 @@ class Uploader {
    * its main thread, which must answer the kernel meanwhile.
    */
   #runIn(path: string): ResticRun {
-    return { prefix: ['env', '-C', path, ...this.#variables], alsoFine: INCOMPLETE };
+    return { prefix: ['env', '-C', path, ...this.#variables], alsoFine: EXIT_INCOMPLETE };
   }
 
   async #runMounted(tree: FileTree, args: readonly string[]): Promise<RunResult> {
@@ -179,34 +185,37 @@ class Uploader {
  * Makes one backup. If the repository has lost data that the backup builds on, everything is stored again. When an
  * image cannot be read, no snapshot with the tag of a complete backup remains.
  */
-export async function upload(asked: Upload): Promise<Uploaded> {
-  const { restic, manifest, isForOldHosts } = asked;
+export async function upload(request: Upload): Promise<Uploaded> {
+  const { restic, manifest, isForOldHosts } = request;
   let readBytes = 0;
   const count = (bytes: number): void => {
     readBytes += bytes;
-    asked.count(bytes);
+    request.count(bytes);
   };
   const planOf = async (parent: Source['parent'], stepId: Promise<string | undefined>): Promise<Plan> => {
-    const source = { ...asked, parent, count };
-    const before = readBytes;
+    const source = { ...request, parent, count };
+    const readBefore = readBytes;
     const plan = await (isForOldHosts === true ? stepId.then(() => planHashed(source)) : planWindows(source, stepId));
-    asked.expect?.(before + plan.readBytes);
+    request.expect?.(readBefore + plan.readBytes);
     return plan;
   };
   // This also finds out whether the repository can be used at all.
   const step = lastStep(restic, manifest);
   await using plan = await planOf(
-    asked.parent,
+    request.parent,
     step.then((found) => found?.id),
   );
-  await asked.prepare?.();
-  const [variables, mounts] = await Promise.all([variablesFor(restic), asked.isStaged !== true && canMount(restic)]);
-  const uploader = new Uploader(asked, variables, !mounts, (await step)?.number ?? 0);
+  await request.prepare?.();
+  const [variables, isMountable] = await Promise.all([
+    variablesFor(restic),
+    request.isStaged !== true && canMount(restic),
+  ]);
+  const uploader = new Uploader(request, variables, !isMountable, (await step)?.number ?? 0);
   try {
     return await uploader.upload(plan);
   } catch (error) {
     if (!(error instanceof ParentLost) || plan.parentId === undefined) throw error;
-    await using again = await planOf(undefined, Promise.resolve(undefined));
-    return { ...(await uploader.upload(again)), hasSteps: true };
+    await using fullPlan = await planOf(undefined, Promise.resolve(undefined));
+    return { ...(await uploader.upload(fullPlan)), hasSteps: true };
   }
 }

@@ -14,9 +14,12 @@ export interface Work {
   /** Aborts when the action is cancelled, or n3xd ends. */
   readonly signal: AbortSignal;
   readonly store: VolumeStore;
+  /** The images of volume snapshots on this host. */
   readonly images: SnapshotImages;
+  /** The cluster's images on this host. `whole` returns a complete one by its id. */
   readonly templates: Pick<ImageStore, 'whole'>;
   readonly mirrors: Pick<MirrorData, 'restore'>;
+  /** The host's control loop, for the current state and Raft term. */
   loop(): { readonly state: ClusterState; readonly status: { readonly term: number } };
   restic(target: Restic['target']): Restic;
   /** The folder in which this job may stage files. */
@@ -31,5 +34,5 @@ export interface Work {
   /** Reports the total number of bytes that the action will count. */
   expect(bytes: number): void;
   /** Reports progress as a share from 0 to 1, for work that counts no bytes. */
-  reach(share: number): void;
+  reportShare(share: number): void;
 }

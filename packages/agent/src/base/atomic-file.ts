@@ -9,10 +9,11 @@ import { putInPlace, randomSibling, trustedEntry } from './guarded-files.ts';
  * taken, a random one is used.
  */
 async function createTemporary(path: string, mode: number): Promise<{ temporary: string; file: FileHandle }> {
-  const usual = join(dirname(path), `.${basename(path)}.tmp`);
-  const file = await unlessCode(open(usual, 'wx', mode), 'EEXIST');
-  if (file !== undefined) return { temporary: usual, file };
-  if ((await trustedEntry(usual)) !== undefined) await unlessMissing(unlink(usual));
+  const fixedName = join(dirname(path), `.${basename(path)}.tmp`);
+  const file = await unlessCode(open(fixedName, 'wx', mode), 'EEXIST');
+  if (file !== undefined) return { temporary: fixedName, file };
+  // Remove what a crash has left, so that the fixed name is free next time. Leave an entry of another user alone.
+  if ((await trustedEntry(fixedName)) !== undefined) await unlessMissing(unlink(fixedName));
   const temporary = randomSibling(path);
   return { temporary, file: await open(temporary, 'wx', mode) };
 }

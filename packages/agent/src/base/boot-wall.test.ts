@@ -7,7 +7,7 @@ import { Layout } from '../drivers/microvm/layout.ts';
 import { FrozenVms } from '../drivers/vm/frozen-vms.ts';
 import { Observer } from '../drivers/vm/observer.ts';
 import { DirectSupervisor } from '../drivers/vm/supervise/direct-supervisor.ts';
-import { bootedAtMs, keepBootWall } from './boot-wall.ts';
+import { bootedAtMs, loadOrStoreBootTime } from './boot-wall.ts';
 import { exec } from './exec.ts';
 import { ticksMs } from './process-identity.ts';
 import { scratch } from './test-scratch.ts';
@@ -16,14 +16,14 @@ const journal = { log: () => undefined, fatal: () => process.exit(1) };
 
 t.test('all daemons of one boot count from the same wall time, and the next boot has another', async (t) => {
   const path = join(await scratch(t), 'clock.json');
-  await keepBootWall(path, journal);
+  await loadOrStoreBootTime(path, journal);
   const kept = JSON.parse(await readFile(path, 'utf8'));
   await writeFile(path, JSON.stringify({ ...kept, bootedAtMs: 5 }));
-  t.equal(await keepBootWall(path, journal), 5, 'whatever the clock says by now');
+  t.equal(await loadOrStoreBootTime(path, journal), 5, 'whatever the clock says by now');
   await writeFile(path, JSON.stringify({ bootId: 'another', bootedAtMs: 5 }));
-  t.not(await keepBootWall(path, journal), 5);
+  t.not(await loadOrStoreBootTime(path, journal), 5);
   await writeFile(path, 'damaged');
-  t.not(await keepBootWall(path, journal), 5);
+  t.not(await loadOrStoreBootTime(path, journal), 5);
 });
 
 t.test('the start of a process is told by the kernel, whatever wall time its marker has', async (t) => {

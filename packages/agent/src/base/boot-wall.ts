@@ -22,9 +22,9 @@ export function bootedAtMs(): number {
  * Returns the wall time of this boot as stored in `path`. If none is stored for this boot, it takes the time from the
  * current clock and stores it.
  */
-export async function keepBootWall(path: string, journal: JournalPort): Promise<number> {
+export async function loadOrStoreBootTime(path: string, journal: JournalPort): Promise<number> {
   const boot = await bootId();
-  const kept = await readKept(path);
+  const kept = await readBootFile(path);
   if (kept?.bootId === boot) return kept.bootedAtMs;
   const now = bootedAtMs();
   try {
@@ -36,7 +36,7 @@ export async function keepBootWall(path: string, journal: JournalPort): Promise<
   return now;
 }
 
-async function readKept(path: string): Promise<z.infer<typeof fileSchema> | undefined> {
+async function readBootFile(path: string): Promise<z.infer<typeof fileSchema> | undefined> {
   try {
     return fileSchema.parse(JSON.parse(await readFile(path, 'utf8')));
   } catch {

@@ -3,26 +3,27 @@ import { PassThrough } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 
-/** In ms: how long a job waits for its client, and the time between two polls. */
-const CLIENT_MS = 60_000;
+/** Time limit in ms for a job to wait for its client. */
+const CLIENT_WAIT_MS = 60_000;
 const POLL_MS = 50;
 
 /** The clients of this host's jobs, by job name. */
 export class Clients {
   readonly #pipes = new Map<string, PassThrough>();
   readonly #isActive: (job: string) => boolean;
-  readonly #what: string;
+  readonly #jobNoun: string;
 
   /** `isActive` says whether a job has not ended yet. `what` precedes its name in errors. */
   constructor(isActive: (job: string) => boolean, what = 'job') {
-    this.#what = what;
+    this.#jobNoun = what;
     this.#isActive = isActive;
   }
 
   /** The pipe between a request and its job. Throws `N3X_CONFLICT` for a second request, or a late one. */
   attach(job: string): PassThrough {
-    if (this.#pipes.has(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} already has a connected client`);
-    if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `${this.#what} ${job} has ended`);
+    if (this.#pipes.has(job))
+      throw new N3xError('N3X_CONFLICT', `${this.#jobNoun} ${job} already has a connected client`);
+    if (!this.#isActive(job)) throw new N3xError('N3X_CONFLICT', `${this.#jobNoun} ${job} has ended`);
     const pipe = new PassThrough();
     // Both sides learn of a broken pipe when they use it.
     pipe.on('error', () => pipe.destroy());
@@ -34,7 +35,7 @@ export class Clients {
    * Waits for a request to attach to the job, and returns their pipe. Aborting `signal` destroys an unfinished pipe.
    */
   async wait(job: string, signal: AbortSignal): Promise<PassThrough> {
-    for (const dueMs = performance.now() + CLIENT_MS; performance.now() < dueMs; ) {
+    for (const dueMs = performance.now() + CLIENT_WAIT_MS; performance.now() < dueMs; ) {
       signal.throwIfAborted();
       const pipe = this.#pipes.get(job);
       if (pipe !== undefined) {

@@ -16,7 +16,7 @@ export { O_PATH } from './tree.ts';
 /** Node's threads for files. `bin/threads.mjs` asks for more than the usual four. */
 const THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 /** The disks that may hang share three quarters of the threads. */
-const SHARED = new Slots(Math.max(1, Math.floor(THREADS * 0.75)));
+const SHARED_SLOTS = new Slots(Math.max(1, Math.floor(THREADS * 0.75)));
 /** Maximum number of concurrent calls on one disk. Copies make up to three, and a poll of the pool needs one. */
 const CALLS_MAX = THREADS > 6 ? 4 : 2;
 
@@ -34,18 +34,18 @@ const FILE_METHODS = [
 
 interface Disk {
   readonly slots: Slots;
-  /** The running calls that take no time on a healthy disk. */
+  /** The running calls of `open` and `mkdir`, which take no time on a healthy disk. */
   readonly short: Set<Promise<unknown>>;
 }
 
-/** By directory, with a final slash. */
+/** The registered disks, by their directory with a final slash. */
 const disks = new Map<string, Disk>();
 
 /**
  * Registers a directory as a disk that may hang, with its own limit. If such directories are nested, the innermost one
  * applies.
  */
-export function separateDisk(directory: string): void {
+export function registerDisk(directory: string): void {
   const key = join(directory, '/');
   if (!disks.has(key)) disks.set(key, { slots: new Slots(CALLS_MAX), short: new Set() });
 }
@@ -58,9 +58,10 @@ function diskOf(path: unknown): Disk | undefined {
   return disks.get(found);
 }
 
+/** Runs a call within the limit of its disk, if it has one. With `isShort`, {@link shortCallsEnded} waits for it. */
 function onDisk<T>(disk: Disk | undefined, call: () => Promise<T>, isShort = false): Promise<T> {
   if (disk === undefined) return call();
-  const work = disk.slots.run(() => SHARED.run(call));
+  const work = disk.slots.run(() => SHARED_SLOTS.run(call));
   if (!isShort) return work;
   disk.short.add(work);
   return work.finally(() => disk.short.delete(work));
@@ -71,11 +72,11 @@ export async function shortCallsEnded(directory: string): Promise<void> {
   await Promise.allSettled(diskOf(directory)?.short ?? []);
 }
 
-/** Wraps one of Node's functions in the limit. `at` is the position of the path that decides its disk. */
-function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name, at = 0): (typeof fs)[Name] {
+/** Wraps one of Node's functions in the limit. `pathArgument` is the position of the path that decides its disk. */
+function limited<Name extends Exclude<keyof typeof fs, 'constants'>>(name: Name, pathArgument = 0): (typeof fs)[Name] {
   return new Proxy(fs[name], {
     apply: (_function, _this, args) =>
-      onDisk(diskOf(args[at]), () => Reflect.apply(fs[name], fs, args), name === 'mkdir'),
+      onDisk(diskOf(args[pathArgument]), () => Reflect.apply(fs[name], fs, args), name === 'mkdir'),
   });
 }
 

@@ -70,7 +70,7 @@ const KEEP_BYTES = 1_048_576;
  * inherits them speaks in the daemon's name: the runner of cloud-hypervisor would pass on its guest's `READY` and
  * `STOPPING`.
  */
-const OWN_VARIABLES = [
+const SYSTEMD_VARIABLES = [
   'NOTIFY_SOCKET',
   'WATCHDOG_PID',
   'WATCHDOG_USEC',
@@ -85,7 +85,7 @@ const OWN_VARIABLES = [
 /** The daemon's environment as other programs may see it, with some variables set. */
 export function childEnvironment(variables: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv {
   const environment = { ...process.env };
-  for (const name of OWN_VARIABLES) delete environment[name];
+  for (const name of SYSTEMD_VARIABLES) delete environment[name];
   return { ...environment, ...variables };
 }
 
@@ -127,7 +127,7 @@ export const exec: Exec = (argv, options) => {
     });
     if (child.pid !== undefined) lowerPriority(child.pid, options);
     if (child.pid !== undefined) options.onStart?.(child.pid);
-    const out = { stdout: new Tail(keep), stderr: new Tail(keep) };
+    const tails = { stdout: new Tail(keep), stderr: new Tail(keep) };
     let timedOut = false;
     let spawnError: string | undefined;
     const end = () => {
@@ -152,7 +152,7 @@ export const exec: Exec = (argv, options) => {
     for (const name of ['stdout', 'stderr'] as const) {
       if (name === 'stdout' && output !== undefined) continue;
       child[name]?.on('data', (chunk: Buffer) => {
-        out[name].add(chunk);
+        tails[name].add(chunk);
         options.onOutput?.(chunk, name);
       });
     }
@@ -168,8 +168,8 @@ export const exec: Exec = (argv, options) => {
       resolve({
         code: spawnError === undefined ? code : null,
         signal,
-        stdout: out.stdout.text(),
-        stderr: out.stderr.text(),
+        stdout: tails.stdout.text(),
+        stderr: tails.stderr.text(),
         timedOut,
         ...(spawnError === undefined ? {} : { spawnError }),
       });
@@ -232,7 +232,7 @@ export async function execUnlessRefused(
  * Starts a program that outlives the daemon. It gets `socket` as descriptor 3, and its standard input closes when the
  * daemon ends.
  */
-export function execSharing(argv: readonly [string, ...string[]], socket: Socket): Promise<ChildProcess> {
+export function execWithSocket(argv: readonly [string, ...string[]], socket: Socket): Promise<ChildProcess> {
   const [command, ...args] = argv;
   const child = spawn(command, args, {
     env: toolEnvironment(),
@@ -279,13 +279,13 @@ export function execPiped(argv: readonly [string, ...string[]]): ChildProcessWit
 }
 
 /** A program of {@link execReading}. */
-export type Reading = ChildProcessByStdio<null, Readable, Readable>;
+export type ReadingChild = ChildProcessByStdio<null, Readable, Readable>;
 
 /** Starts a tool with a descriptor as its input. Its output is a socket, which closes at the latest when the daemon ends. */
-export function execReading(argv: readonly [string, ...string[]], input: number | undefined): Reading {
+export function execReading(argv: readonly [string, ...string[]], input: number | undefined): ReadingChild {
   const [command, ...args] = argv;
   const stdio = maskInherited<number | 'ignore' | 'pipe'>([input ?? 'ignore', 'pipe', 'pipe']);
-  return spawn(command, args, { cwd: '/', env: toolEnvironment(), stdio, detached: true }) as Reading;
+  return spawn(command, args, { cwd: '/', env: toolEnvironment(), stdio, detached: true }) as ReadingChild;
 }
 
 /** Signals the process group led by `pid`. False when the group no longer exists. */

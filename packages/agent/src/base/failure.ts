@@ -83,10 +83,13 @@ export class PortsInUse extends DriverFailure {
   }
 }
 
-/** n3xd does not use a file, because the user of a VM may have replaced it. Actions fail with the reason `FileRefused`. */
+/**
+ * n3xd refuses to use a file, because the Unix user that VMs run as may have replaced it. Actions fail with the reason
+ * `FileRefused`.
+ */
 export class FileRefused extends N3xError {
-  constructor(path: string, problem: string, wayOut = 'remove it, and restart its VM') {
-    const message = `${path} ${problem}, so n3xd does not use it: find out who put it there, ${wayOut}`;
+  constructor(path: string, problem: string, advice = 'remove it, and restart its VM') {
+    const message = `${path} ${problem}, so n3xd does not use it: find out who put it there, ${advice}`;
     super('N3X_REFUSED', message, { details: { path, reason: 'FileRefused' } });
   }
 }

@@ -27,7 +27,8 @@ import type { Owner } from './owner.ts';
 
 /** The sticky bit. In such a directory, users can remove and rename only their own entries: inode(7). */
 export const STICKY = 0o1000;
-const OTHERS_WRITE = 0o022;
+/** The write permissions of the group and of others. */
+const GROUP_OR_OTHERS_WRITE = 0o022;
 /** Maximum size in bytes of a text that another user may have written. */
 const TEXT_BYTES_MAX = 1_048_576;
 
@@ -38,7 +39,7 @@ export function isOwnFile({ uid }: Stats): boolean {
 
 /** Whether other users are unable to replace n3xd's entries in a directory. */
 export function isGuarded(directory: Stats): boolean {
-  return isOwnFile(directory) && ((directory.mode & STICKY) !== 0 || (directory.mode & OTHERS_WRITE) === 0);
+  return isOwnFile(directory) && ((directory.mode & STICKY) !== 0 || (directory.mode & GROUP_OR_OTHERS_WRITE) === 0);
 }
 
 /** Whether another user has made this entry of a sticky directory. */
@@ -58,14 +59,15 @@ export async function trustedEntry(path: string): Promise<Stats | undefined> {
  * Makes a directory read-only for the VMs' user (`owner`), if that user can write to it as its owner or through its
  * group. Ignores a missing directory.
  */
-export async function closeDirectory(path: string, owner: Owner | undefined): Promise<void> {
+export async function makeReadOnlyFor(path: string, owner: Owner | undefined): Promise<void> {
   if (owner === undefined) return;
   const found = await unlessMissing(stat(path));
   if (found === undefined) return;
   const isOwner = found.uid === owner.uid;
   if (!isOwner && (found.gid !== owner.gid || (found.mode & 0o020) === 0)) return;
-  // The mode omits the setgid bit, which `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
-  const mode = (found.mode & 0o1777 & ~OTHERS_WRITE) | 0o050;
+  // The group may read and enter (0o050), and only the owner may write. The mode omits the setgid bit, which
+  // `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
+  const mode = (found.mode & 0o1777 & ~GROUP_OR_OTHERS_WRITE) | 0o050;
   // Set the mode before `chown`, so that a crash locks no VM out. Set it again afterwards, because the former owner may
   // have changed it in between.
   await chmod(path, mode);
@@ -103,11 +105,11 @@ export async function openRegular(path: string, flags = constants.O_RDONLY): Pro
  * Like {@link openRegular}, for reading in the Nix store. It follows links, which are normal there, but opens no device
  * or FIFO, because every user can add links.
  */
-export async function openStored(path: string): Promise<RegularFile> {
-  await using place = await unlessCode(open(path, O_PATH), 'ELOOP', 'ENAMETOOLONG');
-  const stats = await place?.stat();
-  if (place === undefined || !stats?.isFile()) throw new FileRefused(path, 'is not a regular file');
-  const file = await open(`/proc/self/fd/${place.fd}`, constants.O_RDONLY | constants.O_NONBLOCK);
+export async function openInStore(path: string): Promise<RegularFile> {
+  await using pathHandle = await unlessCode(open(path, O_PATH), 'ELOOP', 'ENAMETOOLONG');
+  const stats = await pathHandle?.stat();
+  if (pathHandle === undefined || !stats?.isFile()) throw new FileRefused(path, 'is not a regular file');
+  const file = await open(`/proc/self/fd/${pathHandle.fd}`, constants.O_RDONLY | constants.O_NONBLOCK);
   return { file, stats, [Symbol.asyncDispose]: () => file.close() };
 }
 
@@ -120,7 +122,7 @@ export async function readPart({ file, stats }: RegularFile, offset: number, len
 
 /** Reads the first MiB of a text file in the Nix store. Returns an empty string if the path is not a regular file. */
 export async function readStored(path: string): Promise<string> {
-  await using opened = await unlessRefused(unlessMissing(openStored(path)));
+  await using opened = await unlessRefused(unlessMissing(openInStore(path)));
   return opened === undefined ? '' : (await readPart(opened, 0, TEXT_BYTES_MAX)).toString();
 }
 
@@ -189,13 +191,13 @@ export async function replaceLink(path: string, target: string): Promise<void> {
  * the user `lentTo` is accepted too. Its parent must exist.
  */
 export async function makeOwnDirectory(path: string, lentTo?: number): Promise<void> {
-  const isThere = async (): Promise<boolean> => {
+  const isUsable = async (): Promise<boolean> => {
     const found = await unlessMissing(lstat(path));
     return found?.isDirectory() === true && (found.uid === lentTo || !(await isPlanted(path, found)));
   };
   await unlessCode(mkdir(path, 0o755), 'EEXIST');
-  if (await isThere()) return;
+  if (await isUsable()) return;
   await discard(path);
   await unlessCode(mkdir(path, 0o755), 'EEXIST');
-  if (!(await isThere())) throw new FileRefused(path, 'belongs to another user');
+  if (!(await isUsable())) throw new FileRefused(path, 'belongs to another user');
 }

@@ -8,7 +8,7 @@ import { errorCode } from './files.ts';
 
 const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 const UNTRUSTED = 'the certificate of the server is not trusted: name its authority with --ca-file';
-const CAUSES: Readonly<Record<string, string>> = {
+const MESSAGES_BY_CODE: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'the server refuses the connection',
   ECONNRESET: 'the server closed the connection',
   ENOTFOUND: 'the name of the server is unknown',
@@ -26,7 +26,7 @@ const CAUSES: Readonly<Record<string, string>> = {
 export class UntrustedServer extends Error {}
 
 /** One request. */
-export interface Outgoing {
+export interface OutgoingRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
@@ -50,7 +50,10 @@ function authorities(): string[] | undefined {
  * Sends a request, and resolves with the answer, which the caller must read or destroy. It follows no redirect. Rejects
  * with a one-line message that contains no part of a URL.
  */
-export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: Outgoing): Promise<IncomingMessage> {
+export async function sendRequest(
+  url: URL,
+  { body, ca, proxyMs, ...options }: OutgoingRequest,
+): Promise<IncomingMessage> {
   const proxyEnv = LOOPBACK.test(url.hostname) ? {} : process.env;
   options.signal.throwIfAborted();
   try {
@@ -72,7 +75,7 @@ export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: O
     if (error instanceof URIError) throw new Error('the URL must have %25 for each % in its user or password');
     // The messages of Node may repeat a URL with its password.
     const code = errorCode(error) ?? 'an unknown error';
-    if (CAUSES[code] === UNTRUSTED) throw new UntrustedServer(UNTRUSTED);
-    throw new Error(CAUSES[code] ?? `the request failed with ${code}`);
+    if (MESSAGES_BY_CODE[code] === UNTRUSTED) throw new UntrustedServer(UNTRUSTED);
+    throw new Error(MESSAGES_BY_CODE[code] ?? `the request failed with ${code}`);
   }
 }

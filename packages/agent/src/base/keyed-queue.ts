@@ -1,5 +1,6 @@
 /** Runs work for the same key one piece at a time. */
 export class KeyedQueue {
+  /** For each key, the work that was queued last. */
   readonly #last = new Map<string, Promise<unknown>>();
 
   /** Runs `work` once everything queued earlier under `key` has ended, even if it failed. */

@@ -76,6 +76,8 @@ export interface TailOptions {
 /** Like `tailFile`, for a log whose previous file is `<path>.1`. Takes missing lines from there. */
 export async function* tailLogs(path: string, options: TailOptions): AsyncGenerator<Uint8Array> {
   const size = await fileSize(path);
+  // The number of lines that are missing from the current file. For a large file, which is not counted, it is all of
+  // them.
   const lines = size > LOOK_BACK_BYTES ? options.lines : options.lines - countLines(await readRange(path, 0, size));
   const hasEarlier = lines > 0 && (await unlessRefused(checkLog(`${path}.1`).then(() => true)));
   if (hasEarlier) yield* tailFile(`${path}.1`, { ...options, lines, follow: false });
@@ -86,20 +88,22 @@ function countLines(bytes: Uint8Array): number {
   return bytes.reduce((count, byte) => (byte === 10 ? count + 1 : count), 0);
 }
 
-/** Bytes read per step, and searched backwards for the wanted lines. */
+/** Bytes read per step while following a log. */
 const CHUNK_BYTES = 65_536;
+/** Maximum number of bytes that are searched backwards for the wanted lines. */
 const LOOK_BACK_BYTES = 1_048_576;
 const FOLLOW_POLL_MS = 100;
 
 /** The end of a file and, with `follow`, everything added later, even after truncation. Ends when the signal fires. */
 export async function* tailFile(path: string, options: TailOptions): AsyncGenerator<Uint8Array> {
   let position = Math.max(0, (await fileSize(path)) - LOOK_BACK_BYTES);
-  const end = await readRange(path, position, LOOK_BACK_BYTES);
-  position += end.length;
-  const begin = lastLines(end, options.lines);
-  if (begin.length > 0) yield begin;
+  const tail = await readRange(path, position, LOOK_BACK_BYTES);
+  position += tail.length;
+  const initialLines = lastLines(tail, options.lines);
+  if (initialLines.length > 0) yield initialLines;
   while (options.follow && !options.signal.aborted) {
     const size = await fileSize(path);
+    // The log was truncated, so start again at its beginning.
     if (size < position) position = 0;
     if (size === position) {
       await pause(FOLLOW_POLL_MS, options.signal);

@@ -1,4 +1,7 @@
-/** The mount points that n3xd sees. The kernel lists them without asking their file systems, so a dead server holds up nothing. */
+/**
+ * Lists and searches the mount points that n3xd sees. The kernel lists them without asking their file systems, so a
+ * dead server holds up nothing.
+ */
 
 import { basename, dirname, join, relative } from 'node:path';
 import { isBelow } from '@n3x/core/model/volume/data-place';
@@ -12,8 +15,9 @@ export interface Mount {
   readonly options: readonly string[];
   readonly type: string;
   readonly source: string;
-  /** The device number of the file system, and the folder in it that is mounted. */
+  /** The device number of the file system. */
   readonly device: string;
+  /** The folder of the file system that is mounted. It is `/`, except for bind mounts and subvolumes. */
   readonly root: string;
 }
 
@@ -79,16 +83,17 @@ export async function bindMountOf(path: string): Promise<string | undefined> {
   const real = await unlessMissing(realpath(path));
   if (real === undefined) return undefined;
   const mounts = await listMounts();
-  const own = containingMount(mounts, real);
-  if (own === undefined) return undefined;
-  const folder = join(own.root, relative(own.point, real));
+  const containing = containingMount(mounts, real);
+  if (containing === undefined) return undefined;
+  // The path as seen from the root of its file system.
+  const folder = join(containing.root, relative(containing.point, real));
   return mounts.find(
-    ({ device, root, point }) => device === own.device && isBelow(root, folder) && !isBelow(point, real),
+    ({ device, root, point }) => device === containing.device && isBelow(root, folder) && !isBelow(point, real),
   )?.point;
 }
 
 /** Rejects with a `DriverFailure` if a path that a user wants to delete has a mount point, or is mounted elsewhere. */
-export async function refuseMounts(path: string): Promise<void> {
+export async function assertNoMounts(path: string): Promise<void> {
   await using parent = await openTree(dirname(path));
   await using entry = await parent.child(basename(path));
   const mount = entry?.kind === 'file' ? undefined : (await mountPointsIn(path)).at(-1);

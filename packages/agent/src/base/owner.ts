@@ -1,4 +1,4 @@
-/** The user that VMs run as. */
+/** Looks up the Unix user and group that VMs run as, and those of a process. */
 import { readFile } from './disk.ts';
 
 /** The user that VMs run as: microvm.nix's `microvm:kvm`, if that user and group exist. */
@@ -11,13 +11,13 @@ export interface Owner {
 export async function findOwner(): Promise<Owner | undefined> {
   // Only root can give files away.
   if (process.getuid?.() !== 0) return undefined;
-  const field = async (file: string, name: string) => {
+  const idIn = async (file: string, name: string) => {
     const text = await readFile(file, 'utf8');
     const line = text.split('\n').find((entry) => entry.startsWith(`${name}:`));
     return line === undefined ? undefined : Number(line.split(':')[2]);
   };
-  const uid = await field('/etc/passwd', 'microvm');
-  const gid = await field('/etc/group', 'kvm');
+  const uid = await idIn('/etc/passwd', 'microvm');
+  const gid = await idIn('/etc/group', 'kvm');
   return uid === undefined || gid === undefined ? undefined : { uid, gid };
 }
 

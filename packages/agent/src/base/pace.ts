@@ -3,6 +3,7 @@
 /** A limit on bytes per second, shared by all callers. Unused capacity does not accumulate. */
 export class Pace {
   #bytesPerSecond: number;
+  /** The time at which the bytes so far have passed, and the next may start. */
   #freeAtMs = 0;
   /** Total bytes that have passed or are waiting to pass. */
   passedBytes = 0;
@@ -28,10 +29,10 @@ export class Pace {
     this.passedBytes += bytes;
     if (this.#bytesPerSecond === 0) return true;
     const now = performance.now();
-    const at = Math.max(now, this.#freeAtMs);
-    this.#freeAtMs = at + (bytes / this.#bytesPerSecond) * 1_000;
+    const startMs = Math.max(now, this.#freeAtMs);
+    this.#freeAtMs = startMs + (bytes / this.#bytesPerSecond) * 1_000;
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const timer = setTimeout(() => resolve(true), at - now);
+    const timer = setTimeout(() => resolve(true), startMs - now);
     const giveUp = (): void => resolve(false);
     signal?.addEventListener('abort', giveUp, { once: true });
     try {

@@ -45,7 +45,9 @@ export async function readProcess(pid: number): Promise<ProcessStat | undefined>
   return { state, startTicks };
 }
 
+/** A process as n3xd has recorded it. */
 export interface ExpectedProcess {
+  /** The id of the run, which the process has as its mark. */
   readonly id: string;
   readonly pid: number | null;
   readonly startTicks: string | null;

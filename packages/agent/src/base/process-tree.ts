@@ -17,14 +17,15 @@ const POLL_MS = 25;
  * ended.
  */
 export async function endProcesses(pids: readonly number[], graceMs: number): Promise<void> {
-  const known = new Map<number, string>();
-  await addAlive(known, pids);
-  await addDescendants(known);
-  for (const pid of known.keys()) signalProcess(pid, 'SIGTERM');
+  // The processes to end: the start time of each, by its pid.
+  const tracked = new Map<number, string>();
+  await addAlive(tracked, pids);
+  await addDescendants(tracked);
+  for (const pid of tracked.keys()) signalProcess(pid, 'SIGTERM');
   const deadline = performance.now() + graceMs;
   for (;;) {
-    await addDescendants(known);
-    const left = await alive(known);
+    await addDescendants(tracked);
+    const left = await alivePids(tracked);
     if (left.length === 0) return;
     if (performance.now() >= deadline) for (const pid of left) signalProcess(pid, 'SIGKILL');
     await pause(POLL_MS);
@@ -32,7 +33,7 @@ export async function endProcesses(pids: readonly number[], graceMs: number): Pr
 }
 
 /** The known processes that still run. The start time tells them from later processes with the same pid. */
-async function alive(known: ReadonlyMap<number, string>): Promise<number[]> {
+async function alivePids(known: ReadonlyMap<number, string>): Promise<number[]> {
   const left: number[] = [];
   for (const [pid, startTicks] of known) if ((await readProcess(pid))?.startTicks === startTicks) left.push(pid);
   return left;
@@ -53,11 +54,11 @@ async function addDescendants(known: Map<number, string>): Promise<void> {
     const parent = await parentOf(Number(entry));
     if (parent !== undefined) children.set(parent, [...(children.get(parent) ?? []), Number(entry)]);
   }
-  const next = await alive(known);
-  for (let pid = next.pop(); pid !== undefined; pid = next.pop()) {
+  const toVisit = await alivePids(known);
+  for (let pid = toVisit.pop(); pid !== undefined; pid = toVisit.pop()) {
     const more = (children.get(pid) ?? []).filter((child) => !known.has(child));
     await addAlive(known, more);
-    next.push(...more);
+    toVisit.push(...more);
   }
 }
 

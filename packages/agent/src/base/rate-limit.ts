@@ -20,8 +20,8 @@ export class RateLimit {
       this.#windowStart = nowMs;
       this.#counts.clear();
     }
-    const known = this.#counts.has(caller) || this.#counts.size < this.#maxCallers;
-    const key = known ? caller : '';
+    const hasOwnCount = this.#counts.has(caller) || this.#counts.size < this.#maxCallers;
+    const key = hasOwnCount ? caller : '';
     const count = (this.#counts.get(key) ?? 0) + 1;
     this.#counts.set(key, count);
     return count <= this.#perWindow;

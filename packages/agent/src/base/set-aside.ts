@@ -10,12 +10,12 @@ import { discard, trustedEntry } from './guarded-files.ts';
 import { mountPointsIn } from './mounts.ts';
 import type { TreeEntry } from './tree.ts';
 
-const KEPT = /^\.(([\w.-]{1,100})@(\d{8}-\d{6}))\.kept$/;
+const SET_ASIDE_NAME = /^\.(([\w.-]{1,100})@(\d{8}-\d{6}))\.kept$/;
 /** Maximum number of entries that are examined to show that a tree has no data. A larger tree counts as data. */
 const EXAMINED_MAX = 2000;
 
 /** How to clear a directory. */
-export interface Clearing {
+export interface ClearOptions {
   /** The VM or volume that it belonged to. */
   readonly owner: string;
   /** The directory in which the rest is set aside. */
@@ -57,7 +57,7 @@ export async function hasOnly(
 async function* contents(directory: TreeEntry, records: readonly string[]): AsyncGenerator<TreeEntry> {
   for await (const entry of directory.children()) {
     const isRecord = entry.kind === 'file' && records.includes(entry.name);
-    if (!isRecord && !KEPT.test(entry.name)) yield entry;
+    if (!isRecord && !SET_ASIDE_NAME.test(entry.name)) yield entry;
   }
 }
 
@@ -69,18 +69,22 @@ async function isVacant(directory: TreeEntry, records: readonly string[]): Promi
   return true;
 }
 
+/**
+ * Deletes an entry if it is at or below one of `paths`, which end with a slash. Descends into it if it is above one.
+ */
 async function discardIn(entry: TreeEntry, paths: readonly string[]): Promise<void> {
-  const own = `${entry.path}/`;
-  if (paths.some((path) => own.startsWith(path))) await entry.removeReachable();
-  else if (paths.some((path) => path.startsWith(own))) {
+  const entryPath = `${entry.path}/`;
+  if (paths.some((path) => entryPath.startsWith(path))) await entry.removeReachable();
+  else if (paths.some((path) => path.startsWith(entryPath))) {
     for await (const child of entry.children()) await discardIn(child, paths);
   }
 }
 
 /** Deletes the `discard` paths, and each entry that has only n3x's own files. */
-async function deleteOwn(directory: TreeEntry, { isOwn, records, discard: givenUp = [] }: Clearing): Promise<void> {
-  const inside = givenUp.filter((path) => path !== '' && !path.startsWith('/') && !path.split('/').includes('..'));
-  const paths = inside.map((path) => join(directory.path, path, '/'));
+async function deleteOwn(directory: TreeEntry, { isOwn, records, discard: givenUp = [] }: ClearOptions): Promise<void> {
+  // Ignore paths that could lead out of the directory.
+  const safePaths = givenUp.filter((path) => path !== '' && !path.startsWith('/') && !path.split('/').includes('..'));
+  const paths = safePaths.map((path) => join(directory.path, path, '/'));
   if (paths.length > 0) for await (const entry of contents(directory, records)) await discardIn(entry, paths);
   const isOwnFile = (file: TreeEntry) => file.kind === 'file' && isOwn(relative(directory.path, file.path), file);
   for await (const entry of contents(directory, records)) {
@@ -89,6 +93,7 @@ async function deleteOwn(directory: TreeEntry, { isOwn, records, discard: givenU
   }
 }
 
+/** Returns a free name to set data aside under. If the name is taken, its time advances by a second. */
 async function unusedPath(directory: string, owner: string): Promise<string> {
   for (let atMs = Date.now(); ; atMs += 1000) {
     const time = new Date(atMs).toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-');
@@ -98,7 +103,11 @@ async function unusedPath(directory: string, owner: string): Promise<string> {
 }
 
 /** Moves entries to `target`. A directory above a mount point stays, and only its other contents move. */
-async function moveAround(entries: AsyncIterable<TreeEntry>, mounts: readonly string[], target: string): Promise<void> {
+async function moveExceptMounts(
+  entries: AsyncIterable<TreeEntry>,
+  mounts: readonly string[],
+  target: string,
+): Promise<void> {
   for await (const entry of entries) {
     const { stats, path, name } = entry;
     if (stats === undefined) continue;
@@ -108,14 +117,15 @@ async function moveAround(entries: AsyncIterable<TreeEntry>, mounts: readonly st
     }
     const copy = join(target, name);
     await mkdir(copy);
-    await moveAround(entry.children(), mounts, copy);
+    await moveExceptMounts(entry.children(), mounts, copy);
     await chmod(copy, stats.mode & 0o1777);
     await lchown(copy, stats.uid, stats.gid);
   }
   await syncDirectory(target);
 }
 
-async function moveWhole(path: string, { keepIn, owner }: Clearing): Promise<string> {
+/** Sets `path` aside by one rename, and returns its new path. */
+async function moveWhole(path: string, { keepIn, owner }: ClearOptions): Promise<string> {
   const kept = await unusedPath(keepIn, owner);
   await rename(path, kept);
   await syncDirectory(keepIn);
@@ -128,9 +138,12 @@ async function moveWhole(path: string, { keepIn, owner }: Clearing): Promise<str
  */
 export async function setEntryAside(directory: string, entry: string, owner: string): Promise<void> {
   const isMount = (await mountPointsIn(directory)).includes(directory);
+  // Files cannot be renamed out of a mount or a subvolume. In that case the entry is set aside inside the directory,
+  // and otherwise next to it.
   const isSeparate = isMount || (await lstat(`${directory}/.`)).dev !== (await lstat(`${dirname(directory)}/.`)).dev;
   const kept = await unusedPath(isSeparate ? directory : dirname(directory), owner);
   const parts = entry.split('/');
+  // The new directory, and the entry's parent directories in it.
   const folders = parts.map((_, count) => join(kept, ...parts.slice(0, count)));
   for (const folder of folders) {
     await mkdir(folder, 0o700);
@@ -145,7 +158,7 @@ export async function setEntryAside(directory: string, entry: string, owner: str
   await syncDirectory(dirname(join(kept, entry)));
 }
 
-async function deleteRecords(path: string, { records }: Clearing): Promise<void> {
+async function deleteRecords(path: string, { records }: ClearOptions): Promise<void> {
   for (const record of records) await discard(join(path, record));
 }
 
@@ -154,14 +167,14 @@ async function deleteRecords(path: string, { records }: Clearing): Promise<void>
  * `path` is a link, the link itself is set aside. May be repeated after a crash. Rejects with a system error, in which
  * case no data is lost.
  */
-export async function clearDirectory(path: string, clearing: Clearing): Promise<string | undefined> {
+export async function clearDirectory(path: string, clearing: ClearOptions): Promise<string | undefined> {
   const found = await unlessMissing(lstat(path));
   if (found === undefined) return undefined;
   if (!found.isDirectory()) return await moveWhole(path, clearing);
   await using directory = await openTree(path);
   await deleteOwn(directory, clearing);
   const mounts = await mountPointsIn(path);
-  if (mounts.length > 0) return await clearAround(directory, mounts, clearing);
+  if (mounts.length > 0) return await clearExceptMounts(directory, mounts, clearing);
   if ((await namesIn(path)).some((name) => !clearing.records.includes(name))) {
     const kept = await moveWhole(path, clearing);
     await deleteRecords(kept, clearing);
@@ -174,7 +187,11 @@ export async function clearDirectory(path: string, clearing: Clearing): Promise<
 }
 
 /** Clears a directory that is or has a mount point. The mounts stay, and everything else is set aside. */
-async function clearAround(directory: TreeEntry, mounts: string[], clearing: Clearing): Promise<string | undefined> {
+async function clearExceptMounts(
+  directory: TreeEntry,
+  mounts: string[],
+  clearing: ClearOptions,
+): Promise<string | undefined> {
   const { path, stats } = directory;
   const { keepIn, owner, records } = clearing;
   let kept: string | undefined;
@@ -185,7 +202,7 @@ async function clearAround(directory: TreeEntry, mounts: string[], clearing: Cle
     await mkdir(kept, 0o700);
     try {
       await syncDirectory(dirname(kept));
-      await moveAround(contents(directory, records), mounts, kept);
+      await moveExceptMounts(contents(directory, records), mounts, kept);
     } catch (error) {
       // Otherwise each retry would leave another empty directory.
       await using moved = await openTree(kept);
@@ -202,7 +219,7 @@ export async function setAsideIn(directory: string): Promise<SetAside[]> {
   const mounts = await mountPointsIn(directory);
   const entries = new Set(['', ...mounts.map((mount) => relative(directory, mount).split('/')[0] ?? '')]);
   const found: SetAside[] = [];
-  // Entries that begin with a dot are pools, which are listed separately.
+  // Entries that begin with a dot are storage pools, which are listed separately.
   for (const entry of [...entries].filter((one) => !one.startsWith('.'))) {
     for (const file of await namesIn(join(directory, entry))) {
       const one = asSetAside(join(directory, entry, file));
@@ -213,6 +230,6 @@ export async function setAsideIn(directory: string): Promise<SetAside[]> {
 }
 
 function asSetAside(path: string): SetAside | undefined {
-  const [, name, owner = '', time = ''] = KEPT.exec(basename(path)) ?? [];
+  const [, name, owner = '', time = ''] = SET_ASIDE_NAME.exec(basename(path)) ?? [];
   return name === undefined ? undefined : { name, owner, time, path };
 }

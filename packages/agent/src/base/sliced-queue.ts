@@ -7,8 +7,8 @@ import type { Steps } from '@n3x/core/base/steps';
 const SLICE_MS = 0.5;
 
 /**
- * Makes a queue. Its computations run one after the other, so only one holds a copy of the state. Each rejects with
- * `N3X_TIMEOUT` when its signal aborts.
+ * Makes a queue of computations, which are generators that yield between short steps. They run one after the other, so
+ * only one holds a copy of the cluster's state. Each rejects with `N3X_TIMEOUT` when its signal aborts.
  */
 export function slicedQueue(): <T>(steps: Steps<T>, signal?: AbortSignal) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();

@@ -33,31 +33,32 @@ export class Slots {
         const running = work();
         resolve(running);
         const ended = new AbortController();
-        const end = running.catch(() => undefined).then(() => ended.abort());
+        const workEnded = running.catch(() => undefined).then(() => ended.abort());
         await pause(afterMs, ended.signal);
+        // Once a slot of `slow` is free, occupy it until the work ends, and return, which frees the slot here.
         const { promise: hasChanged, resolve: change } = Promise.withResolvers<void>();
-        const keep = () => {
+        const holdSlowSlot = () => {
           change();
-          return end;
+          return workEnded;
         };
-        await Promise.race([hasChanged, slow.run(keep, ended.signal).catch(() => undefined)]);
+        await Promise.race([hasChanged, slow.run(holdSlowSlot, ended.signal).catch(() => undefined)]);
       }, signal).catch(reject);
     });
   }
 
   #waitForSlot(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      const leave = (): void => {
-        this.#waiting.delete(turn);
+      const onAbort = (): void => {
+        this.#waiting.delete(onSlotFree);
         reject(signal?.reason);
       };
-      const turn = (): void => {
-        this.#waiting.delete(turn);
-        signal?.removeEventListener('abort', leave);
+      const onSlotFree = (): void => {
+        this.#waiting.delete(onSlotFree);
+        signal?.removeEventListener('abort', onAbort);
         resolve();
       };
-      this.#waiting.add(turn);
-      signal?.addEventListener('abort', leave, { once: true });
+      this.#waiting.add(onSlotFree);
+      signal?.addEventListener('abort', onAbort, { once: true });
     });
   }
 }

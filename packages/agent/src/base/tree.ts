@@ -23,9 +23,10 @@ const REFUSALS = {
   tooDeep: `is more than ${DEPTH_MAX} directories deep: delete it by hand`,
 } as const;
 
-interface Opened {
+interface OpenedEntry {
   readonly call: DiskCall;
   readonly handle: fs.FileHandle;
+  /** The path for messages and comparisons. Calls use `address`. */
   readonly path: string;
   /** The path through the parent's descriptor. It is bytes, because a name need not be UTF-8. */
   readonly address: Buffer;
@@ -45,7 +46,7 @@ function mountIdOf({ fd }: fs.FileHandle): string {
   return id;
 }
 
-function kindOf(stats: Stats | undefined, parent: Opened | undefined): EntryKind {
+function kindOf(stats: Stats | undefined, parent: OpenedEntry | undefined): EntryKind {
   if (stats === undefined) return 'mount';
   if (!stats.isDirectory()) return 'file';
   if (parent === undefined) return 'directory';
@@ -53,7 +54,7 @@ function kindOf(stats: Stats | undefined, parent: Opened | undefined): EntryKind
   return parent.depth < DEPTH_MAX ? 'directory' : 'tooDeep';
 }
 
-async function openEntry(call: DiskCall, path: string, address: Buffer, parent?: Opened): Promise<Opened> {
+async function openEntry(call: DiskCall, path: string, address: Buffer, parent?: OpenedEntry): Promise<OpenedEntry> {
   const flags = O_PATH | (parent === undefined ? constants.O_DIRECTORY : constants.O_NOFOLLOW);
   const handle = await call(() => fs.open(address, flags));
   try {
@@ -83,9 +84,9 @@ async function unlessRemoved<T>(path: string, work: Promise<T>): Promise<T | und
 
 /** An open entry of a tree. It is valid while its parent is open. All methods reject with the system's errors. */
 export class TreeEntry implements AsyncDisposable {
-  readonly #opened: Opened;
+  readonly #opened: OpenedEntry;
 
-  private constructor(opened: Opened) {
+  private constructor(opened: OpenedEntry) {
     this.#opened = opened;
   }
 
@@ -121,7 +122,10 @@ export class TreeEntry implements AsyncDisposable {
   /** Opens one entry of this directory. Undefined when there is none. */
   async child(name: string | Buffer): Promise<TreeEntry | undefined> {
     const path = join(this.path, String(name));
-    const opened = await unlessRemoved(path, openEntry(this.#opened.call, path, this.#inside(name), this.#opened));
+    const opened = await unlessRemoved(
+      path,
+      openEntry(this.#opened.call, path, this.#childAddress(name), this.#opened),
+    );
     return opened && new TreeEntry(opened);
   }
 
@@ -131,7 +135,7 @@ export class TreeEntry implements AsyncDisposable {
    */
   async *children(): AsyncGenerator<TreeEntry> {
     if (this.kind !== 'directory') return;
-    for (const name of (await this.#call(() => fs.readdir(this.#inside(''), 'buffer'))) ?? []) {
+    for (const name of (await this.#call(() => fs.readdir(this.#childAddress(''), 'buffer'))) ?? []) {
       await using entry = await this.child(name);
       if (entry !== undefined) yield entry;
     }
@@ -182,7 +186,8 @@ export class TreeEntry implements AsyncDisposable {
     await this.#opened.call(() => this.#opened.handle.close());
   }
 
-  #inside(name: string | Buffer): Buffer {
+  /** The path of a child through this directory's descriptor. */
+  #childAddress(name: string | Buffer): Buffer {
     return Buffer.concat([Buffer.from(`/proc/self/fd/${this.#opened.handle.fd}/`), Buffer.from(name)]);
   }
 

@@ -19,14 +19,14 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
 }
 
 /**
- * Resolves like `work`, or rejects with `N3X_TIMEOUT` after `timeoutMs`. Calls `late` when the result of the work comes
- * too late.
+ * Resolves like `work`, or rejects with `N3X_TIMEOUT` after `timeoutMs`. `what` names the work in that error. If the
+ * work succeeds after the deadline, `onLateResult` gets its result, for example to close it.
  */
 export async function withDeadline<T>(
   work: Promise<T>,
   timeoutMs: number,
   what: string,
-  late: (result: T) => void,
+  onLateResult: (result: T) => void,
 ): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   let expired = false;
@@ -39,7 +39,7 @@ export async function withDeadline<T>(
   });
   work.then(
     (result) => {
-      if (expired) late(result);
+      if (expired) onLateResult(result);
     },
     // The race below reports this error, unless the deadline came first. Then it no longer matters.
     () => undefined,

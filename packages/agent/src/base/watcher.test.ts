@@ -50,7 +50,7 @@ t.test('it polls, reports only changes, and outlives errors', async (t) => {
       [broken, broken],
     ],
   );
-  void watcher.observeAgain();
+  void watcher.observeAndReport();
   await answer(2);
   t.same(reports, [1, 2, 2]);
   void watcher.stop();

@@ -19,18 +19,18 @@ export interface WatcherOptions<Found> {
 export class Watcher<Found> {
   readonly #options: WatcherOptions<Found>;
   #state: 'new' | 'polling' | 'stopped' = 'new';
-  #current: Promise<void> | undefined;
-  #next: Promise<void> | undefined;
+  #runningPoll: Promise<void> | undefined;
+  #queuedPoll: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #reported: string | undefined;
-  #failure: string | undefined;
+  #lastReportedJson: string | undefined;
+  #lastError: string | undefined;
 
   constructor(options: WatcherOptions<Found>) {
     this.#options = options;
   }
 
   get isInspecting(): boolean {
-    return this.#current !== undefined;
+    return this.#runningPoll !== undefined;
   }
 
   get isStopped(): boolean {
@@ -40,37 +40,37 @@ export class Watcher<Found> {
   /** Begins to poll, also after {@link stop}. Resolves after the first poll, which always reports. */
   start(): Promise<void> {
     this.#state = 'polling';
-    return this.observeAgain();
+    return this.observeAndReport();
   }
 
   /** Requests a poll that begins after this call, and resolves once it has reported. Never rejects. */
   observe(): Promise<void> {
-    if (this.#next !== undefined) return this.#next;
-    if (this.#current === undefined) {
-      this.#current = this.#inspect().finally(() => {
-        this.#current = undefined;
+    if (this.#queuedPoll !== undefined) return this.#queuedPoll;
+    if (this.#runningPoll === undefined) {
+      this.#runningPoll = this.#inspect().finally(() => {
+        this.#runningPoll = undefined;
       });
-      return this.#current;
+      return this.#runningPoll;
     }
     // The running poll may have missed the latest change. All who ask meanwhile share the next one.
-    this.#next = this.#current.then(() => {
-      this.#next = undefined;
+    this.#queuedPoll = this.#runningPoll.then(() => {
+      this.#queuedPoll = undefined;
       return this.observe();
     });
-    return this.#next;
+    return this.#queuedPoll;
   }
 
   /** Like {@link observe}, but reports even without a change, for a new receiver. */
-  observeAgain(): Promise<void> {
-    this.#reported = undefined;
+  observeAndReport(): Promise<void> {
+    this.#lastReportedJson = undefined;
     return this.observe();
   }
 
   /** Reports a result that the driver knows without a poll, if it is new. */
   report(found: Found): void {
     const text = JSON.stringify(found);
-    if (this.isStopped || text === this.#reported) return;
-    this.#reported = text;
+    if (this.isStopped || text === this.#lastReportedJson) return;
+    this.#lastReportedJson = text;
     this.#options.report(found);
   }
 
@@ -78,7 +78,7 @@ export class Watcher<Found> {
   async stop(): Promise<void> {
     this.#state = 'stopped';
     clearTimeout(this.#timer);
-    await this.#current;
+    await this.#runningPoll;
   }
 
   async #inspect(): Promise<void> {
@@ -89,10 +89,10 @@ export class Watcher<Found> {
     try {
       const found = await inspect();
       if (found !== undefined) this.report(found);
-      this.#failure = undefined;
+      this.#lastError = undefined;
     } catch (error) {
-      if (String(error) !== this.#failure) onError(error);
-      this.#failure = String(error);
+      if (String(error) !== this.#lastError) onError(error);
+      this.#lastError = String(error);
     }
     if (this.#state !== 'polling' || pollMs === undefined) return;
     const pauseMs = typeof pollMs === 'number' ? pollMs : pollMs(performance.now() - beganMs);

@@ -1,14 +1,15 @@
-/** TCP addresses that a host listens on or announces. */
+/** Checks and parses the addresses that a host listens on or announces. */
 import { isIPv4, isIPv6, SocketAddress } from 'node:net';
 
 /**
- * Why `text` cannot be used, or null when it can. Listening takes an IP address and a port (0 lets the system choose
- * one). Announcing takes an IP address or a DNS name, and a port other than 0.
+ * Returns why `text` is not a usable multiaddr, such as `/ip4/0.0.0.0/tcp/7420`, or null if it is. Listening takes an
+ * IP address and a port (0 lets the system choose one). Announcing takes an IP address or a DNS name, and a port other
+ * than 0.
  */
 export function addressProblem(text: string, use: 'listen' | 'announce'): string | null {
-  const names = use === 'announce' ? 'ip4, ip6, dns, dns4 or dns6' : 'ip4 or ip6';
+  const families = use === 'announce' ? 'ip4, ip6, dns, dns4 or dns6' : 'ip4 or ip6';
   const example = use === 'announce' ? '/dns4/n1.example.org/tcp/7420' : '/ip4/0.0.0.0/tcp/7420';
-  const hint = `write /<${names}>/<address>/tcp/<port>, for example ${example}`;
+  const hint = `write /<${families}>/<address>/tcp/<port>, for example ${example}`;
   const parts = text.split('/');
   const [empty, family, address, transport, port] = parts;
   if (empty !== '' || parts.length !== 5 || address === undefined || port === undefined) {

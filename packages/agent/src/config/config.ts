@@ -1,4 +1,7 @@
-/** The configuration of one n3xd in the form that the daemon uses: one name per thing, one unit per quantity. */
+/**
+ * The configuration of one n3xd in the form that the daemon uses, and its conversion from the parsed file.
+ * docs/reference/configuration.md describes the keys of that file.
+ */
 import { dirname, join, resolve } from 'node:path';
 import type { HostSettings } from '@n3x/core/model/host/host';
 import type { PoolSettings } from '@n3x/core/model/volume/pool';
@@ -10,7 +13,7 @@ import type { ConfigFile } from './schema.ts';
 /** The FleetLock server. */
 export interface FleetlockConfig {
   readonly listen: { readonly host: string; readonly port: number };
-  /** Slots by group. The lock of a group has the same name. */
+  /** For each group, how many machines may reboot at the same time. The lock of a group has the same name. */
   readonly groups: Readonly<Record<string, number>>;
   /** Lifetime of a claim that is not renewed. */
   readonly lifetimeSeconds: number;
@@ -18,7 +21,9 @@ export interface FleetlockConfig {
 
 /** The settings of a boot server. */
 export interface NetbootConfig {
+  /** The interface on the network of the new machines. */
   readonly interface: string;
+  /** The TCP port for boot scripts and images. */
   readonly port: number;
   /** The folder with the builds of iPXE. */
   readonly ipxe: string;
@@ -27,8 +32,11 @@ export interface NetbootConfig {
 /** The metrics settings. `listen` and `textfile` are null when that output is off. */
 export interface MetricsConfig {
   readonly listen: FleetlockConfig['listen'] | null;
+  /** A file with the token that readers of the port must send. */
   readonly tokenFile: string | null;
+  /** The file for the textfile collector of node_exporter. */
   readonly textfile: string | null;
+  /** Whether the metrics include the CPU, memory, disk and network of each VM. */
   readonly vmUsage: boolean;
   /** Whether the host records its usage history. */
   readonly history: boolean;
@@ -48,7 +56,7 @@ export interface RemoteConfig {
   readonly names: readonly string[];
   /** URLs to announce. If empty, the host announces its own addresses. */
   readonly urls: readonly string[];
-  /** Whether clients see this host's own key at the announced URLs. */
+  /** Whether clients recognise the host by its own TLS key. It is false behind a proxy with another certificate. */
   readonly pinned: boolean;
   /** A certificate from a CA. Null when the host makes its own. */
   readonly files: { readonly certificate: string; readonly key: string } | null;
@@ -61,8 +69,9 @@ export interface TraceConfig {
   readonly endpoint: string;
   readonly headersFile: string | null;
   readonly caFile: string | null;
-  /** Shares from 0 to 1. */
+  /** The share of changes and of VMs' traces to record, from 0 to 1. */
   readonly sampleChanges: number;
+  /** The share of reads to record, from 0 to 1. */
   readonly sampleReads: number;
 }
 
@@ -90,7 +99,10 @@ export interface AgentConfig {
     /** Multiaddrs of the other hosts. The cluster is created only when none of them belongs to one. */
     readonly others: readonly string[];
   };
-  /** Multiaddrs. Without `announce`, other hosts are told the addresses in use. */
+  /**
+   * Where this host listens for other hosts, as multiaddrs such as `/ip4/0.0.0.0/tcp/7420`. Without `announce`, other
+   * hosts are told the addresses in use.
+   */
   readonly listen: {
     readonly addresses: readonly string[];
     readonly announce: readonly string[] | null;
@@ -110,9 +122,11 @@ export interface AgentConfig {
     readonly socket: string;
     readonly socketGroup: string | null;
     readonly sockets: readonly UserSocket[];
+    /** The average rate at which one API key may send requests to this host. */
     readonly requestsPerSecond: number;
   };
   readonly remote: RemoteConfig;
+  /** With `kernelWatchdog`, the kernel resets this host when a guest executes past its lease. */
   readonly fence: { readonly kernelWatchdog: boolean };
   /** The server for machines that ask before they reboot. Null when it is off. */
   readonly fleetlock: FleetlockConfig | null;
@@ -120,8 +134,11 @@ export interface AgentConfig {
   readonly netboot: NetbootConfig | null;
   readonly metrics: MetricsConfig;
   readonly microvm: {
+    /** Has one directory for each VM. */
     readonly stateDir: string;
+    /** Has the links that protect runners from Nix's garbage collection. */
     readonly gcrootsDir: string;
+    /** What starts and supervises VMs: systemd, or n3xd itself (`direct`). */
     readonly supervisor: 'auto' | 'systemd' | 'direct';
   };
   /** Speed limit for volume copies that leave this host; 0 means none. */
@@ -130,12 +147,14 @@ export interface AgentConfig {
     readonly directory: string;
     readonly retentionMs: number;
     readonly maxBytes: number;
+    /** Whether the lines also go to the journal. */
     readonly journal: boolean;
   };
   readonly nix: {
     readonly binary: string;
     /** User that evaluates flakes; null for n3xd's own. */
     readonly user: string | null;
+    /** The flake references of nixpkgs and microvm.nix, for VMs that are created without a flake. */
     readonly nixpkgs: string;
     readonly microvm: string;
     /** Lines for `NIX_CONFIG`. */
@@ -148,13 +167,21 @@ export interface AgentConfig {
   readonly raft: {
     readonly tickMs: number;
     readonly heartbeatTicks: number;
+    /** Ticks without a leader before an election. */
     readonly electionTicks: number;
+    /** The log is compacted after this many applied entries, or bytes of them. */
     readonly compactAfterEntries: number;
     readonly compactAfterBytes: number;
+    /** Entries that a compaction keeps, for hosts that were down for a short time. */
     readonly keepEntries: number;
+    /** The maximum entries and bytes that are kept for a slow host. Beyond that it gets the whole state. */
     readonly lagEntries: number;
     readonly lagBytes: number;
     readonly maxPendingRequests: number;
+    /**
+     * How the leader makes sure that a read is current: it asks a majority each time, or relies on their recent promise
+     * to elect no other leader.
+     */
     readonly reads: 'quorum' | 'lease';
   };
   /** Null when traces are off. */
@@ -167,100 +194,105 @@ export interface AgentConfig {
  * when there is no file. `hostname` supplies the name when the file has none.
  */
 export function toAgentConfig(
-  read: ConfigFile,
+  values: ConfigFile,
   origin: { readonly file: string | null; readonly base: string; readonly hostname: string },
 ): AgentConfig {
   const base = origin.file === null ? origin.base : dirname(resolve(origin.base, origin.file));
-  const { vcpu, memory } = read.overcommit;
+  const { vcpu, memory } = values.overcommit;
   const absolute = (path: string): string => resolve(base, path);
-  const pools = poolsOf(read.pools, join(absolute(read.microvm.state_dir), '.volumes'), absolute);
+  const pools = poolsOf(values.pools, join(absolute(values.microvm.state_dir), '.volumes'), absolute);
   return {
     file: origin.file,
-    name: read.name ?? nameFromHostname(origin.hostname),
-    dataDir: absolute(read.data_dir),
-    features: read.features,
-    shareRoots: read.shares.roots.map(absolute),
+    name: values.name ?? nameFromHostname(origin.hostname),
+    dataDir: absolute(values.data_dir),
+    features: values.features,
+    shareRoots: values.shares.roots.map(absolute),
     settings: {
-      role: read.role,
-      labels: read.labels,
+      role: values.role,
+      labels: values.labels,
       capacity: {
-        ...(read.capacity.vcpu === undefined ? {} : { vcpu: read.capacity.vcpu }),
-        ...(read.capacity.memory === undefined ? {} : { memoryMib: read.capacity.memory }),
+        ...(values.capacity.vcpu === undefined ? {} : { vcpu: values.capacity.vcpu }),
+        ...(values.capacity.memory === undefined ? {} : { memoryMib: values.capacity.memory }),
       },
-      reserve: { vcpu: read.reserve.vcpu, memoryMib: read.reserve.memory },
+      reserve: { vcpu: values.reserve.vcpu, memoryMib: values.reserve.memory },
+      // Leave `overcommit` out if it has the default values.
       ...(vcpu === undefined && memory === 1 ? {} : { overcommit: { ...(vcpu && { vcpu }), memory } }),
       pools,
-      ...(read.cost === 0 ? {} : { cost: read.cost }),
+      ...(values.cost === 0 ? {} : { cost: values.cost }),
     },
     pools: pools.map((pool) => {
-      const keys = read.pools.find(({ name }) => name === pool.name);
+      const keys = values.pools.find(({ name }) => name === pool.name);
       return keys === undefined ? pool : { ...pool, keys };
     }),
     cluster: {
-      tokenFile: read.cluster.token_file === undefined ? null : absolute(read.cluster.token_file),
-      init: read.cluster.init,
-      name: read.cluster.name,
-      others: read.cluster.others,
+      tokenFile: values.cluster.token_file === undefined ? null : absolute(values.cluster.token_file),
+      init: values.cluster.init,
+      name: values.cluster.name,
+      others: values.cluster.others,
     },
     listen: {
-      addresses: read.listen.addresses,
-      announce: read.listen.announce ?? null,
-      discovery: read.listen.discovery,
+      addresses: values.listen.addresses,
+      announce: values.listen.announce ?? null,
+      discovery: values.listen.discovery,
     },
     network: {
-      trunk: read.network.trunk ?? null,
-      cluster: read.network.cluster ?? null,
-      storage: read.network.storage ?? null,
-      storagePort: read.network.storage_port,
+      trunk: values.network.trunk ?? null,
+      cluster: values.network.cluster ?? null,
+      storage: values.network.storage ?? null,
+      storagePort: values.network.storage_port,
     },
     api: {
-      socket: absolute(read.api.socket),
-      socketGroup: read.api.socket_group ?? null,
-      sockets: read.api.sockets.map(({ path, group, user }) => ({ path: absolute(path), group: group ?? null, user })),
-      requestsPerSecond: read.api.requests_per_second,
+      socket: absolute(values.api.socket),
+      socketGroup: values.api.socket_group ?? null,
+      sockets: values.api.sockets.map(({ path, group, user }) => ({
+        path: absolute(path),
+        group: group ?? null,
+        user,
+      })),
+      requestsPerSecond: values.api.requests_per_second,
     },
-    remote: remoteOf(read.api, absolute),
-    fence: { kernelWatchdog: read.fence.kernel_watchdog },
-    fleetlock: fleetlockOf(read.fleetlock),
-    netboot: netbootOf(read.netboot, absolute),
-    metrics: metricsOf(read.metrics, absolute),
+    remote: remoteOf(values.api, absolute),
+    fence: { kernelWatchdog: values.fence.kernel_watchdog },
+    fleetlock: fleetlockOf(values.fleetlock),
+    netboot: netbootOf(values.netboot, absolute),
+    metrics: metricsOf(values.metrics, absolute),
     microvm: {
-      stateDir: absolute(read.microvm.state_dir),
-      gcrootsDir: absolute(read.microvm.gcroots_dir),
-      supervisor: read.microvm.supervisor,
+      stateDir: absolute(values.microvm.state_dir),
+      gcrootsDir: absolute(values.microvm.gcroots_dir),
+      supervisor: values.microvm.supervisor,
     },
-    volumes: { copyMibPerSecond: read.volumes.copy_mib_per_second },
+    volumes: { copyMibPerSecond: values.volumes.copy_mib_per_second },
     audit: {
-      directory: absolute(read.audit.directory ?? `${read.data_dir}/audit`),
-      retentionMs: read.audit.retention_days * 86_400_000,
-      maxBytes: read.audit.max_size * 1_048_576,
-      journal: read.audit.journal,
+      directory: absolute(values.audit.directory ?? `${values.data_dir}/audit`),
+      retentionMs: values.audit.retention_days * 86_400_000,
+      maxBytes: values.audit.max_size * 1_048_576,
+      journal: values.audit.journal,
     },
     nix: {
       // A bare name is looked up on PATH.
-      binary: read.nix.binary.includes('/') ? absolute(read.nix.binary) : read.nix.binary,
-      user: read.nix.user ?? null,
-      nixpkgs: read.nix.nixpkgs,
-      microvm: read.nix.microvm,
-      extraConfig: read.nix.extra_config,
-      buildTimeoutSeconds: read.nix.build_timeout,
-      maxBuilds: read.nix.max_builds,
-      standbySpaceMib: read.nix.standby_space,
+      binary: values.nix.binary.includes('/') ? absolute(values.nix.binary) : values.nix.binary,
+      user: values.nix.user ?? null,
+      nixpkgs: values.nix.nixpkgs,
+      microvm: values.nix.microvm,
+      extraConfig: values.nix.extra_config,
+      buildTimeoutSeconds: values.nix.build_timeout,
+      maxBuilds: values.nix.max_builds,
+      standbySpaceMib: values.nix.standby_space,
     },
     raft: {
-      tickMs: read.raft.tick_ms,
-      heartbeatTicks: read.raft.heartbeat_ticks,
-      electionTicks: read.raft.election_ticks,
-      compactAfterEntries: read.raft.snapshot_entries,
-      compactAfterBytes: read.raft.snapshot_size * 1_048_576,
-      keepEntries: read.raft.keep_entries,
-      lagEntries: read.raft.lag_entries,
-      lagBytes: read.raft.lag_size * 1_048_576,
-      maxPendingRequests: read.raft.max_pending_requests,
-      reads: read.raft.reads,
+      tickMs: values.raft.tick_ms,
+      heartbeatTicks: values.raft.heartbeat_ticks,
+      electionTicks: values.raft.election_ticks,
+      compactAfterEntries: values.raft.snapshot_entries,
+      compactAfterBytes: values.raft.snapshot_size * 1_048_576,
+      keepEntries: values.raft.keep_entries,
+      lagEntries: values.raft.lag_entries,
+      lagBytes: values.raft.lag_size * 1_048_576,
+      maxPendingRequests: values.raft.max_pending_requests,
+      reads: values.raft.reads,
     },
-    trace: traceOf(read.trace, absolute),
-    log: read.log,
+    trace: traceOf(values.trace, absolute),
+    log: values.log,
   };
 }
 
@@ -271,14 +303,14 @@ function remoteOf(api: ConfigFile['api'], absolute: (path: string) => string): R
   return { listen, names, urls, pinned, files, trustedProxies: api.trusted_proxies };
 }
 
-function metricsOf(read: ConfigFile['metrics'], absolute: (path: string) => string): MetricsConfig {
+function metricsOf(metrics: ConfigFile['metrics'], absolute: (path: string) => string): MetricsConfig {
   const optionalPath = (path: string | undefined): string | null => (path === undefined ? null : absolute(path));
   return {
-    listen: read.listen ?? null,
-    tokenFile: optionalPath(read.token_file),
-    textfile: optionalPath(read.textfile),
-    vmUsage: read.vm_usage,
-    history: read.history,
+    listen: metrics.listen ?? null,
+    tokenFile: optionalPath(metrics.token_file),
+    textfile: optionalPath(metrics.textfile),
+    vmUsage: metrics.vm_usage,
+    history: metrics.history,
   };
 }
 
@@ -293,10 +325,10 @@ function traceOf(trace: ConfigFile['trace'], absolute: (path: string) => string)
   };
 }
 
-function netbootOf(read: ConfigFile['netboot'], absolute: (path: string) => string): NetbootConfig | null {
-  return read.interface === undefined
+function netbootOf(netboot: ConfigFile['netboot'], absolute: (path: string) => string): NetbootConfig | null {
+  return netboot.interface === undefined
     ? null
-    : { interface: read.interface, port: read.port, ipxe: absolute(read.ipxe) };
+    : { interface: netboot.interface, port: netboot.port, ipxe: absolute(netboot.ipxe) };
 }
 
 function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): FleetlockConfig | null {
@@ -308,8 +340,8 @@ const POOL_RESERVE_MIB = 1024;
 
 /** The pools of the file. The default pool comes first, unless the file configures it. */
 function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, absolute: (path: string) => string): PoolSettings[] {
-  const plain: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
-  const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [plain, ...pools];
+  const defaultPool: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
+  const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [defaultPool, ...pools];
   return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas, type }) => ({
     name,
     path: path === undefined ? fallbackPath : absolute(path),

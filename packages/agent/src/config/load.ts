@@ -82,17 +82,18 @@ export function readConfig(
       problems: [`${label}:${error.line}:${error.column}: not valid TOML: ${what}${tomlHint(text, error.line)}`],
     };
   }
-  const at = (steps: readonly (string | number)[]): string => {
+  // Returns `FILE:LINE:COLUMN` for the key at this path of names and array indexes.
+  const locationOf = (steps: readonly (string | number)[]): string => {
     const place = locateKey(text, steps);
     return `${label}:${place.line}:${place.column}`;
   };
   const parsed = fileSchema.safeParse(table);
   if (!parsed.success) {
     const issues = describeIssues(parsed.error, fileSchema, table);
-    const placed = issues.map((issue) => ({ place: locateKey(text, issue.steps), issue }));
-    placed.sort((a, b) => a.place.line - b.place.line || a.place.column - b.place.column);
-    const problems = placed.map(({ issue }) => `${at(issue.steps)}: ${keyProblem(issue)}`);
-    return { ok: false, problems, line: placed[0]?.place.line };
+    const located = issues.map((issue) => ({ place: locateKey(text, issue.steps), issue }));
+    located.sort((a, b) => a.place.line - b.place.line || a.place.column - b.place.column);
+    const problems = located.map(({ issue }) => `${locationOf(issue.steps)}: ${keyProblem(issue)}`);
+    return { ok: false, problems, line: located[0]?.place.line };
   }
   const config = toAgentConfig(parsed.data, origin);
   const paths = [config.api.socket, ...config.api.sockets.map(({ path }) => path)];
@@ -101,7 +102,7 @@ export function readConfig(
     if (problem === undefined) continue;
     const steps = index === 0 ? ['api', 'socket'] : ['api', 'sockets', index - 1, 'path'];
     const key = index === 0 ? 'api.socket' : `api.sockets[${index - 1}].path`;
-    return { ok: false, problems: [`${at(steps)}: ${key}: ${problem}`], line: locateKey(text, steps).line };
+    return { ok: false, problems: [`${locationOf(steps)}: ${key}: ${problem}`], line: locateKey(text, steps).line };
   }
   return { ok: true, loaded: { config, values: parsed.data } };
 }
@@ -139,16 +140,16 @@ export function planReload(old: LoadedConfig, next: LoadedConfig): ReloadPlan {
  * name is fixed at the join, and does not follow the machine's host name. Throws `N3X_CONFIG` when the file asks for a
  * different name.
  */
-export function withMemberName(loaded: LoadedConfig, member: string | undefined): LoadedConfig {
+export function withMemberName(loaded: LoadedConfig, memberName: string | undefined): LoadedConfig {
   const { values } = loaded;
   const { file } = loaded.config;
-  if (member !== undefined && values.name !== undefined && values.name !== member) {
+  if (memberName !== undefined && values.name !== undefined && values.name !== memberName) {
     throw new N3xError(
       'N3X_CONFIG',
-      `${file ?? 'the configuration'} names this host "${values.name}", but it joined its cluster as "${member}", and a member cannot be renamed: write name = "${member}" or remove the key`,
+      `${file ?? 'the configuration'} names this host "${values.name}", but it joined its cluster as "${memberName}", and a member cannot be renamed: write name = "${memberName}" or remove the key`,
     );
   }
-  const name = member ?? values.name ?? nameFromHostname(hostname());
+  const name = memberName ?? values.name ?? nameFromHostname(hostname());
   return { values, config: { ...loaded.config, name } };
 }
 
@@ -183,6 +184,7 @@ function valueAt(values: ConfigFile, key: string): unknown {
   return value;
 }
 
+/** Formats a problem of a key, with a hint for common mistakes. */
 function keyProblem({ path, message, unknownField, mistyped }: Issue): string {
   if (mistyped?.expected === 'array' && ['pools', 'api.sockets'].includes(path)) {
     return `${path}: ${message}: begin each entry with the line [[${path}]]`;

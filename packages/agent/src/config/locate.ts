@@ -10,8 +10,9 @@ export interface Place {
 }
 
 /**
- * The place of the key that `steps` leads to. For something inside a value (an array item, a key of an inline table),
- * the place of the key that holds the value. For a missing key, the place of its table.
+ * Returns the place of the key at `steps`, a path of names and array indexes. For something inside a value (an array
+ * item, a key of an inline table), it is the place of the key that holds the value. For a missing key, it is the place
+ * of its table.
  */
 export function locateKey(text: string, steps: readonly (string | number)[]): Place {
   const names = steps.map(String);
@@ -63,6 +64,7 @@ function* keysOf(text: string): Generator<KeyEntry> {
       const end = lineEnd(text, position);
       table = keyParts(text.slice(position, end).replace(/^\[+\s*/, ''));
       yield { path: table, place };
+      // `[[name]]` begins the next table of an array, so its index becomes part of the path.
       if (text[position + 1] === '[') {
         const count = counts.get(table.join('.')) ?? 0;
         counts.set(table.join('.'), count + 1);
@@ -93,7 +95,7 @@ function endOfKey(text: string, from: number): number {
   return position;
 }
 
-/** The parts of a dotted key, without quotes. */
+/** The parts of a dotted key, without quotes. A closing bracket or a comment ends the key. */
 function keyParts(text: string): string[] {
   return [...text.matchAll(/"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([A-Za-z0-9_-]+)|(?:\]|#).*/g)].flatMap((match) => {
     const part = match[1] ?? match[2] ?? match[3];

@@ -1,4 +1,7 @@
-/** The types of pools, and the keys that only one type has. `pool-types.ts` of the volumes has their drivers. */
+/**
+ * Schemas for the types of storage pools, and for the keys that only one type has. `pool-types.ts` of the volumes has
+ * their drivers.
+ */
 import { z } from 'zod';
 
 /** The characters that lvm(8) allows in names. A leading dash would be an option. */

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { z } from 'zod';
 
+/** A DNS name in lower case: at most 253 characters, in labels of at most 63, and not only digits and dots. */
 const DNS_NAME =
   /^(?=.{1,253}$)(?![\d.]+$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/;
 
@@ -20,7 +21,7 @@ export function nameInUrl(url: string): string {
  * Returns a schema for a string that `read` converts. If `read` returns null, the error says that the string "is not
  * `expected`".
  */
-function converted<T>(read: (text: string) => T | null, expected: string) {
+function parsedString<T>(read: (text: string) => T | null, expected: string) {
   return z.string().transform((text, context) => {
     const value = read(text);
     if (value !== null) return value;
@@ -34,13 +35,13 @@ function converted<T>(read: (text: string) => T | null, expected: string) {
 }
 
 /** An entry of `api.names`. */
-export const apiName = converted(
+export const apiName = parsedString(
   (text) => (isCertifiable(text.toLowerCase()) ? text.toLowerCase() : null),
   'a DNS name or an IP address: write for example "n1.example.org", without port or wildcard',
 );
 
 /** An entry of `api.urls`. */
-export const apiUrl = converted((text) => {
+export const apiUrl = parsedString((text) => {
   const url = URL.parse(text);
   const isBare = url?.protocol === 'https:' && url.href === `${url.origin}/`;
   return isBare && isCertifiable(nameInUrl(text)) ? url.origin : null;
@@ -54,7 +55,7 @@ export interface AddressRange {
 }
 
 /** An entry of `api.trusted_proxies`. */
-export const proxyRange = converted((text): AddressRange | null => {
+export const proxyRange = parsedString((text): AddressRange | null => {
   const [, address = '', digits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const maxBits = isIP(address) === 4 ? 32 : 128;
   const bits = Number(digits ?? maxBits);

@@ -15,6 +15,7 @@ export async function salvageConfig(file: string): Promise<LoadedConfig & { read
   let result = await checkConfig(file);
   const lines = result.ok || result.line === undefined ? [] : decodeLoosely(await readFile(file)).split('\n');
   const dropped: string[] = [];
+  // Each round drops the line of the first problem. After 64 lines it gives up, and uses the defaults.
   while (!result.ok && lines.length > 0 && dropped.length < 64) {
     dropped.push(...lines.splice(Math.min(result.line ?? 1, lines.length) - 1, 1));
     result = readConfig(lines.join('\n'), origin);

@@ -53,7 +53,7 @@ const addressOrLink = z.string().transform((text, context) => {
 });
 
 /** Accepts a string with a unit, and refuses a bare number, which could mean anything. */
-function quantity(example: string) {
+function textWithUnit(example: string) {
   return z.union([z.string(), z.number()]).transform((given, context) => {
     if (typeof given === 'string') return given;
     const message = `${given} has no unit: write text with one, for example "${example}"`;
@@ -62,15 +62,17 @@ function quantity(example: string) {
   });
 }
 
-const size = quantity('512M').transform((text, context) => {
+/** A size such as `512M`, converted to MiB. */
+const size = textWithUnit('512M').transform((text, context) => {
   const parsed = parseSizeMib(text);
   if (parsed.ok) return parsed.mib;
   context.issues.push({ code: 'custom', message: parsed.reason, input: text });
   return z.NEVER;
 });
 
+/** A duration such as `30m`, converted to seconds. Without `hoursMax`, the limit is 24 hours. */
 function durationUpTo(hoursMax: number | undefined) {
-  return quantity('30m').transform((text, context) => {
+  return textWithUnit('30m').transform((text, context) => {
     const parsed = parseDurationSeconds(text, hoursMax);
     if (parsed.ok) return parsed.seconds;
     context.issues.push({ code: 'custom', message: parsed.reason, input: text });
@@ -83,7 +85,10 @@ const replicaInterval = durationUpTo(366 * 24).refine(
   (seconds) => seconds >= INTERVAL_MIN_SECONDS,
   `replicas need at least ${INTERVAL_MIN_SECONDS}s between them: write for example "5m"`,
 );
-/** Longest and default lifetime of a claim of FleetLock, in hours, like for every claim on a lock. */
+/**
+ * The maximum and default time in hours for which a FleetLock client holds its lock without renewing it. It is the
+ * limit of all locks.
+ */
 const CLAIM_HOURS_MAX = LOCK_TTL_MS_RANGE[1] / 3_600_000;
 
 function socketAddress(examplePort: number) {
@@ -105,7 +110,10 @@ function address(use: 'listen' | 'announce') {
   });
 }
 
-/** The URL of the trace collector. Error messages do not quote it, because it may contain a password. */
+/**
+ * The URL of the trace collector, completed with `/v1/traces`. Error messages do not quote it, because it may contain a
+ * password.
+ */
 const collectorUrl = z
   .string()
   .max(1024)
@@ -122,7 +130,17 @@ const collectorUrl = z
   });
 
 /** Features that n3xd detects itself. n3x relies on them, so the configuration may not claim them. */
-const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper', 'netboot', EMULATES];
+const DETECTED_FEATURES = [
+  'kvm',
+  'microvm',
+  'nix',
+  'nixos',
+  'systemd',
+  'networks',
+  'bridge-helper',
+  'netboot',
+  EMULATES,
+];
 
 /** Maximum number of groups of FleetLock clients. */
 const GROUPS_MAX = 64;
@@ -134,7 +152,9 @@ export const fileSchema = z.strictObject({
   role: hostRoleSchema.default('auto'),
   labels: labelsSchema.default({}),
   features: z
-    .array(featureSchema.refine((one) => !DETECTED.includes(one), 'n3xd detects this feature itself: leave it out'))
+    .array(
+      featureSchema.refine((one) => !DETECTED_FEATURES.includes(one), 'n3xd detects this feature itself: leave it out'),
+    )
     .max(32)
     .default([]),
   cluster: z
@@ -184,6 +204,7 @@ export const fileSchema = z.strictObject({
       requests_per_second: z.int().min(1).max(1_000_000).default(50),
     })
     .superRefine((api, context) => {
+      // Accept both keys, or neither.
       if ((api.certificate_file === undefined) === (api.key_file === undefined)) return;
       const given = api.key_file === undefined ? 'certificate_file' : 'key_file';
       context.addIssue({
@@ -248,6 +269,7 @@ export const fileSchema = z.strictObject({
         message: `a pool needs a path; only ${DEFAULT_POOL} has a default`,
       }),
     )
+    // Leave room for the default pool, which is added if the file lacks it.
     .max(POOLS_MAX - 1)
     .refine((pools) => new Set(pools.map(({ name }) => name)).size === pools.length, 'two pools have the same name')
     .default([]),
@@ -337,7 +359,7 @@ export const fileSchema = z.strictObject({
 /** The configuration file, with defaults filled in. */
 export type ConfigFile = z.output<typeof fileSchema>;
 
-/** Keys that take effect at a reload (SIGHUP). All others need a restart. A table stands for all its keys. */
+/** Keys that take effect at a reload (SIGHUP). All others need a restart. `labels` covers all keys of that table. */
 export const RELOADABLE_KEYS: readonly string[] = [
   'labels',
   'capacity.vcpu',

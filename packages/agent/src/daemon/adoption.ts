@@ -1,6 +1,6 @@
 /**
- * Adapts the driver's operations on microVMs that existed on this host before n3x for the API. The driver's failures
- * become API errors.
+ * Gives the API the driver's operations for adoption, in which n3x takes over microVMs that it did not create, and for
+ * cleaning up leftovers on this host. The driver's failures become API errors.
  */
 
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -20,15 +20,18 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
     found: () =>
       withApiErrors(async () => {
         const found = await driver.findVms();
-        return found.filter((vm): vm is Unmanaged => vm.kind !== 'managed').map(view);
+        return found.filter((vm): vm is Unmanaged => vm.kind !== 'managed').map(unmanagedView);
       }),
     adoptable: (name, source) => withApiErrors(() => driver.adoptable(name, source)),
     orphans: (interfaces) => withApiErrors(() => driver.findOrphans(interfaces)),
+    /** Without `all`, remove only the orphans that n3x has created (`ours`). */
     clean: (interfaces, all) => withApiErrors(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
+    /** The data that removals have renamed instead of deleting it. */
     setAside: () => withApiErrors(() => driver.kept.list()),
+    /** The volumes that another cluster or host has left here. */
     left: () =>
       withApiErrors(async () => {
-        const volumes = await driver.findLeft();
+        const volumes = await driver.findLeftovers();
         return volumes.map(({ path: _path, mark: _mark, pool: _pool, isOwn: _isOwn, ...volume }) => volume);
       }),
     cleanLeft: async (names) => {
@@ -38,6 +41,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
         try {
           cleaned.push(await driver.cleanLeft(what));
         } catch (error) {
+          // The name of a volume's image contains a slash. Any other name is a directory.
           const orphan = { kind: what.includes('/') ? 'image' : 'directory', what, why: '', ours: false } as const;
           failed.push({ orphan, message: describeError(error) });
         }
@@ -67,10 +71,14 @@ async function examineAgain(
   }
 }
 
-function view(vm: Unmanaged) {
+/**
+ * Describes an unmanaged microVM for the API. Only a `foreign` one (made by someone else) with a known flake can be
+ * adopted. `leftBy` describes the cluster or host that n3x once made it for.
+ */
+function unmanagedView(vm: Unmanaged) {
   const flake = vm.kind === 'foreign' ? vm.flake : null;
   const adoptable = flake !== null;
-  const by = vm.kind === 'declarative' || vm.leftBy === undefined ? {} : { leftBy: vm.leftBy };
+  const formerOwner = vm.kind === 'declarative' || vm.leftBy === undefined ? {} : { leftBy: vm.leftBy };
   return {
     name: vm.name,
     kind: vm.kind,
@@ -78,7 +86,7 @@ function view(vm: Unmanaged) {
     flake,
     adoptable,
     reason: adoptable ? '' : whyNotAdoptable(vm),
-    ...by,
+    ...formerOwner,
   };
 }
 

@@ -6,10 +6,11 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { TAKEN_OUT } from '@n3x/core/loop/exclusion';
 import type { ClusterMembership } from '../store/identity.ts';
 
-type Named = Pick<ClusterMembership, 'name' | 'clusterId'>;
+/** This host's name, and the id of its cluster. */
+type MemberIdentity = Pick<ClusterMembership, 'name' | 'clusterId'>;
 
 /** Throws if this host belongs to a cluster: it cannot create one. */
-export function requireNoCluster(cluster: Named | undefined): void {
+export function requireNoCluster(cluster: MemberIdentity | undefined): void {
   if (cluster === undefined) return;
   throw new N3xError(
     ERROR_CODES.alreadyMember,
@@ -17,9 +18,13 @@ export function requireNoCluster(cluster: Named | undefined): void {
   );
 }
 
-/** Throws if a member may not join with a token of the cluster whose id begins with `clusterPrefix`. */
+/**
+ * Throws unless a host that already belongs to a cluster may join the cluster of a token, whose id begins with
+ * `clusterPrefix`. It may only if that is another cluster, and its own has no quorum. `takenOut` means that the other
+ * members say that this host was removed.
+ */
 export function requireJoinable(
-  { name, clusterId }: Named,
+  { name, clusterId }: MemberIdentity,
   { clusterPrefix, hasQuorum, takenOut }: { clusterPrefix: string; hasQuorum: boolean; takenOut: boolean },
 ): void {
   if (clusterId.startsWith(clusterPrefix)) {

@@ -32,7 +32,7 @@ import { N3X_VERSION } from '../base/version.ts';
 import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import { HostPower } from '../drivers/host/host-shutdown.ts';
 import { addressProblem } from '../drivers/network/cluster-address.ts';
-import { largestPacket, linkWith } from '../drivers/network/largest-packet.ts';
+import { findLinkWithAddress, largestPacket } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { Pool } from '../drivers/storage/pools/pool.ts';
 import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
@@ -41,7 +41,7 @@ import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import { PoolMeter } from '../observe/metrics/pool-meter.ts';
 import type { Tracing } from '../observe/traces/tracing.ts';
 import { hostAdoption } from './adoption.ts';
-import { type Diagnosed, hostDiagnosis } from './diagnosis.ts';
+import { type DiagnosedDaemon, hostDiagnosis } from './diagnosis.ts';
 import { createToken } from './joining.ts';
 import type { Journal } from './journal.ts';
 import type { Member } from './member.ts';
@@ -49,12 +49,16 @@ import { progressOf } from './progress.ts';
 import { hostSystems } from './systems.ts';
 
 /** The parts of a daemon that its API needs. */
-export interface BackendDaemon extends Diagnosed {
+export interface BackendDaemon extends DiagnosedDaemon {
   readonly config: Parameters<typeof deviceHostOf>[0] & {
     readonly pools: readonly Pool[];
     readonly raft: { readonly reads: 'quorum' | 'lease' };
     readonly api: { readonly socket: string };
   };
+  /**
+   * The parts that run only while this host belongs to a cluster; null otherwise. Its `shell` runs the control loop,
+   * and has the state.
+   */
   readonly member: Member | null;
   readonly journal: Journal;
   readonly audit: AuditLog;
@@ -80,13 +84,13 @@ export interface BackendDaemon extends Diagnosed {
 /** Connects the API with the daemon, whether or not it is currently a member. */
 export class DaemonBackend implements ApiBackend {
   readonly #daemon: BackendDaemon;
-  readonly #pools: PoolMeter;
+  readonly #poolMeter: PoolMeter;
   readonly diagnosis: ApiBackend['diagnosis'];
   readonly power = new HostPower(exec, process.env);
 
   constructor(daemon: BackendDaemon) {
     this.#daemon = daemon;
-    this.#pools = new PoolMeter(exec, { log: (...line) => daemon.journal.log(...line) });
+    this.#poolMeter = new PoolMeter(exec, { log: (...line) => daemon.journal.log(...line) });
     this.diagnosis = hostDiagnosis(daemon, this);
   }
 
@@ -110,6 +114,8 @@ export class DaemonBackend implements ApiBackend {
       supervisor: driver.choice.kind,
       reads: config.raft.reads,
       uptimeSeconds,
+      // `superseded`: the cluster was recovered without this host. `takenOut`: the other members say that it was
+      // removed.
       ...(member?.superseded === true ? { superseded: true } : {}),
       ...(member?.takenOut === true ? { takenOut: true } : {}),
       ...(member?.shell.runsAlone === true ? { runsAlone: true } : {}),
@@ -118,10 +124,11 @@ export class DaemonBackend implements ApiBackend {
     };
   }
 
+  /** Asks the loop to run this host's VMs without a quorum. Returns whether it does. */
   async runAlone(): Promise<boolean> {
     const { shell } = this.#daemon.requireMember();
     shell.handle({ type: 'runAlone' });
-    // The loop decides in its next flush.
+    // The loop handles the request in the next turn of the event loop.
     await setImmediate();
     if (!shell.runsAlone) return false;
     const message = 'an operator says that all other hosts are off: this host runs its VMs without a quorum';
@@ -228,19 +235,19 @@ export class DaemonBackend implements ApiBackend {
   async vmLog(name: string, options: LogOptions): Promise<Readable> {
     const { kind, lines, follow, signal } = options;
     const reading = this.#daemon.driver.readLog(name, { which: kind, lines, follow, signal });
-    return Readable.from(await this.#onHost(name, reading));
+    return Readable.from(await this.#explainMissingVm(name, reading));
   }
 
   async vmConsole(name: string, signal: AbortSignal): Promise<{ output: Readable; input: Writable | null }> {
-    return this.#onHost(name, this.#daemon.driver.openConsole(name, signal));
+    return this.#explainMissingVm(name, this.#daemon.driver.openConsole(name, signal));
   }
 
   async vmScreen(name: string): Promise<Duplex> {
-    return this.#onHost(name, this.#daemon.driver.openScreen(name));
+    return this.#explainMissingVm(name, this.#daemon.driver.openScreen(name));
   }
 
   poolUsage(): ReturnType<ApiBackend['poolUsage']> {
-    return this.#pools.measure(this.#daemon.config.pools);
+    return this.#poolMeter.measure(this.#daemon.config.pools);
   }
 
   readonly askGuest: ApiBackend['askGuest'] = (vm) => this.#daemon.driver.agents.report(vm);
@@ -255,14 +262,14 @@ export class DaemonBackend implements ApiBackend {
   }
 
   async vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }> {
-    return this.#onHost(vm.name, this.#daemon.driver.openPort(vm, port));
+    return this.#explainMissingVm(vm.name, this.#daemon.driver.openPort(vm, port));
   }
 
   /**
    * Awaits `work` on a VM that is assigned to this host. A driver failure becomes a not-found error that says why the
    * host does not have the VM yet.
    */
-  async #onHost<T>(name: string, work: Promise<T>): Promise<T> {
+  async #explainMissingVm<T>(name: string, work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (cause) {
@@ -307,7 +314,7 @@ export class DaemonBackend implements ApiBackend {
     problemOf: (network) => this.#daemon.requireMember().networks.problemOf(network),
     largestPacket: (address, most, signal) => largestPacket(exec, { address, most, signal }),
     addressProblem: (address) => addressProblem(exec, address),
-    linkWith: (address) => linkWith(exec, address),
+    linkWith: (address) => findLinkWithAddress(exec, address),
     neighbours: (network, signal) => findNeighbours(exec, network, signal),
   };
 

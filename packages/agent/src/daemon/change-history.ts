@@ -12,6 +12,7 @@ export class ChangeHistory implements Timeline {
   #changes: ObjectChange[] = [];
   /** All changes after this index are available. */
   #completeAfter: number;
+  /** The time from which the history is complete. */
   #oldestAtMs: number;
   /** The time of each change. Times never decrease, even if the clock goes back. */
   #times: number[] = [];
@@ -42,6 +43,7 @@ export class ChangeHistory implements Timeline {
     return { index: this.#completeAfter, atMs: this.#oldestAtMs };
   }
 
+  /** The index that the state had at a time. Null if that is before the history begins. */
   indexAt(atMs: number): number | null {
     if (atMs < this.#oldestAtMs) return null;
     return this.#changes[this.#times.findLastIndex((time) => time <= atMs)]?.index ?? this.#completeAfter;

@@ -21,13 +21,15 @@ import type { Standing } from '../transport/standing.ts';
 const CREDENTIAL = 'join-token';
 /** Placeholder for a missing token, because the unit must provide something. */
 const NO_TOKEN = 'none';
-const NOT_MADE = 'cluster.notMade';
+const NOT_CREATED_EVENT = 'cluster.notMade';
+/** The pause in ms after the first failed attempt. It doubles with each further one, up to the maximum below. */
 const FIRST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 60_000;
+/** The pause in ms while waiting for a local file to change. */
 const LOCAL_WAIT_MS = 2_000;
 
 /** Refusals that a retry with the same token cannot change. */
-const FINAL: ReadonlySet<ErrorCode> = new Set([
+const FINAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   ERROR_CODES.tokenInvalid,
   ERROR_CODES.tokenUsed,
   ERROR_CODES.tokenExpired,
@@ -35,7 +37,7 @@ const FINAL: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** The parts of the daemon that this needs. */
-export interface Applicant {
+export interface JoiningDaemon {
   readonly config: AgentConfig;
   readonly journal: Pick<JournalPort, 'log'>;
   isMember(): boolean;
@@ -53,7 +55,8 @@ export interface Applicant {
 }
 
 /** A reason why this host cannot join or create a cluster now. */
-interface Hindrance {
+interface Obstacle {
+  /** The name under which it is logged. */
   readonly event: string;
   readonly message: string;
   /** A retry would not help. */
@@ -65,26 +68,29 @@ interface Hindrance {
 /**
  * Does what the configuration says. Resolves once the host is a member, nothing is left to do, or the signal aborts.
  */
-export async function becomeConfiguredMember(applicant: Applicant, signal: AbortSignal): Promise<void> {
+export async function becomeConfiguredMember(applicant: JoiningDaemon, signal: AbortSignal): Promise<void> {
   const { config, journal } = applicant;
   if (applicant.isMember()) return;
   const source = await tokenSource(config);
   if (source === null && !config.cluster.init) return;
-  let logged = '';
-  const step = source === null ? () => makeCluster(applicant) : joiner(applicant, source);
+  let lastMessage = '';
+  const attempt = source === null ? () => makeCluster(applicant) : joiner(applicant, source);
   for (let wait = FIRST_WAIT_MS; !signal.aborted && !applicant.isMember(); wait = Math.min(2 * wait, LONGEST_WAIT_MS)) {
-    const hindrance = await step();
+    const hindrance = await attempt();
     if (hindrance === null) continue;
     const { message, event, isFinal } = hindrance;
     // Log each reason once, even if it repeats.
-    if (message !== logged) journal.log(isFinal ? 'error' : 'warn', event, { message });
-    logged = message;
+    if (message !== lastMessage) journal.log(isFinal ? 'error' : 'warn', event, { message });
+    lastMessage = message;
     if (isFinal) return;
     await applicant.sleep(hindrance.isLocal === true ? LOCAL_WAIT_MS : wait);
   }
 }
 
-/** The source of the token: the installer, the configured file, or systemd's credential. Null without any. */
+/**
+ * Returns the path of the token's file: the one from the installer (unless this host has left a cluster), the
+ * configured one, or systemd's credential. Null without any.
+ */
 async function tokenSource(config: AgentConfig): Promise<string | null> {
   const installed = installedTokenFile(config.dataDir);
   if ((await exists(installed)) && (await readDeparture(config.dataDir)) === undefined) return installed;
@@ -99,9 +105,10 @@ async function tokenSource(config: AgentConfig): Promise<string | null> {
  * Returns a function that makes one attempt to join with the token in the file `source`. That file may appear or change
  * later.
  */
-function joiner(applicant: Applicant, source: string): () => Promise<Hindrance | null> {
+function joiner(applicant: JoiningDaemon, source: string): () => Promise<Obstacle | null> {
   const event = 'cluster.notJoined';
-  let refused: { readonly token: string; readonly hindrance: Hindrance } | null = null;
+  // The last token that was refused for good. It is not tried again.
+  let refused: { readonly token: string; readonly hindrance: Obstacle } | null = null;
   return async () => {
     let token: string;
     try {
@@ -114,17 +121,18 @@ function joiner(applicant: Applicant, source: string): () => Promise<Hindrance |
     }
     if (token === refused?.token) return refused.hindrance;
     const parsed = parseToken(token);
-    const left = await readDeparture(applicant.config.dataDir);
+    const departure = await readDeparture(applicant.config.dataDir);
     let why: string;
-    if (parsed.ok && left?.joinedWith === parsed.token.id) {
-      why = `this host joined cluster ${left.clusterId} with it, and has left that cluster`;
+    if (parsed.ok && departure?.joinedWith === parsed.token.id) {
+      why = `this host joined cluster ${departure.clusterId} with it, and has left that cluster`;
     } else {
       try {
         await applicant.join(token);
         return null;
       } catch (error) {
         why = describeError(error);
-        if (!(error instanceof N3xError && FINAL.has(error.code))) return { event, isFinal: false, message: why };
+        if (!(error instanceof N3xError && FINAL_REFUSALS.has(error.code)))
+          return { event, isFinal: false, message: why };
       }
     }
     const message = `the token in ${source} is no longer valid: ${why}. Replace it with a new one from "n3xctl token create"`;
@@ -133,46 +141,51 @@ function joiner(applicant: Applicant, source: string): () => Promise<Hindrance |
   };
 }
 
-async function makeCluster(applicant: Applicant): Promise<Hindrance | null> {
+async function makeCluster(applicant: JoiningDaemon): Promise<Obstacle | null> {
   const hindrance = await whyNotCreate(applicant);
   if (hindrance !== null) return hindrance;
   try {
     await applicant.init(applicant.config.cluster.name);
     return null;
   } catch (error) {
-    return { event: NOT_MADE, isFinal: false, message: describeError(error) };
+    return { event: NOT_CREATED_EVENT, isFinal: false, message: describeError(error) };
   }
 }
 
 /** Why this host may not create a cluster. Null when nothing suggests that it belongs to an existing one. */
-async function whyNotCreate({ config, addresses, ask }: Applicant): Promise<Hindrance | null> {
-  const never = (why: string): Hindrance => {
+async function whyNotCreate({ config, addresses, ask }: JoiningDaemon): Promise<Obstacle | null> {
+  const finalObstacle = (why: string): Obstacle => {
     const message = `${why}: join it with a token, or create another cluster with "n3xctl cluster init"`;
-    return { event: NOT_MADE, isFinal: true, message };
+    return { event: NOT_CREATED_EVENT, isFinal: true, message };
   };
-  const notNow = (message: string): Hindrance => ({ event: NOT_MADE, isFinal: false, message });
-  const left = await readDeparture(config.dataDir);
-  if (left !== undefined) return never(`this host has left cluster ${left.clusterId}`);
-  const trace = await findLeftover(config);
-  if (trace !== undefined)
-    return never(`${trace} is from a cluster that this host belonged to before its reinstallation`);
+  const temporaryObstacle = (message: string): Obstacle => ({ event: NOT_CREATED_EVENT, isFinal: false, message });
+  const departure = await readDeparture(config.dataDir);
+  if (departure !== undefined) return finalObstacle(`this host has left cluster ${departure.clusterId}`);
+  const leftover = await findLeftover(config);
+  if (leftover !== undefined)
+    return finalObstacle(`${leftover} is from a cluster that this host belonged to before its reinstallation`);
   for (const address of config.cluster.others) {
     if (addresses.includes(address)) continue;
-    const standing = await ask(address).catch((error: unknown) => describeError(error));
-    if (typeof standing === 'string') {
-      return notNow(`waiting for the host at ${address}, which may already belong to a cluster: ${standing}`);
+    const answer = await ask(address).catch((error: unknown) => describeError(error));
+    if (typeof answer === 'string') {
+      return temporaryObstacle(`waiting for the host at ${address}, which may already belong to a cluster: ${answer}`);
     }
-    const { member, founds } = standing;
+    const { member, founds } = answer;
     if (member)
-      return notNow(`the host at ${address} already belongs to a cluster: join it with a token created there`);
+      return temporaryObstacle(
+        `the host at ${address} already belongs to a cluster: join it with a token created there`,
+      );
     if (founds)
-      return notNow(`the host at ${address} is configured to create a cluster too: set cluster.init on only one host`);
+      return temporaryObstacle(
+        `the host at ${address} is configured to create a cluster too: set cluster.init on only one host`,
+      );
   }
   return null;
 }
 
 /**
- * Returns the path of a file that shows that a VM or volume of n3x existed on this host before its current identity.
+ * Returns the path of a file that n3x writes into the directory of each VM or volume, if this host has one. On a host
+ * without a cluster, it shows an earlier membership, for example before a reinstallation.
  */
 export async function findLeftover(config: AgentConfig): Promise<string | undefined> {
   const places = [

@@ -1,4 +1,4 @@
-/** Connections to the other members, and since when each is open or closed. */
+/** Tracks the connections to the other members, and since when each is open or closed. */
 import type { NodeId } from '@n3x/core/raft/types';
 
 /** The connection to one member. */
@@ -11,15 +11,15 @@ export interface Contact {
 /** The connections during one run of n3xd. */
 export class Contacts {
   readonly #startedAtMs = Date.now();
-  readonly #changes = new Map<NodeId, Contact>();
+  readonly #byMember = new Map<NodeId, Contact>();
 
   /** A connection has opened or closed. */
   changed(id: NodeId, connected: boolean): void {
-    if (this.#changes.get(id)?.connected !== connected) this.#changes.set(id, { connected, sinceMs: Date.now() });
+    if (this.#byMember.get(id)?.connected !== connected) this.#byMember.set(id, { connected, sinceMs: Date.now() });
   }
 
   /** The connection to this member. */
   to(id: NodeId): Contact {
-    return this.#changes.get(id) ?? { connected: false, sinceMs: this.#startedAtMs };
+    return this.#byMember.get(id) ?? { connected: false, sinceMs: this.#startedAtMs };
   }
 }

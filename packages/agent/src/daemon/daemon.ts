@@ -1,4 +1,9 @@
-/** n3xd: one host. Starts its parts in order, joins and leaves clusters, and stops without touching a VM. */
+/**
+ * n3xd: one host. Starts its parts in order, joins and leaves clusters, and stops without touching a VM.
+ *
+ * A membership is the host's stored record that it belongs to one cluster. A {@link Member} is the running part of the
+ * daemon that takes part in that cluster.
+ */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -44,11 +49,12 @@ import { findAndJoin } from './find-and-join.ts';
 import type { Journal } from './journal.ts';
 import { removeHost, removeSelf } from './leaving.ts';
 import { type HostInfo, Member } from './member.ts';
-import { type DaemonMetrics, metricsOf } from './metrics.ts';
+import { createDaemonMetrics, type DaemonMetrics } from './metrics.ts';
 
 /** Time limit in ms for another host's answer when this host joins or creates a cluster as configured. */
 const JOIN_TIMEOUT_MS = 15_000;
-const ASK_TIMEOUT_MS = 5_000;
+/** Time limit in ms for another host to say whether it is a member, or is about to create a cluster. */
+const STANDING_TIMEOUT_MS = 5_000;
 
 /** A running host. */
 export class Daemon {
@@ -56,7 +62,7 @@ export class Daemon {
   readonly #journal: Journal;
   readonly #data: DataDirectory;
   readonly #node: PeerNode;
-  readonly #driver: MicrovmDriver;
+  readonly #vmDriver: MicrovmDriver;
   readonly #fencing: Fencing;
   readonly #volumes: VolumeDriver;
   readonly snapshots: Drivers['snapshots'];
@@ -67,32 +73,34 @@ export class Daemon {
   readonly #probes: Drivers['probes'];
   readonly disks: DiskHealth;
   readonly space: SpaceMeter;
-  readonly #pace: Pace;
+  /** The host's limit on the speed of volume copies. */
+  readonly #copyPace: Pace;
   readonly #addresses: AddressWatch;
+  /** The API for clients on other machines. */
   readonly remote: RemoteApi;
   readonly tracing: Tracing = new Tracing(this, N3X_VERSION);
   readonly metrics: DaemonMetrics;
   readonly #startedAtMs = performance.now();
-  #loaded: LoadedConfig;
+  #loadedConfig: LoadedConfig;
   #facts: HostFacts;
   #api: ApiServer | null = null;
   #fleetlock: FleetlockServer | null = null;
   #member: Member | null = null;
-  /** Whether an init, join or leave is running. Only one of them may. */
-  #changing = false;
+  /** Whether an init, join, restore or leave is running. Only one of them may. */
+  #isChangingMembership = false;
   #stopping: Promise<void> | null = null;
-  readonly #end = new AbortController();
+  readonly #shutdown = new AbortController();
 
   private constructor(
     parts: Drivers & { loaded: LoadedConfig; journal: Journal; data: DataDirectory; node: PeerNode },
   ) {
-    this.#loaded = parts.loaded;
-    this.#pace = new Pace(parts.loaded.config.volumes.copyMibPerSecond);
+    this.#loadedConfig = parts.loaded;
+    this.#copyPace = new Pace(parts.loaded.config.volumes.copyMibPerSecond);
     this.#journal = parts.journal;
     this.audit = new AuditLog(this.config.audit, () => this.config.name, parts.journal);
     this.#data = parts.data;
     this.#node = parts.node;
-    this.#driver = parts.driver;
+    this.#vmDriver = parts.driver;
     this.#fencing = parts.fencing;
     this.#volumes = parts.volumes;
     this.snapshots = parts.snapshots;
@@ -112,12 +120,12 @@ export class Daemon {
         situation: () => situationOf(this.config, this.addresses, this.#member?.view),
         accept: (stream, entrance) => this.#accept(stream, entrance),
       },
-      () => this.#member?.tell(this.#info()),
+      () => this.#member?.tell(this.#hostInfo()),
     );
-    this.metrics = metricsOf(this, this.#data, this.#pace, () => this.#facts);
+    this.metrics = createDaemonMetrics(this, this.#data, this.#copyPace, () => this.#facts);
     this.#addresses = new AddressWatch(addressFinder(this.config, this.#node, this.#journal), (addresses) => {
       this.#journal.log('info', 'daemon.addressesChanged', { addresses });
-      this.#member?.tell(this.#info());
+      this.#member?.tell(this.#hostInfo());
     });
   }
 
@@ -133,10 +141,10 @@ export class Daemon {
     });
     let node: PeerNode | null = null;
     try {
-      const known = data.identity.cluster;
+      const storedMembership = data.identity.cluster;
       const loaded = withMemberName(
         configured,
-        known?.name ?? configured.values.name ?? (await installedName(data.path)),
+        storedMembership?.name ?? configured.values.name ?? (await installedName(data.path)),
       );
       const { config } = loaded;
       node = await PeerNode.start({
@@ -144,21 +152,21 @@ export class Daemon {
         listen: config.listen.addresses,
         log: journal.log.bind(journal),
       });
-      const drivers = await createDrivers(config, journal, known !== undefined, () => daemon);
+      const drivers = await createDrivers(config, journal, storedMembership !== undefined, () => daemon);
       const { driver, volumes, system, fencing } = drivers;
       daemon = new Daemon({ loaded, journal, data, node, ...drivers });
-      await fencing.endFormer();
+      await fencing.endFormerWatchdogs();
       await daemon.disks.load();
       await daemon.tracing.refresh();
       await daemon.remote.refresh();
-      if (known !== undefined) await daemon.#startMember(known, data.stored);
+      if (storedMembership !== undefined) await daemon.#startMember(storedMembership, data.stored);
       await daemon.metrics.outlets.configure(config.metrics);
       driver.start();
       volumes.start();
       drivers.snapshots.start();
       void system.start();
-      // Refresh again, now that the cluster's address is known. The first browser must get the certificate with that
-      // address, which it has accepted before.
+      // Refresh again, now that the cluster's virtual IP is known. Even the first browser must get the certificate that
+      // names this address, because that is the certificate which it has accepted before.
       await daemon.remote.refresh();
       daemon.#api = await startApiServer({
         backend: new DaemonBackend(daemon),
@@ -170,7 +178,7 @@ export class Daemon {
         daemon.#fleetlock = await startFleetlock(new DaemonBackend(daemon), config.fleetlock, journal);
       }
       await serveProbes(node, daemon, new DaemonBackend(daemon));
-      daemon.#testHost();
+      daemon.#startMonitoring();
       await daemon.#becomeConfiguredMember();
       return daemon;
     } catch (error) {
@@ -184,11 +192,11 @@ export class Daemon {
   }
 
   get loaded(): LoadedConfig {
-    return this.#loaded;
+    return this.#loadedConfig;
   }
 
   get config(): AgentConfig {
-    return this.#loaded.config;
+    return this.#loadedConfig.config;
   }
 
   get journal(): Journal {
@@ -204,7 +212,7 @@ export class Daemon {
   }
 
   get driver(): MicrovmDriver {
-    return this.#driver;
+    return this.#vmDriver;
   }
 
   /** Directory of the current membership's fencing watchdog. */
@@ -244,10 +252,10 @@ export class Daemon {
         settings: NEW_CLUSTER_SETTINGS,
         macMask: randomBytes(3).readUIntBE(0, 3),
         atMs: Date.now(),
-        host: { name: this.config.name, uid: randomUUID(), peerId: this.peerId, ...this.#info() },
+        host: { name: this.config.name, uid: randomUUID(), peerId: this.peerId, ...this.#hostInfo() },
       });
       const membership = { clusterId, hostId: FIRST_HOST_ID, name: this.config.name, peers: [] };
-      await this.#volumes.beginAnew();
+      await this.#volumes.beforeJoiningCluster();
       const stored = await this.#data.becomeMember(membership, {
         meta: { ...BOOTSTRAP_POSITION, confState: BOOTSTRAP_CONF_STATE },
         records,
@@ -261,14 +269,15 @@ export class Daemon {
    * Joins the cluster that created the token. A failed join changes nothing on this host, and a repeated join gets the
    * same answer. A member may join the recovered version of its own cluster. Its VMs keep running meanwhile.
    */
-  join(text: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }> {
+  join(tokenText: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }> {
     return this.#changeMembership(async () => {
-      const parsed = parseToken(text);
+      const parsed = parseToken(tokenText);
       if (!parsed.ok) throw new N3xError(ERROR_CODES.tokenInvalid, parsed.message);
       const { token } = parsed;
       const former = this.#data.identity.cluster;
       if (former?.joinedWith === token.id) return { clusterId: former.clusterId, hostId: former.hostId };
       if (former !== undefined) {
+        // With `abandon`, the user leaves the old cluster even if it still has a quorum.
         const hasQuorum = !options.abandon && this.#member?.shell.status.hasQuorum === true;
         requireJoinable(former, {
           clusterPrefix: token.clusterPrefix,
@@ -277,7 +286,7 @@ export class Daemon {
         });
       }
       const { name } = this.config;
-      const self = { uid: randomUUID(), name, ...this.#info(), addresses: this.addresses };
+      const self = { uid: randomUUID(), name, ...this.#hostInfo(), addresses: this.addresses };
       const accepted = await findAndJoin(
         this.#node,
         token,
@@ -288,7 +297,7 @@ export class Daemon {
       const { clusterId, hostId } = accepted;
       const peers = accepted.peers.filter((peer) => peer.id !== hostId);
       const membership = { clusterId, hostId, name, peers, joinedWith: token.id };
-      if (former === undefined) await this.#volumes.beginAnew();
+      if (former === undefined) await this.#volumes.beforeJoiningCluster();
       const stored = await (former === undefined
         ? this.#data.becomeMember(membership)
         : this.#changeCluster(membership));
@@ -303,17 +312,18 @@ export class Daemon {
     limits: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
   ): Promise<ClusterRestoreView> {
     return this.#changeMembership(async () => {
-      const { planWithin, repeatedRestore } = await import('./restoring.ts');
+      const { planRestoreInTime: planWithin, repeatedRestore } = await import('./restoring.ts');
       if (this.#data.identity.cluster !== undefined) return repeatedRestore(this.#member?.shell.state, request);
       const { config, peerId, journal } = this;
-      const host = { name: config.name, uid: randomUUID(), peerId, ...this.#info(), addresses: this.addresses };
+      const host = { name: config.name, uid: randomUUID(), peerId, ...this.#hostInfo(), addresses: this.addresses };
       const identity = { peerId, privateKey: this.#data.privateKey };
       const plan = await planWithin({ config, host, identity, journal }, request, limits);
       if (request.dryRun) return plan.view;
       const { hostId, meta, records } = plan.renewed;
       const membership = { clusterId: plan.clusterId, hostId, name: config.name, peers: [] };
       await plan.keep();
-      if (!plan.keepsPlace) await this.#volumes.beginAnew();
+      // `keepsPlace`: this host replaces the lost host of the same name, so the volumes on its disks stay valid.
+      if (!plan.keepsPlace) await this.#volumes.beforeJoiningCluster();
       await this.#startMember(membership, await this.#data.becomeMember(membership, { meta, records }));
       return plan.view;
     });
@@ -339,14 +349,14 @@ export class Daemon {
     const { file } = this.config;
     if (file === null) return;
     const next = await loadConfig(file);
-    const plan = planReload(this.#loaded, next);
+    const plan = planReload(this.#loadedConfig, next);
     this.#journal.log('info', 'daemon.reloaded', { applied: plan.applied, needRestart: plan.needRestart });
-    this.#loaded = applyReload(this.#loaded, next);
-    const { config } = this.#loaded;
+    this.#loadedConfig = applyReload(this.#loadedConfig, next);
+    const { config } = this.#loadedConfig;
     this.#journal.setLevel(config.log.level);
-    this.#driver.reconfigure(buildOptions(config));
-    this.#pace.set(config.volumes.copyMibPerSecond);
-    this.#member?.tell(this.#info());
+    this.#vmDriver.reconfigure(buildOptions(config));
+    this.#copyPace.set(config.volumes.copyMibPerSecond);
+    this.#member?.tell(this.#hostInfo());
     await this.tracing.refresh();
     await Promise.all([this.remote.refresh(), this.metrics.outlets.configure(config.metrics)]);
   }
@@ -359,7 +369,7 @@ export class Daemon {
     const shell = this.#member?.shell;
     if (shell === undefined || !(await isShuttingDown())) return;
     shell.handle({ type: 'restarting', cause: 'shutdown' });
-    if (await this.#driver.shutDownGuests()) shell.handle({ type: 'guestsOff' });
+    if (await this.#vmDriver.shutDownGuests()) shell.handle({ type: 'guestsOff' });
   }
 
   /** Hands over leadership and ends everything except the VMs. May be called twice. */
@@ -369,7 +379,7 @@ export class Daemon {
   }
 
   async #stop(): Promise<void> {
-    this.#end.abort();
+    this.#shutdown.abort();
     const member = this.#member;
     await member?.holdLease(this.#journal);
     await member?.handOver();
@@ -378,7 +388,7 @@ export class Daemon {
     await this.metrics.outlets.close();
     await this.#api?.close();
     await this.remote.close();
-    await Promise.all([this.snapshots.close(), this.#images.close(), this.#standby.close(), this.#driver.close()]);
+    await Promise.all([this.snapshots.close(), this.#images.close(), this.#standby.close(), this.#vmDriver.close()]);
     await this.#volumes.close();
     this.#mirrors.close();
     await this.#system.close();
@@ -394,25 +404,25 @@ export class Daemon {
    * Starts to watch the host's probes, disks and free space, and tests the fencing watchdog. Each result is reported to
    * the cluster. VMs that need the watchdog wait for its test.
    */
-  #testHost(): void {
-    this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
-    this.#driver.kept.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
-    this.disks.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
-    this.space.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
-    this.#fencing.watch(() => this.#member?.tell(this.#info()));
+  #startMonitoring(): void {
+    this.#probes.watch(this.#shutdown.signal, () => this.#member?.tell(this.#hostInfo()));
+    this.#vmDriver.kept.watch(this.#shutdown.signal, () => this.#member?.tell(this.#hostInfo()));
+    this.disks.watch(this.#shutdown.signal, () => this.#member?.tell(this.#hostInfo()));
+    this.space.watch(this.#shutdown.signal, () => this.#member?.tell(this.#hostInfo()));
+    this.#fencing.watch(() => this.#member?.tell(this.#hostInfo()));
     this.#fencing.try((fence) => {
       this.#facts = { ...this.#facts, fence };
-      this.#member?.tell(this.#info());
+      this.#member?.tell(this.#hostInfo());
     });
   }
 
   /** Tells other hosts whether this host is a member, and starts to join or create a cluster as configured. */
   async #becomeConfiguredMember(): Promise<void> {
     const isMember = () => this.#data.identity.cluster !== undefined;
-    const founds = this.config.cluster.init;
-    await serveStanding(this.#node, () => ({ member: isMember(), founds: founds && !isMember() }));
+    const createsCluster = this.config.cluster.init;
+    await serveStanding(this.#node, () => ({ member: isMember(), founds: createsCluster && !isMember() }));
     this.#node.allowNonMembers(true);
-    const { signal } = this.#end;
+    const { signal } = this.#shutdown;
     const applicant = {
       config: this.config,
       journal: this.#journal,
@@ -420,7 +430,7 @@ export class Daemon {
       isMember,
       join: (token: string) => this.join(token, { timeoutMs: JOIN_TIMEOUT_MS, abandon: false, signal }),
       init: (name: string) => this.init(name),
-      ask: (address: string) => askStanding(this.#node, address, ASK_TIMEOUT_MS),
+      ask: (address: string) => askStanding(this.#node, address, STANDING_TIMEOUT_MS),
       sleep: (ms: number) => setTimeout(ms, undefined, { signal }).catch(() => undefined),
     };
     void becomeConfiguredMember(applicant, signal).catch((error: unknown) =>
@@ -429,13 +439,13 @@ export class Daemon {
   }
 
   async #startMember(membership: ClusterMembership, stored: DataDirectory['stored']): Promise<void> {
-    await this.#fencing.turnTo(await openFenceDirectory(this.config, true));
+    await this.#fencing.switchTo(await openFenceDirectory(this.config, true));
     this.#member = await Member.start(
       {
         config: this.config,
         data: this.#data,
         node: this.#node,
-        driver: this.#driver,
+        driver: this.#vmDriver,
         fence: this.#fencing.port,
         fencedUntilMs: await this.#fencing.directory.deadlineMs(),
         volumes: this.#volumes,
@@ -444,7 +454,7 @@ export class Daemon {
         standby: this.#standby,
         mirrors: this.#mirrors,
         system: this.#system,
-        pace: this.#pace,
+        pace: this.#copyPace,
         tracing: this.tracing,
         audit: this.audit,
         journal: this.#journal,
@@ -455,12 +465,12 @@ export class Daemon {
       },
       membership,
       stored,
-      this.#info(),
+      this.#hostInfo(),
     );
     this.#data.releaseStored();
     // Report facts that changed before the member existed, such as the result of the watchdog's test.
-    this.#member.tell(this.#info());
-    this.#driver.observeAgain();
+    this.#member.tell(this.#hostInfo());
+    this.#vmDriver.observeAgain();
     this.#volumes.observeAgain();
     this.snapshots.observeAgain();
     this.#images.observeAgain();
@@ -470,6 +480,7 @@ export class Daemon {
     this.#journal.log('info', 'daemon.member', { cluster: membership.clusterId, hostId: membership.hostId });
   }
 
+  /** Aborts the work for the cluster, stops the member, and deletes the stored membership. */
   async #forgetCluster(member: Member): Promise<void> {
     this.#member = null;
     await Promise.all([
@@ -488,11 +499,12 @@ export class Daemon {
     }
   }
 
+  /** Resets the daemon to a host without a cluster. */
   async #endMembership(member: Member): Promise<void> {
     // Take all VMs off the fencing watchdog: without a cluster, no new lease would ever thaw them.
-    this.#driver.watch([]);
-    await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
-    this.#loaded = withMemberName(this.#loaded, undefined);
+    this.#vmDriver.watch([]);
+    await this.#fencing.switchTo(await openFenceDirectory(this.config, false));
+    this.#loadedConfig = withMemberName(this.#loadedConfig, undefined);
     this.#node.allowNonMembers(true);
     this.#journal.log('info', 'daemon.left', { cluster: member.membership.clusterId });
   }
@@ -503,7 +515,8 @@ export class Daemon {
     else this.#api.accept(stream, entrance);
   }
 
-  #info(): HostInfo {
+  /** What this host reports about itself to the cluster. */
+  #hostInfo(): HostInfo {
     const { nixpkgs, microvm } = this.config.nix;
     return {
       addresses: this.addresses,
@@ -513,7 +526,7 @@ export class Daemon {
         ...this.disks.facts,
         ...this.space.facts,
         ...this.#fencing.facts,
-        ...this.#driver.kept.facts,
+        ...this.#vmDriver.kept.facts,
         ...this.remote.facts,
         sources: { nixpkgs, microvm },
       },
@@ -539,20 +552,20 @@ export class Daemon {
 
   /** Runs an init, join, restore or leave. Throws if another one is running. */
   async #changeMembership<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#changing) {
+    if (this.#isChangingMembership) {
       throw new N3xError(
         ERROR_CODES.conflict,
         'this host is currently joining or leaving a cluster: try again in a moment',
       );
     }
-    this.#changing = true;
+    this.#isChangingMembership = true;
     try {
       return await work();
     } catch (error) {
       this.#journal.log('warn', 'daemon.changeFailed', { message: describeError(error) });
       throw error;
     } finally {
-      this.#changing = false;
+      this.#isChangingMembership = false;
     }
   }
 }

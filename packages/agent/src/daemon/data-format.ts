@@ -13,11 +13,11 @@ export function followCommandFormat(
   data: Pick<DataDirectory, 'raiseFormat'>,
   journal: Pick<JournalPort, 'log'>,
 ): void {
-  let known: number | undefined;
+  let lastFormat: number | undefined;
   const check = (): void => {
     const format = shell.state.cluster?.commandFormat;
-    if (format === undefined || format === known) return;
-    known = format;
+    if (format === undefined || format === lastFormat) return;
+    lastFormat = format;
     data.raiseFormat(format).catch((error: unknown) => {
       const message = `${describeError(error)}. The only effect is slower writes: fix the cause, and restart n3xd`;
       journal.log('warn', 'storage.formatKept', { message });

@@ -14,7 +14,7 @@ import type { Journal } from './journal.ts';
 import type { Member } from './member.ts';
 
 /** The parts of a daemon that its diagnosis needs. */
-export interface Diagnosed {
+export interface DiagnosedDaemon {
   readonly loaded: LoadedConfig;
   readonly member: Member | null;
   readonly journal: Journal;
@@ -23,7 +23,8 @@ export interface Diagnosed {
 
 type Backend = Pick<ApiBackend, 'local' | 'keyring'>;
 
-function subjectOf({ loaded, member, disks }: Diagnosed, backend: Backend): Subject {
+/** Gathers what the checks examine: the host's configuration, and the state of its running daemon. */
+function subjectOf({ loaded, member, disks }: DiagnosedDaemon, backend: Backend): Subject {
   const running = {
     local: backend.local(),
     state: member?.view?.state,
@@ -36,15 +37,16 @@ function subjectOf({ loaded, member, disks }: Diagnosed, backend: Backend): Subj
 }
 
 /** Creates the diagnosis of a daemon. Concurrent requests share their running checks. */
-export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosis {
+export function hostDiagnosis(daemon: DiagnosedDaemon, backend: Backend): HostDiagnosis {
   const pending: Pending = new Map();
-  const examine: HostDiagnosis['examine'] = async (sees, token) => {
+  const examine: HostDiagnosis['examine'] = async (maySeeVm, token) => {
     const { examinationOf, runChecks } = await import('../observe/doctor/examine.ts');
+    // With a join token, the checks also test whether this host could join. Such a run is not shared.
     const subject = { ...subjectOf(daemon, backend), token };
     return examinationOf(
       subject.config.name,
       await runChecks(subject, token === undefined ? pending : new Map()),
-      sees,
+      maySeeVm,
     );
   };
   return {
@@ -68,8 +70,8 @@ export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosi
   };
 }
 
-/** Starts to answer the probes of other hosts. */
-export async function serveProbes(node: PeerNode, daemon: Diagnosed, backend: Backend): Promise<void> {
+/** Starts to answer the probes with which the checks of other hosts test their connection to this one. */
+export async function serveProbes(node: PeerNode, daemon: DiagnosedDaemon, backend: Backend): Promise<void> {
   const answer = async (...[stream, connection]: Parameters<StreamAcceptor>): Promise<void> => {
     await answerProbe(stream, connection, async (request) => {
       const { probeAnswer } = await import('../observe/doctor/survey/peers.ts');
@@ -77,7 +79,7 @@ export async function serveProbes(node: PeerNode, daemon: Diagnosed, backend: Ba
       return await probeAnswer(subjectOf(daemon, backend), request, from);
     });
   };
-  const taker: StreamAcceptor = (stream, connection) =>
+  const acceptStream: StreamAcceptor = (stream, connection) =>
     void answer(stream, connection).catch((error: unknown) => stream.abort(asError(error)));
-  await node.serve(PROBE_PROTOCOL, taker, { maxInboundStreams: 4, maxOutboundStreams: 4 });
+  await node.serve(PROBE_PROTOCOL, acceptStream, { maxInboundStreams: 4, maxOutboundStreams: 4 });
 }

@@ -5,8 +5,8 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { HostFacts } from '@n3x/core/model/host/host';
 import { hostLabels } from '@n3x/core/model/host/host';
 import { CLASS_LABEL, NETBOOT } from '@n3x/core/model/netboot/boot-image';
-import { keepBootWall } from '../base/boot-wall.ts';
-import { lchown, separateDisk } from '../base/disk.ts';
+import { loadOrStoreBootTime } from '../base/boot-wall.ts';
+import { lchown, registerDisk } from '../base/disk.ts';
 import { exec } from '../base/exec.ts';
 import { findOwner } from '../base/owner.ts';
 import { N3X_VERSION } from '../base/version.ts';
@@ -33,6 +33,7 @@ import type { Member } from './member.ts';
 
 /** The drivers of a host, and what they found out about it. */
 export interface Drivers {
+  /** The driver of the VMs. */
   readonly driver: MicrovmDriver;
   readonly fencing: Fencing;
   readonly volumes: VolumeDriver;
@@ -46,7 +47,7 @@ export interface Drivers {
 }
 
 /** The parts of a daemon that change while its drivers live. */
-interface Running {
+interface LiveDaemon {
   readonly config: AgentConfig;
   readonly member: Member | null;
   readonly fenceDirectory: FenceDirectory;
@@ -59,7 +60,9 @@ export function buildOptions(config: AgentConfig): BuildSettings {
   return { nix, maxBuilds, nixpkgs, microvm };
 }
 
-/** A host to copy volumes from. Without a membership it is unreachable. */
+/**
+ * Returns the host `hostId` as a source to copy volumes from. If this host is in no cluster, opening that source fails.
+ */
 function sourceOf(member: Member | null | undefined, hostId: number): VolumeSource {
   if (member !== null && member !== undefined) return member.volumeSource(hostId);
   const gone = new N3xError(ERROR_CODES.notInitialised, 'this host no longer belongs to a cluster');
@@ -71,12 +74,13 @@ export async function createDrivers(
   config: AgentConfig,
   journal: Journal,
   isMember: boolean,
-  daemon: () => Running | null,
+  daemon: () => LiveDaemon | null,
 ): Promise<Drivers> {
   const fence = await openFenceDirectory(config, isMember);
   const { pools } = config;
-  for (const directory of [config.microvm.stateDir, ...pools.map(({ path }) => path)]) separateDisk(directory);
-  for (const root of config.shareRoots) separateDisk(root);
+  // Any of these directories may be on a disk that hangs, so each gets its own limit on pending file operations.
+  for (const directory of [config.microvm.stateDir, ...pools.map(({ path }) => path)]) registerDisk(directory);
+  for (const root of config.shareRoots) registerDisk(root);
   const owner = await findOwner();
   const probes = await HostProbes.create({
     kvm: { cacheFile: join(config.dataDir, 'kvm.json'), stateDir: config.microvm.stateDir },
@@ -84,7 +88,7 @@ export async function createDrivers(
     runnerGid: config.microvm.supervisor === 'direct' ? undefined : owner?.gid,
     journal,
   });
-  const member = () => daemon()?.member?.view;
+  const memberView = () => daemon()?.member?.view;
   const marks = new PoolMarks(join(config.dataDir, 'pools'));
   const mirrors: MirrorDriver = new MirrorDriver({
     source: (from) => volumes.mirrorSource(from),
@@ -107,7 +111,7 @@ export async function createDrivers(
     mirrors,
     hostName: config.name,
     marks,
-    member,
+    member: memberView,
     journal,
     owner,
     own: async (path) => {
@@ -121,11 +125,11 @@ export async function createDrivers(
     storePeers: (vm, path) => daemon()?.member?.storePeers(vm, path) ?? [],
     volumes,
     marks,
-    member,
+    member: memberView,
     cluster: () => daemon()?.member?.forMoves,
     secrets: async () => await daemon()?.member?.secrets.keyring(),
     devices: { ...deviceHostOf(config), directory: join(config.dataDir, 'devices') },
-    bootedAtMs: await keepBootWall(join(config.dataDir, 'clock.json'), journal),
+    bootedAtMs: await loadOrStoreBootTime(join(config.dataDir, 'clock.json'), journal),
     stateDir: config.microvm.stateDir,
     gcrootsDir: config.microvm.gcrootsDir,
     supervisor: config.microvm.supervisor,
@@ -156,7 +160,7 @@ export async function createDrivers(
     store: volumes.images,
     snapshots: volumes.snapshots,
     pools,
-    member,
+    member: memberView,
     journal,
     source: (hostId) => sourceOf(daemon()?.member, hostId),
     readBackup: (action, sink) => daemon()?.member?.backups.readTemplate(action, sink),
@@ -167,8 +171,8 @@ export async function createDrivers(
     journal,
     builds: driver.standbyBuilds,
     settings: () => {
-      const now = daemon()?.config ?? config;
-      return { nix: buildOptions(now).nix, limitMib: now.nix.standbySpaceMib };
+      const currentConfig = daemon()?.config ?? config;
+      return { nix: buildOptions(currentConfig).nix, limitMib: currentConfig.nix.standbySpaceMib };
     },
     peers: (vm, path) => daemon()?.member?.storePeers(vm, path) ?? [],
     onDone: (token, outcome) => daemon()?.member?.shell.handle({ type: 'standbyDone', token, outcome }),
@@ -180,7 +184,7 @@ export async function createDrivers(
     journal,
     hostName: () => daemon()?.config.name ?? config.name,
     className: () => {
-      const view = member();
+      const view = memberView();
       const host = view?.state.host(view.hostId);
       return host && hostLabels(host)[CLASS_LABEL];
     },
@@ -192,6 +196,7 @@ export async function createDrivers(
     nixos: system.canChange,
     features: [...config.features, ...(config.netboot === null ? [] : [NETBOOT])],
     pools: await volumes.measure(pools),
+    /** The directories whose files must survive a reboot, by their keys in the configuration. */
     lasting: new Map([
       ['data_dir', config.dataDir],
       ['microvm.state_dir', config.microvm.stateDir],

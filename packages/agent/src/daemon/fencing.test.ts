@@ -42,15 +42,15 @@ t.test('a new membership uses its own fencing watchdog, and the previous one fir
     return pid;
   };
 
-  await fencing.turnTo(await open('a'));
+  await fencing.switchTo(await open('a'));
   const deadline = bootMs() + SOON_MS;
   t.same(await arm(deadline), { ok: true });
   const first = await start();
   const { directory } = fencing;
-  await fencing.turnTo(await open('a'));
+  await fencing.switchTo(await open('a'));
   t.equal(fencing.directory, directory, 'a recovered cluster goes on with the same one');
 
-  await fencing.turnTo(await open('b'));
+  await fencing.switchTo(await open('b'));
   t.same(await arm(bootMs() + LATER_MS), { ok: true });
   const second = await start();
   await until(async () => (await readProcess(first)) === undefined);
@@ -79,7 +79,7 @@ t.test('looking for former watchdogs does not disturb the removal of one', async
       said.length = 0;
       await open(name);
       // As when n3xd joins a cluster just after its start.
-      while (said.length === 0) await Promise.all([fencing.endFormer(), fencing.endFormer()]);
+      while (said.length === 0) await Promise.all([fencing.endFormerWatchdogs(), fencing.endFormerWatchdogs()]);
       t.same(said, ['fence.formerEnded']);
       t.same(await readdir(join(base, 'run')), [basename(fencing.directory.path)], `${name} stays removed`);
     }
@@ -100,7 +100,7 @@ t.test('a freeze is reported even if its VM was removed before n3xd looked', asy
   });
   t.teardown(() => signalGroup(pid, 'SIGKILL'));
   const startTicks = (await readProcess(pid))?.startTicks ?? '';
-  await directory.keepFreezing('web', { pid, startTicks, id: '', graceMs: 0 });
+  await directory.setFreezableRun('web', { pid, startTicks, id: '', graceMs: 0 });
   await new WatchdogProcess(directory).arm(bootMs());
   await until(() => directory.has('fired'));
   await directory.unlistProcess('web');
@@ -138,7 +138,7 @@ t.test('the VMs of a single host end with its membership, although they have no 
   t.teardown(() => signalGroup(pid, 'SIGKILL'));
   await until(async () => (await readFile(`/proc/${pid}/comm`, 'utf8')) === 'sleep\n');
 
-  await fencing.turnTo(await open('b'));
+  await fencing.switchTo(await open('b'));
   await until(async () => (await readdir(join(base, 'run'))).length === 1);
   t.equal(await readProcess(pid), undefined);
   await fencing.close();

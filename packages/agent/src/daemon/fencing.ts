@@ -1,6 +1,7 @@
 /**
  * Manages the daemon's fencing watchdog: creates it, tests it, and keeps or removes it when the daemon stops. Each
- * membership has its own watchdog, because the lease of one cluster must not keep the VMs of another one alive.
+ * membership (the host's time in one cluster) has its own watchdog, because the lease of one cluster must not keep the
+ * VMs of another one alive.
  */
 
 import { dirname } from 'node:path';
@@ -24,7 +25,10 @@ import { readWatchdogName } from '../store/watchdog-name.ts';
 
 /** Pauses in ms before a failed test is repeated: the first one, and the longest. */
 const TEST_BACKOFF: BackoffLimits = [2_000, 300_000];
-/** Time in ms in which late freezes count as one incident. The cluster may hear of it only after an outage. */
+/**
+ * Time in ms in which late freezes count as one incident. A freeze is late if the watchdog froze a VM only some time
+ * after its deadline. The cluster may hear of it only after an outage.
+ */
 const INCIDENT_MS = 3_600_000;
 /** Name of the fencing watchdog of a host that is not a member yet. */
 const NO_MEMBERSHIP = 'none';
@@ -42,16 +46,16 @@ export async function openFenceDirectory(config: AgentConfig, isMember: boolean)
 /** The fencing watchdog of a daemon. */
 export class Fencing {
   #directory: FenceDirectory;
-  readonly #make: (directory: FenceDirectory) => FencingWatchdog;
+  readonly #createWatchdog: (directory: FenceDirectory) => FencingWatchdog;
   readonly #journal: JournalPort;
   readonly #onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
-  readonly #former: FormerWatchdogs;
-  readonly #usesKernel: boolean;
+  readonly #formerWatchdogs: FormerWatchdogs;
+  readonly #usesKernelWatchdog: boolean;
   #fence: HostFence;
   #lateFreeze: HostFacts['lateFreeze'];
   #onFacts: (() => void) | undefined;
   readonly #abort = new AbortController();
-  #trying: Promise<unknown> = Promise.resolve();
+  #runningTest: Promise<unknown> = Promise.resolve();
 
   /**
    * `supervisor` is the supervisor of the VMs on this host. `onArmed` receives the outcome of each request to arm the
@@ -64,21 +68,21 @@ export class Fencing {
     onArmed: (deadlineMs: number, outcome: FenceOutcome) => void,
     { kernelWatchdog }: AgentConfig['fence'] = { kernelWatchdog: false },
   ) {
-    this.#usesKernel = kernelWatchdog;
+    this.#usesKernelWatchdog = kernelWatchdog;
     this.#directory = directory;
     this.#journal = journal;
-    this.#make = (where) => (supervisor === 'systemd' ? new WatchdogUnit(where) : new WatchdogProcess(where));
+    this.#createWatchdog = (where) => (supervisor === 'systemd' ? new WatchdogUnit(where) : new WatchdogProcess(where));
     this.#onArmed = onArmed;
-    this.#former = new FormerWatchdogs(this.#make, journal);
-    this.#fence = this.#fenceOf(directory);
+    this.#formerWatchdogs = new FormerWatchdogs(this.#createWatchdog, journal);
+    this.#fence = this.#createFence(directory);
   }
 
-  #fenceOf(directory: FenceDirectory): HostFence {
+  #createFence(directory: FenceDirectory): HostFence {
     const journal = this.#journal;
     return new HostFence({
       directory,
-      mechanism: this.#make(directory),
-      usesKernel: this.#usesKernel,
+      mechanism: this.#createWatchdog(directory),
+      usesKernel: this.#usesKernelWatchdog,
       onArmed: this.#onArmed,
       onLate: ({ vm, lateMs }) => {
         const known = this.#lateFreeze;
@@ -89,9 +93,9 @@ export class Fencing {
         this.#onFacts?.();
       },
       onTrouble: (error) => journal.log('warn', 'fence.unread', { error: String(error) }),
-      onFired: (deadlineMs, hasHit) => {
+      onFired: (deadlineMs, hasStoppedVm) => {
         // The last deadline also expires when no fenced VM is left. That is harmless.
-        if (!hasHit) return journal.log('debug', 'fence.ranOut', { deadlineMs });
+        if (!hasStoppedVm) return journal.log('debug', 'fence.ranOut', { deadlineMs });
         const message =
           'this host could not renew its lease in time: the fencing watchdog froze its fenced microVMs, and killed those that it cannot freeze';
         journal.log('error', 'fence.fired', { deadlineMs, message });
@@ -107,7 +111,7 @@ export class Fencing {
   get facts(): Pick<HostFacts, 'lateFreeze' | 'resetSeconds'> {
     return {
       ...(this.#lateFreeze !== undefined && { lateFreeze: this.#lateFreeze }),
-      ...(this.#usesKernel && { resetSeconds: RESET_SECONDS }),
+      ...(this.#usesKernelWatchdog && { resetSeconds: RESET_SECONDS }),
     };
   }
 
@@ -122,29 +126,29 @@ export class Fencing {
   }
 
   /** Switches to the watchdog of a new membership. The previous watchdog keeps its deadline, and fires then. */
-  async turnTo(directory: FenceDirectory): Promise<void> {
+  async switchTo(directory: FenceDirectory): Promise<void> {
     // A recovered cluster keeps the watchdog that its VMs run under.
     if (directory.id === this.#directory.id) return;
     await this.#fence.close(true);
     this.#directory = directory;
-    this.#fence = this.#fenceOf(directory);
-    await this.endFormer();
+    this.#fence = this.#createFence(directory);
+    await this.endFormerWatchdogs();
   }
 
   /** Makes sure that the watchdogs of earlier memberships fire, and removes them afterwards. */
-  async endFormer(): Promise<void> {
-    await this.#former.endOthers(this.#directory);
+  async endFormerWatchdogs(): Promise<void> {
+    await this.#formerWatchdogs.endOthers(this.#directory);
   }
 
   /** Tests the watchdog, repeatedly until it works. `onTried` receives each result. */
   try(onTried: (trial: FenceTrial) => void): void {
-    this.#trying = this.#tryUntilItWorks(onTried);
+    this.#runningTest = this.#testUntilItWorks(onTried);
   }
 
-  async #tryUntilItWorks(onTried: (trial: FenceTrial) => void): Promise<void> {
+  async #testUntilItWorks(onTried: (trial: FenceTrial) => void): Promise<void> {
     const { signal } = this.#abort;
     for (let attempts = 1; !signal.aborted; attempts++) {
-      const trial = await tryFence(this.#directory, this.#make, this.#usesKernel);
+      const trial = await tryFence(this.#directory, this.#createWatchdog, this.#usesKernelWatchdog);
       this.#journal.log(trial.works ? 'info' : 'error', 'fence.tried', { ...trial });
       if (!signal.aborted) onTried(trial);
       if (trial.works) return;
@@ -158,10 +162,13 @@ export class Fencing {
    */
   async close(): Promise<void> {
     this.#abort.abort();
-    await this.#trying;
-    await this.#former.close();
-    const listed = this.#directory.hasListed();
-    const marked = listed || (await findMarkedProcess(this.#directory.id, FENCE_VARIABLE)) !== undefined;
-    await this.#fence.close(marked);
+    await this.#runningTest;
+    await this.#formerWatchdogs.close();
+    // A fenced VM may run if one is registered with the watchdog, or if a process has the watchdog's id in its
+    // environment.
+    const hasRegisteredVm = this.#directory.hasListed();
+    const mayRunFencedVm =
+      hasRegisteredVm || (await findMarkedProcess(this.#directory.id, FENCE_VARIABLE)) !== undefined;
+    await this.#fence.close(mayRunFencedVm);
   }
 }

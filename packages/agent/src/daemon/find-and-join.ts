@@ -9,13 +9,13 @@ import type { LanExit } from '../transport/lan-sockets.ts';
 import type { PeerNode } from '../transport/node.ts';
 
 /** Errors of a join that suggest that the members have moved. */
-const ELSEWHERE: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.unreachable, ERROR_CODES.identity]);
+const MOVED_ERROR_CODES: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.unreachable, ERROR_CODES.identity]);
 
 /**
  * Like `joinCluster`. An older version of n3x refuses fields that it does not know, so a second request leaves them
  * out.
  */
-const joinAnyBuild: typeof joinCluster = async (node, token, host, timeoutMs) => {
+const joinAnyVersion: typeof joinCluster = async (node, token, host, timeoutMs) => {
   try {
     return await joinCluster(node, token, host, timeoutMs);
   } catch (error) {
@@ -25,8 +25,8 @@ const joinAnyBuild: typeof joinCluster = async (node, token, host, timeoutMs) =>
 };
 
 /**
- * Like `joinCluster`. When no member is reachable, it searches the local networks of `exits` for the members' current
- * addresses, and tries those.
+ * Like `joinCluster`. When no member is reachable, it searches for the members' current addresses on the local networks
+ * of the interfaces in `exits`, and tries those.
  */
 export async function findAndJoin(
   node: PeerNode,
@@ -36,11 +36,11 @@ export async function findAndJoin(
   timeoutMs: number | undefined,
 ): Promise<JoinAccepted> {
   try {
-    return await joinAnyBuild(node, token, host, timeoutMs);
+    return await joinAnyVersion(node, token, host, timeoutMs);
   } catch (error) {
-    if (exits.length === 0 || !(error instanceof N3xError) || !ELSEWHERE.has(error.code)) throw error;
+    if (exits.length === 0 || !(error instanceof N3xError) || !MOVED_ERROR_CODES.has(error.code)) throw error;
     const addresses = await findMembers(token, node.peerId, exits);
     if (addresses.length === 0) throw error;
-    return await joinAnyBuild(node, { ...token, addresses }, host, timeoutMs);
+    return await joinAnyVersion(node, { ...token, addresses }, host, timeoutMs);
   }
 }

@@ -55,15 +55,16 @@ export async function acceptJoin(
       `the host belongs to cluster ${formerClusterId}, which is not an earlier version of cluster ${cluster.id}: leave it first with "n3xctl cluster leave"`,
     );
   }
-  const [low, high] = request.facts.commandFormats;
-  if (cluster.commandFormat < low || cluster.commandFormat > high) {
+  const [oldestFormat, newestFormat] = request.facts.commandFormats;
+  if (cluster.commandFormat < oldestFormat || cluster.commandFormat > newestFormat) {
     throw new N3xError(
       ERROR_CODES.version,
-      `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${low} to ${high}: install the cluster’s n3x version on it`,
+      `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${oldestFormat} to ${newestFormat}: install the cluster’s n3x version on it`,
     );
   }
-  const former = await provenFormerKeys(peerId, request.formerKeys ?? []);
-  const formerPeerId = former.find((key) => shell.state.hostByPeer(key) !== undefined);
+  // A host that has replaced its key may still be on record under an earlier key. It is then no additional host.
+  const provenKeys = await provenFormerKeys(peerId, request.formerKeys ?? []);
+  const formerPeerId = provenKeys.find((key) => shell.state.hostByPeer(key) !== undefined);
   if (shell.state.hostCount >= HOSTS_MAX && shell.state.hostByPeer(formerPeerId ?? peerId) === undefined) {
     const message = `the cluster has ${shell.state.hostCount} hosts, and n3x is measured only up to ${HOSTS_MAX}: remove a host, or create a second cluster`;
     throw new N3xError(ERROR_CODES.refused, message);
@@ -84,7 +85,8 @@ export async function acceptJoin(
     { requestId: `join.${randomUUID()}`, timeoutMs: JOIN_DECISION_MS, signal: new AbortController().signal },
   );
   const hostId = Number(result.values?.['hostId']);
-  // A thousand hosts would not fit into the answer, and the new one needs only the servers.
+  // Leave out the agents that get the log through a relay. A thousand hosts would not fit into the answer, and the new
+  // one needs only the servers.
   const { relayed } = topologyOf(shell.state, shell.status.confState, DEFAULT_LOOP_OPTIONS.directHosts);
   const peers = [...shell.state.hosts()]
     .filter(({ id }) => !relayed.has(id))
@@ -99,7 +101,7 @@ export function hasSuperseded(cluster: Cluster, former: string): boolean {
 
 /**
  * Creates a join token. Its text names this host first, with its current listening addresses, because its record may be
- * outdated after a move. The other servers follow.
+ * outdated after a change of address. The other servers follow.
  */
 export async function createToken(
   shell: LoopShell,
@@ -135,6 +137,7 @@ export function tokenAddresses(
   state: ClusterState,
   self: { readonly id: number; readonly addresses: readonly string[] },
 ): { address: string; peerId: string }[] {
+  // Lowest first: this host, reachable voters, other reachable hosts, the rest.
   const rank = (id: number, membership: string, reachable: boolean): number =>
     id === self.id ? 0 : membership === 'voter' && reachable ? 1 : reachable ? 2 : 3;
   const members = [...state.hosts()]
@@ -143,9 +146,9 @@ export function tokenAddresses(
     .sort((a, b) => rank(a.id, a.membership, a.reachable) - rank(b.id, b.membership, b.reachable) || a.id - b.id)
     .slice(0, MAX_TOKEN_MEMBERS)
     .map(({ id, addresses, peerId }) => ({ addresses: id === self.id ? self.addresses : addresses, peerId }));
-  const grouped = (state.cluster?.commandFormat ?? 0) >= GROUPED_TOKENS_SINCE;
-  const inTurn = Array.from({ length: MAX_TOKEN_ADDRESSES }, (_, nth) =>
+  const allowsManyAddresses = (state.cluster?.commandFormat ?? 0) >= GROUPED_TOKENS_SINCE;
+  const addressesByRound = Array.from({ length: MAX_TOKEN_ADDRESSES }, (_, nth) =>
     members.flatMap(({ addresses, peerId }) => addresses.slice(nth, nth + 1).map((address) => ({ address, peerId }))),
   );
-  return inTurn.flat().slice(0, grouped ? MAX_TOKEN_ADDRESSES : MAX_PLAIN_TOKEN_ADDRESSES);
+  return addressesByRound.flat().slice(0, allowsManyAddresses ? MAX_TOKEN_ADDRESSES : MAX_PLAIN_TOKEN_ADDRESSES);
 }

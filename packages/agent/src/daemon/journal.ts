@@ -40,8 +40,9 @@ export function createJournal(options: JournalOptions, onFatal: OnFatal): Journa
     log: (level, event, fields) => logger[level](fields, event),
     audit: (lines) => {
       if (lines.length === 0 || !logger.isLevelEnabled('info')) return;
-      const head = JSON.stringify({ level: 'info', time: new Date(), host: options.host }).slice(0, -1);
-      const before = `${head},"line":`;
+      // Build the lines by hand, so that the audit lines need no second encoding. The slice drops the closing brace.
+      const openObject = JSON.stringify({ level: 'info', time: new Date(), host: options.host }).slice(0, -1);
+      const before = `${openObject},"line":`;
       const after = ',"event":"audit"}\n';
       if (options.format === 'json') sink.write(before + lines.join(after + before) + after);
       else sink.write(lines.map((line) => prettyLine(before + line + after)).join(''));
@@ -76,6 +77,7 @@ export function prettyLine(line: string): string {
   return `${[clock, String(level).padEnd(5), String(event), ...words].join(' ')}\n`;
 }
 
+/** Quotes a value if it is empty, or has white space, a quote or `=`. */
 function quoted(text: string): string {
   return /^[^\s"=]+$/.test(text) ? text : JSON.stringify(text);
 }

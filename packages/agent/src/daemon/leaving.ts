@@ -18,11 +18,17 @@ const ASK_MS = 2_000;
  */
 const CUT_OFF_MS = 3_000;
 
-/** Another member's view of the leaving host. A member cuts the connections of all non-members. */
+/**
+ * Another member's view of the leaving host:
+ * - `gone`: the member has no record of the host.
+ * - `there`: it answers anything else.
+ * - `cut`: it closes the connection, as it does for all non-members.
+ * - `unreached`: it cannot be reached, or does not answer in time.
+ */
 type Answer = 'gone' | 'there' | 'cut' | 'unreached';
 
 /** Kinds of records that an empty cluster has. */
-const OF_EMPTY_CLUSTER: ReadonlySet<string> = new Set(['cluster', 'host', 'token', 'event', 'request']);
+const EMPTY_CLUSTER_KINDS: ReadonlySet<string> = new Set(['cluster', 'host', 'token', 'event', 'request']);
 
 /** The result of a removal. */
 interface Removal {
@@ -40,9 +46,10 @@ export async function removeHost(member: Member, name: string, options: RequestO
 /** Resolves when this host may forget its cluster. */
 export async function removeSelf(member: Member, options: RequestOptions): Promise<Removal> {
   const { leaderId, appliedIndex } = member.shell.status;
-  // It has joined but never heard from the others, so it has no part in the cluster yet.
+  // This host has joined but never heard from the others, so it has no part in the cluster yet.
   if (member.shell.state.cluster === undefined) return { changed: true, index: 0 };
-  if (leaderId === 0 && (await wasTakenOut(member))) return { changed: true, index: appliedIndex };
+  // A `leaderId` of 0 means that this host knows no leader.
+  if (leaderId === 0 && (await wasRemovedMeanwhile(member))) return { changed: true, index: appliedIndex };
   return await removeHost(member, member.membership.name, options);
 }
 
@@ -64,7 +71,7 @@ async function askToLeave(
     const isRefused = error instanceof N3xError && error.code === ERROR_CODES.refused;
     const { state, status } = shell;
     if (!isRefused || status.leaderId !== membership.hostId || state.hostCount !== 1) throw error;
-    for (const { kind } of state.objects()) if (!OF_EMPTY_CLUSTER.has(kind)) throw error;
+    for (const { kind } of state.objects()) if (!EMPTY_CLUSTER_KINDS.has(kind)) throw error;
     return { changed: true, index: status.appliedIndex, isOver: true };
   }
 }
@@ -96,10 +103,10 @@ async function waitUntilOut(member: Member, name: string, timeoutMs: number, sig
 }
 
 /**
- * Whether the others removed this host while it was unreachable. Only for a host without a leader: every reachable
- * member must cut its connections repeatedly, and none may still know it, unless most voters refuse this host.
+ * Whether the others removed this host while it was unreachable. Call it only while this host has no leader. It is true
+ * if, for {@link CUT_OFF_MS}, all reachable members cut the connection, or a majority of the voters refuse this host.
  */
-async function wasTakenOut(member: Member): Promise<boolean> {
+async function wasRemovedMeanwhile(member: Member): Promise<boolean> {
   const since = performance.now();
   for (;;) {
     // Even `gone` proves nothing here. A member that answers still accepts this host, and may merely not have its
@@ -115,8 +122,9 @@ async function wasTakenOut(member: Member): Promise<boolean> {
  * connection.
  */
 async function askAll(member: Member, name: string): Promise<Answer> {
-  // The stale state of a member that still accepts this host does not count against the voters.
+  // The voters say that this host is no member. That outweighs any member with a stale state that still accepts it.
   if (member.takenOut) return 'cut';
+  // Skip the members that have not heard of this host yet.
   const others = [...member.shell.state.hosts()].filter(
     ({ id }) => id !== member.membership.hostId && !member.unaware.has(id),
   );
@@ -124,12 +132,13 @@ async function askAll(member: Member, name: string): Promise<Answer> {
   // connection.
   const rank = ({ settings, reachable }: Host): number => Number(settings.role === 'agent') * 2 + Number(!reachable);
   const asked = others.sort((a, b) => rank(a) - rank(b)).slice(0, DEFAULT_LOOP_OPTIONS.directHosts);
-  const answers = await Promise.all(asked.map((host) => ask(member, host.id, name)));
+  const answers = await Promise.all(asked.map((host) => askMember(member, host.id, name)));
   for (const answer of ['gone', 'there', 'cut'] as const) if (answers.includes(answer)) return answer;
   return 'unreached';
 }
 
-async function ask(member: Member, hostId: number, name: string): Promise<Answer> {
+/** Asks one member, through a tunnel to its API, whether its state has the host `name`. */
+async function askMember(member: Member, hostId: number, name: string): Promise<Answer> {
   let tunnel: Duplex;
   try {
     tunnel = await member.tunnel(hostId);
@@ -138,23 +147,27 @@ async function ask(member: Member, hostId: number, name: string): Promise<Answer
   }
   return new Promise((resolve) => {
     const path = `/v1/hosts/${name}?consistency=stale`;
-    const asked = request({ createConnection: () => tunnel, path, headers: { host: 'n3x', connection: 'close' } });
+    const httpRequest = request({
+      createConnection: () => tunnel,
+      path,
+      headers: { host: 'n3x', connection: 'close' },
+    });
     // Use our own timer: `setTimeout` of a request needs a net.Socket, and a tunnel is not one.
     const timer = setTimeout(() => {
       resolve('unreached');
-      asked.destroy();
+      httpRequest.destroy();
     }, ASK_MS);
-    asked.on('response', (response) => {
+    httpRequest.on('response', (response) => {
       response.resume();
       response.on('end', () => resolve(response.statusCode === 404 ? 'gone' : 'there'));
       response.on('error', () => resolve('cut'));
     });
-    asked.on('error', () => resolve('cut'));
-    asked.on('close', () => {
+    httpRequest.on('error', () => resolve('cut'));
+    httpRequest.on('close', () => {
       clearTimeout(timer);
       tunnel.destroy();
       resolve('cut');
     });
-    asked.end();
+    httpRequest.end();
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Runs a host's loop in real time. Passes it ticks and completions, flushes it once per turn of the event loop, and
- * converts its answers into promises.
+ * Runs a host's loop (`HostLoop`, the logic of a host without I/O or clock) in real time. Passes it ticks and the
+ * results of finished work, flushes it once per turn of the event loop, and converts its answers into promises.
  */
 
 import { channel } from 'node:diagnostics_channel';
@@ -8,7 +8,7 @@ import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { RestartLeaseState } from '@n3x/core/lease/restart-lease';
 import { HostLoop, type LoopStatus } from '@n3x/core/loop/host-loop';
-import { type LoopInput, restsOnClock } from '@n3x/core/loop/input';
+import { dependsOnClock, type LoopInput } from '@n3x/core/loop/input';
 import type { LoopOptions } from '@n3x/core/loop/options';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
@@ -34,15 +34,15 @@ const ANSWER_MARGIN_MS = 250;
 const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 
 /** Tells `bin/v8-flags.mjs` of each tick under load, with its length in ms. */
-const LOAD = channel('n3xd.load');
+const LOAD_CHANNEL = channel('n3xd.load');
 
 /** Monotonic time in ms. */
 export function monotonicMs(): number {
   return Math.floor(ORIGIN_MS + performance.now());
 }
 
-type Changeable<T> = { -readonly [Field in keyof T]: T[Field] };
-type CommandInput = Changeable<Extract<LoopInput, { type: 'command' }>>;
+type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
+type CommandInput = Mutable<Extract<LoopInput, { type: 'command' }>>;
 
 interface Waiter<T> {
   readonly signal: AbortSignal;
@@ -56,30 +56,31 @@ export class LoopShell implements ClientPort {
   onInput: ((input: LoopInput) => void) | undefined;
   readonly #loop: HostLoop;
   readonly #tickMs: number;
-  readonly #leased: boolean;
+  /** Whether the leader answers reads under a lease, which makes them depend on the clock. */
+  readonly #usesLeaseReads: boolean;
   readonly #commands = new Map<number, Waiter<CommandResult & { ok: true }>>();
   readonly #reads = new Map<number, Waiter<number>>();
   /**
    * The signals that have an abort listener and have not fired. Many requests may share a signal, which gets only one
    * listener.
    */
-  readonly #watched = new WeakSet<AbortSignal>();
+  readonly #watchedSignals = new WeakSet<AbortSignal>();
   readonly #listeners = new Set<ChangeListener>();
   readonly #history: ChangeHistory;
   readonly #meter = new LoopMeter(() => performance.now());
   #nextId = 1;
   #flushScheduled = false;
-  #timer: NodeJS.Timeout | null = null;
-  #wake: NodeJS.Timeout | null = null;
+  #tickTimer: NodeJS.Timeout | null = null;
+  #wakeTimer: NodeJS.Timeout | null = null;
   #stopped = false;
-  #quorumAtMs = Number.NEGATIVE_INFINITY;
+  #lastQuorumAtMs = Number.NEGATIVE_INFINITY;
 
   /** `ports` has all ports except the client's, which is this object. */
   constructor(options: LoopOptions, ports: Omit<Ports, 'client'>, stored: StoredState) {
     this.#tickMs = options.tickMs;
-    this.#leased = options.reads === 'lease';
+    this.#usesLeaseReads = options.reads === 'lease';
     this.#history = new ChangeHistory(HISTORY_LIMIT, stored.applied.index);
-    this.#loop = new HostLoop(options, { ...this.#meter.around(ports), client: this }, stored);
+    this.#loop = new HostLoop(options, { ...this.#meter.wrapPorts(ports), client: this }, stored);
   }
 
   get state(): ClusterState {
@@ -117,20 +118,20 @@ export class LoopShell implements ClientPort {
 
   /** Time in ms since this host last knew a leader with a quorum. Infinite if it has known none since its start. */
   get withoutQuorumMs(): number {
-    return this.#loop.status.hasQuorum ? 0 : monotonicMs() - this.#quorumAtMs;
+    return this.#loop.status.hasQuorum ? 0 : monotonicMs() - this.#lastQuorumAtMs;
   }
 
   /** Starts the clock. */
   start(): void {
     this.#tick();
-    this.#timer = setInterval(() => this.#tick(), this.#tickMs);
+    this.#tickTimer = setInterval(() => this.#tick(), this.#tickMs);
   }
 
   /** Stops the clock and fails all pending requests. Nothing leaves the loop afterwards. */
   stop(): void {
     this.#stopped = true;
-    if (this.#timer !== null) clearInterval(this.#timer);
-    if (this.#wake !== null) clearTimeout(this.#wake);
+    if (this.#tickTimer !== null) clearInterval(this.#tickTimer);
+    if (this.#wakeTimer !== null) clearTimeout(this.#wakeTimer);
     const error = new N3xError(
       ERROR_CODES.unreachable,
       'this n3xd is stopping: ask another host, or try again in a moment',
@@ -146,7 +147,7 @@ export class LoopShell implements ClientPort {
   handle(input: LoopInput): void {
     if (this.#stopped) return;
     this.onInput?.(input);
-    if (restsOnClock(input, this.#leased)) this.#loop.clock(bootMs());
+    if (dependsOnClock(input, this.#usesLeaseReads)) this.#loop.clock(bootMs());
     this.#meter.input(input, this.#loop);
     this.#loop.handle(input);
     this.#flushSoon();
@@ -158,8 +159,9 @@ export class LoopShell implements ClientPort {
     setImmediate(() => {
       this.#flushScheduled = false;
       if (this.#stopped) return;
-      // Read the clock after all inputs have arrived, because a local read needs a time later than its own.
-      if (this.#leased) this.#loop.clock(bootMs());
+      // Read the clock after all inputs have arrived. A read under the lease needs a clock reading from after its
+      // arrival.
+      if (this.#usesLeaseReads) this.#loop.clock(bootMs());
       const { index } = this.#loop.state;
       const beganMs = performance.now();
       this.#loop.flush();
@@ -249,8 +251,8 @@ export class LoopShell implements ClientPort {
 
   #tick(): void {
     this.handle({ type: 'tick', nowMs: monotonicMs(), wallMs: Date.now() });
-    if (this.#loop.status.hasQuorum) this.#quorumAtMs = monotonicMs();
-    if (this.#loop.isUnderLoad) LOAD.publish(this.#tickMs);
+    if (this.#loop.status.hasQuorum) this.#lastQuorumAtMs = monotonicMs();
+    if (this.#loop.isUnderLoad) LOAD_CHANNEL.publish(this.#tickMs);
   }
 
   /**
@@ -259,9 +261,9 @@ export class LoopShell implements ClientPort {
    */
   #armWake(): void {
     const wakeMs = this.#loop.wakeMs;
-    if (wakeMs === null || this.#wake !== null) return;
-    this.#wake = setTimeout(() => {
-      this.#wake = null;
+    if (wakeMs === null || this.#wakeTimer !== null) return;
+    this.#wakeTimer = setTimeout(() => {
+      this.#wakeTimer = null;
       this.handle({ type: 'wake' });
     }, wakeMs);
   }
@@ -276,16 +278,16 @@ export class LoopShell implements ClientPort {
       );
       return;
     }
-    if (this.#watched.has(signal)) return;
+    if (this.#watchedSignals.has(signal)) return;
     if (signal.aborted) this.#cancel(signal);
     else {
-      this.#watched.add(signal);
+      this.#watchedSignals.add(signal);
       signal.addEventListener('abort', () => this.#cancel(signal), { once: true });
     }
   }
 
   #cancel(aborted: AbortSignal): void {
-    this.#watched.delete(aborted);
+    this.#watchedSignals.delete(aborted);
     for (const waiters of [this.#commands, this.#reads]) {
       for (const [id, { signal, reject }] of waiters) {
         if (signal !== aborted) continue;
@@ -297,13 +299,14 @@ export class LoopShell implements ClientPort {
   }
 }
 
+/** The monotonic time at which the loop gives up on a request. The margin takes at most half of the time limit. */
 function deadline(timeoutMs: number): number {
   return monotonicMs() + Math.max(timeoutMs / 2, timeoutMs - ANSWER_MARGIN_MS);
 }
 
 /** The error for a request without an answer. */
 function failureError(failure: ClientFailure, { isOverloaded }: LoopStatus): N3xError {
-  const after =
+  const consequence =
     failure.outcome === 'none'
       ? 'the request had no effect'
       : 'the request may still take effect: check whether it did, or send it again with the same request id';
@@ -320,5 +323,5 @@ function failureError(failure: ClientFailure, { isOverloaded }: LoopStatus): N3x
     }
   })();
   const cause = isOverloaded === true ? ', and n3xd gets too little processor time on this host' : '';
-  return new N3xError(code, `${what}${cause}; ${after}`, { details: { outcome: failure.outcome } });
+  return new N3xError(code, `${what}${cause}; ${consequence}`, { details: { outcome: failure.outcome } });
 }

@@ -1,6 +1,7 @@
 /**
- * This host as a member of a cluster: its loop, connected with transport, store and driver. It exists from `cluster
- * init` or `join` (or the start of a daemon that is already a member) until it leaves or stops.
+ * This host as a member of a cluster: its loop (the host's logic, which does no I/O), connected with the transport, the
+ * store and the drivers. It exists from `cluster init` or `join` (or the start of a daemon that is already a member)
+ * until it leaves or stops.
  */
 
 import { randomBytes, randomInt } from 'node:crypto';
@@ -74,6 +75,7 @@ export interface MemberComponents {
   readonly config: AgentConfig;
   readonly data: DataDirectory;
   readonly node: PeerNode;
+  /** The driver of the VMs. */
   readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes'>;
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the fencing watchdog. Undefined when it does not exist. */
@@ -94,7 +96,7 @@ export interface MemberComponents {
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
   onTunnel(duplex: Duplex, hostId: number): void;
-  /** Sends a request of a follow to this host's API server. */
+  /** Sends a request to this host's own API server, on behalf of a follow (which tracks a Git branch). */
   readonly sendOwnRequest: FollowContext['send'];
 }
 
@@ -107,7 +109,9 @@ export interface HostInfo {
 
 /** A running member. */
 export class Member {
+  /** The stored record of which cluster this host belongs to, and under which id and name. */
   readonly membership: ClusterMembership;
+  /** Runs the loop in real time, and takes commands and reads for it. */
   readonly shell: LoopShell;
   readonly #transport: Libp2pTransport;
   readonly #tunnels: MemberStreams;
@@ -120,16 +124,18 @@ export class Member {
   readonly #joins: JoinServer;
   readonly #rekeying: Rekeying;
   readonly #losses: LossRecorder;
-  readonly #recorder: ChangeRecorder;
+  /** Wraps the store, and writes the applied changes to the audit log. */
+  readonly #auditRecorder: ChangeRecorder;
   /** The members that last said that they have not heard of this host yet. */
   readonly unaware = new Set<number>();
-  /** Its connections to the other members. */
+  /** This member's connections to the other members. */
   readonly contacts: Contacts;
   readonly processes = new Processes();
   readonly #discovery: LanDiscovery | null;
   readonly networks: NetworkDriver;
   readonly secrets: MemberSecrets;
   readonly backups: BackupDriver;
+  /** Opens backups and snapshots, for restoring single files. */
   readonly files: FileReaders;
   readonly netboot: BootServer | undefined;
   /** What live migrations need from this member. */
@@ -151,7 +157,7 @@ export class Member {
     this.#transport = transport;
     this.contacts = contacts;
     this.netboot = components.netboot;
-    this.#recorder = components.recorder;
+    this.#auditRecorder = components.recorder;
     this.networks = new NetworkDriver({
       peerId: components.data.identity.firstPeerId ?? node.peerId,
       journal,
@@ -171,7 +177,7 @@ export class Member {
       images: volumes.snapshots,
       templates: volumes.images,
       mirrors: components.mirrors.data,
-      onFilled: () => void volumes.observe(),
+      onVolumesFilled: () => void volumes.observe(),
       onAbandoned: () => volumes.sweepAgain(),
     });
     this.files = new FileReaders({
@@ -203,8 +209,8 @@ export class Member {
         ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       },
       {
-        ...components.tracing.watch({ storage: this.#recorder, driver, volumes }),
-        audit: this.#recorder,
+        ...components.tracing.watch({ storage: this.#auditRecorder, driver, volumes }),
+        audit: this.#auditRecorder,
         transport,
         fence,
         snapshots: components.snapshots,
@@ -225,8 +231,8 @@ export class Member {
       stored,
     );
     this.shell.onInput = (input) => components.tracing.tracer?.input(input);
-    const places = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
-    this.secrets = new MemberSecrets({ ...places, hostId: membership.hostId, shell: this.shell, journal });
+    const directories = { dataDir: config.dataDir, runDir: dirname(config.api.socket) };
+    this.secrets = new MemberSecrets({ ...directories, hostId: membership.hostId, shell: this.shell, journal });
     const log = journal.log.bind(journal);
     this.#tunnels = new MemberStreams({
       protocol: TUNNEL_PROTOCOL,
@@ -251,7 +257,7 @@ export class Member {
       mayServe: (readerId, request) => this.shell.mayServe(readerId, request),
       maySendSnapshot: (readerId, id) => this.shell.maySendSnapshot(readerId, id),
       imageFor: (readerId, id) => imageFor(this.shell.state, readerId, id) && volumes.images.whole(id),
-      liveLink: (readerId, link) => driver.transfers.linkTaker(readerId, link),
+      liveLink: (readerId, link) => driver.transfers.linkHandler(readerId, link),
     });
     this.#volumeStreams = new CopyStreams({
       node,
@@ -314,7 +320,7 @@ export class Member {
           exits: () => clusterExits(config, this.#addresses),
           isMissing: () => transport.isMissingPeers,
           tokenHash: (id) => this.shell.state.table('token').get(id)?.secretHash,
-          onPlace: (peerId, addresses) => transport.heardOf(peerId, addresses),
+          onAnnouncement: (peerId, addresses) => transport.heardOf(peerId, addresses),
         });
   }
 
@@ -345,6 +351,10 @@ export class Member {
         member?.shell.handle({ type: 'peer', id, connected });
       },
       joinedLater: (id) => member === null || joinedLater(member.shell.state, id),
+      /**
+       * The member `id` does not know this host. If its state is older than this host's join, that means nothing.
+       * Otherwise it has refused this host.
+       */
       onUnknown: (id, isBehind) => {
         if (isBehind) member?.unaware.add(id);
         else {
@@ -357,14 +367,15 @@ export class Member {
         return cluster !== undefined && hasSuperseded(cluster, clusterId);
       },
       onSuperseded: (id) => {
-        if (member !== null) member.#wasSuperseded(id, journal);
+        if (member !== null) member.#markSuperseded(id, journal);
       },
     });
-    const netboot = await createBootServer(components, membership.hostId, () => made);
+    // The boot server calls its callback only after it has started, and by then the member below exists.
+    const netboot = await createBootServer(components, membership.hostId, () => newMember);
     // From here to the start of the loop, nothing may wait for I/O: messages would arrive too early.
     await transport.start();
-    const made: Member = new Member({ ...components, recorder, netboot }, membership, stored, transport, contacts);
-    member = made;
+    const newMember: Member = new Member({ ...components, recorder, netboot }, membership, stored, transport, contacts);
+    member = newMember;
     await netboot?.start();
     await member.#tunnels.start();
     await member.#volumeStreams.start();
@@ -391,8 +402,8 @@ export class Member {
   /** Reports this host to the cluster, and its addresses to each reachable member. */
   tell(info: HostInfo): void {
     // Leave out the cluster's virtual IP, because it may soon move to another host.
-    const shared = `/${this.shell.state.cluster?.settings.address}/`;
-    const addresses = info.addresses.filter((one) => !one.includes(shared));
+    const virtualIpPart = `/${this.shell.state.cluster?.settings.address}/`;
+    const addresses = info.addresses.filter((one) => !one.includes(virtualIpPart));
     this.shell.handle({ type: 'hostInfo', ...info, addresses });
     this.#addresses = addresses;
     this.#transport.announce(addresses);
@@ -415,7 +426,8 @@ export class Member {
     return this.#superseded;
   }
 
-  #wasSuperseded(id: number, journal: Journal): void {
+  /** Records that the member `id` has said that the cluster was recovered without this host. */
+  #markSuperseded(id: number, journal: Journal): void {
     if (this.#superseded) return;
     this.#superseded = true;
     this.shell.handle({ type: 'excluded' });
@@ -426,7 +438,7 @@ export class Member {
     });
   }
 
-  /** Passes completions of the store to the loop. */
+  /** Tells the loop which of its writes the store has finished. */
   stored(stored: readonly Stored[]): void {
     for (const { token, outcome } of stored) this.shell.handle({ type: 'stored', token, outcome });
   }
@@ -448,6 +460,7 @@ export class Member {
     }
     const { restartLease } = this.shell;
     if (restartLease === 'held') journal.log('info', 'restart.leaseHeld', { seconds: this.#restartSeconds() });
+    // `yielding`: this host was still trying to pass its vote to another host.
     else if (restartLease === 'yielding') {
       journal.log('warn', 'restart.voteKept', {
         message: 'no other host took over as voter: there is no quorum until this host is back',
@@ -478,6 +491,8 @@ export class Member {
     return peersFor(this.shell.state, this.membership.hostId, vm, path).map(({ host: { id, name }, pin }) => ({
       name,
       open: () => this.#storeStreams.open(id),
+      // A `pin` (a locked flake reference) means that the host is not trusted. It may send only a source with that
+      // hash.
       ...(pin && { narHash: narHashOf(pin) ?? '' }),
     }));
   }
@@ -513,7 +528,7 @@ export class Member {
     await this.backups.stop();
     await this.files.stop();
     await this.#rekeying.stop();
-    await this.#recorder.close(this.shell.state.index);
+    await this.#auditRecorder.close(this.shell.state.index);
     await this.secrets.stop();
     await this.networks.close();
     this.#discovery?.stop();

@@ -4,7 +4,7 @@ import type { RemoteApi } from '../api/remote/remote-api.ts';
 import type { Pace } from '../base/pace.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { Exporter, type Scraped } from '../observe/metrics/exporter.ts';
+import { Exporter, type ScrapedHost } from '../observe/metrics/exporter.ts';
 import { MetricsOutlets } from '../observe/metrics/outlets.ts';
 import { type DataDirectory, databasePathOf } from '../store/data-directory.ts';
 import type { BackendDaemon } from './backend.ts';
@@ -12,7 +12,7 @@ import type { BackendDaemon } from './backend.ts';
 interface MeasuredDaemon extends Pick<BackendDaemon, 'member' | 'journal' | 'driver' | 'tracing'> {
   readonly config: AgentConfig;
   readonly remote: RemoteApi;
-  readonly space: Scraped['space'];
+  readonly space: ScrapedHost['space'];
 }
 
 export interface DaemonMetrics {
@@ -24,13 +24,13 @@ export interface DaemonMetrics {
  * Creates the metrics of a daemon. They do no work until they are requested, or an outlet (a port or a text file) is
  * configured.
  */
-export function metricsOf(
+export function createDaemonMetrics(
   daemon: MeasuredDaemon,
   data: DataDirectory,
   pace: Pace,
   facts: () => HostFacts,
 ): DaemonMetrics {
-  const scraped = (): Scraped => {
+  const readMetricSources = (): ScrapedHost => {
     const { config, member, driver } = daemon;
     return {
       name: config.name,
@@ -46,7 +46,7 @@ export function metricsOf(
       usage: config.metrics.vmUsage ? driver.usage : undefined,
     };
   };
-  const exporter = new Exporter(scraped, daemon.journal);
+  const exporter = new Exporter(readMetricSources, daemon.journal);
   const outlets = new MetricsOutlets(exporter, {
     journal: daemon.journal,
     hasName: (name) => daemon.remote.hasName(name),

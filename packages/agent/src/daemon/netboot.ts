@@ -11,7 +11,7 @@ import type { Journal } from './journal.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for a command. A booting machine waits for it. */
-const COMMAND_MS = 8_000;
+const COMMAND_TIMEOUT_MS = 8_000;
 
 /**
  * Creates the boot server, or returns undefined if the configuration has none. `member` is first called after the
@@ -36,7 +36,7 @@ export async function createBootServer(
     command: (command) =>
       member().shell.command(command, {
         requestId: `netboot.${randomUUID()}`,
-        timeoutMs: COMMAND_MS,
+        timeoutMs: COMMAND_TIMEOUT_MS,
         signal: new AbortController().signal,
       }),
     deliver: (input) => member().shell.handle(input),

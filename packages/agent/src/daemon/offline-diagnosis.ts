@@ -1,7 +1,7 @@
 /** `n3xd doctor`: examines this host without its daemon. n3xctl runs it when no daemon answers. */
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { examinationText, isBad } from '@n3x/core/api/doctor-text';
+import { examinationText, hasBadFinding } from '@n3x/core/api/doctor-text';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { exec } from '../base/exec.ts';
@@ -11,11 +11,14 @@ import { examinationOf, runChecks } from '../observe/doctor/examine.ts';
 import { collectPart } from '../observe/support/collect.ts';
 import { readIdentity } from '../store/identity.ts';
 
-/** The flags of the verb. */
+/** The flags of `n3xd doctor`. */
 export interface DoctorFlags {
+  /** Path of the configuration file. */
   readonly config: string;
+  /** A join token, to check whether this host could join. `-` reads it from standard input. */
   readonly token?: string;
   readonly json?: true;
+  /** Prints this host's part of a support bundle as JSON, instead of the findings. */
   readonly support?: true;
 }
 
@@ -39,6 +42,6 @@ export async function diagnose(flags: DoctorFlags): Promise<{ output: string; co
   const found = await examination;
   return {
     output: flags.json === true ? `${JSON.stringify(found, null, 2)}\n` : examinationText(found),
-    code: isBad(found) ? 1 : 0,
+    code: hasBadFinding(found) ? 1 : 0,
   };
 }

@@ -1,32 +1,32 @@
 /** Tracks which VMs of this host have a process, and since when the others have had none. */
 import type { ObservedVm } from '@n3x/core/ports/driver';
 
-/** The processes during one run of n3xd. */
+/** The state of the VMs' processes, as observed since n3xd started. */
 export class Processes {
   /** Times of the first check that found no process, by VM. Null until the first check. */
-  #ended: ReadonlyMap<string, number> | null = null;
+  #endedAtMs: ReadonlyMap<string, number> | null = null;
   #running: ReadonlySet<string> = new Set();
   /** Times of the first check that found the process frozen, by VM. */
-  #frozen: ReadonlyMap<string, number> = new Map();
+  #frozenAtMs: ReadonlyMap<string, number> = new Map();
 
   /** Records the VMs that the driver has found on this host. */
   observed(vms: readonly ObservedVm[]): void {
     const nowMs = Date.now();
     const ended = vms.filter((vm) => vm.process === undefined);
-    this.#ended = new Map(ended.map(({ name }) => [name, this.#ended?.get(name) ?? nowMs]));
+    this.#endedAtMs = new Map(ended.map(({ name }) => [name, this.#endedAtMs?.get(name) ?? nowMs]));
     this.#running = new Set(vms.flatMap(({ name, process }) => (process === undefined ? [] : [name])));
     const frozen = vms.filter((vm) => vm.frozen === true);
-    this.#frozen = new Map(frozen.map(({ name }) => [name, this.#frozen.get(name) ?? nowMs]));
+    this.#frozenAtMs = new Map(frozen.map(({ name }) => [name, this.#frozenAtMs.get(name) ?? nowMs]));
   }
 
   /** Since when the process of a VM has been frozen, by the wall clock. Null unless it is. */
   frozenSinceMs(vm: string): number | null {
-    return this.#frozen.get(vm) ?? null;
+    return this.#frozenAtMs.get(vm) ?? null;
   }
 
   /** Since when a VM has had no process, by the wall clock. Null while it has one, and until the first check. */
   endedSinceMs(vm: string): number | null {
-    if (this.#ended === null || this.#running.has(vm)) return null;
-    return this.#ended.get(vm) ?? Date.now();
+    if (this.#endedAtMs === null || this.#running.has(vm)) return null;
+    return this.#endedAtMs.get(vm) ?? Date.now();
   }
 }

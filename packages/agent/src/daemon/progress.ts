@@ -5,7 +5,7 @@
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
-import { wantsHosts } from '@n3x/core/machine/network/hosts';
+import { needsHostUpdate } from '@n3x/core/machine/network/hosts';
 import { canOpen, isLocked } from '@n3x/core/machine/secret/readers';
 import { isForHost } from '@n3x/core/model/secret/secret';
 import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
@@ -18,16 +18,21 @@ function unfinished(work: string, problem = ''): HostProgress {
   return problem === '' ? { state: 'working', message: work } : { state: 'failed', message: problem };
 }
 
-async function ofNetworks({ shell, membership, networks }: Member, names: readonly string[]): Promise<HostProgress> {
+/** Progress with setting up the named networks on this host. */
+async function networkProgress(
+  { shell, membership, networks }: Member,
+  names: readonly string[],
+): Promise<HostProgress> {
   const { state } = shell;
-  const all = names.flatMap((name) => state.table('network').get(name) ?? []);
-  if (all.some((network) => wantsHosts(state, network)))
+  const namedNetworks = names.flatMap((name) => state.table('network').get(name) ?? []);
+  if (namedNetworks.some((network) => needsHostUpdate(state, network)))
     return unfinished('it is waiting for the addresses of the hosts');
   const problem = await networks.outcome(hostNetworks(state, membership.hostId), names);
   return problem === '' ? DONE : unfinished('it is updating its interfaces and firewall rules', problem);
 }
 
-async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
+/** Progress with the file of a secret: writing it if the secret is for this host, and otherwise removing it. */
+async function secretProgress({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
   const { driver } = await secrets.keyring();
   const { state } = shell;
   const secret = state.table('secret').get(name);
@@ -43,18 +48,25 @@ async function ofSecret({ shell, membership, secrets }: Member, name: string): P
   );
 }
 
-async function ofSnapshot({ shell, membership }: Member, driver: SnapshotDriver, id: string): Promise<HostProgress> {
+/** Progress with deleting a snapshot's images from this host. */
+async function snapshotDeletionProgress(
+  { shell, membership }: Member,
+  driver: SnapshotDriver,
+  id: string,
+): Promise<HostProgress> {
   if (shell.state.table('snapshot').get(id) !== undefined) return unfinished('the snapshot is not deleted');
+  // Images carry a mark that says who created them. Only those with one of this host's marks count.
   const marks = ownMarks(shell.state, membership.hostId);
   const problem = await driver.remains(id, (mark) => marks !== undefined && isOwnMark(marks, mark));
   return problem === undefined ? DONE : unfinished('it is deleting the images', problem);
 }
 
-function ofJob({ shell, backups }: Member, name: string): HostProgress {
+/** Progress with ending a backup or restore job, including the deletion of a VM that the job has created. */
+function backupJobProgress({ shell, backups }: Member, name: string): HostProgress {
   if (backups.isRunning(name)) return unfinished('it is still working on the job');
-  const made = shell.state.table('backup').get(name)?.creates;
-  const vm = made && shell.state.vm(made.name);
-  return vm?.deleting === true && vm.uid === made?.uid ? unfinished(`it is deleting VM ${vm.name}`) : DONE;
+  const createdVm = shell.state.table('backup').get(name)?.creates;
+  const vm = createdVm && shell.state.vm(createdVm.name);
+  return vm?.deleting === true && vm.uid === createdVm?.uid ? unfinished(`it is deleting VM ${vm.name}`) : DONE;
 }
 
 /** Returns this host's progress with one object. Call it after a read barrier. */
@@ -65,17 +77,17 @@ export async function progressOf(
 ): Promise<HostProgress> {
   switch (kind) {
     case 'network':
-      return await ofNetworks(member, [object]);
+      return await networkProgress(member, [object]);
     case 'vm':
-      return await ofNetworks(
+      return await networkProgress(
         member,
         member.shell.state.vm(object)?.allocation.addresses?.map((one) => one.network) ?? [],
       );
     case 'secret':
-      return await ofSecret(member, object);
+      return await secretProgress(member, object);
     case 'snapshot':
-      return await ofSnapshot(member, snapshots, object);
+      return await snapshotDeletionProgress(member, snapshots, object);
     case 'backup':
-      return ofJob(member, object);
+      return backupJobProgress(member, object);
   }
 }

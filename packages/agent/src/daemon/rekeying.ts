@@ -1,6 +1,7 @@
 /**
- * Replaces this host's keys when the cluster asks for it. Each step follows from the host's record and from its data
- * directory, so n3xd may end at any moment, and the next one continues.
+ * Replaces this host's keys when the cluster asks for it. The peer key, which identifies the host to the others, is
+ * replaced last. Each step follows from the host's record and from its data directory, so n3xd may end at any moment,
+ * and the next one continues.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -18,9 +19,9 @@ import { createSuccessor } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for each answer of the cluster. */
-const CLUSTER_MS = 10_000;
+const CLUSTER_TIMEOUT_MS = 10_000;
 /** First and longest pause in ms after a failure. */
-const RETRY: BackoffLimits = [500, 30_000];
+const RETRY_BACKOFF: BackoffLimits = [500, 30_000];
 
 interface Limits {
   readonly timeoutMs: number;
@@ -42,9 +43,9 @@ export interface RekeyingParts {
 /** Handles the cluster's requests for new keys. */
 export class Rekeying {
   readonly #parts: RekeyingParts;
-  readonly #end = new AbortController();
+  readonly #shutdown = new AbortController();
   #running: Promise<void> | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retryTimer: NodeJS.Timeout | undefined;
   #failures = 0;
 
   constructor(parts: RekeyingParts) {
@@ -52,51 +53,53 @@ export class Rekeying {
   }
 
   start(): void {
-    this.#parts.shell.subscribe({ changed: () => this.#check(), reset: () => this.#check() });
-    this.#check();
+    this.#parts.shell.subscribe({ changed: () => this.#startStepIfDue(), reset: () => this.#startStepIfDue() });
+    this.#startStepIfDue();
   }
 
   /** Waits for the current step. */
   async stop(): Promise<void> {
-    this.#end.abort();
-    clearTimeout(this.#retry);
+    this.#shutdown.abort();
+    clearTimeout(this.#retryTimer);
     await this.#running;
   }
 
   /** Returns the host's record if it asks for new keys, or still has the previous peer key. */
-  #due(): Host | undefined {
+  #hostIfRekeyDue(): Host | undefined {
     const { shell, hostId, data } = this.#parts;
     const host = shell.state.host(hostId);
     if (host === undefined || host.removed !== undefined) return undefined;
     return host.rekeyIndex !== undefined || host.peerId !== data.identity.peerId ? host : undefined;
   }
 
-  #check(): void {
-    const isBusy = this.#running !== undefined || this.#retry !== undefined;
-    if (isBusy || this.#end.signal.aborted || this.#due() === undefined) return;
-    this.#running = this.#step({ timeoutMs: CLUSTER_MS, signal: AbortSignal.any([this.#end.signal]) })
-      .catch((error: unknown) => this.#failed(error))
+  /** Starts the next step if one is due, unless a step is running or waits for its retry. */
+  #startStepIfDue(): void {
+    const isBusy = this.#running !== undefined || this.#retryTimer !== undefined;
+    if (isBusy || this.#shutdown.signal.aborted || this.#hostIfRekeyDue() === undefined) return;
+    this.#running = this.#step({ timeoutMs: CLUSTER_TIMEOUT_MS, signal: AbortSignal.any([this.#shutdown.signal]) })
+      .catch((error: unknown) => this.#scheduleRetry(error))
       .finally(() => {
         this.#running = undefined;
-        this.#check();
+        this.#startStepIfDue();
       });
   }
 
-  #failed(error: unknown): void {
-    if (this.#end.signal.aborted) return;
+  #scheduleRetry(error: unknown): void {
+    if (this.#shutdown.signal.aborted) return;
     this.#parts.journal.log('warn', 'rekey.delayed', { message: describeError(error) });
-    const delayMs = backoffDelay(++this.#failures, RETRY);
-    this.#retry = setTimeout(() => {
-      this.#retry = undefined;
-      this.#check();
+    const delayMs = backoffDelay(++this.#failures, RETRY_BACKOFF);
+    this.#retryTimer = setTimeout(() => {
+      this.#retryTimer = undefined;
+      this.#startStepIfDue();
     }, delayMs);
   }
 
+  /** Replaces the keys on this host. If that is done already, it reports the new peer key to the cluster. */
   async #step(limits: Limits): Promise<void> {
     const { shell, hostId, data, journal } = this.#parts;
     // After a start, the state may be older than the last change of keys.
     await shell.readBarrier(limits);
-    const from = this.#due()?.peerId;
+    const from = this.#hostIfRekeyDue()?.peerId;
     if (from === undefined) return;
     if (from === data.identity.peerId) {
       await this.#replaceTlsKey();
@@ -112,8 +115,8 @@ export class Rekeying {
   }
 
   /**
-   * Rotates the TLS key once per request, which the stored hash of the former keys ensures. Clients know only one key
-   * in advance, so a second rotation would lock them out.
+   * Rotates the TLS key once per request. It first stores the hash of the key file, and rotates only while the file
+   * still has that hash. Clients know only one key in advance, so a second rotation would lock them out.
    */
   async #replaceTlsKey(): Promise<void> {
     const { data } = this.#parts;
@@ -128,7 +131,9 @@ export class Rekeying {
     if (data.identity.formerTls === hash) await this.#parts.rotateTls();
   }
 
-  /** Replaces the peer key. The new key and its proof are on the disk before anybody sees them. */
+  /**
+   * Replaces the peer key. The new key, and the old key's signature for it, are on the disk before anybody sees them.
+   */
   async #replacePeerKey(): Promise<void> {
     const { data, node, journal } = this.#parts;
     const { peerId, formerKeys, firstPeerId = peerId } = data.identity;

@@ -21,12 +21,14 @@ const READ_SHARE = 0.8;
  */
 export function repeatedRestore(state: ClusterState | undefined, request: ClusterRestoreRequest): ClusterRestoreView {
   const cluster = state?.cluster;
-  const last = cluster?.recoveries?.at(-1);
-  const target = state?.table('backuptarget').get(last?.target);
+  const lastRecovery = cluster?.recoveries?.at(-1);
+  const target = state?.table('backuptarget').get(lastRecovery?.target);
   const { from, cluster: asked = cluster?.name ?? '' } = request;
-  const isMeant = asked === cluster?.name || last?.fromClusterId.startsWith(asked) === true;
-  if (cluster !== undefined && target?.settings.repository === from.repository && isMeant) {
-    if (last?.state?.startsWith(request.state ?? ''))
+  // The request may name the cluster by its name, or by the start of its id before the restore.
+  const namesThisCluster = asked === cluster?.name || lastRecovery?.fromClusterId.startsWith(asked) === true;
+  if (cluster !== undefined && target?.settings.repository === from.repository && namesThisCluster) {
+    // `state` is the id of a cluster backup in the repository. The request may give a prefix of it, or none.
+    if (lastRecovery?.state?.startsWith(request.state ?? ''))
       return { clusterName: cluster.name, target: target.name, notes: [] };
     const message =
       'this host has restored another state: to begin again, delete its VMs, stop n3xd, run `n3xd recover forget`, and start n3xd';
@@ -39,7 +41,7 @@ export function repeatedRestore(state: ClusterState | undefined, request: Cluste
 }
 
 /** Plans the restore within the time limit of its request. Rejects with `N3xError`. */
-export async function planWithin(
+export async function planRestoreInTime(
   host: Pick<RestoringHost, 'host' | 'identity'> & { readonly config: AgentConfig; readonly journal: JournalPort },
   request: ClusterRestoreRequest,
   { timeoutMs, signal }: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
@@ -47,11 +49,11 @@ export async function planWithin(
   const { config, journal } = host;
   const restic = resticHost(config.name, resticDirectory(config.dataDir), journal);
   const hasData = (await findLeftover(config)) !== undefined;
-  const late = AbortSignal.timeout(Math.ceil(timeoutMs * READ_SHARE));
+  const readTimeout = AbortSignal.timeout(Math.ceil(timeoutMs * READ_SHARE));
   try {
-    return await planRestore({ ...host, restic, hasData }, request, AbortSignal.any([signal, late]));
+    return await planRestore({ ...host, restic, hasData }, request, AbortSignal.any([signal, readTimeout]));
   } catch (cause) {
-    if (cause instanceof N3xError || !(late.aborted || signal.aborted)) throw cause;
+    if (cause instanceof N3xError || !(readTimeout.aborted || signal.aborted)) throw cause;
     const message = `nothing was changed: ${request.from.repository} has not answered in time. Check its server, or give a longer --timeout`;
     throw new N3xError('N3X_DRIVER', message, { cause });
   }

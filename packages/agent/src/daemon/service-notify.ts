@@ -5,7 +5,7 @@
 import { childEnvironment, type Exec, exec } from '../base/exec.ts';
 import type { Journal } from './journal.ts';
 
-/** Simple states. */
+/** The states that n3xd reports, in the syntax of sd_notify(3). */
 export type ServiceState = 'READY=1' | 'STOPPING=1' | 'RELOADING=1' | 'WATCHDOG=1';
 
 /** How much more time each request gives during a long start or stop, and the interval between requests, in ms. */
@@ -17,7 +17,7 @@ const EXTEND_EVERY_MS = 15_000;
  */
 const CALL_TIMEOUT_MS = 60_000;
 
-/** The notification socket and the manager's settings. Tests may replace them. */
+/** What a notification needs. Tests may replace `exec`, and the `environment` in which systemd passes its settings. */
 export interface ServiceManager {
   readonly journal: Pick<Journal, 'log'>;
   readonly exec?: Exec;
@@ -34,8 +34,8 @@ export async function notifyService(state: ServiceState, manager: ServiceManager
 
 /** Repeatedly asks for more time during a long start or stop, until the returned function is called. */
 export function keepExtendingTimeout(manager: ServiceManager): () => void {
-  const ask = () => void sendNotification([`EXTEND_TIMEOUT_USEC=${EXTENSION_MS * 1000}`], manager);
-  const timer = setInterval(ask, EXTEND_EVERY_MS).unref();
+  const requestMoreTime = () => void sendNotification([`EXTEND_TIMEOUT_USEC=${EXTENSION_MS * 1000}`], manager);
+  const timer = setInterval(requestMoreTime, EXTEND_EVERY_MS).unref();
   return () => clearInterval(timer);
 }
 
@@ -54,14 +54,14 @@ export function serveWatchdog(manager: ServiceManager): () => void {
   return () => clearInterval(timer);
 }
 
-async function sendNotification(words: readonly string[], manager: ServiceManager): Promise<void> {
+async function sendNotification(assignments: readonly string[], manager: ServiceManager): Promise<void> {
   const socket = (manager.environment ?? process.env)['NOTIFY_SOCKET'];
   if (socket === undefined) return;
   // Other programs do not inherit the socket, but this one must report on behalf of the daemon.
   const env = childEnvironment({ NOTIFY_SOCKET: socket });
-  const result = await (manager.exec ?? exec)(['systemd-notify', ...words], { env, timeoutMs: CALL_TIMEOUT_MS });
+  const result = await (manager.exec ?? exec)(['systemd-notify', ...assignments], { env, timeoutMs: CALL_TIMEOUT_MS });
   if (result.code === 0) return;
-  const late = result.timedOut ? `systemd-notify did not end within ${CALL_TIMEOUT_MS / 1000} s` : undefined;
-  const message = result.spawnError ?? late ?? result.stderr.trim();
-  manager.journal.log('warn', 'daemon.notifyFailed', { state: words[0], message });
+  const timeoutMessage = result.timedOut ? `systemd-notify did not end within ${CALL_TIMEOUT_MS / 1000} s` : undefined;
+  const message = result.spawnError ?? timeoutMessage ?? result.stderr.trim();
+  manager.journal.log('warn', 'daemon.notifyFailed', { state: assignments[0], message });
 }

@@ -5,10 +5,11 @@ import type { HostSystems } from '../api/calls/backend.ts';
 import { DriverFailure } from '../base/failure.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 
-/** The systems of the host with this name. */
+/** Returns the API's view of this host's NixOS systems. `name` is the host's name, for error messages. */
 export function hostSystems(driver: SystemDriver, name: string): HostSystems {
   const { inspection } = driver;
-  const ask = async <T>(question: () => Promise<T>): Promise<T> => {
+  // Runs a query of the driver, and turns its failures into API errors. Refuses if n3xd cannot change the system.
+  const runQuery = async <T>(question: () => Promise<T>): Promise<T> => {
     if (!driver.canChange) {
       throw new N3xError(ERROR_CODES.refused, `host ${name} does not run NixOS, or n3xd cannot change its system`);
     }
@@ -24,8 +25,8 @@ export function hostSystems(driver: SystemDriver, name: string): HostSystems {
   return {
     log: ({ createdIndex, createdAtMs, built, ...options }) =>
       Readable.from(driver.readLog({ createdIndex, createdAtMs, built }, options)),
-    generations: () => ask(() => inspection.generations()),
-    compare: (what, signal) => ask(() => inspection.compare(what, signal)),
-    facts: (flake, signal) => ask(() => inspection.facts(flake, signal)),
+    generations: () => runQuery(() => inspection.generations()),
+    compare: (what, signal) => runQuery(() => inspection.compare(what, signal)),
+    facts: (flake, signal) => runQuery(() => inspection.facts(flake, signal)),
   };
 }

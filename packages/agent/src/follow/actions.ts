@@ -1,11 +1,14 @@
-/** Performs the actions of a follow: fetches its branch, plans a commit, and sends the rollout and apply requests. */
+/**
+ * Performs the actions of a follow, which keeps the cluster at the newest commit of a Git branch. It fetches the
+ * branch, plans a commit, and sends the rollout and apply requests.
+ */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { guestsBefore, planCommit } from '@n3x/core/collection/commit-plan';
 import { applyRequest, rolloutRequest } from '@n3x/core/collection/follow-requests';
 import { clusterPins } from '@n3x/core/model/cluster/sources';
-import { pinned } from '@n3x/core/model/follow/branch';
-import { type Changing, type CommitPlan, type Follow, nextStepOf } from '@n3x/core/model/follow/follow';
+import { commitRef } from '@n3x/core/model/follow/branch';
+import { type CommitPlan, type DeployingFollow, type Follow, nextStepOf } from '@n3x/core/model/follow/follow';
 import type { FollowAction, FollowOutcome } from '@n3x/core/ports/follow';
 import { mkdir } from '../base/disk.ts';
 import { slicedQueue } from '../base/sliced-queue.ts';
@@ -14,6 +17,7 @@ import { findNixUser } from '../nix/nix-user.ts';
 import type { FollowContext } from './context.ts';
 import { fetchHead } from './git-branch.ts';
 
+/** Runs long computations in slices, so that they do not block the daemon. */
 const inSlices = slicedQueue();
 
 async function fetchBranch({ nix, dataDir, name: host }: FollowContext, follow: Follow, signal: AbortSignal) {
@@ -41,21 +45,28 @@ async function dryRunPlan(
 }
 
 /** Evaluates the flake at `commit`, and returns the plan of its changes after a dry run. */
-async function plan(context: FollowContext, follow: Follow, commit: string, signal: AbortSignal): Promise<CommitPlan> {
+async function evaluateAndPlan(
+  context: FollowContext,
+  follow: Follow,
+  commit: string,
+  signal: AbortSignal,
+): Promise<CommitPlan> {
   const state = context.state();
+  // The cluster's own versions of nixpkgs and microvm.nix replace this host's.
   const sources = clusterPins(state.cluster?.sources).map(({ role, ref, locked }) => [role, locked ?? ref]);
   const images = [...state.table('image').all()].flatMap(({ name, content }) =>
     content ? [[name, content.bytes]] : [],
   );
   await mkdir(context.stateDir, { recursive: true });
-  // The commits that guests are built from may be gone from a rewritten history.
+  // Pass in the existing guests, which are built from earlier commits. Skip that for a commit that a user has accepted,
+  // because a rewritten history may have lost those commits.
   const existing = follow.accepted === commit ? [] : guestsBefore(state, follow);
   const content = await readFlake({
     nix: { ...context.nix(), ...context.sources, ...Object.fromEntries(sources) },
-    // After a restart, n3xd kills leftover programs that work below the state directory.
+    // Work in the state directory, because after a restart n3xd kills leftover programs that work there.
     directory: `${context.stateDir}/.`,
     imageBytes: Object.fromEntries(images),
-    flake: pinned(follow.settings.flake, commit),
+    flake: commitRef(follow.settings.flake, commit),
     existing,
     timeoutMs: follow.settings.stepSeconds * 1000,
     signal,
@@ -66,7 +77,12 @@ async function plan(context: FollowContext, follow: Follow, commit: string, sign
 }
 
 /** Sends the request for the next apply step, or else creates the rollout. Returns whether anything changed. */
-async function request(context: FollowContext, type: 'rollout' | 'apply', follow: Changing, signal: AbortSignal) {
+async function sendRequest(
+  context: FollowContext,
+  type: 'rollout' | 'apply',
+  follow: DeployingFollow,
+  signal: AbortSignal,
+) {
   const { change } = follow;
   const common = { follow, commit: change.commit, isDryRun: false };
   const step = type === 'apply' ? nextStepOf(change) : undefined;
@@ -79,7 +95,7 @@ async function request(context: FollowContext, type: 'rollout' | 'apply', follow
   return await context.send({ ...common, operation: 'applyCollection', name: step.collection, body }, signal);
 }
 
-/** Rejects with an `N3xError`, a `DriverFailure` or a system error. */
+/** Performs one action of a follow. Rejects with an `N3xError`, a `DriverFailure` or a system error. */
 export async function performAction(
   context: FollowContext,
   action: FollowAction,
@@ -87,6 +103,6 @@ export async function performAction(
 ): Promise<FollowOutcome> {
   if (action.type === 'fetch') return { type: 'fetched', head: await fetchBranch(context, action.follow, signal) };
   if (action.type === 'plan')
-    return { type: 'planned', plan: await plan(context, action.follow, action.commit, signal) };
-  return { type: 'requested', changed: await request(context, action.type, action.follow, signal) };
+    return { type: 'planned', plan: await evaluateAndPlan(context, action.follow, action.commit, signal) };
+  return { type: 'requested', changed: await sendRequest(context, action.type, action.follow, signal) };
 }

@@ -7,10 +7,10 @@ import type { FollowAction, FollowOutcome, FollowPort } from '@n3x/core/ports/fo
 import { failedOutcome } from '../base/failure.ts';
 import type { FollowContext } from './context.ts';
 
-/** Time in ms for a request, or for the dry runs of a plan, beyond the follow's own limit. */
-const SPARE_MS = 1_800_000;
+/** Extra time in ms that an action gets beyond the follow's own limit, for a request or for the dry runs of a plan. */
+const EXTRA_TIME_MS = 1_800_000;
 
-function outcomeOf(error: unknown): FollowOutcome {
+function outcomeOfError(error: unknown): FollowOutcome {
   if (error instanceof N3xError) return { type: 'refused', error: error.toBody() };
   const failed = failedOutcome(error);
   return failed.ok
@@ -36,8 +36,8 @@ export class FollowDriver implements FollowPort {
     const { name } = action.follow;
     const controller = new AbortController();
     this.#running.set(token, controller);
-    const before = action.type === 'fetch' ? this.#fetches.get(name) : undefined;
-    const work = this.#run(token, action, controller.signal, before).finally(() => {
+    const previousFetch = action.type === 'fetch' ? this.#fetches.get(name) : undefined;
+    const work = this.#run(token, action, controller.signal, previousFetch).finally(() => {
       this.#work.delete(work);
       if (this.#fetches.get(name) === work) this.#fetches.delete(name);
     });
@@ -60,16 +60,16 @@ export class FollowDriver implements FollowPort {
     token: number,
     action: FollowAction,
     cancelled: AbortSignal,
-    before: Promise<void> | undefined,
+    previousFetch: Promise<void> | undefined,
   ): Promise<void> {
     let outcome: FollowOutcome;
     try {
-      await before;
+      await previousFetch;
       const { performAction } = await import('./actions.ts');
-      const limit = AbortSignal.timeout(action.follow.settings.stepSeconds * 1000 + SPARE_MS);
-      outcome = await performAction(this.#context, action, AbortSignal.any([cancelled, limit]));
+      const timeout = AbortSignal.timeout(action.follow.settings.stepSeconds * 1000 + EXTRA_TIME_MS);
+      outcome = await performAction(this.#context, action, AbortSignal.any([cancelled, timeout]));
     } catch (error) {
-      outcome = outcomeOf(error);
+      outcome = outcomeOfError(error);
     }
     if (this.#running.delete(token)) this.#onDone(token, outcome);
   }

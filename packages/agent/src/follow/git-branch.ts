@@ -13,15 +13,15 @@ import { DriverFailure } from '../base/failure.ts';
 import { type NixUser, userEnvironment } from '../nix/nix-user.ts';
 
 /** Time limit in ms for one call of Git. The first fetch has the whole history. */
-const GIT_MS = 600_000;
+const GIT_TIMEOUT_MS = 600_000;
 /** Time limit in ms for asking the server for the head. */
-const ASK_MS = 60_000;
+const LS_REMOTE_TIMEOUT_MS = 60_000;
 /** The exit code of `git ls-remote --exit-code` when the server has no such branch. */
 const NO_SUCH_REF = 2;
 const COPY_REF = 'refs/heads/followed';
 
 /** Where and as whom Git runs. */
-export interface GitPlace {
+export interface GitContext {
   /** A bare repository. It is only a cache, and is made anew if it is damaged. */
   readonly directory: string;
   readonly user: NixUser | undefined;
@@ -49,16 +49,16 @@ function causeOf({ spawnError, timedOut, stderr }: RunResult, program: string): 
 }
 
 class Git {
-  readonly #place: GitPlace;
+  readonly #context: GitContext;
   readonly #signal: AbortSignal;
 
-  constructor(place: GitPlace, signal: AbortSignal) {
-    this.#place = place;
+  constructor(context: GitContext, signal: AbortSignal) {
+    this.#context = context;
     this.#signal = signal;
   }
 
-  async run(argv: readonly [string, ...string[]], timeoutMs = GIT_MS): Promise<RunResult> {
-    const { user, directory } = this.#place;
+  async run(argv: readonly [string, ...string[]], timeoutMs = GIT_TIMEOUT_MS): Promise<RunResult> {
+    const { user, directory } = this.#context;
     const variables = { LC_ALL: 'C', GIT_DIR: directory, GIT_TERMINAL_PROMPT: '0', GIT_NO_REPLACE_OBJECTS: '1' };
     const result = await exec(argv, {
       ...(user && { user }),
@@ -74,11 +74,11 @@ class Git {
   }
 
   failure(what: string, result: RunResult, program = 'git'): DriverFailure {
-    const { host, user } = this.#place;
-    const as = user === undefined ? '' : `, as the user ${user.name},`;
+    const { host, user } = this.#context;
+    const asUser = user === undefined ? '' : `, as the user ${user.name},`;
     return new DriverFailure(
       'SourceUnreachable',
-      `host ${host}${as} cannot ${what}: ${causeOf(result, program)}`,
+      `host ${host}${asUser} cannot ${what}: ${causeOf(result, program)}`,
       true,
     );
   }
@@ -112,7 +112,7 @@ class Git {
   }
 
   async fetch(url: string, ref: string): Promise<RunResult> {
-    const made = await this.run(['git', 'init', '--quiet', '--bare', '--template=', this.#place.directory]);
+    const made = await this.run(['git', 'init', '--quiet', '--bare', '--template=', this.#context.directory]);
     if (made.code !== 0) return made;
     const options = ['--quiet', '--no-tags', '--no-recurse-submodules'];
     // A clean-up in the background would escape the time limit.
@@ -120,20 +120,20 @@ class Git {
   }
 
   async discard(): Promise<void> {
-    await this.run(['rm', '-rf', '--one-file-system', '--', this.#place.directory]);
+    await this.run(['rm', '-rf', '--one-file-system', '--', this.#context.directory]);
   }
 }
 
 /** Brings the copy up to date. Most calls only ask the server for its head. */
-async function update(git: Git, flake: string): Promise<Pick<FetchedHead, 'commit' | 'subject'>> {
+async function updateCopy(git: Git, flake: string): Promise<Pick<FetchedHead, 'commit' | 'subject'>> {
   const { url, name } = branchOf(flake);
   const ref = `refs/heads/${name}`;
-  const asked = await git.run(['git', 'ls-remote', '--exit-code', '--', url, ref], ASK_MS);
-  if (asked.code === NO_SUCH_REF)
+  const listing = await git.run(['git', 'ls-remote', '--exit-code', '--', url, ref], LS_REMOTE_TIMEOUT_MS);
+  if (listing.code === NO_SUCH_REF)
     throw new DriverFailure('FlakeNotFound', `${url} has no branch ${name}: push it, or name another one`, true);
-  if (asked.code !== 0) throw git.failure(`reach ${url}`, asked);
+  if (listing.code !== 0) throw git.failure(`reach ${url}`, listing);
   const known = await git.head();
-  if (known !== undefined && asked.stdout.split('\n').includes(`${known.commit}\t${ref}`)) return known;
+  if (known !== undefined && listing.stdout.split('\n').includes(`${known.commit}\t${ref}`)) return known;
   let fetched = await git.fetch(url, ref);
   if (fetched.code !== 0 && !fetched.timedOut) {
     // The server has just answered, so the copy may have a stale lock or a damaged object.
@@ -166,7 +166,7 @@ async function isSigned(git: Git, commit: string, signers: string | undefined): 
     await writeFile(file, `${signers.replaceAll('\r', '')}\n`);
     await chmod(file, 0o644);
     await chmod(directory, 0o755);
-    // The keyrings of that user must not vouch for other kinds of signatures.
+    // Disable OpenPGP and X.509 signatures, so that the keyrings of Git's user cannot vouch for a commit.
     const settings = [
       `gpg.ssh.allowedSignersFile=${file}`,
       'gpg.ssh.program=ssh-keygen',
@@ -176,10 +176,10 @@ async function isSigned(git: Git, commit: string, signers: string | undefined): 
     ];
     const result = await git.run(['git', ...settings.flatMap((one) => ['-c', one]), 'verify-commit', commit]);
     if (result.code === null) throw git.failure('check the signature', result);
-    // Git would call every commit unsigned without ssh-keygen.
+    // Without ssh-keygen, Git would call every commit unsigned. So after a failure, check that ssh-keygen can be run.
     const keygen = result.code === 0 ? undefined : await git.run(['ssh-keygen', '-l', '-f', file]);
     if (keygen?.spawnError !== undefined) throw git.failure('check the signature', keygen, 'ssh-keygen');
-    // Git gives up with 128 on a signature of an unknown kind.
+    // Any other exit code means unsigned. That includes 128, with which Git gives up on a signature of an unknown kind.
     return result.code === 0;
   } finally {
     await rm(directory, { recursive: true, force: true });
@@ -188,12 +188,12 @@ async function isSigned(git: Git, commit: string, signers: string | undefined): 
 
 /** The head of a follow's branch. Rejects with a `DriverFailure`, or when `signal` aborts. */
 export async function fetchHead(
-  place: GitPlace,
+  context: GitContext,
   { settings, base }: Pick<Follow, 'base'> & { readonly settings: Pick<Follow['settings'], 'flake' | 'signers'> },
   signal: AbortSignal,
 ): Promise<FetchedHead> {
-  const git = new Git(place, signal);
-  const head = await update(git, settings.flake);
+  const git = new Git(context, signal);
+  const head = await updateCopy(git, settings.flake);
   try {
     return {
       ...head,

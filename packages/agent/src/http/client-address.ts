@@ -7,7 +7,7 @@ import type { AddressRange } from '../config/remote-keys.ts';
  * Returns a key that groups the addresses of one client: the IPv4 address, or the /64 prefix, because one machine can
  * use a whole IPv6 /64.
  */
-export function partyOf(plain: string): string {
+export function clientKeyOf(plain: string): string {
   return addressBytes(plain).toString('hex', 0, 8);
 }
 
@@ -33,9 +33,9 @@ export class Proxies {
     for (const hop of forwardedFor?.split(',').reverse() ?? []) {
       if (!this.#trusted.check(client, familyOf(client))) break;
       // Some proxies add the port.
-      const before = plainAddress(hop.trim().replace(/^\[(.+)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
-      if (before === undefined) break;
-      client = before;
+      const hopAddress = plainAddress(hop.trim().replace(/^\[(.+)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
+      if (hopAddress === undefined) break;
+      client = hopAddress;
     }
     return client;
   }

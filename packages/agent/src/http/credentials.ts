@@ -11,13 +11,16 @@ import { keyText, type TlsKeys } from './tls-keys.ts';
 
 const FILE_BYTES_MAX = 65_536;
 
-/** A certificate with its key in PEM, and how clients recognise it. */
+/**
+ * A certificate with its key in PEM, and how clients recognise it: by `pins`, the hashes of the host's keys, or by the
+ * CA `certificates` of those keys. Both are empty for a certificate from a CA.
+ */
 export interface Credentials extends Omit<Endpoint, 'urls'> {
   readonly cert: string;
   readonly key: string;
   /** The first certificate, if it is from a CA. */
   readonly issued?: X509Certificate;
-  /** The names, if the host has made the certificate. */
+  /** The certificate's names, joined by commas. Present only if the host has made it. */
   readonly names?: string;
 }
 
@@ -59,10 +62,11 @@ export async function issuedCredentials(
     createSecureContext({ cert });
     return new X509Certificate(cert);
   });
-  const secret = await orConfigError(`api.key_file: ${files.key} must hold a key in PEM, without a passphrase`, () =>
-    createPrivateKey(key),
+  const privateKey = await orConfigError(
+    `api.key_file: ${files.key} must hold a key in PEM, without a passphrase`,
+    () => createPrivateKey(key),
   );
-  if (!issued.checkPrivateKey(secret)) {
+  if (!issued.checkPrivateKey(privateKey)) {
     throw new N3xError(
       'N3X_CONFIG',
       `api.key_file: ${files.key} is not the key of the first certificate in ${files.certificate}`,

@@ -10,15 +10,15 @@ import { N3xError } from '@n3x/core/base/errors';
  * Whether the `Host` header is a public DNS name that this host does not own, as in DNS rebinding. Public names have a
  * dot.
  */
-function isForeign(host: string, hasName: (name: string) => boolean): boolean {
+function isForeignName(host: string, isOwnName: (name: string) => boolean): boolean {
   if (!host.includes('.')) return false;
   const name = host
     .toLowerCase()
     .replace(/:\d*$/, '')
     .replace(/^\[(.*)\]$/, '$1');
-  // Some clients of Unix sockets send the path. No browser takes that for a name.
+  // Some clients of Unix sockets send the socket's path as `Host`. No browser sends that, so allow it.
   if (/^(?:\/|%2f)/.test(name)) return false;
-  return isIP(name) === 0 && !hasName(name.replace(/\.$/, ''));
+  return isIP(name) === 0 && !isOwnName(name.replace(/\.$/, ''));
 }
 
 function isSameOrigin(origin: string, host: string): boolean {
@@ -27,9 +27,9 @@ function isSameOrigin(origin: string, host: string): boolean {
 }
 
 /** Throws `N3X_FORBIDDEN` for a request to a foreign name, or from a page of another origin. */
-export function refuseCrossSite(headers: IncomingHttpHeaders, hasName: (name: string) => boolean): void {
+export function refuseCrossSite(headers: IncomingHttpHeaders, isOwnName: (name: string) => boolean): void {
   const { host = '', origin, 'sec-fetch-site': site = 'none' } = headers;
-  if (isForeign(host, hasName)) {
+  if (isForeignName(host, isOwnName)) {
     const message = `${JSON.stringify(host.slice(0, 100))} is not a name of this host: use its address, or add the name to api.names in its configuration`;
     throw new N3xError('N3X_FORBIDDEN', message);
   }
@@ -44,6 +44,6 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, hasName: (name: st
  * Like {@link refuseCrossSite}, for a file of the web UI. Any site may link to the file as a top-level page, but may
  * not embed it.
  */
-export function refuseEmbedding(headers: IncomingHttpHeaders, hasName: (name: string) => boolean): void {
-  refuseCrossSite(headers['sec-fetch-dest'] === 'document' ? { host: headers.host } : headers, hasName);
+export function refuseEmbedding(headers: IncomingHttpHeaders, isOwnName: (name: string) => boolean): void {
+  refuseCrossSite(headers['sec-fetch-dest'] === 'document' ? { host: headers.host } : headers, isOwnName);
 }

@@ -14,18 +14,18 @@ function namesIn({ subjectAltName = '' }: X509Certificate): string {
 }
 
 /** Returns the stored certificate if it has the same key and names. Otherwise stores this one. Rejects with `N3X_STORAGE`. */
-export async function keepCertificate(directory: string, made: Credentials): Promise<Credentials> {
+export async function keepCertificate(directory: string, credentials: Credentials): Promise<Credentials> {
   const path = join(directory, CERTIFICATE_FILE);
   // A missing or damaged file is replaced.
   const stored = await readFile(path, 'utf8')
     .then((text) => new X509Certificate(text))
     .catch(() => undefined);
-  const fresh = new X509Certificate(made.cert);
+  const fresh = new X509Certificate(credentials.cert);
   if (stored?.verify(fresh.publicKey) && namesIn(stored) === namesIn(fresh))
-    return { ...made, cert: stored.toString() };
+    return { ...credentials, cert: stored.toString() };
   try {
-    await writeFileAtomically(path, made.cert, 0o600);
-    return made;
+    await writeFileAtomically(path, credentials.cert, 0o600);
+    return credentials;
   } catch (cause) {
     throw new N3xError('N3X_STORAGE', `cannot write ${path}, so browsers will warn again after a restart`, { cause });
   }

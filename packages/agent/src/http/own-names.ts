@@ -8,7 +8,7 @@ import { isCertifiable, nameInUrl } from '../config/remote-keys.ts';
 const URLS_MAX = 16;
 
 /** The current state of a host, as far as the remote API depends on it. */
-export interface Situation {
+export interface HostSituation {
   readonly config: RemoteConfig;
   readonly name: string;
   /** Announced multiaddrs. */
@@ -32,39 +32,58 @@ function urlOf(name: string, port: number): string {
 }
 
 /** The IP addresses or DNS names in the host's announced multiaddrs. */
-function announced({ addresses }: Situation): string[] {
+function announcedNames({ addresses }: HostSituation): string[] {
   return addresses.map((address) => address.split('/')[2] ?? '');
 }
 
 /** All DNS names and IP addresses of the host, in lower case. */
-export function ownNames(situation: Situation): string[] {
+export function ownNames(situation: HostSituation): string[] {
   const { name, config, clusterAddress = '' } = situation;
   const bound = config.listen.map(({ host }) => host).filter((host) => !isWildcard(host));
   const given = [...config.names, ...config.urls.map(nameInUrl), ...bound];
-  const all = [name, hostname(), ...given, ...announced(situation), clusterAddress, 'localhost', '127.0.0.1', '::1'];
+  const all = [
+    name,
+    hostname(),
+    ...given,
+    ...announcedNames(situation),
+    clusterAddress,
+    'localhost',
+    '127.0.0.1',
+    '::1',
+  ];
   return [...new Set(all.map((one) => one.toLowerCase()))].filter(isCertifiable);
 }
 
 /** The URLs of the open ports, the best one first. `certified` are the names in a certificate from a CA. */
-export function ownUrls(situation: Situation, ports: RemoteConfig['listen'], certified: readonly string[]): string[] {
+export function ownUrls(
+  situation: HostSituation,
+  ports: RemoteConfig['listen'],
+  certified: readonly string[],
+): string[] {
   const { config, clusterAddress } = situation;
   if (config.urls.length > 0) return [...config.urls];
+  // The names under which clients reach a port that is bound to `host`.
   const namesAt = (host: string): readonly string[] => {
     if (certified.length > 0) return certified;
     if (!isWildcard(host)) return [host];
     // Leave out the cluster's address, because it can move to a host with another TLS key.
-    const all = [...announced(situation), ...config.names].filter((name) => name !== clusterAddress);
+    const all = [...announcedNames(situation), ...config.names].filter((name) => name !== clusterAddress);
+    // Keep DNS names, and the IP addresses of the wildcard's own family.
     return all.filter((name) => isIP(name) === 0 || isIP(name) === isIP(host));
   };
   const found = ports.flatMap(({ host, port }) => namesAt(host).map((name) => ({ name, port })));
+  // Fall back on the host's name. Loopback addresses come last.
   const urls = (found.length > 0 ? found : ports.map(({ port }) => ({ name: situation.name, port })))
     .sort((a, b) => Number(isLoopback(a.name)) - Number(isLoopback(b.name)))
     .map(({ name, port }) => urlOf(name, port));
   return [...new Set(urls)].slice(0, URLS_MAX);
 }
 
-/** The URL at the cluster's address, if one of the open ports would answer there. `api.urls` replaces it. */
-export function clusterUrlOf({ config, clusterAddress }: Situation, ports: RemoteConfig['listen']): string | undefined {
+/** The URL at the cluster's address, if one of the open ports would answer there. Undefined if `api.urls` is set. */
+export function clusterUrlOf(
+  { config, clusterAddress }: HostSituation,
+  ports: RemoteConfig['listen'],
+): string | undefined {
   if (clusterAddress === undefined || config.urls.length > 0) return undefined;
   const open = ports.find(({ host }) => isWildcard(host) && isIP(host) === isIP(clusterAddress));
   return open && urlOf(clusterAddress, open.port);

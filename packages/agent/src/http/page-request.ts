@@ -1,7 +1,10 @@
 /** Tells the requests for the web page from those for the API. */
 import type { IncomingMessage } from 'node:http';
 
-/** Whether a request without a route asks for a file. A program with a typo in its path still gets the API's answer. */
+/**
+ * Whether a request that matches no API route asks for a file of the web UI. A program with a typo in its path still
+ * gets the API's answer.
+ */
 export function asksForFile({ method, url = '', headers }: IncomingMessage): boolean {
   if ((method !== 'GET' && method !== 'HEAD') || url.startsWith('/v1/')) return false;
   return /^\/(?:$|\?|assets\/|manual\b)/.test(url) || headers.accept?.includes('text/html') === true;

@@ -47,15 +47,15 @@ export function abortWhenGone(response: ServerResponse): AbortSignal {
   return controller.signal;
 }
 
-const closings = new WeakMap<Duplex, AbortSignal>();
+const closeSignals = new WeakMap<Duplex, AbortSignal>();
 
 /** A signal that fires when a connection closes. All its requests share it, so they must leave no listeners on it. */
 export function abortWhenClosed(connection: Duplex): AbortSignal {
   if (connection.destroyed) return AbortSignal.abort();
-  const known = closings.get(connection);
+  const known = closeSignals.get(connection);
   if (known !== undefined) return known;
   const controller = new AbortController();
   connection.once('close', () => controller.abort());
-  closings.set(connection, controller.signal);
+  closeSignals.set(connection, controller.signal);
   return controller.signal;
 }

@@ -1,5 +1,5 @@
 /** Limits the connections that have not presented a valid API key yet. */
-import { partyOf } from './client-address.ts';
+import { clientKeyOf } from './client-address.ts';
 
 /** Maximum number of connections of unauthenticated clients, and the time in ms that each has from its first packet to a valid key. */
 export const UNAUTHENTICATED_LIMITS = { connections: 64, timeMs: 10_000 };
@@ -10,7 +10,7 @@ export const UNAUTHENTICATED_LIMITS = { connections: 64, timeMs: 10_000 };
  */
 export class UnauthenticatedConnections {
   readonly #limits: typeof UNAUTHENTICATED_LIMITS;
-  /** Oldest first. */
+  /** The unauthenticated connections, oldest first. `party` groups the addresses of one client. */
   readonly #waiting = new Set<{ readonly party: string; end(): void }>();
 
   constructor(limits = UNAUTHENTICATED_LIMITS) {
@@ -18,24 +18,24 @@ export class UnauthenticatedConnections {
   }
 
   /**
-   * Tracks a connection from a normalised IP address. `cut` closes it. Call the returned function when it presents a
+   * Tracks a connection from a normalised IP address. `closeConnection` closes it. Call the returned function when it presents a
    * valid key or closes.
    */
-  add(address: string, cut: () => void): () => void {
+  add(address: string, closeConnection: () => void): () => void {
     const release = (): void => {
       clearTimeout(timer);
       this.#waiting.delete(connection);
     };
     const end = (): void => {
       release();
-      cut();
+      closeConnection();
     };
     const timer = setTimeout(end, this.#limits.timeMs).unref();
-    const connection = { party: partyOf(address), end };
+    const connection = { party: clientKeyOf(address), end };
     this.#waiting.add(connection);
     if (this.#waiting.size > this.#limits.connections) {
       const parties = [...Map.groupBy(this.#waiting, ({ party }) => party).values()];
-      parties.reduce((most, one) => (one.length > most.length ? one : most))[0]?.end();
+      parties.reduce((largest, one) => (one.length > largest.length ? one : largest))[0]?.end();
     }
     return release;
   }

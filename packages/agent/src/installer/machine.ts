@@ -1,4 +1,8 @@
-/** What an installer does to its machine. Every function rejects with one line for the admin. */
+/**
+ * The steps with which an installer sets up its machine as a host. It follows an order from a boot server. The order
+ * names a layout, which is a configuration of the partitioning tool disko. Every function rejects with one line for the
+ * admin.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { availableParallelism, totalmem } from 'node:os';
@@ -16,24 +20,24 @@ import { readDisks } from '../drivers/host/disks.ts';
 import { nixSystem } from '../drivers/host/facts.ts';
 import { copyClosure, type StorePeer } from '../nix/store-exchange.ts';
 import type { Identity } from '../store/identity.ts';
-import { putFormerAside, writeInstalled } from '../store/installed.ts';
+import { moveFormerHostAside, writeInstalled } from '../store/installed.ts';
 
 /** disko mounts the layout here. */
 const ROOT = '/mnt';
 /** The only names by which a layout may reach disks. They exist for the disks of the order alone. */
 const LINKS = '/dev/disk/by-n3x';
-const STEP_MS = 3_600_000;
+const STEP_TIMEOUT_MS = 3_600_000;
 /** Attempts of a copy. The boot server may restart meanwhile. */
 const COPY_ATTEMPTS = 5;
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 async function run(what: string, argv: readonly [string, ...string[]]): Promise<void> {
-  // Swap on a new disk would keep it busy.
+  // Keep disko from activating swap, which would keep a new disk busy.
   const env = { ...toolEnvironment(), DISKO_SKIP_SWAP: '1' };
-  const { code, stderr, stdout, spawnError, timedOut } = await exec(argv, { timeoutMs: STEP_MS, env });
+  const { code, stderr, stdout, spawnError, timedOut } = await exec(argv, { timeoutMs: STEP_TIMEOUT_MS, env });
   if (code === 0) return;
   process.stderr.write(stderr.slice(-8_192));
-  // disko's scripts trace their commands.
+  // disko's scripts trace their commands in lines that start with `+`. Leave those out.
   const lines = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('+'));
   throw new Error(`${what} failed: ${timedOut ? 'it did not end' : (spawnError ?? lines.slice(-3).join(' | '))}`);
 }
@@ -48,13 +52,17 @@ export async function readMachine(): Promise<BareMachine> {
 
 /** Copies a store path from the boot server: into memory, or into the store below `root`. */
 export async function fetchClosure(server: StorePeer, path: string, root?: string): Promise<void> {
-  const nix = { binary: 'nix', extraConfig: root === undefined ? '' : `store = ${root}`, buildTimeoutMs: STEP_MS };
+  const nix = {
+    binary: 'nix',
+    extraConfig: root === undefined ? '' : `store = ${root}`,
+    buildTimeoutMs: STEP_TIMEOUT_MS,
+  };
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await copyClosure(server, path, { nix, directory: '/', silenceMs: 120_000 }, NEVER);
+      return await copyClosure(server, path, { nix, directory: '/', silenceMs: 120_000 }, NEVER_ABORTED);
     } catch (cause) {
       if (attempt === COPY_ATTEMPTS) throw new Error(`the copy from the boot server failed: ${describeError(cause)}`);
-      await pause(backoffDelay(attempt, [2_000, 30_000]), NEVER);
+      await pause(backoffDelay(attempt, [2_000, 30_000]), NEVER_ABORTED);
     }
   }
 }
@@ -80,8 +88,8 @@ async function folderOnDisk(path: string): Promise<string> {
 }
 
 /**
- * Installs the new host on the mounted disks: its granted files, its system (unless it boots from the network), its
- * identity and its join token.
+ * Installs the new host on the mounted disks: the secret files that the boot server has granted, its system (unless it
+ * boots from the network), its identity and its join token.
  */
 export async function writeHost(
   { order, grant }: InstallerAction & { type: 'write' },
@@ -90,7 +98,8 @@ export async function writeHost(
 ): Promise<void> {
   const { layout, built, name } = order;
   const dataDir = await folderOnDisk(layout.dataDir);
-  await putFormerAside(dataDir, randomUUID().slice(0, 8));
+  // Move the data of an earlier host on these disks out of the way.
+  await moveFormerHostAside(dataDir, randomUUID().slice(0, 8));
   // sops-nix and agenix need their keys for the first activation.
   for (const [path, content] of Object.entries(grant.files)) {
     await folderOnDisk(dirname(path));
@@ -120,7 +129,7 @@ export async function writeHost(
  */
 export async function releaseDisks({ layout }: InstallOrder): Promise<void> {
   const succeeds = async (...argv: [string, ...string[]]) =>
-    (await exec(argv, { timeoutMs: STEP_MS, env: toolEnvironment() })).code === 0;
+    (await exec(argv, { timeoutMs: STEP_TIMEOUT_MS, env: toolEnvironment() })).code === 0;
   for (const path of layout.mounts.toSorted().map((mount) => join(ROOT, mount))) {
     if (await succeeds('mountpoint', '--quiet', path)) await run('umount', ['umount', '--recursive', path]);
   }

@@ -16,7 +16,10 @@ import { fetchClosure, layOut, readMachine, rebootMachine, releaseDisks, writeHo
 
 /** Time in ms between two reports to a server. */
 const REPORT_MS = 3_000;
-/** Time in ms between two polls of an idle machine, each of which shows its code again. */
+/**
+ * Time in ms between two polls of an idle machine. Each prints the machine's code again, the short form of its key by
+ * which an admin accepts it.
+ */
 const POLL_MS = 15_000;
 
 const PROGRESS_TEXTS = {
@@ -71,7 +74,7 @@ class Shell {
     for (; ; await setTimeout(POLL_MS)) {
       if (this.#isBusy) continue;
       say(`the code of this machine is ${codeOfKey(this.#identity.peerId)}. It has ${disksText(this.#machine)}`);
-      await this.#inspect().catch((error: unknown) => say(describeError(error)));
+      await this.#readHardware().catch((error: unknown) => say(describeError(error)));
     }
   }
 
@@ -79,12 +82,12 @@ class Shell {
    * Reports to one boot server for ever, and starts the actions that follow from its answers. Reports continue during
    * the work, so the server knows that the machine has not restarted.
    */
-  async talk(link: BootServerLink): Promise<never> {
+  async reportForever(link: BootServerLink): Promise<never> {
     for (let shownError = ''; ; await setTimeout(REPORT_MS)) {
       try {
-        const answer = await link.report({ machine: this.#machine, wants: this.#installer.wantsOf(link.name) });
+        const answer = await link.report({ machine: this.#machine, wants: this.#installer.stepToRecordAt(link.name) });
         const action = this.#installer.heard(link.name, answer);
-        if (action !== undefined) void this.#work(action, link);
+        if (action !== undefined) void this.#runActions(action, link);
         if (answer.order === undefined) link.hangUp();
         if (shownError !== '') say(`the boot server ${link.name} answers again`);
         shownError = '';
@@ -97,30 +100,31 @@ class Shell {
     }
   }
 
-  async #inspect(): Promise<BareMachine> {
+  async #readHardware(): Promise<BareMachine> {
     this.#machine = await readMachine();
     return this.#machine;
   }
 
-  async #work(first: InstallerAction, link: BootServerLink): Promise<void> {
+  /** Performs `first`, and each action that the state machine returns after it. */
+  async #runActions(first: InstallerAction, link: BootServerLink): Promise<void> {
     this.#isBusy = true;
     for (let action: InstallerAction | undefined = first; action !== undefined; ) {
-      const now: InstallerAction = action;
-      say(`${now.order.name} ${PROGRESS_TEXTS[now.type]}`);
+      const current: InstallerAction = action;
+      say(`${current.order.name} ${PROGRESS_TEXTS[current.type]}`);
       try {
-        await this.#perform(now, link);
+        await this.#perform(current, link);
         action = this.#installer.done(
-          now,
-          now.type === 'look' || now.type === 'fetch' ? await this.#inspect() : this.#machine,
+          current,
+          current.type === 'look' || current.type === 'fetch' ? await this.#readHardware() : this.#machine,
         );
       } catch (error) {
-        await releaseDisks(now.order)
-          .then(() => this.#inspect())
+        await releaseDisks(current.order)
+          .then(() => this.#readHardware())
           .catch((cause: unknown) => say(describeError(cause)));
-        action = this.#installer.failed(now, describeError(error));
+        action = this.#installer.failed(current, describeError(error));
       }
     }
-    const wants = this.#installer.wantsOf(link.name);
+    const wants = this.#installer.stepToRecordAt(link.name);
     if (wants?.step === 'failed') say(`the install has failed: ${wants.message}`);
     this.#isBusy = false;
   }
@@ -140,5 +144,8 @@ export async function runInstaller(given: readonly string[] | undefined): Promis
   const shell = new Shell(identity, await readMachine());
   const key = { peerId: identity.peerId, privateKey: identityKey(identity, 'the new key') };
   const node = await PeerNode.start({ identity: key, listen: [], log: () => undefined });
-  await Promise.all([shell.watch(), ...[...servers].map((server) => shell.talk(new BootServerLink(node, ...server)))]);
+  await Promise.all([
+    shell.watch(),
+    ...[...servers].map((server) => shell.reportForever(new BootServerLink(node, ...server))),
+  ]);
 }

@@ -1,6 +1,6 @@
 /**
- * Implements the netboot port: builds boot images, runs the HTTP server and the DHCP proxy, and answers installers.
- * Only a host with `netboot.interface` loads this folder.
+ * Implements the netboot port: builds boot images, runs the HTTP server and the DHCP proxy, and answers installers
+ * through its desk (`desk.ts`). Only a host with `netboot.interface` loads this folder.
  */
 import type { Server } from 'node:http';
 import { networkInterfaces } from 'node:os';
@@ -52,24 +52,24 @@ export class BootServer implements NetbootPort {
   }
 
   perform(token: number, action: NetbootAction): void {
-    const end = new AbortController();
-    const done = (action.type === 'serve' ? this.#serve(action) : this.builds.build(action, end.signal))
+    const controller = new AbortController();
+    const done = (action.type === 'serve' ? this.#serve(action) : this.builds.build(action, controller.signal))
       .catch((error: unknown): NetbootOutcome => {
-        const retriable = !(error instanceof DriverFailure) || error.retriable || end.signal.aborted;
+        const retriable = !(error instanceof DriverFailure) || error.retriable || controller.signal.aborted;
         return { type: 'failure', message: describeError(error), retriable };
       })
       .then((outcome) => {
         this.#running.delete(token);
         this.#host.deliver({ type: 'netbootDone', token, outcome });
       });
-    this.#running.set(token, { end, done });
+    this.#running.set(token, { end: controller, done });
   }
 
   cancel(token: number): void {
     this.#running.get(token)?.end.abort();
   }
 
-  /** Ends builds and servers. The loop must have stopped. */
+  /** Ends builds and servers. The daemon's event loop must have stopped, so that no new action arrives. */
   async stop(): Promise<void> {
     for (const token of this.#running.keys()) this.cancel(token);
     await Promise.all([...this.#running.values()].map(({ done }) => done));
@@ -77,7 +77,10 @@ export class BootServer implements NetbootPort {
     await this.#resetListeners(undefined);
   }
 
-  /** Starts or stops the HTTP server and the DHCP proxy. If `roots` is given, it keeps only those builds. */
+  /**
+   * Starts or stops the HTTP server and the DHCP proxy. If `roots`, the names of GC roots, is given, it keeps only
+   * those builds.
+   */
   async #serve({ isOn, roots }: NetbootAction & { type: 'serve' }): Promise<NetbootOutcome> {
     const { config } = this.#host;
     const missing = roots && (await this.builds.keep(roots));

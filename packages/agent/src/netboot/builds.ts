@@ -12,13 +12,17 @@ import { HostConfiguration } from '../drivers/system/configuration.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
 import type { BootServerHost } from './host.ts';
 
-const CLASS = 'a layout of n3x, or n3x.nixosModules.class';
+/** Names the modules that define a class, for the message about a configuration that lacks them. */
+const CLASS_MODULE = 'a layout of n3x, or n3x.nixosModules.class';
+/**
+ * For each type of build: the attribute of the NixOS configuration to build (`part`), and the module that defines it.
+ */
 const PARTS = {
   image: { part: 'n3xImage', module: 'n3x.nixosModules.installer' },
-  install: { part: 'n3xInstall', module: CLASS },
+  install: { part: 'n3xInstall', module: CLASS_MODULE },
 } as const;
 
-function checked<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
+function parseOrThrow<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
   const { data, error } = schema.safeParse(value);
   if (data !== undefined) return data;
   const [issue] = error?.issues ?? [];
@@ -47,9 +51,13 @@ export class NetbootBuilds {
   }
 
   /** Evaluates the disk layout of a configuration, without building anything. */
-  async layout(of: { flake: string; name: string }, signal: AbortSignal): Promise<DiskLayout> {
-    const text = await this.#nix.ask({ ...of, part: 'n3xLayout', module: CLASS }, ['eval', '--json'], { signal });
-    return checked(diskLayoutSchema, JSON.parse(text), `the layout of ${of.name}`);
+  async layout(configuration: { flake: string; name: string }, signal: AbortSignal): Promise<DiskLayout> {
+    const text = await this.#nix.ask(
+      { ...configuration, part: 'n3xLayout', module: CLASS_MODULE },
+      ['eval', '--json'],
+      { signal },
+    );
+    return parseOrThrow(diskLayoutSchema, JSON.parse(text), `the layout of ${configuration.name}`);
   }
 
   async build({ type, root, flake, configurations }: NetbootBuild, signal: AbortSignal): Promise<NetbootOutcome> {
@@ -60,8 +68,8 @@ export class NetbootBuilds {
     const path = await realpath(link);
     const found = { ...JSON.parse(await readFile(join(path, `${type}.json`), 'utf8')), path };
     const what = `the ${type} of ${name}`;
-    if (type === 'image') return { type, built: checked(builtImageSchema, found, what) };
-    const { layout, ...built } = checked(builtInstallSchema.extend({ layout: diskLayoutSchema }), found, what);
+    if (type === 'image') return { type, built: parseOrThrow(builtImageSchema, found, what) };
+    const { layout, ...built } = parseOrThrow(builtInstallSchema.extend({ layout: diskLayoutSchema }), found, what);
     return { type, built, layout };
   }
 

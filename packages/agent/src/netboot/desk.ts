@@ -16,13 +16,13 @@ import { encodeToken, makeToken, TOKEN_RANDOM_BYTES } from '@n3x/core/join/token
 import { installOfPeer } from '@n3x/core/machine/netboot/install';
 import { isInstalling } from '@n3x/core/model/netboot/install';
 import { serveStore } from '../nix/store-exchange.ts';
-import { codeOfKey, type InstallerDesk } from '../transport/installer-link.ts';
+import { codeOfKey, type InstallerHandler } from '../transport/installer-link.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
 import type { BootServerHost } from './host.ts';
 import { MachineSightings } from './sightings.ts';
 
 /** Any machine may report, but only one whose key was accepted for an install gets a non-empty answer. */
-export class Desk implements InstallerDesk {
+export class Desk implements InstallerHandler {
   readonly sightings = new MachineSightings((peerId) => this.isAccepted(peerId));
   readonly #host: BootServerHost;
 
@@ -69,7 +69,7 @@ export class Desk implements InstallerDesk {
     if (command === undefined) return undefined;
     let files: Record<string, string> = {};
     try {
-      if (command.report.step === 'writing') files = await this.#files(peerId);
+      if (command.report.step === 'writing') files = await this.#secretFiles(peerId);
     } catch (error) {
       await host.command({ ...command, report: { step: 'failed', message: describeError(error).slice(0, 1024) } });
       return undefined;
@@ -79,7 +79,7 @@ export class Desk implements InstallerDesk {
   }
 
   /** Decrypts the secrets that the install writes to the new host. Returns them in base64, by path. */
-  async #files(peerId: string): Promise<Record<string, string>> {
+  async #secretFiles(peerId: string): Promise<Record<string, string>> {
     const state = this.#host.state();
     const files: Record<string, string> = {};
     for (const [path, name] of Object.entries(installOfPeer(state, peerId)?.files ?? {})) {

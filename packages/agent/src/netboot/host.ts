@@ -23,8 +23,10 @@ export interface BootServerHost {
   state(): ClusterState;
   /** Rejects after a few seconds without a quorum. */
   command(command: Command): Promise<CommandResult & { ok: true }>;
+  /** Passes an input to the netboot reconciler. */
   deliver(input: NetbootInput): void;
   /** The members that a join token names. */
   tokenAddresses(): JoinAddress[];
+  /** Decrypts a secret. */
   reveal(secret: Secret): Promise<Buffer>;
 }

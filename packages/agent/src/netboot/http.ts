@@ -17,16 +17,16 @@ const CONNECTIONS_MAX = 256;
 const IDLE_MS = 60_000;
 
 /**
- * Chooses what a machine boots, and returns the iPXE script. If a trial boot cannot be recorded in the log, the machine
- * gets its regular image.
+ * Chooses what a machine boots, and returns the iPXE script. `reachedAddress` is the IP address at which the machine reached this
+ * host. A trial boot tries a new image. If it cannot be recorded in the log, the machine gets its regular image.
  */
-async function scriptFor(host: BootServerHost, mac: string, arch: string, near: string): Promise<string> {
+async function scriptFor(host: BootServerHost, mac: string, arch: string, reachedAddress: string): Promise<string> {
   // iPXE on a BIOS says i386, whatever the processor is.
   const choice = chooseBoot(host.state(), mac, arch === 'arm64' ? 'aarch64-linux' : 'x86_64-linux', Date.now());
   host.journal.log('debug', 'netboot.asked', { mac, answer: choice.type });
   if (choice.type === 'disk') return DISK_SCRIPT;
   if (choice.type === 'installer')
-    return bootScript(choice.from, host.hostId, installerParams(host.state(), host.hostId, near));
+    return bootScript(choice.from, host.hostId, installerParams(host.state(), host.hostId, reachedAddress));
   try {
     if (choice.trial === undefined) return bootScript(choice.from, host.hostId);
     await host.command(choice.trial.command);
@@ -37,6 +37,7 @@ async function scriptFor(host: BootServerHost, mac: string, arch: string, near: 
   }
 }
 
+/** The file that a URL names: a build of iPXE, or the kernel or initrd of an image that this host has built. */
 function fileFor(host: BootServerHost, url: string): string | undefined {
   const ipxe = Object.values(IPXE_FILES).find((name) => url === `/ipxe/${name}`);
   if (ipxe !== undefined) return join(host.config.ipxe, ipxe);

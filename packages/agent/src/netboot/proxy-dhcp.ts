@@ -9,11 +9,11 @@ import { inlineScript } from '../base/inline-script.ts';
 import type { NetbootConfig } from '../config/config.ts';
 
 const SCRIPT = inlineScript(new URL('./proxy-dhcp.sh', import.meta.url));
-const START_MS = 30_000;
+const START_TIMEOUT_MS = 30_000;
 /** The builds of iPXE, by the client's architecture (IANA's Processor Architecture Types). */
 export const IPXE_FILES = { 0: 'undionly.kpxe', 7: 'snponly.efi', 9: 'snponly.efi', 11: 'arm64.efi' } as const;
 /** The same for firmware that boots over HTTP. */
-const OVER_HTTP = { 16: IPXE_FILES[7], 19: IPXE_FILES[11] };
+const HTTP_BOOT_FILES = { 16: IPXE_FILES[7], 19: IPXE_FILES[11] };
 
 /**
  * Returns the options of dnsmasq. They list no individual machines, because a change would need a restart, which would
@@ -38,7 +38,7 @@ export function proxyOptions(config: NetbootConfig, address: string, url: string
       'dhcp-userclass=set:ipxe,iPXE',
     ],
     ...Object.entries(IPXE_FILES).map(([type, file]) => `pxe-service=tag:!ipxe,${type},n3x,${file}`),
-    ...Object.entries(OVER_HTTP).flatMap(([type, file]) => [
+    ...Object.entries(HTTP_BOOT_FILES).flatMap(([type, file]) => [
       `dhcp-match=set:http${type},option:client-arch,${type}`,
       `dhcp-boot=tag:http${type},tag:!ipxe,${url}/ipxe/${file}`,
     ]),
@@ -67,7 +67,7 @@ export async function startProxyDhcp(options: readonly string[]): Promise<ProxyD
     stderr.add(chunk);
     if (chunk.includes('started, version')) started.resolve(true);
   });
-  using _timer = setTimeout(() => child.kill('SIGKILL'), START_MS);
+  using _timer = setTimeout(() => child.kill('SIGKILL'), START_TIMEOUT_MS);
   if (!(await Promise.race([started.promise, ended])))
     throw new Error(stderr.text().trim().split('\n')[0] || 'dnsmasq did not start');
   return {

@@ -25,8 +25,8 @@ export class MachineSightings {
   /** Takes a report. `nowMs` is monotonic. */
   add(machine: Discovered, nowMs: number): void {
     const others = this.list(nowMs).filter(({ peerId }) => peerId !== machine.peerId && !this.#isAccepted(peerId));
-    const neighbours = others.filter(({ address }) => address === machine.address);
-    const hasRoom = others.length < UNACCEPTED_MAX && neighbours.length < PER_ADDRESS_MAX;
+    const sameAddress = others.filter(({ address }) => address === machine.address);
+    const hasRoom = others.length < UNACCEPTED_MAX && sameAddress.length < PER_ADDRESS_MAX;
     if (hasRoom || this.#isAccepted(machine.peerId)) this.#all.set(machine.peerId, { machine, atMs: nowMs });
   }
 

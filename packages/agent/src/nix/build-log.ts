@@ -15,7 +15,7 @@ export class BuildLog {
   readonly #stream: WriteStream;
   readonly #limit: number;
   #bytes = 0;
-  #cut = false;
+  #isTruncated = false;
   #error: Error | undefined;
 
   private constructor(stream: WriteStream, limit: number) {
@@ -42,21 +42,22 @@ export class BuildLog {
   /** Continues a log, for a build with several steps. */
   static async append(path: string, limit = BUILD_LOG_LIMIT): Promise<BuildLog> {
     const found = await unlessMissing(lstat(path));
+    // Do not append to anything but a plain file of n3xd's own. The VMs' user may have put a link or another file here.
     if (found !== undefined && (!found.isFile() || found.nlink > 1 || (await isPlanted(path, found))))
       await discard(path);
     const { file, stats } = await openRegular(path, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT);
     const log = new BuildLog(file.createWriteStream(), limit);
     log.#bytes = stats.size;
-    log.#cut = log.#bytes > limit;
+    log.#isTruncated = log.#bytes > limit;
     return log;
   }
 
   /** Appends to the log. Text beyond the limit is dropped, and the log says so. */
   write(chunk: Uint8Array | string): void {
     const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : chunk;
-    if (this.#cut || this.#error !== undefined) return;
+    if (this.#isTruncated || this.#error !== undefined) return;
     if (this.#bytes + bytes.length > this.#limit) {
-      this.#cut = true;
+      this.#isTruncated = true;
       this.#stream.write(bytes.subarray(0, this.#limit - this.#bytes));
       this.#stream.write(`\nn3x: the log exceeds ${this.#limit} bytes; the rest is dropped\n`);
       return;

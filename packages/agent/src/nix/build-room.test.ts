@@ -2,7 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
 import { exec } from '../base/exec.ts';
 import { BuildRoom } from './build-room.ts';
-import { classify } from './nix-failure.ts';
+import { classifyNixFailure } from './nix-failure.ts';
 
 const NEVER = new AbortController().signal;
 
@@ -14,7 +14,7 @@ function builds(freeMib: number) {
   const ends = new Map<string, () => void>();
   return {
     ends,
-    why: (name: string) => room.explained({ name, ready: false }).buildWaits,
+    why: (name: string) => room.withWaitReason({ name, ready: false }).buildWaits,
     begin: (name: string, signal = NEVER) =>
       room.run(name, () => new Promise<void>((end) => ends.set(name, end)), signal),
   };
@@ -68,7 +68,11 @@ t.test('a build that the kernel has killed is tried again', async (t) => {
     ['sh', '-c', 'kill -9 $$'],
     ['nix-build', '--no-out-link', ...settings, '--expr', builder],
   ] as const) {
-    const failure = classify({ ref: 'path:/x', attribute: 'x' }, await exec(argv, { timeoutMs: 60_000 }), options);
+    const failure = classifyNixFailure(
+      { ref: 'path:/x', attribute: 'x' },
+      await exec(argv, { timeoutMs: 60_000 }),
+      options,
+    );
     t.match(failure, { reason: 'BuildKilled', retriable: true, message: /reserve\.memory/ }, argv[0]);
   }
 });

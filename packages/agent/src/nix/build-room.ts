@@ -30,7 +30,7 @@ export class BuildRoom {
   }
 
   /** Returns the VM with `buildWaits` set if its build is waiting for memory, and otherwise unchanged. */
-  explained(vm: ObservedVm): ObservedVm {
+  withWaitReason(vm: ObservedVm): ObservedVm {
     if (!this.#waiting.has(vm.name)) return vm;
     const lack = `its host has less than ${formatSizeMib(BUILD_MIB)} of free memory per build`;
     return { ...vm, buildWaits: `waits for another build to end: ${lack}` };
@@ -47,7 +47,7 @@ export class BuildRoom {
   /** Runs the build of a VM once there is enough memory. Rejects with the signal's reason if that fires first. */
   async run<T>(vm: string, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     if (this.#waiting.size === 0 && this.#hasMemory) this.#running += 1;
-    else await this.#wait(vm, signal);
+    else await this.#waitForMemory(vm, signal);
     try {
       return await work();
     } finally {
@@ -56,7 +56,7 @@ export class BuildRoom {
     }
   }
 
-  async #wait(vm: string, signal: AbortSignal): Promise<void> {
+  async #waitForMemory(vm: string, signal: AbortSignal): Promise<void> {
     this.#waiting.add(vm);
     this.#onChange();
     try {

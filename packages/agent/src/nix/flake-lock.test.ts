@@ -1,5 +1,5 @@
 import t from 'tap';
-import { readInput, readMetadata, withoutTime } from './flake-lock.ts';
+import { readInput, readMetadata, withoutLastModified } from './flake-lock.ts';
 
 const REV = 'a'.repeat(40);
 
@@ -23,8 +23,8 @@ t.test('equal directories give equal text, whenever they were written', async (t
   t.same(read('path:/srv/a', 1), { ref: 'path:/srv/a', stored: 'path:/nix/store/x-source?narHash=sha256-a%2Bb%3D' });
   t.equal(read('path:/srv/b', 2)?.stored, read('path:/srv/a', 1)?.stored);
   t.match(read('path:/srv/a?lastModified=99', 1)?.stored, /\?lastModified=99&/, 'a time in the reference counts');
-  t.equal(withoutTime(`path:/srv/a?lastModified=99&rev=${REV}`), `path:/srv/a?rev=${REV}`);
-  t.equal(withoutTime('path:/srv/a?lastModified=99'), 'path:/srv/a');
+  t.equal(withoutLastModified(`path:/srv/a?lastModified=99&rev=${REV}`), `path:/srv/a?rev=${REV}`);
+  t.equal(withoutLastModified('path:/srv/a?lastModified=99'), 'path:/srv/a');
 });
 
 t.test('a pinned repository stays on its own server', async (t) => {

@@ -1,4 +1,8 @@
-/** Reads what flake references resolved to, from `nix flake metadata` and lock files. */
+/**
+ * Reads what flake references resolved to, from `nix flake metadata` and lock files. The result is a pin, the exact
+ * version of one source: `ref` is the reference as it was given, `locked` is its URL with a fixed revision or hash, and
+ * `stored` is a `path:` reference to its copy in the Nix store.
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { type Pin, pinSchema } from '@n3x/core/model/vm/built';
@@ -42,15 +46,15 @@ export function readMetadata(ref: string, printed: string): LockedFlake | undefi
   const metadata = metadataSchema.safeParse(parseJson(printed));
   if (!metadata.success) return undefined;
   const { path, url, locked, locks } = metadata.data;
-  // Nix 2.8 takes no `dir` with `path:`.
+  // A flake in a subdirectory gets no `stored`, because Nix 2.8 takes no `dir` with `path:`.
   const stored = locked.dir === undefined && !/[?&]dir=/.test(url) ? storedRef(path, locked) : undefined;
   const isLocked = /[?&](?:rev|narHash)=|\/[0-9a-f]{40}(?:[?]|$)/.test(url);
   // Before Nix 2.29 the URL omits the host of a GitHub Enterprise server.
   const lacksHost = locked.host !== undefined && !/[?&]host=/.test(url);
-  const address = lacksHost ? `${url}${query({ host: locked.host }, url.includes('?'))}` : url;
+  const lockedUrl = lacksHost ? `${url}${queryString({ host: locked.host }, url.includes('?'))}` : url;
   const pin = pinSchema.safeParse({
     ref,
-    ...(isLocked ? { locked: address } : {}),
+    ...(isLocked ? { locked: lockedUrl } : {}),
     ...(stored === undefined ? {} : { stored }),
   });
   return pin.success ? { pin: pin.data, source: path, inputs: inputsOf(locks) } : undefined;
@@ -66,20 +70,23 @@ export function readInput(ref: string, printed: string): Pin | undefined {
   const { path, url, locked } = metadata.data;
   const isDirectory = locked.type === 'path';
   // A directory's modification time differs between hosts, so only a `lastModified` in the reference is used.
-  const stated = parameter(ref, 'lastModified');
-  const lastModified = !isDirectory ? locked.lastModified : stated === undefined ? undefined : Number(stated);
-  const top = storedRef(path, { ...locked, lastModified });
-  const stored = top === undefined ? undefined : `${top}${query({ dir: locked.dir ?? parameter(url, 'dir') }, true)}`;
-  const address = isDirectory ? undefined : readMetadata(ref, printed)?.pin.locked;
+  const timeInRef = refParameter(ref, 'lastModified');
+  const lastModified = !isDirectory ? locked.lastModified : timeInRef === undefined ? undefined : Number(timeInRef);
+  const sourceRootRef = storedRef(path, { ...locked, lastModified });
+  const stored =
+    sourceRootRef === undefined
+      ? undefined
+      : `${sourceRootRef}${queryString({ dir: locked.dir ?? refParameter(url, 'dir') }, true)}`;
+  const lockedUrl = isDirectory ? undefined : readMetadata(ref, printed)?.pin.locked;
   return pinSchema.safeParse({
     ref,
-    ...(address === undefined ? {} : { locked: address }),
+    ...(lockedUrl === undefined ? {} : { locked: lockedUrl }),
     ...(stored === undefined ? {} : { stored }),
   }).data;
 }
 
 /** The value of a parameter of a reference. */
-export function parameter(ref: string, name: string): string | undefined {
+export function refParameter(ref: string, name: string): string | undefined {
   const at = ref.indexOf('?');
   return at < 0 ? undefined : (new URLSearchParams(ref.slice(at)).get(name) ?? undefined);
 }
@@ -88,7 +95,7 @@ export function parameter(ref: string, name: string): string | undefined {
  * Removes `lastModified` from a `path:` reference. Older versions of Nix refuse a value that differs from the
  * directory's.
  */
-export function withoutTime(ref: string): string {
+export function withoutLastModified(ref: string): string {
   const [address = '', parameters] = ref.split('?', 2);
   if (!ref.startsWith('path:') || parameters === undefined) return ref;
   const rest = parameters.split('&').filter((one) => !one.startsWith('lastModified='));
@@ -115,16 +122,16 @@ export function storedSource({ stored }: Pick<Pin, 'stored'>): string | undefine
 
 /** The hash of a pin's source, if it names one. */
 export function narHashOf({ stored, locked }: Pin): string | undefined {
-  // Nix leaves a `+` in a hash as it is.
-  return parameter(stored ?? locked ?? '', 'narHash')?.replaceAll(' ', '+');
+  // Nix does not escape a `+` in a hash, so URL decoding turns it into a space. Undo that.
+  return refParameter(stored ?? locked ?? '', 'narHash')?.replaceAll(' ', '+');
 }
 
 function storedRef(path: string, { narHash, lastModified, rev, revCount }: Attributes): string | undefined {
   if (narHash === undefined) return undefined;
-  return `path:${path}${query({ lastModified, narHash, rev, revCount })}`;
+  return `path:${path}${queryString({ lastModified, narHash, rev, revCount })}`;
 }
 
-function query(values: Readonly<Record<string, string | number | undefined>>, isAppended = false): string {
+function queryString(values: Readonly<Record<string, string | number | undefined>>, isAppended = false): string {
   const parts = Object.entries(values).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
   );

@@ -52,8 +52,8 @@ function failureOf({ timedOut, spawnError, signal, code, stderr }: RunResult, ti
   if (timedOut) {
     return new DriverFailure('BuildTimedOut', `reading the flake took over ${Math.round(timeoutMs / 1000)} s`, true);
   }
-  const end = signal ?? `exit code ${code}`;
-  const why = spawnError ?? (stderr.split('\n').find((line) => /n3xctl:|Error/.test(line)) ?? end).slice(0, 300);
+  const exitText = signal ?? `exit code ${code}`;
+  const why = spawnError ?? (stderr.split('\n').find((line) => /n3xctl:|Error/.test(line)) ?? exitText).slice(0, 300);
   return new DriverFailure('HostError', `${N3XCTL} gave no answer about the flake: ${why}`, true);
 }
 

@@ -31,12 +31,12 @@ export function guestFacts(
   vm: string,
   found: z.infer<typeof foundGuestSchema>,
 ): Pick<Evaluated, 'guest'> {
-  const inHost = guestAttribute(parseAttribute(attribute).configuration, guestName(attribute, vm));
+  const attributeInHost = guestAttribute(parseAttribute(attribute).configuration, guestName(attribute, vm));
   const addresses = [...new Set(found.addresses.map((address) => address.replace(/\/.*/, '')))]
     .filter((address) => isIP(address) !== 0 && !LOCAL_ADDRESS.test(address))
     .slice(0, STATIC_ADDRESSES_MAX);
   const guest = {
-    ...(found.path.length > 0 && attributeSchema.safeParse(inHost).success && { attribute: inHost }),
+    ...(found.path.length > 0 && attributeSchema.safeParse(attributeInHost).success && { attribute: attributeInHost }),
     ...(found.vsockCid !== null && { vsockCid: found.vsockCid }),
     ...(addresses.length > 0 && { addresses }),
   };

@@ -21,7 +21,7 @@ export function repositoryOf(ref: string): string | undefined {
  * Returns a failure with advice if the local repository in `ref` belongs to someone other than the user who builds.
  * Undefined if that user owns it, or there is no such repository.
  */
-export async function foreignRepository(ref: string, user?: NixUser): Promise<DriverFailure | undefined> {
+export async function foreignRepositoryFailure(ref: string, user?: NixUser): Promise<DriverFailure | undefined> {
   const path = repositoryOf(ref);
   if (path === undefined) return undefined;
   for (const entry of ['.git', '.']) {

@@ -1,6 +1,9 @@
 /**
- * Turns the flake references of an inline VM into exact ones: `path:` references to the Nix store, with their hash. Nix
- * needs no network for those, and the flake that n3x writes needs no lock file.
+ * Turns the flake references of an inline VM, one whose flake n3x writes, into exact ones: `path:` references to the
+ * Nix store, with their hash. Nix needs no network for those, and the flake that n3x writes needs no lock file.
+ *
+ * A pin records the exact version of one source. A need names a source: by its reference, or by its role (`nixpkgs` or
+ * `microvm`). A rooted path is safe from garbage collection.
  */
 
 import type { Pin, SourceRole } from '@n3x/core/model/vm/built';
@@ -42,30 +45,31 @@ export interface ExactSources {
 export async function exactSources(context: SourcesContext, vm: DriverVm, signal: AbortSignal): Promise<ExactSources> {
   const { source } = vm.spec;
   const pins: Pin[] = [];
-  const looked = new Map<string, Pin>();
-  const find = async (need: Need, ref: string): Promise<Pin> => {
+  const resolvedByRef = new Map<string, Pin>();
+  const obtainPin = async (need: Need, ref: string): Promise<Pin> => {
     const known = pinFor(need, vm.pins ?? []);
+    // A pin with `agentId` comes only from an agent host, so this host must confirm it.
     if (known?.agentId !== undefined) return { ...need, ...(await confirmSource(context, vm, ref, known, signal)) };
     if (known !== undefined) return await fetchPinned(context, vm, known, signal);
-    const pin = looked.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
-    looked.set(ref, pin);
+    const pin = resolvedByRef.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
+    resolvedByRef.set(ref, pin);
     return need.role === undefined ? pin : { ...pin, role: need.role };
   };
   const urlOf = async (need: Need, ref: string): Promise<string> => {
-    const pin = pinFor(need, pins) ?? (await find(need, ref));
+    const pin = pinFor(need, pins) ?? (await obtainPin(need, ref));
     if (!pins.includes(pin)) pins.push(pin);
     return pin.stored ?? pin.locked ?? pin.ref;
   };
   const inline = source.kind === 'inline' ? source : undefined;
-  const named = (ref: string) => urlOf({ ref }, ref);
-  const urlFor = (role: SourceRole) => {
+  const urlOfRef = (ref: string) => urlOf({ ref }, ref);
+  const urlOfRole = (role: SourceRole) => {
     const own = inline?.[role];
-    return own === undefined ? urlOf({ role }, context[role]) : named(own);
+    return own === undefined ? urlOf({ role }, context[role]) : urlOfRef(own);
   };
-  const nixpkgs = await urlFor('nixpkgs');
-  const microvm = await urlFor('microvm');
+  const nixpkgs = await urlOfRole('nixpkgs');
+  const microvm = await urlOfRole('microvm');
   const modules = new Map<string, string>();
-  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await named(one.ref));
+  for (const one of inline?.modules ?? []) if (one.kind === 'flake') modules.set(one.ref, await urlOfRef(one.ref));
   return { nixpkgs, microvm, modules, pins };
 }
 
@@ -98,11 +102,12 @@ export async function confirmSource(
   try {
     for (const refresh of [false, true]) {
       const pin = await resolveSource(context, vm, ref, refresh, signal);
-      const own = narHashOf(pin);
-      const other = narHashOf(claimed);
+      const ownHash = narHashOf(pin);
+      const claimedHash = narHashOf(claimed);
+      // Compare the hashes if both pins have one, and otherwise the locked URLs.
       if (
-        own !== undefined && other !== undefined
-          ? own === other
+        ownHash !== undefined && claimedHash !== undefined
+          ? ownHash === claimedHash
           : pin.locked !== undefined && pin.locked === claimed.locked
       )
         return pin;
@@ -120,7 +125,7 @@ export async function confirmSource(
 async function fetchPinned(context: SourcesContext, vm: DriverVm, pin: Pin, signal: AbortSignal): Promise<Pin> {
   const path = storedSource(pin);
   const origin = pin.locked ?? pin.ref;
-  // Earlier versions recorded only the revision.
+  // A pin from an earlier version of n3xd has only the revision, and no store path.
   if (path === undefined) return { ...(await resolveSource(context, vm, origin, false, signal)), ...pin };
   if (await context.sources.hold(path, () => context.fetchPath(vm.name, path, signal))) return pin;
   let why: string;
@@ -132,8 +137,8 @@ async function fetchPinned(context: SourcesContext, vm: DriverVm, pin: Pin, sign
     if (!(error instanceof DriverFailure) || !['FlakeNotFound', 'BuildFailed'].includes(error.reason)) throw error;
     why = error.message;
   }
-  const moveOn = pin.role === undefined ? '' : '`n3xctl cluster update-sources` and ';
-  const advice = `bring back a host that has it, or build from current sources with ${moveOn}\`n3xctl vm update ${vm.name} --rebuild\``;
+  const updateSourcesHint = pin.role === undefined ? '' : '`n3xctl cluster update-sources` and ';
+  const advice = `bring back a host that has it, or build from current sources with ${updateSourcesHint}\`n3xctl vm update ${vm.name} --rebuild\``;
   const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${advice} (${why})`;
   throw new DriverFailure('SourceUnreachable', message, true);
 }

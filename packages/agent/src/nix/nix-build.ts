@@ -1,4 +1,7 @@
-/** Builds a runner with Nix, and classifies failures. */
+/**
+ * Builds a runner with Nix, and classifies failures. A pin is the exact version that a flake reference resolved to. To
+ * root a store path is to protect it from garbage collection with a link.
+ */
 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -15,18 +18,28 @@ import { DriverFailure } from '../base/failure.ts';
 import { exists, readIfThere } from '../base/files.ts';
 import { makeOwnDirectory } from '../base/guarded-files.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
-import { lockedInputs, parameter, readInput, readMetadata, storedSource, withoutTime } from './flake-lock.ts';
+import {
+  lockedInputs,
+  readInput,
+  readMetadata,
+  refParameter,
+  storedSource,
+  withoutLastModified,
+} from './flake-lock.ts';
 import { foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
-import { foreignRepository } from './git-owner.ts';
+import { foreignRepositoryFailure } from './git-owner.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
-import { classify } from './nix-failure.ts';
+import { classifyNixFailure } from './nix-failure.ts';
 import { findNixUser } from './nix-user.ts';
 
 /** The build target: `microvm.declaredRunner` of the guest at `<ref>#<attribute>`. */
 export interface BuildTarget {
   /** The reference as users know it. */
   readonly ref: string;
-  /** The locked reference. `find` resolves it first, so that it cannot change during the build. */
+  /**
+   * The exact version to build. With `find`, the reference is resolved first, so that it cannot change during the
+   * build.
+   */
   readonly pin?: Pin | 'find';
   readonly attribute: string;
   /** The name of the VM, which selects the guest if `attribute` names a host. */
@@ -58,7 +71,10 @@ export interface BuiltRunner {
 
 /** The result of evaluating a guest. */
 interface Evaluation {
-  /** From the target's configuration to the guest's. Empty unless the former is a host. */
+  /**
+   * The attribute path from the target's configuration to the guest's. Empty unless the target is a host that contains
+   * the guest.
+   */
   readonly path: readonly string[];
   readonly resources: Evaluated;
 }
@@ -73,14 +89,14 @@ const LIST_TIMEOUT_MS = 20_000;
 /** Time limit in ms for asking whether a path is valid. A failover waits for the answer. */
 const VALID_TIMEOUT_MS = 10_000;
 /** Maximum number of remembered builds. */
-const REMEMBERED = 1024;
+const BUILD_CACHE_MAX = 1024;
 
 /** The Nix of this host. */
 export class Nix {
   readonly #options: NixOptions;
   readonly #exec: Exec;
   /** Builds from immutable sources. */
-  readonly #built = new Map<string, BuiltRunner>();
+  readonly #buildCache = new Map<string, BuiltRunner>();
 
   constructor(options: NixOptions, run: Exec = exec) {
     this.#options = options;
@@ -93,34 +109,35 @@ export class Nix {
    */
   async build(target: BuildTarget, signal: AbortSignal): Promise<BuiltRunner> {
     refuseRelative(target.ref);
-    const root = await this.#root(target.directory, 'result');
+    const root = await this.#resultLink(target.directory, 'result');
     const log = await BuildLog.append(join(target.directory, BUILD_LOG));
-    const asked = new AbortController();
+    const evaluationAbort = new AbortController();
     try {
-      const found = target.pin === 'find' ? await this.#lock(target, log, signal) : undefined;
+      const found = target.pin === 'find' ? await this.#resolveTarget(target, log, signal) : undefined;
       const pin = target.pin === 'find' ? found?.pin : target.pin;
       const { refresh, pin: _, ...rest } = target;
       const exact: ExactTarget =
         pin === undefined ? { ...rest, ...(refresh === true ? { refresh } : {}) } : { ...rest, pin };
       const key = `${refForNix(exact)}#${exact.attribute}`;
-      // A host has another guest for each name.
+      // If the configuration is a host, the VM's name selects one of its guests, so the name is part of the key.
       const keyInHost = `${key} ${guestName(exact.attribute, exact.vm ?? '')}`;
-      const before = found?.isWhole === true ? (this.#built.get(key) ?? this.#built.get(keyInHost)) : undefined;
-      if (before !== undefined && (await exists(`${before.storePath}/bin/microvm-run`))) {
-        log.write(`n3x: this source was built before: ${before.storePath}\n`);
+      const cached =
+        found?.isWhole === true ? (this.#buildCache.get(key) ?? this.#buildCache.get(keyInHost)) : undefined;
+      if (cached !== undefined && (await exists(`${cached.storePath}/bin/microvm-run`))) {
+        log.write(`n3x: this source was built before: ${cached.storePath}\n`);
         // The same source may have a different reference this time.
-        return pin === undefined ? before : { ...before, pin };
+        return pin === undefined ? cached : { ...cached, pin };
       }
-      const evaluation = this.#evaluate(exact, AbortSignal.any([signal, asked.signal]));
+      const evaluation = this.#evaluate(exact, AbortSignal.any([signal, evaluationAbort.signal]));
       const storePath = await this.#makeRunner(exact, evaluation, (what) =>
-        this.#make(exact, root, log, signal, [what]),
+        this.#nixBuild(exact, root, log, signal, [what]),
       );
       const { path, resources } = await evaluation;
       const built = { storePath, ...(pin === undefined ? {} : { pin }), resources };
       if (found?.isWhole === true) this.#remember(path.length === 0 ? key : keyInHost, built);
       return built;
     } finally {
-      asked.abort();
+      evaluationAbort.abort();
       await log.end();
     }
   }
@@ -134,8 +151,8 @@ export class Nix {
     evaluation: Promise<Evaluation>,
     make: (what: string) => Promise<string>,
   ): Promise<string> {
-    const makeFound = async () => await make(runnerInstallable(target, (await evaluation).path));
-    if (parseAttribute(target.attribute).guest !== undefined) return await makeFound();
+    const buildFoundGuest = async () => await make(runnerInstallable(target, (await evaluation).path));
+    if (parseAttribute(target.attribute).guest !== undefined) return await buildFoundGuest();
     const isHost = evaluation.then(
       ({ path }) => path.length > 0,
       () => false,
@@ -144,19 +161,20 @@ export class Nix {
       const storePath = await make(runnerInstallable(target, []));
       if (!(await isHost)) return storePath;
     } catch (error) {
-      // If both fail, the error of the build says more, unless it has found no runner.
+      // If the build and the evaluation both fail, throw the build's error, which says more. The exception is a build
+      // that found no runner: then the evaluation's error is thrown.
       const reason = error instanceof DriverFailure ? error.reason : undefined;
       if (reason === 'AttributeMissing') await evaluation;
       else if (reason !== 'BuildFailed') throw error;
       if (!(await isHost)) throw error;
     }
-    return await makeFound();
+    return await buildFoundGuest();
   }
 
   /** Resolves and evaluates a user's flake. Builds nothing, and writes no log. Rejects with a `DriverFailure`. */
   async inspect(target: Omit<BuildTarget, 'pin'>, signal: AbortSignal): Promise<Omit<BuiltRunner, 'storePath'>> {
     refuseRelative(target.ref);
-    const found = await this.#lock(target, undefined, signal);
+    const found = await this.#resolveTarget(target, undefined, signal);
     const pinned = found === undefined ? {} : { pin: found.pin };
     const { resources } = await this.#evaluate({ ...target, ...pinned }, signal);
     return { ...pinned, resources };
@@ -167,10 +185,10 @@ export class Nix {
    * Returns its store path. Rejects with a `DriverFailure`.
    */
   async buildWritten(what: readonly string[], target: BuildTarget, link: string, signal: AbortSignal): Promise<string> {
-    const root = await this.#root(target.directory, link);
+    const root = await this.#resultLink(target.directory, link);
     const log = await BuildLog.append(join(target.directory, BUILD_LOG));
     try {
-      return await this.#make({ ...target, isGenerated: true }, root, log, signal, what);
+      return await this.#nixBuild({ ...target, isGenerated: true }, root, log, signal, what);
     } finally {
       await log.end();
     }
@@ -183,7 +201,7 @@ export class Nix {
     directory: string,
     signal: AbortSignal,
   ): Promise<string> {
-    // Not in the VM's directory: its user could change a script there that root runs later.
+    // Do not write the files in the VM's directory: its user could change a script there that root runs later.
     const draft = await mkdtemp(join(tmpdir(), 'n3x-runner-'));
     try {
       for (const [file, text] of Object.entries(files)) {
@@ -196,7 +214,7 @@ export class Nix {
         signal,
       });
       if (result.code === 0) return result.stdout.trim();
-      const { reason, message } = classify({ ref: name, attribute: name }, result, this.#options);
+      const { reason, message } = classifyNixFailure({ ref: name, attribute: name }, result, this.#options);
       // The files are n3x's own, so the fault is the host's.
       throw new DriverFailure(reason, message, true);
     } finally {
@@ -219,11 +237,11 @@ export class Nix {
 
   /** Fetches a store path from a binary cache, and roots it. Returns whether a cache had it. */
   async substitute(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
-    const root = await this.#root(directory, 'result');
+    const root = await this.#resultLink(directory, 'result');
     const argv = [storeProgram(this.#options.binary), '--realise', path, '--add-root', root] as const;
     // Without an uplink, Nix would otherwise try each cache for more than a minute.
-    const brief = ['--option', 'connect-timeout', '5', '--option', 'download-attempts', '1'];
-    const { code } = await this.#call(directory, [...argv, ...brief], {
+    const giveUpEarly = ['--option', 'connect-timeout', '5', '--option', 'download-attempts', '1'];
+    const { code } = await this.#call(directory, [...argv, ...giveUpEarly], {
       timeoutMs: this.#options.buildTimeoutMs,
       signal,
     });
@@ -231,23 +249,23 @@ export class Nix {
   }
 
   /** The path for a link that roots a result. Nix may write to its directory, and to nothing else of the VM. */
-  async #root(directory: string, link: string): Promise<string> {
+  async #resultLink(directory: string, link: string): Promise<string> {
     const user = await findNixUser(this.#options.user);
-    const place = join(directory, ROOTS);
-    await makeOwnDirectory(place, user?.uid);
-    if (user !== undefined) await lchown(place, user.uid, user.gid);
-    return join(place, link);
+    const rootsDirectory = join(directory, ROOTS);
+    await makeOwnDirectory(rootsDirectory, user?.uid);
+    if (user !== undefined) await lchown(rootsDirectory, user.uid, user.gid);
+    return join(rootsDirectory, link);
   }
 
   /** Runs `nix build` on the installables in `what`, with `root` as the result link. Returns the store path. */
-  async #make(
+  async #nixBuild(
     target: BuildTarget,
     root: string,
     log: BuildLog,
     signal: AbortSignal,
     what: readonly string[],
   ): Promise<string> {
-    const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
+    const result = await this.#callAndLog(log, target, this.#options.buildTimeoutMs, signal, [
       'build',
       '--print-build-logs',
       '--no-write-lock-file',
@@ -256,7 +274,7 @@ export class Nix {
       root,
       ...what,
     ]);
-    if (result.code !== 0) throw await this.#explain(target, result, signal);
+    if (result.code !== 0) throw await this.#failureOf(target, result, signal);
     return await readlink(root);
   }
 
@@ -269,18 +287,18 @@ export class Nix {
     const target = { ref, attribute: '', directory };
     const log = await BuildLog.append(join(directory, BUILD_LOG));
     const flake = (...args: string[]) =>
-      this.#logged(log, target, this.#options.buildTimeoutMs, signal, ['flake', ...args]);
+      this.#callAndLog(log, target, this.#options.buildTimeoutMs, signal, ['flake', ...args]);
     const metadata = (...args: string[]) => flake('metadata', '--json', '--no-write-lock-file', ...args);
     try {
-      const result = await metadata(...(refresh ? ['--refresh'] : []), withoutTime(ref));
-      if (result.code !== 0) throw await this.#explain(target, result, signal);
+      const result = await metadata(...(refresh ? ['--refresh'] : []), withoutLastModified(ref));
+      if (result.code !== 0) throw await this.#failureOf(target, result, signal);
       const { stored, ...pin } = readInput(ref, result.stdout) ?? { ref };
       const path = storedSource({ stored });
       if (stored === undefined || path === undefined) return pin;
-      // A Nix that mounts sources copies them only on request.
-      if (!(await exists(path))) await flake('prefetch', pin.locked ?? withoutTime(ref));
+      // A Nix that mounts sources instead of copying them puts them into the store only on request.
+      if (!(await exists(path))) await flake('prefetch', pin.locked ?? withoutLastModified(ref));
       // Older versions of Nix take no `dir` with `path:`.
-      const isUsable = parameter(stored, 'dir') === undefined || (await metadata(stored)).code === 0;
+      const isUsable = refParameter(stored, 'dir') === undefined || (await metadata(stored)).code === 0;
       return isUsable && (await exists(path)) ? { ...pin, stored } : pin;
     } finally {
       await log.end();
@@ -299,8 +317,12 @@ export class Nix {
   }
 
   /** What the target's reference resolves to now. Fetches it as well. Undefined when Nix cannot tell. */
-  async #lock(target: BuildTarget, log: BuildLog | undefined, signal: AbortSignal): Promise<LockedTarget | undefined> {
-    const result = await this.#logged(log, target, this.#options.buildTimeoutMs, signal, [
+  async #resolveTarget(
+    target: BuildTarget,
+    log: BuildLog | undefined,
+    signal: AbortSignal,
+  ): Promise<LockedTarget | undefined> {
+    const result = await this.#callAndLog(log, target, this.#options.buildTimeoutMs, signal, [
       'flake',
       'metadata',
       '--json',
@@ -308,7 +330,7 @@ export class Nix {
       ...(target.refresh === true ? ['--refresh'] : []),
       target.ref,
     ]);
-    if (result.code !== 0) throw await this.#explain(target, result, signal);
+    if (result.code !== 0) throw await this.#failureOf(target, result, signal);
     const found = readMetadata(target.ref, result.stdout);
     if (found === undefined) return undefined;
     // A Nix that mounts sources instead of copying them has none in its store.
@@ -316,12 +338,12 @@ export class Nix {
       const { stored: _, ...pin } = found.pin;
       return { pin, isWhole: false };
     }
-    const isWhole = found.pin.stored !== undefined && (await hasLocked(found.source, found.inputs));
+    const isWhole = found.pin.stored !== undefined && (await locksAllInputs(found.source, found.inputs));
     return { pin: found.pin, isWhole };
   }
 
   /** Runs Nix, and writes its command and output to the log. */
-  async #logged(
+  async #callAndLog(
     log: BuildLog | undefined,
     { directory }: BuildTarget,
     timeoutMs: number,
@@ -351,8 +373,8 @@ export class Nix {
   }
 
   #remember(what: string, built: BuiltRunner): void {
-    if (this.#built.size >= REMEMBERED) this.#built.clear();
-    this.#built.set(what, built);
+    if (this.#buildCache.size >= BUILD_CACHE_MAX) this.#buildCache.clear();
+    this.#buildCache.set(what, built);
   }
 
   /** The resources that a generated guest needs according to its configuration. Rejects with a `DriverFailure`. */
@@ -376,28 +398,28 @@ export class Nix {
       ],
       { timeoutMs: this.#options.buildTimeoutMs, signal },
     );
-    if (result.code !== 0) throw await this.#explain(target, result, signal);
-    const { guests } = answerOf(z.object({ guests: z.array(z.string()).optional() }), result, target);
+    if (result.code !== 0) throw await this.#failureOf(target, result, signal);
+    const { guests } = parseEvalOutput(z.object({ guests: z.array(z.string()).optional() }), result, target);
     if (guests !== undefined) throw missingGuest(target, guestName(attribute, vm), guests);
-    const found = answerOf(foundGuestSchema, result, target);
-    const { vcpu, mem, disks, places, taps } = answerOf(resourcesSchema, result, target);
+    const found = parseEvalOutput(foundGuestSchema, result, target);
+    const { vcpu, mem, disks, places, taps } = parseEvalOutput(resourcesSchema, result, target);
     const resources = { vcpu, memoryMib: mem, disks, places, ...(taps.length === 0 ? {} : { taps }) };
     return { path: found.path, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
   }
 
   /** Turns a failed call of Nix into a `DriverFailure`, with advice where the cause is known. */
-  async #explain(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
+  async #failureOf(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
     const user = await findNixUser(this.#options.user);
-    const foreign = GIT_REFUSES.test(result.stderr) ? await foreignRepository(target.ref, user) : undefined;
+    const foreign = GIT_REFUSES.test(result.stderr) ? await foreignRepositoryFailure(target.ref, user) : undefined;
     if (foreign !== undefined) return foreign;
-    const known = classify(target, result, this.#options);
-    if (user !== undefined && (known.reason === 'FlakeNotFound' || known.message.includes('Permission denied'))) {
-      const message = `${known.message} (n3xd reads flakes as the user ${user.name})`;
-      return new DriverFailure(known.reason, message, known.retriable);
+    const failure = classifyNixFailure(target, result, this.#options);
+    if (user !== undefined && (failure.reason === 'FlakeNotFound' || failure.message.includes('Permission denied'))) {
+      const message = `${failure.message} (n3xd reads flakes as the user ${user.name})`;
+      return new DriverFailure(failure.reason, message, failure.retriable);
     }
-    if (known.reason !== 'AttributeMissing' || signal.aborted) return known;
+    if (failure.reason !== 'AttributeMissing' || signal.aborted) return failure;
     const names = await this.#configurations(target, signal);
-    if (names === undefined) return known;
+    if (names === undefined) return failure;
     const list = names.length === 0 ? 'it has none' : `it has ${names.slice(0, 20).join(', ')}`;
     const { output, configuration } = parseAttribute(target.attribute);
     const message = names.includes(configuration)
@@ -422,7 +444,7 @@ export class Nix {
       { timeoutMs: LIST_TIMEOUT_MS, signal },
     );
     if (result.code !== 0) return NO_ATTRIBUTE.test(result.stderr) ? [] : undefined;
-    return answerOf(z.array(z.string()), result, target);
+    return parseEvalOutput(z.array(z.string()), result, target);
   }
 }
 
@@ -452,7 +474,7 @@ export function guestReader(attribute: string, vm: string): string {
 }
 
 /** Reads what `nix eval --json` printed. A flake may give any value. Throws a `DriverFailure` that names the wrong one. */
-function answerOf<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: BuildTarget): T {
+function parseEvalOutput<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: BuildTarget): T {
   const checked = schema.safeParse(JSON.parse(stdout));
   if (checked.success) return checked.data;
   const [issue] = checked.error.issues;
@@ -478,7 +500,7 @@ function refForNix({ ref, pin }: Pick<BuildTarget, 'ref' | 'pin'>): string {
 }
 
 /** Whether the `flake.lock` in `source` locks exactly these inputs. True if there are none. */
-async function hasLocked(source: string, inputs: string): Promise<boolean> {
+async function locksAllInputs(source: string, inputs: string): Promise<boolean> {
   if (inputs === '') return true;
   const lock = await readIfThere(join(source, 'flake.lock'));
   return lock !== undefined && lockedInputs(lock) === inputs;

@@ -26,10 +26,13 @@ export const BUILD_VARIABLE = 'N3X_BUILD_IN';
 /** Time in ms for Nix to end its builders and itself. */
 const GRACE_MS = 5_000;
 
-/** The configuration text for Nix. */
+/**
+ * The configuration text for Nix: n3xd's own `NIX_CONFIG`, then the user's extra lines, then the features that n3x
+ * needs.
+ */
 export function nixConfig(own: string | undefined, extra: string): string {
-  // This line is last: a plain `experimental-features` in the user's text replaces earlier values, and this one adds to
-  // it.
+  // Put n3x's features last. A plain `experimental-features` in the user's text replaces earlier values, whereas a
+  // later `extra-` line adds to them.
   const lines = [own ?? '', extra, 'extra-experimental-features = nix-command flakes'];
   return lines.filter((line) => line.trim() !== '').join('\n');
 }
@@ -78,6 +81,7 @@ export async function endStrayBuilds(stateDir: string): Promise<string[]> {
     const directory = await buildDirectory(Number(entry));
     if (directory?.startsWith(`${stateDir}/`)) found.set(Number(entry), directory);
   }
+  // Signal only the topmost process of each build.
   const roots: number[] = [];
   for (const pid of found.keys()) if (!found.has((await parentOf(pid)) ?? 0)) roots.push(pid);
   await endProcesses(roots, GRACE_MS);

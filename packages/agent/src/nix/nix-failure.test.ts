@@ -1,12 +1,12 @@
 import { errorOf } from '@n3x/core/base/nix-output';
 import t from 'tap';
-import { classify } from './nix-failure.ts';
+import { classifyNixFailure } from './nix-failure.ts';
 
 const OPTIONS = { binary: 'nix', extraConfig: '', buildTimeoutMs: 1000 };
 const RESULT = { code: 1, signal: null, stdout: '', timedOut: false };
 
 function told(ref: string, stderr: string): string {
-  const { reason, message } = classify({ ref, attribute: 'web' }, { ...RESULT, stderr }, OPTIONS);
+  const { reason, message } = classifyNixFailure({ ref, attribute: 'web' }, { ...RESULT, stderr }, OPTIONS);
   return `${reason}: ${message}`;
 }
 
@@ -73,7 +73,8 @@ t.test('a Git server that does not answer is tried again', (t) => {
     `error:\n       … while fetching the input '${ref}'\n\n       error: Failed to fetch git repository https://h/x : \n       ${git}`,
     `${git}error:\n       … while fetching the input '${ref}'\n\n       error: Failed to fetch git repository 'https://h/x'\n`,
   ];
-  for (const stderr of failures) t.match(classify({ ref, attribute: 'web' }, { ...RESULT, stderr }, OPTIONS), expected);
+  for (const stderr of failures)
+    t.match(classifyNixFailure({ ref, attribute: 'web' }, { ...RESULT, stderr }, OPTIONS), expected);
   const ssh = 'ssh: connect to host h port 22: No route to host\nfatal: Could not read from remote repository.\n';
   t.match(
     told('git+ssh://h/x', `${ssh}error: program 'git' failed with exit code 128\n`),
@@ -84,7 +85,7 @@ t.test('a Git server that does not answer is tried again', (t) => {
 
 t.test('a build is tried again if only the network or the daemon of Nix failed', (t) => {
   const retriable = (stderr: string) =>
-    classify({ ref: 'path:/x', attribute: 'web' }, { ...RESULT, stderr }, OPTIONS).retriable;
+    classifyNixFailure({ ref: 'path:/x', attribute: 'web' }, { ...RESULT, stderr }, OPTIONS).retriable;
   const builder = "error: builder for '/nix/store/x-bash.tar.gz.drv' failed with exit code 1\n";
   const mirrors = 'bash.tar.gz> error: cannot download bash.tar.gz from any mirror\n';
   t.ok(retriable(`bash.tar.gz> curl: (6) Could not resolve host: h\n${mirrors}${builder}`));
@@ -160,7 +161,7 @@ t.test('a module that was written for a guest of its own', async (t) => {
     [`${trace}  error: attribute 'site' missing`, /^a module needs the argument `site`/],
     ["error: The option `microvm.mem' has conflicting definition values:", /give --memory the same value/],
   ] as const) {
-    t.match(classify(target, { ...RESULT, stderr }, OPTIONS).message, expected);
+    t.match(classifyNixFailure(target, { ...RESULT, stderr }, OPTIONS).message, expected);
     t.match(told('path:/web', stderr), /the build failed/, 'the user’s own flake keeps the error of Nix');
   }
 });

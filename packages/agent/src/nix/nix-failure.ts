@@ -18,7 +18,7 @@ const NO_REPOSITORY =
 const TRANSIENT =
   /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs|path '[^']+' is not valid)/i;
 /** Matches a failed download in a build's log, by the exit codes of curl(1) for network errors. */
-const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
+const DOWNLOAD_FAILED = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
 /** A builder that got SIGKILL, as Nix or the builder's shell sees it. */
 const KILLED = /failed (?:due to signal 9\b|with exit code 137\b)/;
 const NO_FLAKE =
@@ -32,7 +32,7 @@ const FLAG_OF_OPTION: Readonly<Record<string, string>> = {
 };
 /** NixOS says this in the trace of a module that uses an unknown argument. */
 const MODULE_ARGUMENT = /while evaluating the module argument `([\w-]+)'/g;
-const AS_OWN_GUEST = 'put the module into `microvm.vms` of a collection, or into a flake for --flake';
+const OWN_GUEST_ADVICE = 'put the module into `microvm.vms` of a collection, or into a flake for --flake';
 
 /** Explains why a module written for a standalone guest fails in a generated guest. Undefined for other errors. */
 function moduleProblem(stderr: string, error: string): string | undefined {
@@ -40,16 +40,17 @@ function moduleProblem(stderr: string, error: string): string | undefined {
   if (option !== undefined) {
     const flag = FLAG_OF_OPTION[option];
     const fix = flag === undefined ? 'remove that line' : `give ${flag} the same value`;
-    return `a module sets microvm.${option}, which n3x sets too: ${fix}, or ${AS_OWN_GUEST}`;
+    return `a module sets microvm.${option}, which n3x sets too: ${fix}, or ${OWN_GUEST_ADVICE}`;
   }
   const argument = [...stderr.matchAll(MODULE_ARGUMENT)].at(-1)?.[1];
+  // An unknown argument shows as a missing attribute, or as infinite recursion if the module uses it in `imports`.
   const isInImports = error.includes('infinite recursion') && argument !== 'pkgs';
   if (argument === undefined || !(isInImports || error.includes(`attribute '${argument}' missing`))) return undefined;
-  return `a module needs the argument \`${argument}\`, and a generated guest has no specialArgs: ${AS_OWN_GUEST}`;
+  return `a module needs the argument \`${argument}\`, and a generated guest has no specialArgs: ${OWN_GUEST_ADVICE}`;
 }
 
 /** Finds out why a call of Nix failed. Its time limit must have been `options.buildTimeoutMs`, which the message names. */
-export function classify(
+export function classifyNixFailure(
   target: { readonly ref: string; readonly attribute: string; readonly isGenerated?: boolean },
   result: RunResult,
   options: NixOptions,
@@ -72,24 +73,25 @@ export function classify(
   if (/No space left on device|Disk quota exceeded/.test(stderr)) {
     return new DriverFailure('DiskFull', `the host's disk is full: ${nixError.whole}`, true);
   }
-  const ofModule = target.isGenerated ? moduleProblem(stderr, nixError.first) : undefined;
-  if (ofModule !== undefined) return new DriverFailure('BuildFailed', ofModule, false);
+  const moduleMessage = target.isGenerated ? moduleProblem(stderr, nixError.first) : undefined;
+  if (moduleMessage !== undefined) return new DriverFailure('BuildFailed', moduleMessage, false);
   if (/does not provide attribute|attribute 'declaredRunner' missing|attribute 'microvm' missing/.test(stderr)) {
     const message = `${target.ref} has no nixosConfigurations.${target.attribute} that defines a microVM`;
     return new DriverFailure('AttributeMissing', message, false);
   }
+  // The pattern has one group for a locked input and one for an unlocked one. Take whichever matched.
   const [, locked, repository = locked] = NO_REPOSITORY.exec(stripVTControlCharacters(stderr)) ?? [];
   if (repository !== undefined && !target.ref.includes(repository)) {
     const message = `${target.ref} has the input ${repository}, and this host has no such Git repository: each host builds for itself, so give the input an address that all hosts can read, or copy it into the flake`;
     return new DriverFailure('FlakeNotFound', message, false);
   }
-  const unfetched = fetchProblem(stderr);
-  if (unfetched !== undefined) {
-    return new DriverFailure('FlakeNotFound', `cannot fetch ${target.ref} or one of its inputs: ${unfetched}`, true);
+  const fetchError = fetchProblem(stderr);
+  if (fetchError !== undefined) {
+    return new DriverFailure('FlakeNotFound', `cannot fetch ${target.ref} or one of its inputs: ${fetchError}`, true);
   }
   if (NO_FLAKE.test(nixError.first)) {
     return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${nixError.first}`, false);
   }
-  const isRetriable = TRANSIENT.test(nixError.first) || OFFLINE.test(nixError.whole);
+  const isRetriable = TRANSIENT.test(nixError.first) || DOWNLOAD_FAILED.test(nixError.whole);
   return new DriverFailure('BuildFailed', `the build failed: ${nixError.whole}`, isRetriable);
 }

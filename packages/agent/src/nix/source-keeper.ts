@@ -1,6 +1,6 @@
 /**
  * Keeps the flake sources that the cluster's log refers to in this host's Nix store, and looks up their latest versions
- * for the cluster.
+ * for the cluster. A pin is the exact version of one source. A source's role is `nixpkgs` or `microvm`.
  */
 
 import { join } from 'node:path';
@@ -22,10 +22,13 @@ import { SourceStore } from './source-store.ts';
 import { fetchPath, type StorePeer } from './store-exchange.ts';
 
 /** The flake output that each source must have, because guests are built with it. */
-const NEEDED: Readonly<Record<SourceRole, string>> = { nixpkgs: 'lib.nixosSystem', microvm: 'nixosModules.microvm' };
+const REQUIRED_OUTPUT: Readonly<Record<SourceRole, string>> = {
+  nixpkgs: 'lib.nixosSystem',
+  microvm: 'nixosModules.microvm',
+};
 
 /** Time limit in ms for looking up one source for another host, which waits meanwhile. */
-const LOOKUP_MS = 300_000;
+const LOOKUP_TIMEOUT_MS = 300_000;
 
 /** The directory in which Nix runs and logs for work outside any VM's directory. VM names never begin with a dot. */
 const DIRECTORY = '.sources';
@@ -52,6 +55,7 @@ export type AskedSources = { readonly [Role in SourceRole]?: string | undefined 
 export class SourceKeeper {
   readonly store: SourceStore;
   readonly #options: KeeperOptions;
+  /** The sources of the latest call of {@link keep} that the background work has not handled yet. */
   #next: KeptSources | undefined;
   #work: Promise<void> | undefined;
 
@@ -70,9 +74,9 @@ export class SourceKeeper {
     const pins: Pin[] = [];
     for (const need of needs) {
       const ref = need.role === undefined ? (need.ref ?? '') : context[need.role];
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS)]);
+      const lookupSignal = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)]);
       try {
-        pins.push({ ...need, ...(await resolveSource(context, vm, ref, vm.rebuilds > 0, inTime)) });
+        pins.push({ ...need, ...(await resolveSource(context, vm, ref, vm.rebuilds > 0, lookupSignal)) });
       } catch (error) {
         signal.throwIfAborted();
         this.#options.journal.log('warn', 'nix.lookupFailed', { vm: vm.name, error: describeError(error) });
@@ -82,8 +86,8 @@ export class SourceKeeper {
   }
 
   /** The latest versions of the named references, or of the host's own if none is named. Rejects with an `N3xError`. */
-  async latest(asked: AskedSources, client: AbortSignal): Promise<{ [Role in SourceRole]?: Pin }> {
-    const signal = AbortSignal.any([client, this.#options.signal]);
+  async latest(asked: AskedSources, clientSignal: AbortSignal): Promise<{ [Role in SourceRole]?: Pin }> {
+    const signal = AbortSignal.any([clientSignal, this.#options.signal]);
     const found: { [Role in SourceRole]?: Pin } = {};
     try {
       const context = await this.#context();
@@ -95,10 +99,10 @@ export class SourceKeeper {
         found[role] = pin;
         const nixpkgs = found.nixpkgs?.stored ?? context.nixpkgs;
         const nix = new Nix(this.#options.settings().nix);
-        if (await nix.lacks(pin.stored ?? ref, NEEDED[role], nixpkgs, context.layout.directory(''), signal)) {
+        if (await nix.lacks(pin.stored ?? ref, REQUIRED_OUTPUT[role], nixpkgs, context.layout.directory(''), signal)) {
           throw new DriverFailure(
             'Unsupported',
-            `${ref} is not ${SOURCE_NAMES[role]}: it has no ${NEEDED[role]}`,
+            `${ref} is not ${SOURCE_NAMES[role]}: it has no ${REQUIRED_OUTPUT[role]}`,
             false,
           );
         }

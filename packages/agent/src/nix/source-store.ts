@@ -9,10 +9,13 @@ import { exists } from '../base/files.ts';
 import { KeyedQueue } from '../base/keyed-queue.ts';
 
 /** Directory of the roots, beside those of VMs. VM names never begin with a dot. */
-const ROOTS = '.sources';
+const ROOTS_DIRECTORY = '.sources';
 /** Ending of the file that marks a copy in progress. Nix unpacks in place, so a crash can leave half a source. */
 const COPYING = '.copying';
-/** Time in ms for which a source stays rooted after its last use. The log names it only when its build has ended. */
+/**
+ * Time in ms for which a source stays rooted after its last use. This covers a running build, because the log names a
+ * source only once the build that uses it has ended.
+ */
 const GRACE_MS = 3_600_000;
 
 /** The sources that this host holds. */
@@ -21,7 +24,7 @@ export class SourceStore {
   readonly #queue = new KeyedQueue();
 
   constructor(gcrootsDir: string) {
-    this.#roots = join(gcrootsDir, ROOTS);
+    this.#roots = join(gcrootsDir, ROOTS_DIRECTORY);
   }
 
   /**
@@ -34,12 +37,12 @@ export class SourceStore {
       await mkdir(this.#roots, { recursive: true });
       if (!(await exists(root))) await symlink(path, root);
       await lutimes(root, new Date(), new Date());
-      const mark = `${root}${COPYING}`;
-      if ((await exists(path)) && !(await exists(mark))) return true;
+      const copyingMark = `${root}${COPYING}`;
+      if ((await exists(path)) && !(await exists(copyingMark))) return true;
       if (copy === undefined) return false;
-      await writeFile(mark, '');
+      await writeFile(copyingMark, '');
       const isCopied = await copy();
-      if (isCopied || !(await exists(path))) await rm(mark, { force: true });
+      if (isCopied || !(await exists(path))) await rm(copyingMark, { force: true });
       return isCopied;
     });
   }

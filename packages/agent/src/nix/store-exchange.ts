@@ -18,13 +18,16 @@ import { Pace } from '../base/pace.ts';
 import { WrongHash, withCheckedExport } from './checked-export.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 
-/** Longest request in characters, and largest list of paths in bytes. */
-const MESSAGE_BYTES = 4 * 1_048_576;
+/** Maximum size in bytes of a request or a list of paths. */
+const MESSAGE_BYTES_MAX = 4 * 1_048_576;
 /** Time limit in ms for a database query of Nix, and for the silence of a peer. */
-const POLL_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 /** Maximum number of paths on one command line. */
 const PATHS_PER_CALL = 2_000;
-/** Shared by all exports to standby hosts. They use the connections that also carry the log and the leases. */
+/**
+ * The rate limit that all exports to standby hosts share. It is needed because they use the connections that also carry
+ * the log and the leases.
+ */
 const STANDBY_PACE = new Pace(32);
 
 const storePathSchema = z.string().regex(/^\/nix\/store\/[0-9a-z]{32}-[\w+.?=-]{1,211}$/);
@@ -44,7 +47,9 @@ export interface StoreOptions {
   readonly nix: NixOptions;
   /** Directory to call it in. */
   readonly directory: string;
-  /** Where a source waits for its check. Default: `directory`. */
+  /**
+   * The directory in which a source from an untrusted peer is buffered until its hash is checked. Default: `directory`.
+   */
   readonly spool?: string;
   readonly exec?: Exec;
   /** The VM whose runner is copied in advance. Nix then runs at the lowest priority. */
@@ -76,14 +81,14 @@ export async function serveStore(
   duplex: Duplex,
   given: StoreOptions & { readonly mayServe: (path: string, vm?: string) => boolean },
 ): Promise<void> {
-  const timer = setTimeout(() => duplex.destroy(), POLL_MS);
+  const timer = setTimeout(() => duplex.destroy(), TIMEOUT_MS);
   duplex.on('error', () => duplex.destroy());
   try {
     const { path, have, standbyFor } = requestSchema.parse(JSON.parse(await readBounded(duplex)));
     clearTimeout(timer);
     const options = { ...given, standbyFor };
-    const isThere = given.mayServe(path, standbyFor) && (await invalidOf(options, [path])).length === 0;
-    const roots = isThere ? [path] : [];
+    const canServe = given.mayServe(path, standbyFor) && (await missingPaths(options, [path])).length === 0;
+    const roots = canServe ? [path] : [];
     if (have === undefined) {
       const list = standbyFor === undefined ? await closureOf(options, roots) : [...(await sizesOf(options, roots))];
       duplex.end(JSON.stringify(list));
@@ -92,7 +97,7 @@ export async function serveStore(
     const known = new Set(have);
     const wanted = (await closureOf(options, roots)).filter((one) => !known.has(one));
     const output = standbyFor === undefined ? duplex : paced(duplex);
-    if (wanted.length > 0) await call(options, ['--export', ...wanted], { output });
+    if (wanted.length > 0) await callNixStore(options, ['--export', ...wanted], { output });
     output.end();
   } catch {
     duplex.destroy();
@@ -139,9 +144,9 @@ export async function copyClosure(
   const closure =
     peer.narHash !== undefined
       ? [path]
-      : pathsSchema.parse(JSON.parse(await readBounded(await ask(peer, { path }, options, signal))));
+      : pathsSchema.parse(JSON.parse(await readBounded(await sendRequest(peer, { path }, options, signal))));
   if (!closure.includes(path)) throw new Error(`the other side does not offer ${path}`);
-  await copyMissing(peer, path, { closure, missing: await invalidOf(options, closure) }, options, signal);
+  await copyMissing(peer, path, { closure, missing: await missingPaths(options, closure) }, options, signal);
 }
 
 async function fetchFrom(peer: StorePeer, path: string, options: StoreOptions, signal: AbortSignal): Promise<boolean> {
@@ -163,7 +168,7 @@ export async function askSizes(
   options: StoreOptions,
   signal: AbortSignal,
 ): Promise<Closure> {
-  const answer = await readBounded(await ask(peer, { path }, options, signal));
+  const answer = await readBounded(await sendRequest(peer, { path }, options, signal));
   const closure = new Map(sizesSchema.parse(JSON.parse(answer)));
   if (!closure.has(path)) throw new Error('it does not have it');
   return closure;
@@ -178,15 +183,20 @@ export async function copyMissing(
   signal: AbortSignal,
 ): Promise<void> {
   if (missing.length === 0) return;
-  const lacks = new Set(missing);
+  const missingSet = new Set(missing);
   const { narHash } = peer;
-  const inTime = AbortSignal.any([signal, AbortSignal.timeout(options.nix.buildTimeoutMs)]);
-  const sent = await ask(peer, { path, have: closure.filter((one) => !lacks.has(one)) }, options, inTime);
-  const take = (input: Readable) => importPath(input, path, options, signal);
+  const requestSignal = AbortSignal.any([signal, AbortSignal.timeout(options.nix.buildTimeoutMs)]);
+  const sent = await sendRequest(
+    peer,
+    { path, have: closure.filter((one) => !missingSet.has(one)) },
+    options,
+    requestSignal,
+  );
+  const importStream = (input: Readable) => importPath(input, path, options, signal);
   try {
     await (narHash === undefined
-      ? take(sent)
-      : withCheckedExport(sent, { path, narHash }, options.spool ?? options.directory, take));
+      ? importStream(sent)
+      : withCheckedExport(sent, { path, narHash }, options.spool ?? options.directory, importStream));
   } finally {
     sent.destroy();
   }
@@ -194,23 +204,24 @@ export async function copyMissing(
 
 async function importPath(input: Readable, path: string, options: StoreOptions, signal: AbortSignal): Promise<void> {
   try {
-    // Otherwise a power cut may leave files empty that Nix counts as valid. Nix before 2.25 only warns about the option.
-    const { code, stderr } = await call(options, ['--import', '--option', 'fsync-store-paths', 'true'], {
+    // Without fsync, a power cut may leave files empty that Nix counts as valid. Nix before 2.25 only warns about the
+    // option.
+    const { code, stderr } = await callNixStore(options, ['--import', '--option', 'fsync-store-paths', 'true'], {
       input,
       signal,
     });
     if (code !== 0) throw input.errored ?? new Error(errorOf(stderr).first || 'nix-store was ended');
-    if ((await invalidOf(options, [path])).length > 0) throw new Error('it has sent something else');
+    if ((await missingPaths(options, [path])).length > 0) throw new Error('it has sent something else');
   } finally {
     input.destroy();
   }
 }
 
 /** Sends a request. The answer fails when the peer is silent for too long. */
-async function ask(
+async function sendRequest(
   peer: StorePeer,
   request: { readonly path: string; readonly have?: readonly string[] },
-  { standbyFor, silenceMs = POLL_MS }: StoreOptions,
+  { standbyFor, silenceMs = TIMEOUT_MS }: StoreOptions,
   signal: AbortSignal,
 ): Promise<Readable> {
   const duplex = await peer.open();
@@ -231,12 +242,12 @@ async function ask(
   return answer;
 }
 
-/** Reads a whole stream as text. Rejects if it exceeds {@link MESSAGE_BYTES}. */
+/** Reads a whole stream as text. Rejects if it exceeds {@link MESSAGE_BYTES_MAX}. */
 async function readBounded(stream: Readable): Promise<string> {
   let bytes = 0;
   stream.on('data', (chunk: Uint8Array) => {
     bytes += chunk.length;
-    if (bytes > MESSAGE_BYTES) stream.destroy(new Error(`the message exceeds ${MESSAGE_BYTES} bytes`));
+    if (bytes > MESSAGE_BYTES_MAX) stream.destroy(new Error(`the message exceeds ${MESSAGE_BYTES_MAX} bytes`));
   });
   return await text(stream);
 }
@@ -245,7 +256,7 @@ async function readBounded(stream: Readable): Promise<string> {
 async function query(options: StoreOptions, args: readonly string[], paths: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (let at = 0; at < paths.length; at += PATHS_PER_CALL) {
-    const { code, stdout, stderr, spawnError, timedOut } = await call(options, [
+    const { code, stdout, stderr, spawnError, timedOut } = await callNixStore(options, [
       ...args,
       ...paths.slice(at, at + PATHS_PER_CALL),
     ]);
@@ -269,7 +280,7 @@ export async function sizesOf(options: StoreOptions, roots: readonly string[]): 
 }
 
 /** The given paths that are not in this host's store. */
-export async function invalidOf(options: StoreOptions, paths: readonly string[]): Promise<string[]> {
+export async function missingPaths(options: StoreOptions, paths: readonly string[]): Promise<string[]> {
   return await query(options, ['--check-validity', '--print-invalid'], paths);
 }
 
@@ -278,17 +289,17 @@ export async function addRoot(options: StoreOptions, path: string, link: string)
   await query(options, ['--realise', '--add-root', link, '--option', 'substitute', 'false'], [path]);
 }
 
-function call(
+function callNixStore(
   { nix, directory, exec: run = exec, standbyFor }: StoreOptions,
   args: readonly string[],
   more: { readonly input?: Readable; readonly output?: Writable; readonly signal?: AbortSignal } = {},
 ): ReturnType<Exec> {
-  const streams = more.input !== undefined || more.output !== undefined;
-  const timeoutMs = streams ? nix.buildTimeoutMs : POLL_MS;
+  const isStreaming = more.input !== undefined || more.output !== undefined;
+  const timeoutMs = isStreaming ? nix.buildTimeoutMs : TIMEOUT_MS;
   return callNix(run, nix, directory, [storeProgram(nix.binary), ...args], {
     ...more,
     timeoutMs,
-    keepBytes: MESSAGE_BYTES,
+    keepBytes: MESSAGE_BYTES_MAX,
     isBackground: standbyFor !== undefined,
   });
 }

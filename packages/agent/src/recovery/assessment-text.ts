@@ -6,10 +6,10 @@ import { type Assessment, type Discarded, stateDiffers } from '@n3x/core/recover
 import type { RecoveryReport, ReportEntry } from '@n3x/core/recovery/report';
 
 /** Entries shown per list. */
-const SHOWN = 20;
+const ENTRIES_SHOWN_MAX = 20;
 
 /** A span of time in at most two units: `3d 4h`, `12m`, `5s`. */
-export function spanText(ms: number): string {
+export function durationText(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
   if (seconds < 60) return `${seconds}s`;
   const minutes = Math.floor(seconds / 60);
@@ -35,7 +35,7 @@ function table(rows: readonly (readonly string[])[]): string {
 }
 
 function entryLines(entries: readonly ReportEntry[], omitted: number): string {
-  const shown = entries.slice(-SHOWN);
+  const shown = entries.slice(-ENTRIES_SHOWN_MAX);
   const hidden = omitted + entries.length - shown.length;
   const before = hidden === 0 ? '' : `    ... and ${hidden} before these\n`;
   return before + shown.map(({ index, term, text }) => `    ${index} (term ${term})  ${text}\n`).join('');
@@ -54,7 +54,7 @@ export function inspectionText(report: RecoveryReport): string {
     one.name,
     one.membership,
     one.reachable ? 'up' : 'silent',
-    `for ${spanText(report.madeAtMs - one.reachableSinceMs)}`,
+    `for ${durationText(report.madeAtMs - one.reachableSinceMs)}`,
     `${one.vms} VMs`,
     one.addresses.join(', '),
   ]);
@@ -68,25 +68,26 @@ export function inspectionText(report: RecoveryReport): string {
     ['Voters', `${list((conf?.voters ?? []).map(name))}${joint}`],
     ['Holds', `${counts.hosts} hosts, ${counts.vms} VMs, ${counts.records} records`],
   ]);
-  const open =
+  const tailText =
     tail.length === 0
       ? 'Every entry in its log is known to be committed.\n'
       : `Entries that may or may not have been committed: ${tail.length + tailOmitted}\n${entryLines(tail, tailOmitted)}`;
-  return `${fields}\nHosts, as last known here:\n${table(hosts)}\n${open}`;
+  return `${fields}\nHosts, as last known here:\n${table(hosts)}\n${tailText}`;
 }
 
-function rankingTable(assessment: Assessment, here: number | undefined, nowMs: number): string {
-  const rows = assessment.ranking.map((report, place) => [
+function rankingTable(assessment: Assessment, ownHostId: number | undefined, nowMs: number): string {
+  const rows = assessment.ranking.map((report, rank) => [
     report.host.name,
     `${report.last.index} of term ${report.last.term}`,
     String(report.commit),
-    report.host.id === here ? 'this host' : `report, ${spanText(nowMs - report.madeAtMs)} old`,
-    place === 0 ? '<- most up to date' : '',
+    report.host.id === ownHostId ? 'this host' : `report, ${durationText(nowMs - report.madeAtMs)} old`,
+    rank === 0 ? '<- most up to date' : '',
   ]);
   const missing = assessment.missing.map((host) => [host.name, '-', '-', 'no report: presumed lost', '']);
   return table([['HOST', 'LAST ENTRY', 'COMMITTED', 'FROM', ''], ...rows, ...missing]);
 }
 
+/** Explains why the best survivor was chosen over the second best. */
 function whyText({ ranking, best }: Assessment): string {
   const second = ranking[1];
   if (second === undefined) return `Only the log of ${best.host.name} is available, so recovery continues from it.\n`;
@@ -105,11 +106,11 @@ function whyText({ ranking, best }: Assessment): string {
 
 function keptText(assessment: Assessment): string {
   const { best, committed, kept, keptOmitted } = assessment;
-  const sure = `KEPT   Everything up to index ${committed}, which is known to be committed.\n`;
+  const committedText = `KEPT   Everything up to index ${committed}, which is known to be committed.\n`;
   const count = kept.length + keptOmitted;
-  if (count === 0) return sure;
+  if (count === 0) return committedText;
   return (
-    `${sure}       The next ${count} entries in the log of ${best.host.name} may or may not have been acknowledged. They take effect now:\n` +
+    `${committedText}       The next ${count} entries in the log of ${best.host.name} may or may not have been acknowledged. They take effect now:\n` +
     entryLines(kept, keptOmitted)
   );
 }
@@ -140,10 +141,10 @@ function lossText(assessment: Assessment): string {
 }
 
 /** The comparison of survivors. `here` is the id of the host that prints it, if that is one of them. */
-export function assessmentText(assessment: Assessment, here: number | undefined, nowMs: number): string {
+export function assessmentText(assessment: Assessment, ownHostId: number | undefined, nowMs: number): string {
   const warnings = assessment.warnings.map((warning) => `WARNING  ${warning}\n`).join('');
   return (
-    `Cluster ${assessment.clusterName} (${assessment.clusterId})\n\n${rankingTable(assessment, here, nowMs)}\n` +
+    `Cluster ${assessment.clusterName} (${assessment.clusterId})\n\n${rankingTable(assessment, ownHostId, nowMs)}\n` +
     `${whyText(assessment)}\n${keptText(assessment)}${discardedText(assessment.discarded)}${lossText(assessment)}${warnings}`
   );
 }
@@ -152,10 +153,10 @@ export function assessmentText(assessment: Assessment, here: number | undefined,
 export function intentText(assessment: Assessment, dataDirectory: string): string {
   const { best, ranking, missing } = assessment;
   const others = ranking.slice(1).map((report) => report.host.name);
-  const again = [...others, ...missing.map((host) => host.name)];
+  const mustRejoin = [...others, ...missing.map((host) => host.name)];
   return (
     `\nThis host, ${best.host.name}, becomes the only member of a new cluster with the same name and objects. VMs of other hosts stay\n` +
-    `assigned to them and show as lost until these hosts join again: ${list(again)}. Running VMs keep running.\n` +
+    `assigned to them and show as lost until these hosts join again: ${list(mustRejoin)}. Running VMs keep running.\n` +
     `The old data is kept in ${dataDirectory}, next to the new data.\n` +
     (missing.length === 0
       ? ''

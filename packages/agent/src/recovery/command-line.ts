@@ -1,7 +1,7 @@
 /** The verbs of n3xd that work on a stopped host, and their flags. Their code is loaded only when one of them runs. */
 import type { Command } from 'commander';
-import type { PlaceFlags } from './commands.ts';
-import type { Agreed } from './consent.ts';
+import type { DataDirFlags } from './commands.ts';
+import type { ConsentFlags } from './consent.ts';
 
 const STEPS = `
 When the quorum is permanently lost (docs/guides/recovery.md):
@@ -20,8 +20,10 @@ function withConsentOptions(command: Command): Command {
     .option('--cluster-id <id>', 'expected cluster id, at least its first 8 digits');
 }
 
-/** Adds `recover` and `restore` to the program. `ended` receives the promise of each verb. */
-export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) => Promise<void>): void {
+/**
+ * Adds `recover` and `restore` to the program. The callback receives the promise of each verb, and handles its failure.
+ */
+export function addOfflineVerbs(program: Command, handleResult: (work: Promise<void>) => Promise<void>): void {
   const load = () => import('./commands.ts');
   const recover = withConsentOptions(withDataDirOption(program.command('recover')))
     .description('rebuild the cluster from this host after a permanent quorum loss; n3xd must be stopped')
@@ -29,16 +31,16 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
     .option('--although-alive', 'continue even if hosts without a report still answer')
     .addHelpText('after', STEPS)
     .action((reports: string[], _: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<PlaceFlags & Agreed & { althoughAlive?: true }>();
-      return ended(load().then(({ runRecover }) => runRecover(reports, flags, process)));
+      const flags = self.optsWithGlobals<DataDirFlags & ConsentFlags & { althoughAlive?: true }>();
+      return handleResult(load().then(({ runRecover }) => runRecover(reports, flags, process)));
     });
   withDataDirOption(recover.command('inspect'))
     .description('show what this host knows; changes nothing')
     .option('--output <file>', 'also write the report to a file, for other hosts')
     .option('--json', 'print the report as JSON')
     .action((_: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<PlaceFlags & { output?: string; json?: true }>();
-      return ended(load().then(({ runInspect }) => runInspect(flags, process)));
+      const flags = self.optsWithGlobals<DataDirFlags & { output?: string; json?: true }>();
+      return handleResult(load().then(({ runInspect }) => runInspect(flags, process)));
     });
   recover
     .command('plan')
@@ -48,20 +50,20 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
     .argument('<report...>', 'reports of all survivors')
     .option('--json', 'print the comparison as JSON')
     .action((reports: string[], flags: { json?: true }) =>
-      ended(load().then(({ runPlan }) => runPlan(reports, flags, process))),
+      handleResult(load().then(({ runPlan }) => runPlan(reports, flags, process))),
     );
   withConsentOptions(withDataDirOption(recover.command('forget')))
     .description('make this host forget its cluster, when n3xd can no longer start; keeps its key and VMs')
     .action((_: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<PlaceFlags & Agreed>();
-      return ended(load().then(({ runForget }) => runForget(flags, process)));
+      const flags = self.optsWithGlobals<DataDirFlags & ConsentFlags>();
+      return handleResult(load().then(({ runForget }) => runForget(flags, process)));
     });
   withConsentOptions(program.command('restore'))
     .description('create a new cluster from a backup, on a host that belongs to none; n3xd must be stopped')
     .argument('<file>', 'backup made by "n3xctl cluster backup"')
     .option('--recovery-key <file>', 'file from "n3xctl secret recovery-key", which opens the secrets')
     .action((file: string, _: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<{ config: string; recoveryKey?: string } & Agreed>();
-      return ended(load().then(({ runRestore }) => runRestore(file, flags, process)));
+      const flags = self.optsWithGlobals<{ config: string; recoveryKey?: string } & ConsentFlags>();
+      return handleResult(load().then(({ runRestore }) => runRestore(file, flags, process)));
     });
 }

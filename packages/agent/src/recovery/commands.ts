@@ -1,7 +1,7 @@
 /** What `n3xd recover` and `n3xd restore` do, once the command line is read. */
 import { loadConfig } from '../config/load.ts';
 import { assessmentText, inspectionText } from './assessment-text.ts';
-import type { Agreed, Console } from './consent.ts';
+import type { ConsentFlags, Console } from './consent.ts';
 import { forget } from './forget.ts';
 import { compareReports, recover } from './recover.ts';
 import { reportText, writeReport } from './report-file.ts';
@@ -9,19 +9,19 @@ import { restore } from './restore.ts';
 import { openStoppedMember } from './stopped-host.ts';
 
 /** Flags that name the data directory. */
-export interface PlaceFlags {
+export interface DataDirFlags {
   /** The configuration file; the default location unless a flag says otherwise. */
   readonly config: string;
   readonly dataDir?: string;
 }
 
-async function dataDirOf({ config, dataDir }: PlaceFlags): Promise<string> {
+async function dataDirOf({ config, dataDir }: DataDirFlags): Promise<string> {
   return dataDir ?? (await loadConfig(config)).config.dataDir;
 }
 
 /** `n3xd recover inspect`. */
 export async function runInspect(
-  flags: PlaceFlags & { readonly output?: string; readonly json?: true },
+  flags: DataDirFlags & { readonly output?: string; readonly json?: true },
   console: Console,
 ): Promise<void> {
   const member = await openStoppedMember(await dataDirOf(flags), Date.now());
@@ -50,14 +50,14 @@ export async function runPlan(
 /** `n3xd recover [REPORT...]`. */
 export async function runRecover(
   reports: readonly string[],
-  flags: PlaceFlags & Agreed & { readonly althoughAlive?: true },
+  flags: DataDirFlags & ConsentFlags & { readonly althoughAlive?: true },
   console: Console,
 ): Promise<void> {
   await recover({ ...flags, dataDir: await dataDirOf(flags), reports }, console);
 }
 
 /** `n3xd recover forget`. */
-export async function runForget(flags: PlaceFlags & Agreed, console: Console): Promise<void> {
+export async function runForget(flags: DataDirFlags & ConsentFlags, console: Console): Promise<void> {
   const archive = await forget({ ...flags, dataDir: await dataDirOf(flags) }, console);
   console.stdout.write(
     `\nDone. The old database is kept in ${archive}.\n\nNext:\n  1. systemctl start n3xd, then n3xctl cluster join TOKEN\n     Or restore a backup on this host first: n3xd restore FILE\n`,
@@ -67,7 +67,7 @@ export async function runForget(flags: PlaceFlags & Agreed, console: Console): P
 /** `n3xd restore FILE`. */
 export async function runRestore(
   file: string,
-  flags: { readonly config: string; readonly recoveryKey?: string } & Agreed,
+  flags: { readonly config: string; readonly recoveryKey?: string } & ConsentFlags,
   console: Console,
 ): Promise<void> {
   const { config } = await loadConfig(flags.config);

@@ -11,7 +11,7 @@ export interface Console {
 }
 
 /** Consent given on the command line. */
-export interface Agreed {
+export interface ConsentFlags {
   readonly yes?: true;
   /** The expected cluster, by its id or at least the first eight digits of it. */
   readonly clusterId?: string;
@@ -29,7 +29,11 @@ export interface Subject {
  * `--cluster-id`. Throws `N3X_REFUSED` when the user does not agree, and `N3X_INVALID` without a terminal or when the
  * cluster id differs.
  */
-export async function agree(console: Console, agreed: Agreed, { kind, name, clusterId }: Subject): Promise<void> {
+export async function requireConsent(
+  console: Console,
+  agreed: ConsentFlags,
+  { kind, name, clusterId }: Subject,
+): Promise<void> {
   if (agreed.clusterId !== undefined && !(agreed.clusterId.length >= 8 && clusterId.startsWith(agreed.clusterId))) {
     throw new N3xError(
       ERROR_CODES.invalid,
@@ -43,13 +47,14 @@ export async function agree(console: Console, agreed: Agreed, { kind, name, clus
       `nothing was changed: to confirm without a terminal, add --yes --cluster-id ${clusterId.slice(0, 8)}`,
     );
   }
-  const asking = createInterface({ input: console.stdin, output: console.stdout });
-  // A line can arrive together with the end of the input. It counts as the answer, so `close` resolves later.
-  const gone = new Promise<string>((resolve) => asking.once('close', () => setImmediate(() => resolve(''))));
+  const prompt = createInterface({ input: console.stdin, output: console.stdout });
+  // A line can arrive together with the end of the input. Resolve one turn after `close`, so that such a line still
+  // counts as the answer.
+  const inputClosed = new Promise<string>((resolve) => prompt.once('close', () => setImmediate(() => resolve(''))));
   // Ctrl-C and Ctrl-D end the question without an answer, which means no.
-  const answer = asking.question(`\nType the name of the ${kind} (${name}) to continue: `).catch(() => '');
-  const reply = await Promise.race([answer, gone]);
-  asking.close();
+  const answer = prompt.question(`\nType the name of the ${kind} (${name}) to continue: `).catch(() => '');
+  const reply = await Promise.race([answer, inputClosed]);
+  prompt.close();
   if (reply.trim() === name) return;
   throw new N3xError(ERROR_CODES.refused, `nothing was changed: that is not the name of the ${kind}`);
 }

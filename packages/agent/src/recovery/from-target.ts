@@ -28,7 +28,7 @@ import { rescueSecrets } from './secrets.ts';
 import { stillAlive } from './still-alive.ts';
 import { backupNotes, filesNotes, scheduleNotes, standInNotes, successorNotes } from './target-notes.ts';
 
-const ONLY_VMS = 'run `n3xctl cluster init`, `backup target create` and `backup restore --all`';
+const RESTORE_VMS_ADVICE = 'run `n3xctl cluster init`, `backup target create` and `backup restore --all`';
 
 /** The host on which the cluster is restored. */
 export interface RestoringHost {
@@ -44,6 +44,7 @@ export interface RestoringHost {
 export interface PlannedRestore {
   readonly view: ClusterRestoreView;
   readonly clusterId: string;
+  /** The first Raft snapshot of the new cluster. */
   readonly renewed: Renewed;
   /** Whether this host takes the place of the former host with the same name. */
   readonly keepsPlace: boolean;
@@ -55,17 +56,22 @@ export interface PlannedRestore {
  * Chooses the saved state to restore. Throws if there is none, or if the listing is incomplete and the request names no
  * state.
  */
-function choose({ states = [], stored, gap }: Listing, request: ClusterRestoreRequest): SavedState {
+function chooseSavedState({ states = [], stored, gap }: Listing, request: ClusterRestoreRequest): SavedState {
   if (gap !== undefined && request.state === undefined) {
     const other = states.length === 0 ? '' : `, or give --state an id from ${statesText(states)}`;
     throw new N3xError('N3X_DRIVER', `the newest state may be missing, because ${gap}${other}`);
   }
   if (states.length > 0) return chooseState(states, request);
-  const advice = stored.length === 0 ? 'and no backups: check its address' : `only backups of VMs: ${ONLY_VMS}`;
+  const advice =
+    stored.length === 0 ? 'and no backups: check its address' : `only backups of VMs: ${RESTORE_VMS_ADVICE}`;
   throw new N3xError('N3X_NOT_FOUND', `${request.from.repository} has no state of a cluster, ${advice}`);
 }
 
-async function read(restic: Restic, { id }: SavedState, others: readonly SavedState[]): Promise<LoadedBackup> {
+async function readSavedState(
+  restic: Restic,
+  { id }: SavedState,
+  others: readonly SavedState[],
+): Promise<LoadedBackup> {
   const output = new PassThrough();
   try {
     const dumping = restic.run(['dump', '--no-lock', id, `/${STATE_FILE}`], { output }).finally(() => output.end());
@@ -74,13 +80,15 @@ async function read(restic: Restic, { id }: SavedState, others: readonly SavedSt
   } catch (cause) {
     if (!(cause instanceof N3xError)) throw cause;
     const advice =
-      others.length === 0 ? `restore only the VMs: ${ONLY_VMS}` : `give --state an id from ${statesText(others)}`;
+      others.length === 0
+        ? `restore only the VMs: ${RESTORE_VMS_ADVICE}`
+        : `give --state an id from ${statesText(others)}`;
     const message = `state ${shortId(id)} cannot be read: ${cause.message}. Try again, or ${advice}`;
     throw new N3xError(cause.code, message, { cause });
   }
 }
 
-async function list(restic: Restic): Promise<Listing> {
+async function listRepository(restic: Restic): Promise<Listing> {
   try {
     return await listStored(restic);
   } catch (cause) {
@@ -101,33 +109,34 @@ async function refuseIfAlive({ identity }: RestoringHost, state: ClusterState): 
 
 /** Plans the restore, without changing anything. Rejects with `N3xError`, or with the reason of the signal. */
 export async function planRestore(
-  taker: RestoringHost,
+  restoringHost: RestoringHost,
   request: ClusterRestoreRequest,
   signal: AbortSignal,
 ): Promise<PlannedRestore> {
-  const { config, host, hasData } = taker;
+  const { config, host, hasData } = restoringHost;
   const settings = request.from;
-  const restic = new Restic({ name: settings.repository, settings }, taker.restic, signal);
-  const listing = await list(restic);
-  const saved = choose(listing, request);
+  const restic = new Restic({ name: settings.repository, settings }, restoringHost.restic, signal);
+  const listing = await listRepository(restic);
+  const saved = chooseSavedState(listing, request);
+  // The other saved states of this cluster, also from under its earlier ids, are the alternatives to offer.
   const lineage = [saved, ...saved.formerly].map(({ clusterId }) => clusterId);
   const others = (listing.states ?? []).filter((one) => lineage.includes(one.clusterId) && one !== saved);
-  const { header, records } = await read(restic, saved, others);
+  const { header, records } = await readSavedState(restic, saved, others);
   checkFormat(`state ${shortId(saved.id)}`, header.commandFormat, header.n3xVersion);
   const state = ClusterState.fromRecords(header.index, records);
-  await refuseIfAlive(taker, state);
+  await refuseIfAlive(restoringHost, state);
   const key = await secretsKeyOf(restic);
   const secrets = await rescueSecrets(state, config.dataDir, key);
   const keepsPlace = hasData && state.hostByName(host.name) !== undefined;
   const warnings = restoreWarnings(state, header);
-  const forgotten = [...state.hosts()]
+  const lostHostSettings = [...state.hosts()]
     .filter(({ name }) => !keepsPlace || name !== host.name)
     .flatMap(({ name }) => departureNotes(state, name))
     .flatMap(({ code, message }) => (code === 'HostSettingsEnd' ? message : []));
-  const before = new Map([...state.table('backuptarget').all()].map((one) => [one.name, one.settings]));
+  const formerTargets = new Map([...state.table('backuptarget').all()].map((one) => [one.name, one.settings]));
   const clusterId = randomBytes(16).toString('hex');
-  // A VM never starts without its volumes anyway. Only VMs whose own Nix code would create new, empty disks must be
-  // held back.
+  // Hold back, which means do not start, only VMs whose own Nix code would create new, empty disks. A VM with volumes
+  // never starts without them anyway.
   const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
   const held = [...(await vmsWithoutData(state, config))].filter(([name]) => withDisks.has(name));
   const renewed = renew(state, {
@@ -147,10 +156,10 @@ export async function planRestore(
     },
   });
   const target = state.cluster?.recoveries?.at(-1)?.target ?? '';
-  const adopted = { name: target, settings: state.table('backuptarget').get(target)?.settings ?? settings };
+  const sourceTarget = { name: target, settings: state.table('backuptarget').get(target)?.settings ?? settings };
   const notes = [
     ...renewed.notes,
-    ...forgotten,
+    ...lostHostSettings,
     ...warnings,
     ...noteOn(
       secrets?.lost ?? [],
@@ -160,8 +169,8 @@ export async function planRestore(
     ...backupNotes(state, listing, saved),
     ...successorNotes(state, listing, saved),
     ...scheduleNotes(state, target),
-    ...filesNotes(target, before.get(target), adopted.settings),
-    ...standInNotes(state, adopted, settings, secrets?.lost ?? []),
+    ...filesNotes(target, formerTargets.get(target), sourceTarget.settings),
+    ...standInNotes(state, sourceTarget, settings, secrets?.lost ?? []),
     ...(hasData ? ['data on the disks of this host stays: `n3xctl host orphans` lists what the state lacks'] : []),
     ...(request.dryRun && others.length > 0 ? [`--state chooses another state: ${statesText(others)}`] : []),
   ];
@@ -169,7 +178,7 @@ export async function planRestore(
   const view = { clusterName: header.clusterName, target, state: from, notes };
   const keep = async (): Promise<void> => {
     await secrets?.keep();
-    await keepStandIns(taker.restic.directory, adopted, settings);
+    await keepStandIns(restoringHost.restic.directory, sourceTarget, settings);
   };
   return { view, clusterId, renewed, keepsPlace, keep };
 }

@@ -1,12 +1,15 @@
-/** `n3xd recover`: turns one survivor's log into a new cluster, step by step, while n3xd is stopped. */
+/**
+ * `n3xd recover`: after a permanent loss of the quorum, turns the log of one surviving host into a new cluster, step by
+ * step, while n3xd is stopped.
+ */
 import { randomBytes } from 'node:crypto';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type Assessment, assess, moreAdvanced } from '@n3x/core/recovery/compare';
+import { type Assessment, assess, isMoreAdvanced } from '@n3x/core/recovery/compare';
 import { renew } from '@n3x/core/recovery/renew';
 import { replayLog } from '@n3x/core/recovery/replay';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
 import { assessmentText, intentText, nextStepsText } from './assessment-text.ts';
-import { type Agreed, agree, type Console } from './consent.ts';
+import { type ConsentFlags, type Console, requireConsent } from './consent.ts';
 import { readReport } from './report-file.ts';
 import { lostSecretsText } from './secrets.ts';
 import { openStoppedMember, type StoppedMember } from './stopped-host.ts';
@@ -17,7 +20,7 @@ Those keys and rights work again. Check n3xctl key list, user list and host list
 `;
 
 /** How to recover. */
-export interface RecoverOptions extends Agreed {
+export interface RecoverOptions extends ConsentFlags {
   readonly dataDir: string;
   /** Report files of the other survivors. */
   readonly reports: readonly string[];
@@ -27,9 +30,9 @@ export interface RecoverOptions extends Agreed {
 
 /** Reads reports and compares them. Of two reports from one host, the newer counts. */
 export async function compareReports(paths: readonly string[], own?: RecoveryReport): Promise<Assessment> {
-  const read = await Promise.all(paths.map(readReport));
+  const reports = await Promise.all(paths.map(readReport));
   // This host's disk is newer than any report about it.
-  const others = own === undefined ? read : read.filter((report) => report.host.id !== own.host.id);
+  const others = own === undefined ? reports : reports.filter((report) => report.host.id !== own.host.id);
   return assess(own === undefined ? others : [own, ...others], own?.host.id);
 }
 
@@ -47,8 +50,12 @@ export async function recover(options: RecoverOptions, console: Console): Promis
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
     console.stdout.write(lostSecretsText(replayLog(member.data.stored).state, member.membership.hostId));
-    await agree(console, options, { kind: 'cluster', name: assessment.clusterName, clusterId: assessment.clusterId });
-    const { clusterId, hasUsers } = await apply(assessment, member, nowMs);
+    await requireConsent(console, options, {
+      kind: 'cluster',
+      name: assessment.clusterName,
+      clusterId: assessment.clusterId,
+    });
+    const { clusterId, hasUsers } = await writeNewCluster(assessment, member, nowMs);
     console.stdout.write(nextStepsText(assessment, clusterId));
     if (hasUsers) console.stdout.write(REVOCATIONS_TEXT);
     return clusterId;
@@ -59,7 +66,7 @@ export async function recover(options: RecoverOptions, console: Console): Promis
 
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {
   if (best.host.id === membership.hostId) return;
-  const why = moreAdvanced(best.last, report.last)
+  const why = isMoreAdvanced(best.last, report.last)
     ? 'is more up to date than this one'
     : 'is equally up to date, and its state is intact';
   throw new N3xError(
@@ -83,7 +90,7 @@ async function refuseIfAlive({ missing }: Assessment, { data }: StoppedMember): 
 }
 
 /** Writes the new database next to the old one and switches to it with one rename. */
-async function apply(
+async function writeNewCluster(
   assessment: Assessment,
   { data, membership }: StoppedMember,
   nowMs: number,

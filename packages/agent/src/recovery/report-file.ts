@@ -36,8 +36,11 @@ export async function readReport(path: string): Promise<RecoveryReport> {
   const report = recoveryReportSchema.safeParse(value);
   if (report.success) return report.data;
   const issue = report.error.issues[0];
-  const what = format.success ? ` (${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''})` : '';
-  throw new N3xError(ERROR_CODES.invalid, `${path} is not a report from "n3xd recover inspect --output FILE"${what}`);
+  const issueText = format.success ? ` (${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''})` : '';
+  throw new N3xError(
+    ERROR_CODES.invalid,
+    `${path} is not a report from "n3xd recover inspect --output FILE"${issueText}`,
+  );
 }
 
 async function readText(path: string): Promise<string> {

@@ -8,14 +8,14 @@ import { renew } from '@n3x/core/recovery/renew';
 import { namesIn } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { readMarker } from '../drivers/microvm/marker.ts';
-import { spanText } from './assessment-text.ts';
+import { durationText } from './assessment-text.ts';
 import { type LoadedBackup, loadBackup } from './backup-source.ts';
-import { type Agreed, agree, type Console } from './consent.ts';
+import { type ConsentFlags, type Console, requireConsent } from './consent.ts';
 import { rescueSecrets } from './secrets.ts';
 import { openStopped } from './stopped-host.ts';
 
 /** How to restore. */
-export interface RestoreOptions extends Agreed {
+export interface RestoreOptions extends ConsentFlags {
   readonly config: Pick<AgentConfig, 'name' | 'dataDir' | 'settings' | 'microvm'>;
   readonly file: string;
   /** File with the recovery key for secrets. */
@@ -42,10 +42,10 @@ export async function restore(options: RestoreOptions, console: Console): Promis
       );
     }
     const state = ClusterState.fromRecords(header.index, backup.records);
-    const held = await vmsWithoutData(state, config);
+    const heldBack = await vmsWithoutData(state, config);
     const secrets = await rescueSecrets(state, dataDir, options.recoveryKey);
-    console.stdout.write(restoreText(backup, state, config, held) + (secrets?.text ?? ''));
-    await agree(console, options, { kind: 'cluster', name: header.clusterName, clusterId: header.clusterId });
+    console.stdout.write(restoreText(backup, state, config, heldBack) + (secrets?.text ?? ''));
+    await requireConsent(console, options, { kind: 'cluster', name: header.clusterName, clusterId: header.clusterId });
     await secrets?.keep();
     const clusterId = randomBytes(16).toString('hex');
     const { hostId, meta, records } = renew(state, {
@@ -58,7 +58,7 @@ export async function restore(options: RestoreOptions, console: Console): Promis
         type: 'new',
         host: { name, uid: randomUUID(), peerId: data.identity.peerId, addresses: [], settings: config.settings },
       },
-      holdBack: held,
+      holdBack: heldBack,
       secrets: secrets?.rescued,
     });
     await data.becomeMember({ clusterId, hostId, name, peers: [] }, { meta, records });
@@ -85,7 +85,8 @@ export function checkFormat(file: string, format: number, version: string): void
  */
 async function uidsIn(stateDir: string): Promise<Set<string | undefined>> {
   const uids = new Set<string | undefined>();
-  // The directory also holds files and microVMs that n3x does not manage. A VM with an unreadable marker is held back.
+  // Ignore errors, because the directory also holds files and microVMs that n3x does not manage. A VM whose marker
+  // (n3x's file with its uid) is unreadable counts as absent.
   for (const name of await namesIn(stateDir))
     uids.add((await readMarker(join(stateDir, name)).catch(() => undefined))?.uid);
   return uids;
@@ -99,21 +100,21 @@ export async function vmsWithoutData(
   state: ClusterState,
   { name, microvm }: RestoreOptions['config'],
 ): Promise<ReadonlyMap<string, string>> {
-  const held = new Map<string, string>();
+  const heldBack = new Map<string, string>();
   const former = state.hostByName(name);
-  if (former === undefined) return held;
-  const here = await uidsIn(microvm.stateDir);
+  if (former === undefined) return heldBack;
+  const localUids = await uidsIn(microvm.stateDir);
   for (const vm of state.vmsOnHost(former.id)) {
     if (vm.power === 'stopped' || vm.deleting) continue;
-    // A VM with created volumes need not be held back, because it never starts without them. Stopping it would also
-    // stop its guest on the host to which it moved after the backup.
-    if (here.has(vm.uid) || vm.volumes?.some(({ created }) => created)) continue;
-    held.set(
+    // A VM with created volumes need not be held back, because it never starts without them. Holding it back would stop
+    // it, even on a host to which it has moved since the backup.
+    if (localUids.has(vm.uid) || vm.volumes?.some(({ created }) => created)) continue;
+    heldBack.set(
       vm.name,
       `its files are not on ${name}: copy them back before you start it, or start it as it is, with new, empty disks`,
     );
   }
-  return held;
+  return heldBack;
 }
 
 /** What a user must check after any restore of this state. */
@@ -131,15 +132,15 @@ function restoreText(
   { header }: LoadedBackup,
   state: ClusterState,
   { name, dataDir }: RestoreOptions['config'],
-  held: ReadonlyMap<string, string>,
+  heldBack: ReadonlyMap<string, string>,
 ): string {
   const others = [...state.hosts()].filter((host) => host.name !== name).map((host) => host.name);
-  const place = state.hostByName(name) === undefined ? 'is new in it' : `takes the place of ${name} in it`;
+  const roleText = state.hostByName(name) === undefined ? 'is new in it' : `takes the place of ${name} in it`;
   const lines = [
-    `Backup of cluster ${header.clusterName} (${header.clusterId}), made on ${header.madeOn} ${spanText(Date.now() - header.madeAtMs)} ago`,
+    `Backup of cluster ${header.clusterName} (${header.clusterId}), made on ${header.madeOn} ${durationText(Date.now() - header.madeAtMs)} ago`,
     `  as of index ${header.index}: ${header.hosts} hosts, ${header.vms} VMs. The backup is complete.`,
     '',
-    `This host, ${name}, becomes the only member of a new cluster with these objects, in ${dataDir}; it ${place}.`,
+    `This host, ${name}, becomes the only member of a new cluster with these objects, in ${dataDir}; it ${roleText}.`,
     'Changes made after the backup are lost.',
     ...restoreWarnings(state, header),
     others.length === 0
@@ -147,8 +148,8 @@ function restoreText(
       : `The other hosts (${others.join(', ')}) and their VMs show as lost until they join again.`,
     'Restore only if the old cluster is permanently gone. Otherwise both clusters run the same VMs.',
   ];
-  if (held.size > 0) {
-    lines.push(`Not started, because their files are not on this host: VM ${[...held.keys()].join(', ')}`);
+  if (heldBack.size > 0) {
+    lines.push(`Not started, because their files are not on this host: VM ${[...heldBack.keys()].join(', ')}`);
   }
   return `${lines.join('\n')}\n`;
 }

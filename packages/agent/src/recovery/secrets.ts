@@ -6,17 +6,18 @@
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
-import type { Rescued } from '@n3x/core/machine/secret/wraps';
+import type { RescuedSecrets } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { RECOVERY, readerOf, type Secret } from '@n3x/core/model/secret/secret';
+import { NO_HOST_ID, readerOf, type Secret } from '@n3x/core/model/secret/secret';
 import { readSmallText } from '../base/small-file.ts';
 import { type AgeKey, newKey, type OpeningKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
 
 function lostText(lost: readonly Secret[]): string {
   if (lost.length === 0) return '';
-  const hasKey = lost.some(({ wraps }) => wraps.some((wrap) => readerOf(wrap) === RECOVERY));
-  const byKey = hasKey ? 'you give the recovery key to "n3xctl secret unlock", or ' : '';
+  // Whether the recovery key can open one of them: it has a wrap, an encrypted copy of its data key, for that reader.
+  const opensWithRecoveryKey = lost.some(({ wraps }) => wraps.some((wrap) => readerOf(wrap) === NO_HOST_ID));
+  const byKey = opensWithRecoveryKey ? 'you give the recovery key to "n3xctl secret unlock", or ' : '';
   return `Secrets that are lost, because this host cannot read them: ${lost.map(({ name }) => name).join(', ')}
   Their VMs do not start. They come back if ${byKey}a former server joins with its data. Otherwise set them again.\n`;
 }
@@ -42,9 +43,11 @@ async function readRecoveryKeys(file: string, secrets: readonly Secret[]): Promi
 
 /** The secrets of a backup, opened for this host. */
 export interface Rescue {
-  readonly rescued: Rescued;
+  /** This host's public seal key, and the data keys of the secrets, encrypted for it. */
+  readonly rescued: RescuedSecrets;
   /** The names of the secrets that could not be opened. */
   readonly lost: readonly string[];
+  /** The summary for the user. */
   readonly text: string;
   /** Stores the host's seal key, if it is new. Nothing is written until this is called. */
   keep(): Promise<void>;
@@ -61,24 +64,27 @@ export async function rescueSecrets(
 ): Promise<Rescue | undefined> {
   const secrets = [...state.table('secret').all()];
   if (secrets.length === 0) return undefined;
-  const held = await readSealKeys(dataDir);
-  const known = [held, typeof given === 'string' ? await readRecoveryKeys(given, secrets) : (given ?? [])].flat();
-  const own = held[0] ?? (await newKey());
-  const keys = new Map<string, string>();
+  const sealKeys = await readSealKeys(dataDir);
+  const openingKeys = [
+    sealKeys,
+    typeof given === 'string' ? await readRecoveryKeys(given, secrets) : (given ?? []),
+  ].flat();
+  const ownKey = sealKeys[0] ?? (await newKey());
+  const wrappedKeys = new Map<string, string>();
   for (const secret of secrets) {
-    const dataKey = await unwrap(secret, known);
+    const dataKey = await unwrap(secret, openingKeys);
     if (dataKey === undefined) continue;
-    const key = await wrap(dataKey, own.recipient);
+    const key = await wrap(dataKey, ownKey.recipient);
     assert(key !== undefined, "the host's own recipient is valid");
-    keys.set(secret.name, key);
+    wrappedKeys.set(secret.name, key);
   }
-  const lost = secrets.filter(({ name }) => !keys.has(name));
+  const lost = secrets.filter(({ name }) => !wrappedKeys.has(name));
   return {
-    rescued: { recipient: own.recipient, keys },
+    rescued: { recipient: ownKey.recipient, keys: wrappedKeys },
     lost: lost.map(({ name }) => name),
-    text: `Secrets: ${keys.size} of ${secrets.length} are restored.\n${lostText(lost)}`,
+    text: `Secrets: ${wrappedKeys.size} of ${secrets.length} are restored.\n${lostText(lost)}`,
     keep: async () => {
-      if (held.length === 0) await writeSealKeys(dataDir, [own]);
+      if (sealKeys.length === 0) await writeSealKeys(dataDir, [ownKey]);
     },
   };
 }

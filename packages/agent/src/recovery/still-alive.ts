@@ -4,7 +4,7 @@ import type { ReportHost } from '@n3x/core/recovery/report';
 import { PeerNode } from '../transport/node.ts';
 
 /** How long, in ms, a host may take to answer. */
-const ANSWER_MS = 4_000;
+const ANSWER_TIMEOUT_MS = 4_000;
 
 /**
  * The `hosts` that still run n3xd: something answers at one of their addresses with their own key. Silence, or an
@@ -14,21 +14,21 @@ export async function stillAlive<Host extends Pick<ReportHost, 'peerId' | 'addre
   self: { readonly peerId: string; readonly privateKey: PrivateKey },
   hosts: readonly Host[],
 ): Promise<readonly Host[]> {
-  const asked = hosts.filter((host) => host.addresses.length > 0);
-  if (asked.length === 0) return [];
+  const candidates = hosts.filter((host) => host.addresses.length > 0);
+  if (candidates.length === 0) return [];
   const node = await PeerNode.start({ identity: self, listen: [], log: () => undefined });
   try {
     const answers = await Promise.all(
-      asked.map(async (host) => {
+      candidates.map(async (host) => {
         try {
-          await node.connect(host.peerId, host.addresses, AbortSignal.timeout(ANSWER_MS));
+          await node.connect(host.peerId, host.addresses, AbortSignal.timeout(ANSWER_TIMEOUT_MS));
           return true;
         } catch {
           return false;
         }
       }),
     );
-    return asked.filter((_, i) => answers[i]);
+    return candidates.filter((_, i) => answers[i]);
   } finally {
     await node.stop();
   }

@@ -41,6 +41,7 @@ export async function openStopped(path: string): Promise<DataDirectory> {
 /** A stopped member of a cluster. */
 export interface StoppedMember {
   readonly data: DataDirectory;
+  /** Which cluster the host belongs to, with its id and name there. */
   readonly membership: ClusterMembership;
   readonly report: RecoveryReport;
 }

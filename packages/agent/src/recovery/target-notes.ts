@@ -8,13 +8,15 @@ import { noteOn } from '@n3x/core/recovery/total-loss';
 
 /** Returns notes on the restored VMs whose backups are newer than the state, or missing from the repository. */
 export function backupNotes(state: ClusterState, { stored }: Listing, saved: SavedState): string[] {
-  const whole = stored.filter(({ isWhole }) => isWhole);
-  const uids = new Set(whole.map(({ vmUid }) => vmUid));
-  const ids = new Set(whole.flatMap(idsOf));
+  const complete = stored.filter(({ isWhole }) => isWhole);
+  const uids = new Set(complete.map(({ vmUid }) => vmUid));
+  const ids = new Set(complete.flatMap(idsOf));
+  // The VMs that expect volumes from a backup, but have no complete one, neither their own nor the one that they were
+  // restored from.
   const unsaved = [...state.vms()]
     .filter(({ volumes }) => volumes?.some(({ origin }) => origin?.type === 'outside'))
     .filter(({ uid, restoredFrom = '' }) => !uids.has(uid) && !ids.has(restoredFrom));
-  const newer = whole.filter(({ clusterId, order = 0 }) => clusterId === saved.clusterId && order > saved.index);
+  const newer = complete.filter(({ clusterId, order = 0 }) => clusterId === saved.clusterId && order > saved.index);
   return [
     ...noteOn(
       [...new Set(newer.map(({ vm }) => vm))],
@@ -35,9 +37,9 @@ export function successorNotes(state: ClusterState, { stored, states = [] }: Lis
   const later = states.filter(({ formerly }) => formerly.some(({ clusterId }) => clusterId === saved.clusterId));
   const ids = new Set(later.map(({ clusterId }) => clusterId));
   const backups = newestFirst(state, stored).filter(({ isWhole, clusterId }) => isWhole && ids.has(clusterId));
-  const last = [...Map.groupBy(backups, ({ vmUid }) => vmUid).values()].flatMap(([one]) => one ?? []);
+  const newestPerVm = [...Map.groupBy(backups, ({ vmUid }) => vmUid).values()].flatMap(([one]) => one ?? []);
   return noteOn(
-    last.map(({ id, vm }) => `${shortId(id)} of ${vm}`),
+    newestPerVm.map(({ id, vm }) => `${shortId(id)} of ${vm}`),
     (list) =>
       `the cluster got a new id after this state was saved, and its later backups are not restored: ${list}. \`n3xctl backup restore ID\` takes one, with --in-place if its VM exists`,
   );
@@ -77,6 +79,8 @@ export function standInNotes(
   lost: readonly string[],
 ): string[] {
   const delivered = [...state.table('secret').all()].filter((one) => one.hosts === 'all' && !lost.includes(one.name));
+  // Take the files that the target's settings name and that differ from the given ones. Leave out those that n3x
+  // delivers to every host as secrets.
   const lacking = TARGET_FILES.flatMap((field) => (settings[field] !== given[field] && settings[field]) || []).filter(
     (path) => !delivered.some((one) => path.endsWith(`/secrets/${one.name}`)),
   );

@@ -45,7 +45,7 @@ export function seal(
   return { sealed: { clusterId, data }, dataKey };
 }
 
-function damaged(name: string, cause: unknown): N3xError {
+function damagedError(name: string, cause: unknown): N3xError {
   return new N3xError('N3X_CORRUPT', `secret ${name} is damaged: set it again`, { details: { name }, cause });
 }
 
@@ -62,7 +62,7 @@ export function unseal(
     cipher.setAAD(additionalData(sealed.clusterId, name, version)).setAuthTag(data.subarray(-TAG_BYTES));
     return Buffer.concat([cipher.update(data.subarray(NONCE_BYTES, -TAG_BYTES)), cipher.final()]);
   } catch (cause) {
-    throw damaged(name, cause);
+    throw damagedError(name, cause);
   }
 }
 
@@ -118,7 +118,7 @@ export async function unwrap(
       decrypter.addIdentity(identity);
       return await decrypter.decrypt(Buffer.from(found.key, 'base64'));
     } catch (cause) {
-      throw damaged(name, cause);
+      throw damagedError(name, cause);
     }
   }
   return undefined;

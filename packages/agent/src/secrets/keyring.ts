@@ -21,7 +21,7 @@ import type { Limits, SecretsHost } from './secrets-host.ts';
 /** Time in ms between two polls of a key that a request waits for. */
 const POLL_MS = 20;
 /** Part of a request's time limit for which it waits for a key. Its answer must arrive before its client gives up. */
-const KEY_SHARE = 0.8;
+const KEY_WAIT_SHARE = 0.8;
 
 /** The keys of one member. Methods reject with `N3xError`. */
 export class Keyring {
@@ -48,18 +48,22 @@ export class Keyring {
   /** Asks the loop for a seal key other than `replaces`, and waits until the cluster knows it. */
   async #awaitSealKey(replaces: string | undefined, { timeoutMs, signal }: Limits): Promise<void> {
     const { shell, hostId } = this.#host;
-    const deadline = performance.now() + timeoutMs * KEY_SHARE;
+    const deadline = performance.now() + timeoutMs * KEY_WAIT_SHARE;
     const { keyChanges } = this.driver;
     shell.handle({ type: 'sealKeyWanted', replaces });
     for (;;) {
       const keys = await this.driver.recipients();
       if (keys[0] !== replaces && isAnnounced(shell.state.host(hostId), keys)) return;
       const { keyFailure } = this.driver;
+      // Fail only for a change of the keys that began after this request.
       if (keyFailure !== undefined && keyFailure.change > keyChanges) throw keyFailure.error;
       const leftMs = deadline - performance.now();
-      if (leftMs <= 0) throw lateKey(keys[0] === replaces && keys.length >= SEAL_KEYS_MAX);
+      if (leftMs <= 0) throw sealKeyTimeout(keys[0] === replaces && keys.length >= SEAL_KEYS_MAX);
       // This rejects without a quorum, when the client has gone, and when n3xd stops.
-      await shell.readBarrier({ timeoutMs: leftMs + timeoutMs * (1 - KEY_SHARE), signal: AbortSignal.any([signal]) });
+      await shell.readBarrier({
+        timeoutMs: leftMs + timeoutMs * (1 - KEY_WAIT_SHARE),
+        signal: AbortSignal.any([signal]),
+      });
       await sleep(POLL_MS);
     }
   }
@@ -113,7 +117,8 @@ export class Keyring {
   }
 }
 
-function lateKey(isFull: boolean): N3xError {
+/** The error for a seal key that did not arrive in time. `isFull`: the host already has the maximum number of keys. */
+function sealKeyTimeout(isFull: boolean): N3xError {
   if (isFull) {
     const message = 'secrets still need the earlier seal keys of this host: try again when all servers are up';
     return new N3xError('N3X_REFUSED', message);

@@ -30,24 +30,24 @@ export class MemoryFolder {
   }
 
   /** Whether the folder exists. Every user can create it in shared memory, so its owner is checked. */
-  async #exists(place: string): Promise<boolean> {
-    const found = await unlessMissing(lstat(place));
+  async #exists(directory: string): Promise<boolean> {
+    const found = await unlessMissing(lstat(directory));
     if (found === undefined) return false;
     if (isOwn(found)) return true;
-    throw new N3xError('N3X_STORAGE', `${place} is not a directory of n3xd's user: remove it`);
+    throw new N3xError('N3X_STORAGE', `${directory} is not a directory of n3xd's user: remove it`);
   }
 
   /** Replaces a file in one step, unless it has this content already. Only its owner can read it. Returns its path. */
   async write(name: string, content: Buffer, owner?: Owner): Promise<string> {
-    const place = await this.#realPath();
-    if (!(await isInMemory(dirname(place)))) {
+    const directory = await this.#realPath();
+    if (!(await isInMemory(dirname(directory)))) {
       throw new N3xError('N3X_STORAGE', `secrets are never written to a disk: mount a tmpfs at ${dirname(this.#path)}`);
     }
-    if (!(await this.#exists(place))) await mkdir(place, 0o700);
-    await chmod(place, 0o711);
-    if (place !== this.#path && !(await exists(this.#path))) await symlink(place, this.#path);
-    const path = join(place, name);
-    const temporary = join(place, '.new');
+    if (!(await this.#exists(directory))) await mkdir(directory, 0o700);
+    await chmod(directory, 0o711);
+    if (directory !== this.#path && !(await exists(this.#path))) await symlink(directory, this.#path);
+    const path = join(directory, name);
+    const temporary = join(directory, '.new');
     if ((await unlessMissing(readFile(path)))?.equals(content) === true) return path;
     await rm(temporary, { force: true });
     await writeFile(temporary, content, { mode: 0o400, flag: 'wx' });
@@ -63,20 +63,20 @@ export class MemoryFolder {
 
   /** The names of its files, sorted. Empty if the folder belongs to another user, which the next write reports. */
   async names(): Promise<string[]> {
-    const place = await this.#realPath();
-    return isOwn(await unlessMissing(lstat(place))) ? ((await unlessMissing(readdir(place))) ?? []).sort() : [];
+    const directory = await this.#realPath();
+    return isOwn(await unlessMissing(lstat(directory))) ? ((await unlessMissing(readdir(directory))) ?? []).sort() : [];
   }
 
   /** Removes all files but the wanted ones. */
   async keepOnly(isWanted: (name: string) => boolean): Promise<void> {
-    const place = await this.#realPath();
-    if (!(await this.#exists(place))) return;
+    const directory = await this.#realPath();
+    if (!(await this.#exists(directory))) return;
     let isEmpty = true;
-    for (const name of await readdir(place)) {
+    for (const name of await readdir(directory)) {
       if (isWanted(name)) isEmpty = false;
-      else await rm(join(place, name), { force: true });
+      else await rm(join(directory, name), { force: true });
     }
-    if (isEmpty) await rm(place, { recursive: true });
+    if (isEmpty) await rm(directory, { recursive: true });
   }
 }
 

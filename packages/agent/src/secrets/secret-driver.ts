@@ -1,6 +1,9 @@
 /**
  * Implements the secrets port: manages a host's seal keys, decrypts secrets with them, and keeps the plain values in
  * in-memory folders.
+ *
+ * Each secret has a data key. A wrap is that key, encrypted for one recipient (public key). A secret's `valueIndex` is
+ * the log index at which it got its value.
  */
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { Secret } from '@n3x/core/model/secret/secret';
@@ -52,7 +55,7 @@ export class SecretDriver implements SecretPort {
   readonly #folders: ValueFolders;
   readonly #queue = new KeyedQueue();
   readonly #watcher: Watcher<FoundSecrets>;
-  /** The `valueIndex` in each file that this process has written. */
+  /** The `valueIndex` of the value in each file that this process has written, by the secret's name. */
   readonly #written = new Map<string, number>();
   /** The files whose last change has failed. */
   readonly #problems = new Map<string, { readonly valueIndex: number | undefined; readonly text: string }>();
@@ -72,7 +75,7 @@ export class SecretDriver implements SecretPort {
         this.#inspect().catch((error: unknown) => {
           // Report what is known even so. Otherwise the reconciler would repeat each action whose effect it does not
           // see, and keep creating keys.
-          this.#watcher.report(this.#found([...this.#written.keys()], []));
+          this.#watcher.report(this.#observation([...this.#written.keys()], []));
           throw error;
         }),
       report: (found) => options.tell({ type: 'secretsObserved', found }),
@@ -84,7 +87,7 @@ export class SecretDriver implements SecretPort {
     if (this.#watcher.isStopped) return;
     if (!this.#isWatching) void this.#watcher.start();
     this.#isWatching = true;
-    void this.#do(action)
+    void this.#runAction(action)
       .catch((error: unknown) => ({ failure: describeError(error) }))
       .then(async (outcome) => {
         await this.#watcher.observe();
@@ -92,8 +95,9 @@ export class SecretDriver implements SecretPort {
       });
   }
 
-  async #do(action: SecretAction): Promise<SecretOutcome> {
+  async #runAction(action: SecretAction): Promise<SecretOutcome> {
     switch (action.type) {
+      // Nothing to do, because every action is followed by an observation.
       case 'look':
         return {};
       case 'readKeys':
@@ -133,10 +137,10 @@ export class SecretDriver implements SecretPort {
       return names;
     });
     const disks = await this.#queue.run('disks', () => this.#folders.disks.names());
-    return this.#found(files, disks);
+    return this.#observation(files, disks);
   }
 
-  #found(names: readonly string[], disks: readonly string[]): FoundSecrets {
+  #observation(names: readonly string[], disks: readonly string[]): FoundSecrets {
     const files = names.map((name) => ({ name, valueIndex: this.#written.get(name) }));
     return { keys: this.#keys?.map(({ recipient }) => recipient), files, disks };
   }

@@ -1,4 +1,4 @@
-/** The parts of a member that its secrets need. */
+/** The interfaces through which the code for secrets uses its daemon. */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -18,6 +18,7 @@ export interface SecretsHost {
   /** The directory of the socket. */
   readonly runDir: string;
   readonly journal: Pick<JournalPort, 'log'>;
+  /** The daemon's handle on the host's main loop. */
   readonly shell: {
     readonly state: ClusterState;
     readonly status: { readonly leaderId: number };

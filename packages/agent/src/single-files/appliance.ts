@@ -14,7 +14,7 @@ import { bytesOf, CommandFailed, Guestfish } from './guestfish.ts';
 import { serveDisk } from './nbd-server.ts';
 
 /** The appliance's user id, which neither distributions nor systemd assign. Image conversion uses the next id. */
-const USER = 65_532;
+const APPLIANCE_UID = 65_532;
 const MEMORY_MIB = 768;
 
 /** What an appliance needs of its host. */
@@ -26,20 +26,20 @@ export interface ApplianceHost {
 }
 
 /** The unprivileged user and group that run the appliance. Undefined unless n3xd is root. */
-async function unprivileged(): Promise<Owner | undefined> {
+async function applianceOwner(): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const kvm = await unlessMissing(stat('/dev/kvm'));
-  return { uid: USER, gid: kvm?.gid || USER };
+  return { uid: APPLIANCE_UID, gid: kvm?.gid || APPLIANCE_UID };
 }
 
 function environment(host: ApplianceHost, home: string): NodeJS.ProcessEnv {
-  const chosen = Object.entries(process.env).filter(([name]) => /^(?:LIBGUESTFS|SUPERMIN)_/.test(name));
+  const overrides = Object.entries(process.env).filter(([name]) => /^(?:LIBGUESTFS|SUPERMIN)_/.test(name));
   return {
-    // Debian builds the appliance at its first use, and keeps it there.
+    // Debian builds the appliance at its first use, and keeps it in this directory.
     LIBGUESTFS_CACHEDIR: '/var/tmp',
     LIBGUESTFS_MEMSIZE: String(MEMORY_MIB),
     ...(!host.hasKvm() && { LIBGUESTFS_BACKEND_SETTINGS: 'force_tcg' }),
-    ...Object.fromEntries(chosen),
+    ...Object.fromEntries(overrides),
     LIBGUESTFS_BACKEND: 'direct',
     PATH: commandPath(),
     LC_ALL: 'C',
@@ -50,42 +50,46 @@ function environment(host: ApplianceHost, home: string): NodeJS.ProcessEnv {
 }
 
 /**
- * Boots an appliance, which runs until `life` is aborted. Dispose `leftovers` after that to clean up, even if this
- * function has rejected.
+ * Boots an appliance, which runs until its controller is aborted. Dispose the stack after that to clean up, even if
+ * this function has rejected.
  */
 export async function startAppliance(
   host: ApplianceHost,
   disks: readonly Disk[],
-  life: AbortController,
-  leftovers: AsyncDisposableStack,
+  lifetime: AbortController,
+  cleanup: AsyncDisposableStack,
 ): Promise<Guestfish> {
   const directory = await mkdtemp(host.prefix);
-  leftovers.defer(() => rm(directory, { recursive: true, force: true }));
+  cleanup.defer(() => rm(directory, { recursive: true, force: true }));
   const home = join(directory, 'home');
   await mkdir(home);
   const sockets: string[] = [];
   for (const disk of disks) {
     const path = join(directory, `${sockets.length}.sock`);
-    await serveDisk(path, disk, life.signal);
+    await serveDisk(path, disk, lifetime.signal);
     sockets.push(path);
   }
-  const user = await unprivileged();
+  const user = await applianceOwner();
   for (const path of [home, ...sockets]) {
     await chmod(path, 0o700);
     if (user !== undefined) await chown(path, user.uid, user.gid);
   }
   await chmod(directory, 0o711);
-  const fish = new Guestfish(host.name, life, { cwd: home, env: environment(host, home), ...(user && { user }) });
-  leftovers.defer(() => fish.ended);
+  const guestfish = new Guestfish(host.name, lifetime, {
+    cwd: home,
+    env: environment(host, home),
+    ...(user && { user }),
+  });
+  cleanup.defer(() => guestfish.ended);
   try {
     for (const path of sockets)
-      await fish.ask(['add', '', 'readonly:true', 'format:raw', 'protocol:nbd', `server:unix:${bytesOf(path)}`]);
-    await fish.ask(['config', '-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny']);
-    await fish.ask(['run']);
+      await guestfish.ask(['add', '', 'readonly:true', 'format:raw', 'protocol:nbd', `server:unix:${bytesOf(path)}`]);
+    await guestfish.ask(['config', '-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny']);
+    await guestfish.ask(['run']);
   } catch (error) {
     if (!(error instanceof CommandFailed)) throw error;
     const message = `libguestfs does not start on host ${host.name} (${error.message}): see \`n3xctl manual single-files\``;
     throw new N3xError('N3X_DRIVER', message);
   }
-  return fish;
+  return guestfish;
 }

@@ -16,7 +16,7 @@ import type { VmVolume } from '@n3x/core/model/volume/volume';
 import { formatOf, parseManifest } from '../backups/archive.ts';
 import { isPieceOf, loadList } from '../backups/download.ts';
 import { PIECE_BYTES, piecePath, windowAt } from '../backups/piece-list.ts';
-import { indexSchema, placeOf, sha256, WINDOW } from '../backups/pieces.ts';
+import { indexSchema, parsePieceName, sha256, WINDOW_BYTES } from '../backups/pieces.ts';
 import type { Restic } from '../backups/restic.ts';
 import { open } from '../base/disk.ts';
 import { Slots } from '../base/slots.ts';
@@ -37,7 +37,7 @@ export interface Disk {
 }
 
 /** The content of a backup or a snapshot. */
-export interface Saved {
+export interface SavedDisks {
   readonly disks: readonly Disk[];
   /** Where the VM mounts shared folders, and volumes that are not among the disks. */
   readonly unsaved: readonly string[];
@@ -51,27 +51,29 @@ interface StoredPiece {
   readonly length: number;
   /** Pieces with the same key have the same content. */
   readonly key: string;
+  /** Whether the data matches the piece's recorded hash. */
   isRight(data: Buffer): Promise<boolean> | boolean;
 }
 
 /** The pieces of the volume at `position` that may have bytes between two offsets. */
-type PiecesIn = (position: number, from: number, to: number) => StoredPiece[];
+type PieceLookup = (position: number, from: number, to: number) => StoredPiece[];
 
-type Declared = readonly Pick<VmVolume, 'name' | 'declared'>[];
+/** Volumes that the guest's own configuration declares, with their mount points. */
+type DeclaredVolumes = readonly Pick<VmVolume, 'name' | 'declared'>[];
 
-function mountPointOf(spec: VmSpec | undefined, volume: string, others: Declared = []): string | undefined {
+function mountPointOf(spec: VmSpec | undefined, volume: string, others: DeclaredVolumes = []): string | undefined {
   const declared = others.find(({ name }) => name === volume)?.declared;
   if (declared !== undefined) return declared.mountPoint;
   return spec && volumeSpecs(spec).find(({ name }) => name === volume)?.mountPoint;
 }
 
-function savedOf(disks: readonly Disk[], spec: VmSpec | undefined): Saved {
+function savedOf(disks: readonly Disk[], spec: VmSpec | undefined): SavedDisks {
   if (spec === undefined) return { disks, unsaved: [] };
   const absent = volumeSpecs(spec).filter(({ name }) => !disks.some((disk) => disk.name === name));
   return { disks, unsaved: [...absent, ...sharesOf(spec)].flatMap(({ mountPoint }) => mountPoint ?? []) };
 }
 
-function damaged(id: string, how: string): N3xError {
+function damagedError(id: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `backup ${shortId(id)} is damaged: ${how}. Use another backup`);
 }
 
@@ -80,9 +82,9 @@ class PieceCache {
   readonly #restic: Restic;
   readonly #id: string;
   /** In the order of their last use. */
-  readonly #kept = new Map<string, Buffer>();
+  readonly #cached = new Map<string, Buffer>();
   /** Allows one fetch at a time, because each run of restic needs memory for its key and its index. */
-  readonly #turn = new Slots(1);
+  readonly #fetchQueue = new Slots(1);
   #bytes = 0;
 
   constructor(restic: Restic, id: string) {
@@ -91,13 +93,14 @@ class PieceCache {
   }
 
   get(piece: StoredPiece): Promise<Buffer> {
-    return this.#turn.run(async () => {
-      const data = this.#kept.get(piece.key) ?? (await this.#fetch(piece));
-      if (!this.#kept.delete(piece.key)) this.#bytes += data.length;
-      this.#kept.set(piece.key, data);
-      for (const [key, { length }] of this.#kept) {
+    return this.#fetchQueue.run(async () => {
+      const data = this.#cached.get(piece.key) ?? (await this.#fetch(piece));
+      // Delete and set again, to make it the most recently used. Then evict the oldest pieces.
+      if (!this.#cached.delete(piece.key)) this.#bytes += data.length;
+      this.#cached.set(piece.key, data);
+      for (const [key, { length }] of this.#cached) {
         if (this.#bytes <= CACHE_BYTES) break;
-        this.#kept.delete(key);
+        this.#cached.delete(key);
         this.#bytes -= length;
       }
       return data;
@@ -114,35 +117,35 @@ class PieceCache {
       },
     });
     await this.#restic.run(['dump', '--no-lock', this.#id, `/${name}`], { output, isImpatient: true });
-    if (!(await isRight(data))) throw damaged(this.#id, `a volume has wrong data after byte ${offset}`);
+    if (!(await isRight(data))) throw damagedError(this.#id, `a volume has wrong data after byte ${offset}`);
     return data;
   }
 }
 
-/** The starts of the windows of this size between two offsets. */
+/** The offsets of all aligned windows of `bytes` bytes that overlap the range between two offsets. */
 function windowStarts(from: number, to: number, bytes: number): number[] {
   const first = Math.floor(from / bytes);
   return Array.from({ length: Math.ceil(to / bytes) - first }, (_, at) => (first + at) * bytes);
 }
 
 /** Returns the lookup of pieces for a backup in format 1. `manifest` is the text of its `vm.json`. */
-async function hashedPieces(restic: Restic, id: string, manifest: string): Promise<PiecesIn> {
+async function hashedPieces(restic: Restic, id: string, manifest: string): Promise<PieceLookup> {
   const index = indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
   if (index?.manifest !== (await sha256(Buffer.from(manifest))))
-    throw damaged(id, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
+    throw damagedError(id, `${MANIFEST_FILE} does not match ${INDEX_FILE}`);
   const pieces = Object.entries(index.pieces).flatMap(([name, length]) => {
-    const place = placeOf(name);
+    const place = parsePieceName(name);
     if (place === undefined) return [];
     const isRight = async (data: Buffer) => (await sha256(data)) === place.hash;
     return { ...place, name, length, key: place.hash, isRight };
   });
-  const windows = Map.groupBy(pieces, ({ position, offset }) => `${position}/${offset - (offset % WINDOW)}`);
+  const windows = Map.groupBy(pieces, ({ position, offset }) => `${position}/${offset - (offset % WINDOW_BYTES)}`);
   return (position, from, to) =>
-    windowStarts(from, to, WINDOW).flatMap((start) => windows.get(`${position}/${start}`) ?? []);
+    windowStarts(from, to, WINDOW_BYTES).flatMap((start) => windows.get(`${position}/${start}`) ?? []);
 }
 
 /** Returns the lookup of pieces for a backup in format 2. */
-async function listedPieces(restic: Restic, id: string): Promise<PiecesIn> {
+async function listedPieces(restic: Restic, id: string): Promise<PieceLookup> {
   const { list } = await loadList(restic, id, true);
   return (position, from, to) =>
     windowStarts(from, to, PIECE_BYTES).map((offset) => {
@@ -154,7 +157,7 @@ async function listedPieces(restic: Restic, id: string): Promise<PiecesIn> {
 }
 
 /** The disks of a backup. They fetch only the pieces that are read. */
-export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
+export async function backupDisks(restic: Restic, id: string): Promise<SavedDisks> {
   const text = await restic.file(id, MANIFEST_FILE);
   const { spec, volumes, declared, excluded = [] } = parseManifest(text, `backup ${shortId(id)}`);
   const piecesIn = await (formatOf(text) === 1 ? hashedPieces(restic, id, text) : listedPieces(restic, id));
@@ -176,8 +179,8 @@ export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
     }),
   );
   const { unsaved } = savedOf(disks, spec);
-  const places = excluded.flatMap(({ name }) => mountPointOf(undefined, name, declared) ?? []);
-  return { disks, unsaved: [...unsaved, ...places], excluded: excluded.map(({ name }) => name) };
+  const excludedMountPoints = excluded.flatMap(({ name }) => mountPointOf(undefined, name, declared) ?? []);
+  return { disks, unsaved: [...unsaved, ...excludedMountPoints], excluded: excluded.map(({ name }) => name) };
 }
 
 /**
@@ -200,8 +203,8 @@ export async function snapshotDisks(
   images: Pick<SnapshotImages, 'part'>,
   { id, parts }: Snapshot,
   spec: VmSpec | undefined,
-  declared?: Declared,
-): Promise<Saved> {
+  declared?: DeclaredVolumes,
+): Promise<SavedDisks> {
   const disks: Disk[] = [];
   for (const { uid, name, sizeMib } of parts) {
     const part = await images.part({ snapshot: id, uid });

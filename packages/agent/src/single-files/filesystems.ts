@@ -17,7 +17,7 @@ const VIRTUAL = /^(?:swap|proc|devpts|mqueue|cgroup2?|(?:tmp|devtmp|ram|sys|debu
 export interface Filesystem {
   /** `VOLUME`, `VOLUME:PARTITION` or `GROUP/LOGICAL-VOLUME`. */
   readonly name: string;
-  /** Its path in the appliance. */
+  /** Its path in the appliance, the small VM of libguestfs that reads the disks. */
   readonly device: string;
   /** The type as blkid names it, or `unknown`. */
   readonly type: string;
@@ -44,26 +44,26 @@ type Device = Omit<Filesystem, 'type'>;
  */
 async function devicesOf(fish: Guestfish, disks: readonly Disk[]): Promise<Device[]> {
   const list = async (command: string) => (await unlessFailed(fish.ask([command])))?.match(/^\/dev\/.{1,256}$/gm) ?? [];
-  const wholes = await list('list-devices');
+  const wholeDisks = await list('list-devices');
   const partitions = await list('list-partitions');
   const [first = [], ...others] = disks.map(({ name, mountPoint }, position): Device[] => {
-    const whole = wholes[position] ?? '';
-    // The letters of the other disks depend on the guest.
+    const wholeDisk = wholeDisks[position] ?? '';
+    // Only the first disk has a known name in the guest. The letters of the others depend on the guest.
     const paths = position === 0 ? ['/dev/vda', '/dev/sda', '/dev/xvda'] : [];
-    const own = partitions.filter((device) => device.replace(/\d+$/, '') === whole);
-    if (own.length === 0)
-      return [{ name, device: whole, aliases: paths, mountPoint: mountPoint && bytesOf(mountPoint) }];
-    return own.map((device) => {
-      const number = device.slice(whole.length);
+    const ownPartitions = partitions.filter((device) => device.replace(/\d+$/, '') === wholeDisk);
+    if (ownPartitions.length === 0)
+      return [{ name, device: wholeDisk, aliases: paths, mountPoint: mountPoint && bytesOf(mountPoint) }];
+    return ownPartitions.map((device) => {
+      const number = device.slice(wholeDisk.length);
       return { name: `${name}:${number}`, device, aliases: paths.map((path) => path + number), mountPoint: undefined };
     });
   });
-  const joined = [...(await list('lvs')), ...(await list('list-md-devices'))].map((device): Device => {
+  const lvmAndRaid = [...(await list('lvs')), ...(await list('list-md-devices'))].map((device): Device => {
     const name = device.slice('/dev/'.length);
     const mapped = `/dev/mapper/${name.replaceAll('-', '--').replace('/', '-')}`;
     return { name, device, aliases: [device, mapped], mountPoint: undefined };
   });
-  return [...first, ...joined, ...others.flat()].slice(0, COUNT_MAX);
+  return [...first, ...lvmAndRaid, ...others.flat()].slice(0, COUNT_MAX);
 }
 
 /**
@@ -87,13 +87,13 @@ export async function findFilesystems(fish: Guestfish, disks: readonly Disk[]): 
 
 /** The mounts with files in an fstab, without the root. */
 export function fstabMounts(fstab: string, filesystems: readonly Filesystem[]): Mount[] {
-  const plain = (field: string) => field.replaceAll('\\040', ' ').replaceAll('"', '');
+  const unescapeField = (field: string) => field.replaceAll('\\040', ' ').replaceAll('"', '');
   const mounts = fstab.split('\n').flatMap((line) => {
-    const [source = '', place = '', type = '', list = ''] = line
+    const [source = '', place = '', type = '', optionList = ''] = line
       .trim()
       .split(/[ \t]+/, 4)
-      .map(plain);
-    const options = list.split(',');
+      .map(unescapeField);
+    const options = optionList.split(',');
     const isUnused = options.includes('noauto') && !options.includes('x-systemd.automount');
     if (source.startsWith('#') || VIRTUAL.test(type) || !place.startsWith('/') || isUnused) return [];
     return {

@@ -1,19 +1,21 @@
 /**
- * Mounts a guest's file systems in the appliance. The current view is either the guest's tree, with each file system
- * where the guest mounts it, or a single file system at `/`. Paths are byte strings.
+ * Mounts a guest's file systems in the appliance, the small VM of libguestfs that reads its disks. The current view is
+ * either the guest's tree, with each file system where the guest mounts it, or a single file system at `/`. A `place`
+ * is a mount point. Paths are byte strings, as in `guestfish.ts`.
  */
 import { posix } from 'node:path';
 import type { FileList } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Filesystem, fstabMounts, type Mount } from './filesystems.ts';
-import { bytesOf, type Guestfish, shown, textOf, unlessFailed, type Words } from './guestfish.ts';
+import { bytesOf, type Guestfish, printable, textOf, unlessFailed, type Words } from './guestfish.ts';
 
 /** Where distributions have their root on btrfs, if it is not the default subvolume. */
 const ROOT_SUBVOLUMES = ['subvol=@', 'subvol=root', 'subvol=@rootfs'];
 const TOP_SUBVOLUME = 'subvolid=5';
-const OPTIONS = new Map([
+/** Mount options by type of file system. Other types get `ro`. */
+const MOUNT_OPTIONS = new Map([
   ['xfs', 'ro,nouuid'],
-  // Otherwise every user could write to the copies.
+  // NTFS has no Unix modes. Without these masks, every user could write to the restored copies.
   ['ntfs', 'ro,fmask=0177,dmask=0077'],
   ['vfat', 'ro,utf8'],
 ]);
@@ -28,6 +30,7 @@ export interface Gap {
 /** Whether a path is `top`, or lies below it. */
 export const isWithin = (path: string, top: string): boolean => top === '/' || `${path}/`.startsWith(`${top}/`);
 
+/** The volume that a file system is on. Undefined for a logical volume, which may span several. */
 const volumeOf = ({ name }: Filesystem) => (name.includes('/') ? undefined : name.split(':')[0]);
 const isEncrypted = ({ type }: Filesystem): boolean => type === 'crypto_LUKS' || type === 'BitLocker';
 
@@ -35,15 +38,16 @@ function whyUnreadable(source: Mount['source'], all: readonly Filesystem[]): str
   if (typeof source === 'string') {
     const encrypted = all.find(isEncrypted);
     const hint = encrypted === undefined ? '' : `. ${whyUnreadable(encrypted, all)}`;
-    return `the guest mounts ${shown(source)} there, which n3x cannot follow: choose a --filesystem${hint}`;
+    return `the guest mounts ${printable(source)} there, which n3x cannot follow: choose a --filesystem${hint}`;
   }
-  const name = shown(source.name);
+  const name = printable(source.name);
   if (isEncrypted(source)) return `${name} is encrypted: restore the VM with --as, and unlock it there`;
   if (source.type === 'unknown') return `${name} has no file system that n3x knows: it is empty, encrypted or damaged`;
-  return `the ${shown(source.type)} on ${name} is damaged, or this libguestfs cannot mount it: use an earlier backup, or restore the VM with --as`;
+  return `the ${printable(source.type)} on ${name} is damaged, or this libguestfs cannot mount it: use an earlier backup, or restore the VM with --as`;
 }
 
-function alone(source: Filesystem, place: string): Mount {
+/** A mount that shows a whole file system, which for btrfs includes all subvolumes. */
+function standaloneMount(source: Filesystem, place: string): Mount {
   return { place, source, subvolume: source.type === 'btrfs' ? TOP_SUBVOLUME : undefined };
 }
 
@@ -53,13 +57,14 @@ export class Mounts {
   gaps: Gap[] = [];
   readonly #fish: Guestfish;
   readonly #filesystems: readonly Filesystem[];
+  /** Mount points of shared folders and volumes that were not saved. */
   readonly #unsaved: readonly string[];
   /** Why the tree may differ from the guest's own. */
-  readonly #doubts = new Set<string>();
+  readonly #warnings = new Set<string>();
   /** The guest's tree, with parents first. */
   #tree: readonly Mount[] | undefined;
   #view: Filesystem | 'tree' | undefined;
-  #isEmpty = true;
+  #nothingMounted = true;
 
   constructor(fish: Guestfish, filesystems: readonly Filesystem[], unsaved: readonly string[]) {
     this.#unsaved = unsaved.map((place) => posix.resolve('/', bytesOf(place)));
@@ -71,8 +76,8 @@ export class Mounts {
   get summary(): FileList['filesystems'] {
     return this.#filesystems.map((one) => ({
       name: textOf(one.name),
-      type: shown(one.type),
-      places: (this.#tree ?? []).filter(({ source }) => source === one).map(({ place }) => shown(place)),
+      type: printable(one.type),
+      places: (this.#tree ?? []).filter(({ source }) => source === one).map(({ place }) => printable(place)),
     }));
   }
 
@@ -85,14 +90,15 @@ export class Mounts {
   notesOn(path: string, isDirectory: boolean): string[] {
     if (this.#view !== 'tree') return [];
     const gaps = this.gaps.filter(({ place }) => isWithin(place, path));
-    const notes = [...this.#doubts, ...gaps.map(({ place, why }) => `${shown(place)} is left out: ${why}`)];
-    // Most disks have partitions for booting, which nobody misses.
-    const apart = this.summary.filter(
+    const notes = [...this.#warnings, ...gaps.map(({ place, why }) => `${printable(place)} is left out: ${why}`)];
+    // Name the file systems that are mounted nowhere. Leave out `unknown` and `vfat`: most disks have such partitions
+    // for booting, which nobody misses.
+    const unmounted = this.summary.filter(
       ({ type, places }) => places.length === 0 && type !== 'unknown' && type !== 'vfat',
     );
-    if (isDirectory && apart.length > 0)
+    if (isDirectory && unmounted.length > 0)
       notes.push(
-        `n3x does not know where the guest mounts ${apart.map(({ name }) => name).join(', ')}: use --filesystem for those files`,
+        `n3x does not know where the guest mounts ${unmounted.map(({ name }) => name).join(', ')}: use --filesystem for those files`,
       );
     return notes;
   }
@@ -101,22 +107,22 @@ export class Mounts {
    * Switches the view to the named file system, or else to the guest's tree. Rejects with `N3xError` if nothing in it
    * can be read.
    */
-  async show(name: string | undefined, what: string): Promise<void> {
+  async show(name: string | undefined, sourceName: string): Promise<void> {
     const view = name === undefined ? 'tree' : this.#filesystems.find((one) => textOf(one.name) === name);
     if (view === undefined) {
-      const names = this.#filesystems.map((one) => shown(one.name)).join(', ');
-      throw new N3xError('N3X_NOT_FOUND', `${what} has no such file system: choose from ${names}`);
+      const names = this.#filesystems.map((one) => printable(one.name)).join(', ');
+      throw new N3xError('N3X_NOT_FOUND', `${sourceName} has no such file system: choose from ${names}`);
     }
     if (view !== this.#view) {
       this.#view = undefined;
       await this.#fish.ask(['umount-all']);
       if (view === 'tree') this.#tree ??= await this.#findTree();
-      await this.#mountAll(view === 'tree' ? (this.#tree ?? []) : [alone(view, '/')]);
+      await this.#mountAll(view === 'tree' ? (this.#tree ?? []) : [standaloneMount(view, '/')]);
       if (view === 'tree') this.gaps.push(...this.#unsavedGaps());
       this.#view = view;
     }
-    if (this.#isEmpty)
-      throw new N3xError('N3X_REFUSED', `cannot read ${what}: ${this.gaps[0]?.why ?? 'it has no file system'}`);
+    if (this.#nothingMounted)
+      throw new N3xError('N3X_REFUSED', `cannot read ${sourceName}: ${this.gaps[0]?.why ?? 'it has no file system'}`);
   }
 
   #unsavedGaps(): Gap[] {
@@ -131,27 +137,27 @@ export class Mounts {
     for (const mount of mounts) {
       const real = await unlessFailed(this.#fish.ask(['realpath', mount.place]));
       const place = real ?? mount.place;
-      const hasPlace = real !== undefined || (await this.#makePlace(place));
+      const hasMountPoint = real !== undefined || (await this.#makeMountPoint(place));
       if (await this.#mount({ ...mount, place })) continue;
-      const lacksMountPoint = !hasPlace && this.hasRoot;
+      const lacksMountPoint = !hasMountPoint && this.hasRoot;
       const why = lacksMountPoint
         ? 'its mount point is missing: choose a --filesystem'
         : whyUnreadable(mount.source, this.#filesystems);
       this.gaps.push({ place, why });
     }
-    this.#isEmpty = this.gaps.length === mounts.length;
+    this.#nothingMounted = this.gaps.length === mounts.length;
   }
 
   /** Makes a directory with its parents. That works only outside of the guest's file systems. */
-  async #makePlace(place: string): Promise<boolean> {
+  async #makeMountPoint(place: string): Promise<boolean> {
     if (place === '/') return true;
-    await this.#makePlace(posix.dirname(place));
+    await this.#makeMountPoint(posix.dirname(place));
     return (await unlessFailed(this.#fish.ask(['mkmountpoint', place]))) !== undefined;
   }
 
   async #mount({ place, source, subvolume }: Mount): Promise<boolean> {
     if (typeof source === 'string' || source.type === 'unknown' || isEncrypted(source)) return false;
-    const options = [OPTIONS.get(source.type) ?? 'ro', subvolume ?? []].flat().join();
+    const options = [MOUNT_OPTIONS.get(source.type) ?? 'ro', subvolume ?? []].flat().join();
     return (await unlessFailed(this.#fish.ask(['mount-options', options, source.device, place]))) !== undefined;
   }
 
@@ -159,15 +165,15 @@ export class Mounts {
    * Reads the fstab of the mounted file system. Empty for a system without a readable one, and undefined if this is not
    * the root of a system.
    */
-  async #fstab(): Promise<string | undefined> {
-    const is = async (...words: Words) => (await unlessFailed(this.#fish.ask(words))) === 'true';
-    if (await is('is-dir', '/Windows/System32')) return '';
-    if (!(await is('is-dir', '/etc'))) return undefined;
-    const fstab = (await is('is-file', '/etc/fstab', 'followsymlinks:true'))
+  async #readFstab(): Promise<string | undefined> {
+    const isTrue = async (...words: Words) => (await unlessFailed(this.#fish.ask(words))) === 'true';
+    if (await isTrue('is-dir', '/Windows/System32')) return '';
+    if (!(await isTrue('is-dir', '/etc'))) return undefined;
+    const fstab = (await isTrue('is-file', '/etc/fstab', 'followsymlinks:true'))
       ? await unlessFailed(this.#fish.ask(['pread', '/etc/fstab', `${FSTAB_BYTES_MAX}`, '0']))
       : undefined;
     if (fstab === undefined)
-      this.#doubts.add(
+      this.#warnings.add(
         '/etc/fstab is missing or unreadable, so mounts may be missing: --filesystem shows each file system whole',
       );
     return fstab ?? '';
@@ -175,18 +181,18 @@ export class Mounts {
 
   /** Finds the first file system that is the root of a system. Returns it with the mounts of its fstab. */
   async #findSystem(): Promise<Mount[]> {
-    const unread: Filesystem[] = [];
+    const unreadable: Filesystem[] = [];
     for (const source of this.#filesystems.filter(({ mountPoint = '/' }) => mountPoint === '/')) {
       for (const subvolume of [undefined, ...(source.type === 'btrfs' ? ROOT_SUBVOLUMES : [])]) {
         const root = { place: '/', source, subvolume };
         if (!(await this.#mount(root))) {
-          if (subvolume === undefined) unread.push(source);
+          if (subvolume === undefined) unreadable.push(source);
           continue;
         }
-        const fstab = await this.#fstab();
+        const fstab = await this.#readFstab();
         await this.#fish.ask(['umount-all']);
         if (fstab === undefined) continue;
-        this.#doubtRoot(source, unread);
+        this.#warnIfRootUncertain(source, unreadable);
         return [root, ...fstabMounts(fstab, this.#filesystems)];
       }
     }
@@ -197,17 +203,21 @@ export class Mounts {
    * Adds a note if an earlier, unreadable file system may be the true root. A boot loader's partition on the same
    * volume does not count.
    */
-  #doubtRoot(root: Filesystem, unread: readonly Filesystem[]): void {
+  #warnIfRootUncertain(root: Filesystem, unreadable: readonly Filesystem[]): void {
     const volume = volumeOf(root);
-    const other = unread.findLast(
+    const other = unreadable.findLast(
       (one) => one.type !== 'unknown' || (volume !== undefined && volumeOf(one) !== volume),
     );
     if (other !== undefined)
-      this.#doubts.add(
-        `/ is ${shown(root.name)}, which may not be the guest's root, since ${whyUnreadable(other, [])}`,
+      this.#warnings.add(
+        `/ is ${printable(root.name)}, which may not be the guest's root, since ${whyUnreadable(other, [])}`,
       );
   }
 
+  /**
+   * Builds the guest's tree from the fstab of its system, and from the mount points that n3x knows. Without a system,
+   * each other file system appears under its own name, or at `/` if it is the only one.
+   */
   async #findTree(): Promise<Mount[]> {
     const all = this.#filesystems;
     const mounts = new Map((await this.#findSystem()).map((mount) => [mount.place, mount]));
@@ -215,7 +225,7 @@ export class Mounts {
     for (const source of all) {
       const place = posix.resolve('/', source.mountPoint ?? (all.length === 1 ? '' : source.name));
       if (source.mountPoint !== undefined) mounts.set(place, { place, source });
-      else if (!hasSystem && !mounts.has(place)) mounts.set(place, alone(source, place));
+      else if (!hasSystem && !mounts.has(place)) mounts.set(place, standaloneMount(source, place));
     }
     return [...mounts.values()].sort((a, b) => a.place.length - b.place.length);
   }

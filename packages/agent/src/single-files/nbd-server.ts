@@ -33,26 +33,26 @@ function optionReply(option: number, type: number, data = Buffer.alloc(0)): Buff
 
 /** The answers to one client. They end at its first request that is no read within the disk. */
 async function* answers(input: AsyncIterator<Buffer>, disk: Served): AsyncGenerator<Buffer> {
-  let rest = Buffer.alloc(0);
-  const take = async (bytes: number): Promise<Buffer> => {
-    while (rest.length < bytes) {
+  let buffered = Buffer.alloc(0);
+  const readBytes = async (bytes: number): Promise<Buffer> => {
+    while (buffered.length < bytes) {
       const next = await input.next();
       if (next.done === true) throw new Error('the client has disconnected');
-      rest = Buffer.concat([rest, next.value]);
+      buffered = Buffer.concat([buffered, next.value]);
     }
-    const taken = rest.subarray(0, bytes);
-    rest = rest.subarray(bytes);
+    const taken = buffered.subarray(0, bytes);
+    buffered = buffered.subarray(bytes);
     return taken;
   };
   yield GREETING;
   // The flags of the client change nothing here.
-  await take(4);
+  await readBytes(4);
   for (;;) {
-    const head = await take(16);
+    const head = await readBytes(16);
     const option = head.readUInt32BE(8);
     const length = head.readUInt32BE(12);
     if (length > OPTION_BYTES_MAX) return;
-    await take(length);
+    await readBytes(length);
     if (option === OPTION_GO) break;
     yield optionReply(option, REPLY.unsupported);
   }
@@ -62,7 +62,7 @@ async function* answers(input: AsyncIterator<Buffer>, disk: Served): AsyncGenera
   yield optionReply(OPTION_GO, REPLY.info, info);
   yield optionReply(OPTION_GO, REPLY.done);
   for (;;) {
-    const request = await take(28);
+    const request = await readBytes(28);
     const offset = Number(request.readBigUInt64BE(16));
     const length = request.readUInt32BE(24);
     const isRead = request.readUInt32BE(0) === REQUEST_MAGIC && request.readUInt16BE(6) === COMMAND_READ;

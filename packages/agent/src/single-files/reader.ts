@@ -1,13 +1,13 @@
 /**
- * A reader is one backup or snapshot that is open in an appliance. It closes when it is idle, when a request makes no
- * progress, or when its disks cannot be read.
+ * A reader is one backup or snapshot that is open in an appliance, the small VM of libguestfs that reads its disks. It
+ * closes when it is idle, when a request makes no progress, or when its disks cannot be read.
  */
 import { setMaxListeners } from 'node:events';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { EFI_VOLUME, TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { Slots } from '../base/slots.ts';
 import { type ApplianceHost, startAppliance } from './appliance.ts';
-import type { Disk, Saved } from './disks.ts';
+import type { Disk, SavedDisks } from './disks.ts';
 import { findFilesystems } from './filesystems.ts';
 import { GuestFiles } from './guest-files.ts';
 import { Mounts } from './mounts.ts';
@@ -23,7 +23,7 @@ export interface Source {
   /** Its name in messages. */
   readonly what: string;
   /** The disks work until the signal fires. */
-  disks(signal: AbortSignal): Promise<Saved>;
+  disks(signal: AbortSignal): Promise<SavedDisks>;
 }
 
 /**
@@ -35,9 +35,9 @@ export class Reader {
   readonly closed: Promise<void>;
   readonly #host: ApplianceHost;
   readonly #source: Source;
-  readonly #life = new AbortController();
-  readonly #leftovers = new AsyncDisposableStack();
-  readonly #turn = new Slots(1);
+  readonly #lifetime = new AbortController();
+  readonly #cleanup = new AsyncDisposableStack();
+  readonly #queue = new Slots(1);
   #opening: Promise<GuestFiles> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #requests = 0;
@@ -45,18 +45,18 @@ export class Reader {
   constructor(host: ApplianceHost, source: Source) {
     this.#host = host;
     this.#source = source;
-    // Each disk and each connection listens.
+    // Each disk and each connection listens to the signal, so lift the limit on listeners.
     setMaxListeners(0, this.signal);
     this.closed = new Promise((resolve) => this.signal.addEventListener('abort', resolve)).then(async () => {
       clearTimeout(this.#timer);
       await Promise.allSettled([this.#opening]);
-      await this.#leftovers.disposeAsync();
+      await this.#cleanup.disposeAsync();
     });
   }
 
   /** Fires at its end, with an `N3xError`. */
   get signal(): AbortSignal {
-    return this.#life.signal;
+    return this.#lifetime.signal;
   }
 
   get isIdle(): boolean {
@@ -67,7 +67,7 @@ export class Reader {
   async use<T>(signal: AbortSignal, work: (files: GuestFiles) => Promise<T>): Promise<T> {
     if (this.#requests++ === 0) this.moved();
     try {
-      return await this.#turn.run(async () => {
+      return await this.#queue.run(async () => {
         this.signal.throwIfAborted();
         this.moved();
         this.#opening ??= this.#open().catch((error: unknown) => this.#fail(error));
@@ -77,6 +77,7 @@ export class Reader {
       }, signal);
     } catch (error) {
       if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+      // If the reader has closed, report why, unless the error already is an `N3xError`.
       throw error instanceof N3xError || !this.signal.aborted ? error : this.signal.reason;
     } finally {
       if (--this.#requests === 0) this.moved();
@@ -93,11 +94,13 @@ export class Reader {
 
   /** Ends it. Its requests fail with this reason. */
   close(reason: string): void {
-    this.#life.abort(new N3xError('N3X_DRIVER', `host ${this.#host.name} cannot read ${this.#source.what}: ${reason}`));
+    this.#lifetime.abort(
+      new N3xError('N3X_DRIVER', `host ${this.#host.name} cannot read ${this.#source.what}: ${reason}`),
+    );
   }
 
   #fail(error: unknown): never {
-    if (error instanceof N3xError) this.#life.abort(error);
+    if (error instanceof N3xError) this.#lifetime.abort(error);
     else this.close(describeError(error));
     throw this.signal.reason;
   }
@@ -120,10 +123,17 @@ export class Reader {
     const disks = saved.disks
       .filter(({ name }) => name !== EFI_VOLUME.name && name !== TPM_VOLUME.name)
       .map((disk) => this.#watched(disk));
-    const lack = saved.excluded?.length ? `${what} excludes the volumes ${saved.excluded.join(', ')}` : undefined;
+    const excludedNote = saved.excluded?.length
+      ? `${what} excludes the volumes ${saved.excluded.join(', ')}`
+      : undefined;
     if (disks.length === 0)
-      throw new N3xError('N3X_REFUSED', `${lack ?? `${what} has no volumes`}, so it has no files`);
-    const fish = await startAppliance(this.#host, disks, this.#life, this.#leftovers);
-    return new GuestFiles(fish, new Mounts(fish, await findFilesystems(fish, disks), saved.unsaved), what, lack);
+      throw new N3xError('N3X_REFUSED', `${excludedNote ?? `${what} has no volumes`}, so it has no files`);
+    const fish = await startAppliance(this.#host, disks, this.#lifetime, this.#cleanup);
+    return new GuestFiles(
+      fish,
+      new Mounts(fish, await findFilesystems(fish, disks), saved.unsaved),
+      what,
+      excludedNote,
+    );
   }
 }

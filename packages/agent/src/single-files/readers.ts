@@ -13,7 +13,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { readdir, rm } from '../base/disk.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
 import type { ApplianceHost } from './appliance.ts';
-import type { Place } from './guest-files.ts';
+import type { GuestPath } from './guest-files.ts';
 import { Reader, type Source } from './reader.ts';
 
 const READERS_MAX = 2;
@@ -25,7 +25,8 @@ export interface ReaderOptions extends Omit<ApplianceHost, 'prefix'> {
   readonly journal: Pick<JournalPort, 'log'>;
 }
 
-const downloadKey = ({ key }: Source, { filesystem, path }: Place): string => JSON.stringify([key, filesystem, path]);
+const downloadKey = ({ key }: Source, { filesystem, path }: GuestPath): string =>
+  JSON.stringify([key, filesystem, path]);
 
 /** All readers of a host. Methods reject with `N3xError`. */
 export class FileReaders {
@@ -40,19 +41,19 @@ export class FileReaders {
    * The last failed download and its error. The response could only be cut off, so the client asks for the error
    * afterwards.
    */
-  #broken: { readonly key: string; readonly error: unknown } | undefined;
+  #failedDownload: { readonly key: string; readonly error: unknown } | undefined;
   #isStopped = false;
 
   constructor({ name, dataDir, images, journal, hasKvm }: ReaderOptions) {
-    const own = createHash('sha256').update(dataDir).digest('hex').slice(0, 8);
-    this.#host = { name, hasKvm, prefix: join(tmpdir(), `n3x-files-${own}-`) };
+    const dataDirHash = createHash('sha256').update(dataDir).digest('hex').slice(0, 8);
+    this.#host = { name, hasKvm, prefix: join(tmpdir(), `n3x-files-${dataDirHash}-`) };
     this.images = images;
     this.#journal = journal;
   }
 
   /** Removes what a killed n3xd has left. Call it before the first request. */
   start(): void {
-    this.#track(this.#sweep());
+    this.#track(this.#removeLeftovers());
   }
 
   /** Ends all readers. */
@@ -68,29 +69,29 @@ export class FileReaders {
    */
   async list(
     source: Source,
-    query: Place & { readonly offset: number; readonly limit: number; readonly why?: string | undefined },
+    query: GuestPath & { readonly offset: number; readonly limit: number; readonly why?: string | undefined },
     signal: AbortSignal,
   ): Promise<FileList> {
     if (query.why !== undefined) {
-      if (this.#broken?.key === downloadKey(source, query)) throw this.#broken.error;
+      if (this.#failedDownload?.key === downloadKey(source, query)) throw this.#failedDownload.error;
       throw new N3xError('N3X_UNREACHABLE', 'the connection broke during the download: try again');
     }
     return await this.#readerOf(source).use(signal, (files) => files.list(query, query.offset, query.limit, signal));
   }
 
   /** Writes a file, or a directory as a tar archive. `output` stays open, and the signal must fire when it closes. */
-  async send(source: Source, place: Place, output: Writable, signal: AbortSignal): Promise<void> {
+  async send(source: Source, place: GuestPath, output: Writable, signal: AbortSignal): Promise<void> {
     const reader = this.#readerOf(source);
-    const either = AbortSignal.any([signal, reader.signal]);
+    const anyAbort = AbortSignal.any([signal, reader.signal]);
     try {
       await reader.use(signal, async (files) => {
         for await (const chunk of files.read(place)) {
           reader.moved();
-          if (!output.write(chunk)) await once(output, 'drain', { signal: either });
+          if (!output.write(chunk)) await once(output, 'drain', { signal: anyAbort });
         }
       });
     } catch (error) {
-      this.#broken = signal.aborted ? undefined : { key: downloadKey(source, place), error };
+      this.#failedDownload = signal.aborted ? undefined : { key: downloadKey(source, place), error };
       if (!signal.aborted) this.#journal.log('warn', 'backup.downloadFailed', { error: describeError(error) });
       throw error;
     }
@@ -121,7 +122,7 @@ export class FileReaders {
     return reader;
   }
 
-  async #sweep(): Promise<void> {
+  async #removeLeftovers(): Promise<void> {
     const paths = (await readdir(tmpdir())).map((name) => join(tmpdir(), name));
     for (const path of paths) if (path.startsWith(this.#host.prefix)) await rm(path, { recursive: true, force: true });
   }

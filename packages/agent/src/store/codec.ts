@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes the values of the store. A run packs several log entries or results into one value, and to seal a
- * value is to add its checksum. All numbers are big-endian.
+ * Encodes and decodes the values of the store. A run packs several log entries or results into one value. A result is
+ * the stored outcome of an applied request. To seal a value is to add its checksum. All numbers are big-endian.
  *
  * - every value: a CRC-32 (4 bytes) over the UTF-8 key and the rest of the value, then that rest. So a value under the
  *   wrong key fails like one with a flipped bit;
@@ -35,7 +35,7 @@ export const RUN_BYTES = 64 * 1024;
 // Plain maps rather than msgpackr's record extension: each value must be readable on its own.
 const packr = new Packr({ useRecords: false });
 
-/** A value that is ready to be stored, and its checksum for the tally. */
+/** A value that is ready to be stored, and its checksum, which the store also adds to a running sum (`tally.ts`). */
 export interface Sealed {
   readonly bytes: Uint8Array;
   readonly crc: number;
@@ -62,7 +62,7 @@ export function seal(key: string, payload: Uint8Array): Sealed {
 }
 
 /** Checks the value found under `key`. Undefined when the checksum does not match. */
-export function open(key: string, value: Uint8Array): Opened | undefined {
+export function unseal(key: string, value: Uint8Array): Opened | undefined {
   if (value.length < CRC_BYTES) return undefined;
   const payload = value.subarray(CRC_BYTES);
   const crc = new DataView(value.buffer, value.byteOffset, CRC_BYTES).getUint32(0);
@@ -101,7 +101,7 @@ function newRun(bodies: readonly Uint8Array[], headerBytes: number): Buffer {
 /** The pieces of a run, each decoded. Undefined if the run or one of them is invalid. */
 function decodeRun<T>(
   payload: Uint8Array,
-  decode: (piece: Uint8Array, number: number) => T | undefined,
+  decode: (piece: Uint8Array, position: number) => T | undefined,
 ): T[] | undefined {
   if (payload[0] !== RUN_FORMAT) return undefined;
   const view = new DataView(payload.buffer, payload.byteOffset);
@@ -126,8 +126,8 @@ export function sealEntries(key: string, entries: readonly Entry[]): Sealed {
     ? newRun(bodies, ENTRY_HEADER_BYTES)
     : Buffer.allocUnsafe(CRC_BYTES + ENTRY_HEADER_BYTES + (bodies[0]?.length ?? 0));
   let at = CRC_BYTES + (isRun ? 1 : 0);
-  entries.forEach(({ type, term }, number) => {
-    const body = bodies[number] ?? [];
+  entries.forEach(({ type, term }, position) => {
+    const body = bodies[position] ?? [];
     if (isRun) at = value.writeUInt32BE(ENTRY_HEADER_BYTES + body.length, at);
     value[at] = ENTRY_FORMAT;
     value[at + 1] = type === 'normal' ? 0 : 1;
@@ -140,7 +140,7 @@ export function sealEntries(key: string, entries: readonly Entry[]): Sealed {
 
 /** Decodes the payload of one or more entries. Undefined when it is invalid. */
 export function decodeEntries(first: LogIndex, payload: Uint8Array): Entry[] | undefined {
-  if (payload[0] === RUN_FORMAT) return decodeRun(payload, (piece, number) => decodeEntry(first + number, piece));
+  if (payload[0] === RUN_FORMAT) return decodeRun(payload, (piece, position) => decodeEntry(first + position, piece));
   const entry = decodeEntry(first, payload);
   return entry && [entry];
 }

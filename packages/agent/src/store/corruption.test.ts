@@ -6,7 +6,7 @@ import type { StoredState } from '@n3x/core/ports/storage';
 import { Level } from 'level';
 import t, { type Test } from 'tap';
 import { scratch } from '../base/test-scratch.ts';
-import { open, seal } from './codec.ts';
+import { seal, unseal } from './codec.ts';
 import { logKey, META_KEY, resultsKey } from './keys.ts';
 import { openStore } from './level-store.ts';
 
@@ -105,7 +105,7 @@ t.test('a run that is damaged or lost is refused', async (t) => {
   const directory = await scratch(t);
   const store = await openStore(directory, { onStored: () => undefined });
   await store.load();
-  store.joinValues();
+  store.allowRuns();
   // Each run replaces the last entry of the one before.
   for (const first of [1, 3, 5]) {
     const entries = [0, 1, 2].map(
@@ -176,9 +176,9 @@ t.test('intact but wrong values are refused', async (t) => {
 
 t.test('the checksum covers the key', async (t) => {
   const { bytes } = seal('s!a', new Uint8Array([1]));
-  t.same(open('s!a', bytes)?.payload, new Uint8Array([1]));
-  t.equal(open('s!b', bytes), undefined);
-  t.equal(open('s!a', bytes.subarray(0, 3)), undefined);
+  t.same(unseal('s!a', bytes)?.payload, new Uint8Array([1]));
+  t.equal(unseal('s!b', bytes), undefined);
+  t.equal(unseal('s!a', bytes.subarray(0, 3)), undefined);
 });
 
 t.test('damage in the file of LevelDB’s log is refused or harmless, never a loss', async (t) => {

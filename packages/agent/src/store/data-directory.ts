@@ -51,7 +51,7 @@ import { nameWatchdog } from './watchdog-name.ts';
  * runs: several log entries or results in one value (`codec.ts`).
  */
 const FORMATS = { first: 1, runs: 2 };
-/** Every build that reads this command format also reads runs. */
+/** Every build that reads this command format, the version of the commands in the log, also reads runs. */
 const RUNS_SINCE = 6;
 
 /**
@@ -126,22 +126,23 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
   });
   const store = await openStore(databasePath, options);
   try {
+    // Read the format and the identity again, now that the store's lock is held and nobody else can change them.
     let format = await readFormat(path, options.n3xVersion);
-    const known = await readIdentity(identityPath);
-    // Read both again: only with the lock held can nobody else change them.
-    if (known?.database !== database) {
+    const storedIdentity = await readIdentity(identityPath);
+    // If the identity now names another database, the wrong one was locked.
+    if (storedIdentity?.database !== database) {
       throw new N3xError('N3X_CONFIG', `another process is changing ${path} right now: try again`, {
         details: { mayPass: true },
       });
     }
-    const identity = known ?? (await createIdentity());
-    if (known === undefined) {
+    const identity = storedIdentity ?? (await createIdentity());
+    if (storedIdentity === undefined) {
       // A crash cannot leave a store with content but without an identity: the key is created before the store is used.
       if (await store.isUsed()) throw corruptStore(path, 'identity.json', 'is missing');
       await writeIdentity(identityPath, identity);
-    } else if (known.cluster === undefined) {
+    } else if (storedIdentity.cluster === undefined) {
       await store.wipe();
-      // The end of its last membership was interrupted.
+      // A host without a cluster has a newer format only if leaving its last cluster was interrupted.
       if (format > FORMATS.first) await resetFormat(path, options.n3xVersion);
       format = FORMATS.first;
     }
@@ -214,24 +215,24 @@ class OpenDataDirectory implements DataDirectory {
     await this.store.initialise(bootstrap);
     this.#stored = await this.store.load();
     await asStorageError(this.path, () => nameWatchdog(this.path));
-    await this.#replace({ ...this.#identity, cluster });
+    await this.#saveIdentity({ ...this.#identity, cluster });
     return this.#stored;
   }
 
   async rememberPeers(peers: ClusterMembership['peers']): Promise<void> {
     const { cluster } = this.#identity;
     assert(cluster !== undefined, 'peers of a host without a cluster');
-    await this.#replace({ ...this.#identity, cluster: { ...cluster, peers } });
+    await this.#saveIdentity({ ...this.#identity, cluster: { ...cluster, peers } });
   }
 
   async changeKey(change: KeyChange): Promise<void> {
-    await this.#replace({ ...this.#identity, ...change });
+    await this.#saveIdentity({ ...this.#identity, ...change });
   }
 
   async leaveCluster(): Promise<void> {
     const { cluster, ...rest } = this.#identity;
     if (cluster !== undefined) await asStorageError(this.path, () => noteDeparture(this.path, cluster));
-    await this.#replace(rest);
+    await this.#saveIdentity(rest);
     await this.store.wipe();
     this.#stored = await this.store.load();
     this.#format = FORMATS.first;
@@ -247,8 +248,8 @@ class OpenDataDirectory implements DataDirectory {
       await store.initialise(snapshot);
       stored = await store.load();
       await asStorageError(this.path, () => syncDirectory(this.path));
-      await keepIdentity(this.path, this.#identity);
-      await this.#replace({ ...this.#identity, database, cluster });
+      await archiveIdentity(this.path, this.#identity);
+      await this.#saveIdentity({ ...this.#identity, database, cluster });
     } catch (error) {
       await store.close();
       throw error;
@@ -266,14 +267,14 @@ class OpenDataDirectory implements DataDirectory {
       await asStorageError(this.path, () => writeFormat(this.path, format, this.#options.n3xVersion));
       this.#format = format;
     }
-    if (this.#format >= FORMATS.runs) this.#store.joinValues();
+    if (this.#format >= FORMATS.runs) this.#store.allowRuns();
   }
 
   async close(): Promise<void> {
     await this.store.close();
   }
 
-  async #replace(identity: Identity): Promise<void> {
+  async #saveIdentity(identity: Identity): Promise<void> {
     await writeIdentity(this.#identityPath, identity);
     this.#identity = identity;
   }
@@ -284,8 +285,8 @@ export async function resetFormat(path: string, n3xVersion: string): Promise<voi
   await asStorageError(path, () => writeFormat(path, FORMATS.first, n3xVersion));
 }
 
-/** Keeps a copy of an identity next to its successor. Both have the same key. */
-export async function keepIdentity(path: string, identity: Identity): Promise<void> {
+/** Saves a copy of an identity as `identity-<cluster id>.json`, before it is replaced by one with the same key. */
+export async function archiveIdentity(path: string, identity: Identity): Promise<void> {
   const former = identity.cluster?.clusterId.slice(0, 8) ?? 'none';
   await writeIdentity(join(path, `identity-${former}.json`), identity);
 }
@@ -327,7 +328,7 @@ async function readFormat(path: string, n3xVersion: string): Promise<number> {
   return format;
 }
 
-/** Returns the text of the file. */
+/** Writes the file `FORMAT`, and returns its text. */
 async function writeFormat(path: string, format: number, n3xVersion: string): Promise<string> {
   const text = `${format} n3x ${n3xVersion}\n`;
   await writeFileAtomically(join(path, 'FORMAT'), text, FILE_MODE);

@@ -15,25 +15,26 @@ import { corruptStore, databaseError } from './storage-error.ts';
 import { findTableDamage } from './table-file.ts';
 import { findLogDamage } from './write-ahead-log.ts';
 
-const LOG = /^(?:\d+\.log|MANIFEST-\d+)$/;
-const TABLE = /^(\d+)\.(?:ldb|sst)$/;
+const LOG_FILE = /^(?:\d+\.log|MANIFEST-\d+)$/;
+const TABLE_FILE = /^(\d+)\.(?:ldb|sst)$/;
 
 /** Throws N3X_CORRUPT naming the first damaged file in `directory`, or N3X_STORAGE. A missing directory is fine. */
 export async function checkDatabaseFiles(directory: string): Promise<void> {
   const names = (await fileNames(directory)).sort();
   for (const name of names) {
-    if (!LOG.test(name)) continue;
+    if (!LOG_FILE.test(name)) continue;
     const damage = findLogDamage((await contentOf(directory, name)) ?? new Uint8Array());
-    if (damage !== undefined) throw damaged(directory, name, damage);
+    if (damage !== undefined) throw damagedError(directory, name, damage);
   }
   // The manifest has been checked by now, so it can be trusted.
   const tables = await tablesIn(directory);
   for (const name of names) {
-    const number = TABLE.exec(name)?.[1];
+    const number = TABLE_FILE.exec(name)?.[1];
+    // Skip a table that the manifest does not list. Without a manifest, check them all.
     if (number === undefined || tables?.has(Number(number)) === false) continue;
     const table = await contentOf(directory, name);
     const damage = table === undefined ? undefined : findTableDamage(table);
-    if (damage !== undefined) throw damaged(directory, name, damage);
+    if (damage !== undefined) throw damagedError(directory, name, damage);
   }
 }
 
@@ -42,14 +43,14 @@ async function tablesIn(directory: string): Promise<ReadonlySet<number> | undefi
   const current = await contentOf(directory, 'CURRENT');
   if (current === undefined) return undefined;
   const name = new TextDecoder().decode(current).trimEnd();
-  const manifest = LOG.test(name) ? await contentOf(directory, name) : undefined;
+  const manifest = LOG_FILE.test(name) ? await contentOf(directory, name) : undefined;
   if (manifest === undefined) return undefined;
   const tables = tablesOf(manifest);
   if (tables === undefined) throw corruptStore(directory, name, 'does not list the tables');
   return tables;
 }
 
-function damaged(directory: string, name: string, at: number): N3xError {
+function damagedError(directory: string, name: string, at: number): N3xError {
   return corruptStore(directory, name, `is damaged at byte ${at}`);
 }
 

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { StorageOutcome } from '@n3x/core/ports/storage';
 import { openStore } from './level-store.ts';
 
-const [, , what, directory = ''] = process.argv;
+const [, , mode, directory = ''] = process.argv;
 const LATER_WRITES = 3;
 
 async function writeUntilFailure(): Promise<unknown> {
@@ -42,4 +42,4 @@ async function readBack(): Promise<unknown> {
   }
 }
 
-console.log(JSON.stringify(await (what === 'write' ? writeUntilFailure() : readBack())));
+console.log(JSON.stringify(await (mode === 'write' ? writeUntilFailure() : readBack())));

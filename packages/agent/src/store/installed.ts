@@ -8,24 +8,27 @@ import { namesIn, readIfThere } from '../base/files.ts';
 import { type Identity, writeIdentity } from './identity.ts';
 
 const NAME_FILE = 'name';
-const FORMER = 'former-';
+const FORMER_PREFIX = 'former-';
 
 /** The file with the token. It is of no use without the key beside it, or after the join. */
 export function installedTokenFile(dataDir: string): string {
   return join(dataDir, 'join-token');
 }
 
-/** The name from `host accept`. The configuration of a class has none. */
+/**
+ * The host's name from `host accept`, or undefined. It is needed because the configuration of a class is shared by many
+ * hosts, and so has no name.
+ */
 export async function installedName(dataDir: string): Promise<string | undefined> {
   return nameSchema.safeParse((await readIfThere(join(dataDir, NAME_FILE)))?.trim()).data;
 }
 
 /** Moves the files of an earlier host into a folder `former-ID`. */
-export async function putFormerAside(dataDir: string, id: string): Promise<void> {
+export async function moveFormerHostAside(dataDir: string, id: string): Promise<void> {
   for (const file of await namesIn(dataDir)) {
-    if (file.startsWith(FORMER) || file === 'lost+found') continue;
-    await mkdir(join(dataDir, FORMER + id), { recursive: true, mode: 0o700 });
-    await rename(join(dataDir, file), join(dataDir, FORMER + id, file));
+    if (file.startsWith(FORMER_PREFIX) || file === 'lost+found') continue;
+    await mkdir(join(dataDir, FORMER_PREFIX + id), { recursive: true, mode: 0o700 });
+    await rename(join(dataDir, file), join(dataDir, FORMER_PREFIX + id, file));
   }
 }
 

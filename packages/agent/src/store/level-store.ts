@@ -53,7 +53,7 @@ type Batch = ReturnType<Database['batch']>;
 type Positions = Pick<StoreMetaContent, 'hardState' | 'compacted' | 'applied'>;
 
 /** The writes that go to the disk together. */
-interface Collecting {
+interface PendingBatch {
   readonly batch: Batch;
   readonly tokens: number[];
   /** Whether one of them must not wait. */
@@ -97,13 +97,14 @@ export class LevelStore implements StoragePort {
   #positions: Positions = emptyPositions();
   #log = new StoredLog();
   #records = new StoredRecords();
-  #mayJoin = false;
+  #mayUseRuns = false;
 
   #loaded = false;
   #closing = false;
   #initialised = false;
-  #collecting: Collecting | undefined;
-  #linger: NodeJS.Timeout | undefined;
+  #pendingBatch: PendingBatch | undefined;
+  #lingerTimer: NodeJS.Timeout | undefined;
+  /** Whether the start of the next batch is queued as a microtask. */
   #starting = false;
   #inFlight: Promise<void> | undefined;
   #failure: StorageFailure | undefined;
@@ -139,8 +140,8 @@ export class LevelStore implements StoragePort {
    * Allows runs until the next wipe: several entries or results may then share one value. Builds for data format 1
    * cannot read such a store.
    */
-  joinValues(): void {
-    this.#mayJoin = true;
+  allowRuns(): void {
+    this.#mayUseRuns = true;
   }
 
   /**
@@ -148,19 +149,22 @@ export class LevelStore implements StoragePort {
    * N3X_CORRUPT naming the problem, or N3X_STORAGE.
    */
   async load(): Promise<StoredState> {
-    assert(this.#collecting === undefined && this.#inFlight === undefined, 'load while a write is under way');
+    assert(this.#pendingBatch === undefined && this.#inFlight === undefined, 'load while a write is under way');
     const loaded = await loadStore(this.#db, this.#directory);
-    this.#remember(loaded);
+    this.#adoptLoaded(loaded);
     this.#loaded = true;
     return { ...this.#positions, entries: loaded?.entries ?? [], records: loaded?.records ?? new Map() };
   }
 
-  /** See the port. `write` encodes immediately, so the caller may change the content as soon as it returns. */
+  /**
+   * Implements `StoragePort`. The write is encoded immediately, so the caller may change its content as soon as this
+   * returns.
+   */
   write(write: StorageWrite): void {
     assert(this.#loaded && !this.#closing, 'write to a store that is not loaded, or closed');
-    const collecting = this.#collect();
+    const collecting = this.#currentBatch();
     collecting.tokens.push(write.token);
-    // After a failure, report completions only.
+    // After a failure, nothing more is written. The write only gets its completion, with that failure.
     if (this.#failure === undefined) this.#add(collecting.batch, write);
     if (write.sync || this.#failure !== undefined) collecting.urgent = true;
     this.#schedule();
@@ -172,8 +176,8 @@ export class LevelStore implements StoragePort {
    */
   async initialise(snapshot?: StorageWrite['snapshot']): Promise<void> {
     assert(this.#loaded && !this.#initialised, 'initialise a store that is in use');
-    this.#throwFailure();
-    const collecting = this.#collect();
+    this.#throwIfFailed();
+    const collecting = this.#currentBatch();
     if (snapshot !== undefined) {
       const { index, term } = snapshot.meta;
       this.#add(collecting.batch, { token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } });
@@ -181,7 +185,7 @@ export class LevelStore implements StoragePort {
     collecting.urgent = true;
     this.#schedule();
     await this.#idle();
-    this.#throwFailure();
+    this.#throwIfFailed();
   }
 
   /**
@@ -190,7 +194,7 @@ export class LevelStore implements StoragePort {
    */
   async wipe(): Promise<void> {
     await this.#idle();
-    this.#throwFailure();
+    this.#throwIfFailed();
     try {
       await this.#db.clear();
       // `clear` is not synced itself. A synced write also makes everything before it in the same log durable.
@@ -198,8 +202,8 @@ export class LevelStore implements StoragePort {
     } catch (error) {
       throw databaseError(this.#directory, error);
     }
-    this.#remember(undefined);
-    this.#mayJoin = false;
+    this.#adoptLoaded(undefined);
+    this.#mayUseRuns = false;
     this.#loaded = true;
   }
 
@@ -207,19 +211,19 @@ export class LevelStore implements StoragePort {
   async close(): Promise<void> {
     if (this.#closing) return;
     this.#closing = true;
-    if (this.#collecting !== undefined) {
-      this.#collecting.urgent = true;
+    if (this.#pendingBatch !== undefined) {
+      this.#pendingBatch.urgent = true;
       this.#schedule();
     }
     await this.#idle();
     await this.#db.close();
   }
 
-  #throwFailure(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw databaseError(this.#directory, new Error(this.#failure.message));
   }
 
-  #remember(loaded: LoadedStore | undefined): void {
+  #adoptLoaded(loaded: LoadedStore | undefined): void {
     this.#initialised = loaded !== undefined;
     const { hardState, compacted, applied } = loaded?.meta ?? emptyPositions();
     this.#positions = { hardState, compacted, applied };
@@ -227,25 +231,25 @@ export class LevelStore implements StoragePort {
     this.#records = loaded?.applied ?? new StoredRecords();
   }
 
-  #collect(): Collecting {
-    this.#collecting ??= { batch: this.#db.batch(), tokens: [], urgent: false };
-    return this.#collecting;
+  #currentBatch(): PendingBatch {
+    this.#pendingBatch ??= { batch: this.#db.batch(), tokens: [], urgent: false };
+    return this.#pendingBatch;
   }
 
   /** Starts the collected batch if the disk is idle, or schedules it. */
   #schedule(): void {
-    const collecting = this.#collecting;
+    const collecting = this.#pendingBatch;
     if (collecting === undefined || this.#inFlight !== undefined || this.#starting) return;
     if (collecting.urgent) {
-      clearTimeout(this.#linger);
-      this.#linger = undefined;
+      clearTimeout(this.#lingerTimer);
+      this.#lingerTimer = undefined;
       this.#starting = true;
       // Later writes of the same turn still join the batch, and no completion comes from inside `write`.
       queueMicrotask(() => this.#start());
     } else {
-      this.#linger ??= setTimeout(() => {
-        this.#linger = undefined;
-        if (this.#collecting !== undefined) this.#collecting.urgent = true;
+      this.#lingerTimer ??= setTimeout(() => {
+        this.#lingerTimer = undefined;
+        if (this.#pendingBatch !== undefined) this.#pendingBatch.urgent = true;
         this.#schedule();
       }, this.#lingerMs);
     }
@@ -253,13 +257,13 @@ export class LevelStore implements StoragePort {
 
   #start(): void {
     this.#starting = false;
-    const collecting = this.#collecting;
+    const collecting = this.#pendingBatch;
     assert(collecting !== undefined && this.#inFlight === undefined, 'two batches under way');
-    this.#collecting = undefined;
-    this.#inFlight = this.#run(collecting);
+    this.#pendingBatch = undefined;
+    this.#inFlight = this.#writeBatch(collecting);
   }
 
-  async #run({ batch, tokens }: Collecting): Promise<void> {
+  async #writeBatch({ batch, tokens }: PendingBatch): Promise<void> {
     let outcome: StorageOutcome = this.#failure ?? { ok: true };
     const { hardState, compacted, applied } = this.#positions;
     const { firstResult, tally } = this.#records;
@@ -289,7 +293,7 @@ export class LevelStore implements StoragePort {
   }
 
   async #idle(): Promise<void> {
-    while (this.#starting || this.#inFlight !== undefined || this.#collecting !== undefined) {
+    while (this.#starting || this.#inFlight !== undefined || this.#pendingBatch !== undefined) {
       if (this.#inFlight !== undefined) await this.#inFlight;
       else await new Promise<void>((resolve) => setImmediate(resolve));
     }
@@ -302,19 +306,19 @@ export class LevelStore implements StoragePort {
       this.#log.reset(batch, index);
       // Puts follow the deletes of the same batch, so deleting a record that stays is fine.
       this.#records.clear(batch);
-      this.#records.change(batch, snapshot.records, this.#mayJoin);
+      this.#records.change(batch, snapshot.records, this.#mayUseRuns);
       positions.compacted = { index, term };
       positions.applied = copyMeta(snapshot.meta);
     }
     if (entries?.[0] !== undefined) {
       assert(entries[0].index > positions.compacted.index, 'no entry replaces a compacted one');
-      this.#log.append(batch, entries, this.#mayJoin);
+      this.#log.append(batch, entries, this.#mayUseRuns);
     }
     if (hardState !== undefined) positions.hardState = { ...hardState };
     if (applied !== undefined) {
       assert(applied.meta.index >= positions.applied.index, `applied index moves back to ${applied.meta.index}`);
       if (applied.replacesAll) this.#records.clear(batch);
-      this.#records.change(batch, applied.changes, this.#mayJoin);
+      this.#records.change(batch, applied.changes, this.#mayUseRuns);
       positions.applied = copyMeta(applied.meta);
     }
     if (compact !== undefined && compact.index > positions.compacted.index) {

@@ -1,8 +1,11 @@
-/** Reads a whole store back and refuses anything that differs from what was written. */
+/**
+ * Reads a whole store back and refuses anything that differs from what was written. A run is one value with several
+ * consecutive log entries or results of requests. A tally counts the values of a group and sums their checksums.
+ */
 import { requestKey } from '@n3x/core/machine/state/record';
 import type { Entry } from '@n3x/core/raft/types';
 import type { Level } from 'level';
-import { decodeEntries, decodeMeta, decodeResults, open, plainBytes, type StoreMetaContent } from './codec.ts';
+import { decodeEntries, decodeMeta, decodeResults, plainBytes, type StoreMetaContent, unseal } from './codec.ts';
 import { firstIndexOf, LOG_RANGE, logKey, META_KEY, RECORD_RANGE, RESULTS_RANGE, recordNameOf } from './keys.ts';
 import { corruptStore, databaseError } from './storage-error.ts';
 import { type LogRun, StoredLog } from './stored-log.ts';
@@ -18,7 +21,10 @@ export interface LoadedStore {
   readonly meta: StoreMetaContent;
   readonly entries: readonly Entry[];
   readonly log: StoredLog;
-  /** Each kind in the order of its keys. */
+  /**
+   * The records of the applied state, by name: first the single ones, then the results from runs, each in the order of
+   * their keys.
+   */
   readonly records: ReadonlyMap<string, Uint8Array>;
   readonly applied: StoredRecords;
 }
@@ -40,21 +46,22 @@ async function loadLog(
   const entries: Entry[] = [];
   const runs: LogRun[] = [];
   for await (const [key, value] of readRange(db, directory, LOG_RANGE)) {
-    const opened = open(key, value);
+    const opened = unseal(key, value);
     if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
     const first = firstIndexOf(key);
     const run = first === undefined ? undefined : decodeEntries(first, opened.payload);
     if (first === undefined || run === undefined) throw corruptStore(directory, key, 'is not a log entry');
     const expected = compacted.index + entries.length + 1;
     if (first > expected) throw corruptStore(directory, logKey(expected), 'is missing');
+    // Where runs overlap, the later one replaces the entries from its first index on.
     entries.length = Math.max(0, first - compacted.index - 1);
     for (const entry of run) if (entry.index > compacted.index) entries.push(entry);
     runs.push({ first, crc: opened.crc });
   }
-  let before = compacted.term;
+  let previousTerm = compacted.term;
   for (const { index, term } of entries) {
-    if (term < before) throw corruptStore(directory, logKey(index), `has term ${term} after ${before}`);
-    before = term;
+    if (term < previousTerm) throw corruptStore(directory, logKey(index), `has term ${term} after ${previousTerm}`);
+    previousTerm = term;
   }
   const log = new StoredLog(runs, compacted.index + entries.length);
   if (!log.tally.equals(tally)) throw corruptStore(directory, 'the log', 'is not the last version written');
@@ -69,15 +76,15 @@ async function loadRecords(
   const records = new Map<string, Uint8Array>();
   const crcs = new Map<string, number>();
   for await (const [key, value] of readRange(db, directory, RECORD_RANGE)) {
-    const opened = open(key, value);
+    const opened = unseal(key, value);
     if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
     records.set(recordNameOf(key), plainBytes(opened.payload));
     crcs.set(recordNameOf(key), opened.crc);
   }
-  // Results in runs are newer than all others.
+  // Read the runs of results last, because they are newer than any result that is stored as a single record.
   const runs: ResultRun[] = [];
   for await (const [key, value] of readRange(db, directory, RESULTS_RANGE)) {
-    const opened = open(key, value);
+    const opened = unseal(key, value);
     if (opened === undefined) throw corruptStore(directory, key, 'fails its checksum');
     const first = firstIndexOf(key);
     const kept = decodeResults(opened.payload)?.filter(({ index }) => index >= firstResult);
@@ -105,7 +112,7 @@ async function loadMeta(db: Database, directory: string): Promise<StoreMetaConte
     }
     return undefined;
   }
-  const opened = open(META_KEY, value);
+  const opened = unseal(META_KEY, value);
   if (opened === undefined) throw corruptStore(directory, META_KEY, 'fails its checksum');
   const meta = decodeMeta(opened.payload);
   if (meta === undefined) throw corruptStore(directory, META_KEY, 'is not in a known format');

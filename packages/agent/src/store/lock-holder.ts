@@ -14,8 +14,8 @@ export async function lockHolder(path: string): Promise<number | undefined> {
     const target = await realpath(path);
     for (const line of (await readFile('/proc/locks', 'utf8')).split('\n')) {
       const match = /POSIX .* (\d+) [0-9a-f]+:[0-9a-f]+:(\d+) /.exec(line);
-      // On some file systems, device numbers there differ from stat(2). So also check whether the process has
-      // the file open.
+      // Match only the inode, because on some file systems the device numbers in /proc/locks differ from those of
+      // stat(2). Confirm the match by checking that the process has the file open.
       if (match?.[2] === String(ino) && (await hasOpen(Number(match[1]), target))) return Number(match[1]);
     }
   } catch (error) {

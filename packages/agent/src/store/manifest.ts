@@ -50,6 +50,7 @@ function applyEdit(edit: Reader, end: number, tables: Set<number>): void {
         edit.slice();
         break;
       case TAG.deletedFile:
+        // Skip its level, here and for a new file.
         edit.varint();
         tables.delete(edit.varint());
         break;

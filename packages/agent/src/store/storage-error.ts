@@ -12,7 +12,7 @@ const REASONS: readonly (readonly [RegExp, StorageFailure['reason']])[] = [
 ];
 
 /** What to do about a store that can no longer be trusted. */
-const RECOVERY =
+const RECOVERY_ADVICE =
   'if the other hosts have a quorum, remove this host from the cluster, ' +
   'delete its data directory and join it again as a new host';
 
@@ -25,7 +25,7 @@ export function storageFailure(error: unknown): StorageFailure {
 
 /** The error for stored data that differs from what was written. `record` is a key or a file name. */
 export function corruptStore(directory: string, record: string, what: string, cause?: unknown): N3xError {
-  return new N3xError('N3X_CORRUPT', `${record} in ${directory} ${what}; ${RECOVERY}`, {
+  return new N3xError('N3X_CORRUPT', `${record} in ${directory} ${what}; ${RECOVERY_ADVICE}`, {
     details: { directory, record },
     cause,
   });

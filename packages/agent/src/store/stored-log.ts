@@ -32,12 +32,15 @@ export class StoredLog {
     return this.#lastIndex;
   }
 
-  /** Writes entries, which replace all from their first index on. Without `mayJoin`, each run has one entry. */
-  append(batch: Changes, entries: readonly Entry[], mayJoin: boolean): void {
+  /**
+   * Writes entries, which replace all from their first index on. Unless runs of several entries are allowed, each run
+   * has one entry.
+   */
+  append(batch: Changes, entries: readonly Entry[], mayUseRuns: boolean): void {
     const first = entries[0]?.index;
     if (first === undefined) return;
     assert(first <= this.#lastIndex + 1, `entry ${first} after ${this.#lastIndex}`);
-    if (first <= this.#lastIndex) this.#drop(batch, this.#runs.splice(this.#startedBefore(first)));
+    if (first <= this.#lastIndex) this.#drop(batch, this.#runs.splice(this.#countRunsBefore(first)));
     this.#lastIndex = first - 1;
     let run: Entry[] = [];
     let bytes = 0;
@@ -46,7 +49,7 @@ export class StoredLog {
       this.#lastIndex = entry.index;
       run.push(entry);
       bytes += entry.type === 'normal' ? entry.data.length : 0;
-      if (mayJoin && bytes < RUN_BYTES && entry !== entries.at(-1)) continue;
+      if (mayUseRuns && bytes < RUN_BYTES && entry !== entries.at(-1)) continue;
       this.#put(batch, entry.index - run.length + 1, run);
       run = [];
       bytes = 0;
@@ -55,7 +58,8 @@ export class StoredLog {
 
   /** Deletes the runs that have no entry after `index`. */
   compact(batch: Changes, index: LogIndex): void {
-    const count = index < this.#lastIndex ? this.#startedBefore(index + 2) - 1 : this.#runs.length;
+    // Keep the run that holds the entry `index + 1`, and all later ones.
+    const count = index < this.#lastIndex ? this.#countRunsBefore(index + 2) - 1 : this.#runs.length;
     this.#drop(batch, this.#runs.splice(0, count));
   }
 
@@ -66,7 +70,7 @@ export class StoredLog {
   }
 
   /** The number of runs that begin before `index`. */
-  #startedBefore(index: LogIndex): number {
+  #countRunsBefore(index: LogIndex): number {
     return this.#runs.findLastIndex(({ first }) => first < index) + 1;
   }
 

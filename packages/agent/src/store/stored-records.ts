@@ -26,8 +26,8 @@ export class StoredRecords {
   readonly #crcs: Map<string, number>;
   readonly #runs: ResultRun[];
   /** The results for the next run. */
-  #joining: Result[] = [];
-  #joiningBytes = 0;
+  #nextRun: Result[] = [];
+  #nextRunBytes = 0;
 
   constructor(crcs: ReadonlyMap<string, number> = new Map(), runs: readonly ResultRun[] = []) {
     this.#crcs = new Map(crcs);
@@ -41,11 +41,11 @@ export class StoredRecords {
     return this.#runs[0]?.kept[0];
   }
 
-  /** Writes changes in their order. Without `mayJoin`, results go into a run only if there are runs already. */
-  change(batch: Changes, changes: Iterable<RecordChange>, mayJoin: boolean): void {
+  /** Writes changes in their order. Unless runs are allowed, results go into a run only if there are runs already. */
+  change(batch: Changes, changes: Iterable<RecordChange>, mayUseRuns: boolean): void {
     for (const [name, value] of changes) {
       const index = requestIndexOf(name);
-      if (index !== undefined && this.#changeResult(batch, index, value, mayJoin)) continue;
+      if (index !== undefined && this.#changeResult(batch, index, value, mayUseRuns)) continue;
       if (value === null) this.#delete(batch, name);
       else this.#put(batch, name, value);
     }
@@ -64,18 +64,20 @@ export class StoredRecords {
    * Adds a result to the next run, or drops the oldest result if `value` is null. Returns false if the result must be
    * handled as a separate record instead.
    */
-  #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null, mayJoin: boolean): boolean {
-    const newest = this.#joining.at(-1)?.index ?? this.#runs.at(-1)?.kept.at(-1) ?? 0;
+  #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null, mayUseRuns: boolean): boolean {
+    const newest = this.#nextRun.at(-1)?.index ?? this.#runs.at(-1)?.kept.at(-1) ?? 0;
     if (value !== null) {
       assert(index > newest, 'results are added in the order of their indexes');
-      // Results in runs must be the newest.
-      if (!mayJoin && newest === 0) return false;
-      this.#joining.push({ index, value });
-      this.#joiningBytes += value.length;
-      if (this.#joiningBytes >= RUN_BYTES) this.#endRun(batch);
+      // Once a run exists, every later result must go into a run too, because loading takes the results in runs for the
+      // newest.
+      if (!mayUseRuns && newest === 0) return false;
+      this.#nextRun.push({ index, value });
+      this.#nextRunBytes += value.length;
+      if (this.#nextRunBytes >= RUN_BYTES) this.#endRun(batch);
       return true;
     }
-    if (index === this.#joining[0]?.index) this.#endRun(batch);
+    // If the result to drop is still waiting for its run, write that run first.
+    if (index === this.#nextRun[0]?.index) this.#endRun(batch);
     const [run] = this.#runs;
     if (run === undefined || index < (run.kept[0] ?? 0)) return false;
     assert(run.kept.shift() === index, 'results are dropped in the order of their indexes');
@@ -87,11 +89,11 @@ export class StoredRecords {
   }
 
   #endRun(batch: Changes): void {
-    const results = this.#joining;
+    const results = this.#nextRun;
     const first = results[0]?.index;
     if (first === undefined) return;
-    this.#joining = [];
-    this.#joiningBytes = 0;
+    this.#nextRun = [];
+    this.#nextRunBytes = 0;
     const key = resultsKey(first);
     const { bytes, crc } = sealResults(key, results);
     batch.put(key, bytes);

@@ -7,7 +7,7 @@
  * block. n3x turns block compression off so that it can read the blocks here.
  */
 import { crc32c, maskCrc } from './crc32c.ts';
-import { Malformed, type Place, Reader } from './varint-reader.ts';
+import { type BlockHandle, Malformed, Reader } from './varint-reader.ts';
 
 const TRAILER_BYTES = 5;
 const FOOTER_BYTES = 48;
@@ -43,14 +43,16 @@ export function findTableDamage(table: Uint8Array): number | undefined {
 }
 
 /** The places listed in an index block, after checking the block. */
-function blockPlaces(table: Uint8Array, index: Place): Place[] {
+function blockPlaces(table: Uint8Array, index: BlockHandle): BlockHandle[] {
   checkBlock(table, index);
   const end = index.offset + index.size;
+  // A block ends with its restart offsets, 4 bytes each, and their number. The entries come before them.
   const restarts = new DataView(table.buffer, table.byteOffset + end - 4, 4).getUint32(0, true);
   const entriesEnd = end - 4 - 4 * restarts;
   const reader = new Reader(table, index.offset, entriesEnd);
-  const places: Place[] = [];
+  const places: BlockHandle[] = [];
   while (reader.at < entriesEnd) {
+    // Skip the length of the prefix that the key shares with the previous one.
     reader.varint();
     const keyBytes = reader.varint();
     const valueBytes = reader.varint();
@@ -61,7 +63,7 @@ function blockPlaces(table: Uint8Array, index: Place): Place[] {
   return places;
 }
 
-function checkBlock(table: Uint8Array, { offset, size }: Place): void {
+function checkBlock(table: Uint8Array, { offset, size }: BlockHandle): void {
   const end = offset + size;
   if (size < 4 || end + TRAILER_BYTES > table.length - FOOTER_BYTES) throw new Malformed('block past the end');
   const stored = new DataView(table.buffer, table.byteOffset + end + 1, 4).getUint32(0, true);

@@ -1,7 +1,7 @@
 /** Reads the building blocks of LevelDB's files: varints, and bytes with their length in front. */
 
 /** The place of a block in its file. */
-export interface Place {
+export interface BlockHandle {
   readonly offset: number;
   readonly size: number;
 }
@@ -24,11 +24,11 @@ export class Reader {
 
   varint(): number {
     let value = 0;
-    for (let shift = 1; ; shift *= 128) {
+    for (let weight = 1; ; weight *= 128) {
       const byte = this.#bytes[this.at];
       if (byte === undefined || this.at >= this.#end) throw new Malformed('varint');
       this.at++;
-      value += (byte & 127) * shift;
+      value += (byte & 127) * weight;
       if (!Number.isSafeInteger(value)) throw new Malformed('varint');
       if (byte < 128) return value;
     }
@@ -43,7 +43,7 @@ export class Reader {
     return this.#bytes.subarray(from, from + length);
   }
 
-  place(): Place {
+  place(): BlockHandle {
     return { offset: this.varint(), size: this.varint() };
   }
 }

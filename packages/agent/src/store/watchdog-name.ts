@@ -1,6 +1,7 @@
 /**
- * `switch.json` in the data directory: the name of the membership's fencing watchdog. Each membership gets a new random
- * name, so that none renews the lease of another. A recovered cluster keeps its name.
+ * `switch.json` in the data directory holds the name of the host's fencing watchdog. ("Switch" is an old word for that
+ * watchdog.) Each time the host creates or joins a cluster, the watchdog gets a new random name, so that a lease from
+ * one cluster never renews another's. When a cluster is recovered, the name stays.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -24,7 +25,10 @@ export async function nameWatchdog(dataDir: string): Promise<void> {
   await writeFileAtomically(join(dataDir, FILE), `${JSON.stringify({ name })}\n`, FILE_MODE);
 }
 
-/** The name. Undefined for a membership that began under an earlier build. Rejects when the file cannot be read. */
+/**
+ * The watchdog's name. Undefined if the host became a member under an earlier build. Rejects when the file cannot be
+ * read.
+ */
 export async function readWatchdogName(dataDir: string): Promise<string | undefined> {
   const text = await unlessCode(readFile(join(dataDir, FILE), 'utf8'), 'ENOENT');
   return text === undefined ? undefined : watchdogSchema.parse(JSON.parse(text)).name;

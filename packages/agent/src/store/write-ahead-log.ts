@@ -24,7 +24,9 @@ export function findLogDamage(log: Uint8Array): number | undefined {
     }
     const length = view.getUint16(at + 4, true);
     const end = at + HEADER_BYTES + length;
+    // An empty header begins the zero-filled rest of the file. Anything but zeros after it is damage.
     if (length === 0 && log[at + 6] === 0) return log.subarray(at).every((byte) => byte === 0) ? undefined : at;
+    // The end of the file cuts this record off.
     if (end > log.length && blockEnd > log.length) return intactAfter(log, view, at) ? at : undefined;
     if (end > blockEnd || !isIntact(log, view, at)) return at;
     at = end;

@@ -1,8 +1,10 @@
 /**
- * Gossips changes of members' addresses (news) outside the log, because after such a change the hosts may lack a quorum
- * only because they cannot find each other. Each host numbers its own address changes, and passes on news with a higher
- * number than it knew. If a host hears outdated news about itself, for example after a restart, it continues from that
- * number.
+ * Gossips changes of members' addresses (news) outside the log. The log cannot carry them: after such a change, the
+ * hosts may not find each other, and so have no quorum.
+ *
+ * Each host numbers its own address changes, and passes on any news with a higher number than it knew. If a host hears
+ * wrong addresses for itself under its own number or a higher one, as after a restart, it sends its true addresses with
+ * the next higher number.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { z } from 'zod';
@@ -15,7 +17,7 @@ import type { Log, PeerNode } from './node.ts';
  */
 export const ADDRESS_PROTOCOL = '/n3x/addresses/1';
 
-/** Maximum number of hosts in one message, and its maximum length in bytes. */
+/** Maximum number of hosts in one message and of addresses per host, and the maximum length of a message in bytes. */
 const MAX_HOSTS = 64;
 const MAX_ADDRESSES = 16;
 const MAX_BYTES = 256 * 1024;
@@ -45,9 +47,9 @@ export interface AddressNewsOptions {
   /** Whether this peer id belongs to another member. */
   isMember(peerId: string): boolean;
   /** The addresses of a member according to the cluster's state. */
-  stated(peerId: string): readonly string[] | undefined;
+  addressesInState(peerId: string): readonly string[] | undefined;
   /** The members that need news about these hosts. */
-  listeners(about: readonly string[]): readonly string[];
+  recipients(about: readonly string[]): readonly string[];
   /** A member's addresses have changed. */
   onNews(peerId: string): void;
 }
@@ -86,8 +88,8 @@ export class AddressNews {
   /** Drops news that the cluster's state already has, and news about former members. */
   forgetOld(): void {
     for (const [peerId, { addresses }] of this.#known) {
-      const stated = this.#options.stated(peerId);
-      if (stated === undefined || same(stated, addresses)) this.#known.delete(peerId);
+      const inState = this.#options.addressesInState(peerId);
+      if (inState === undefined || same(inState, addresses)) this.#known.delete(peerId);
     }
   }
 
@@ -103,7 +105,7 @@ export class AddressNews {
    * Adds addresses of a member that did not come from its own news. They may be wrong: only the key of the peer that
    * answers there proves them.
    */
-  heardOf(peerId: string, addresses: readonly string[]): void {
+  addHints(peerId: string, addresses: readonly string[]): void {
     const { isMember, onNews } = this.#options;
     if (!isMember(peerId)) return;
     // The information may be outdated, so keep the known addresses too. It does not count as a change, so the peer's
@@ -116,7 +118,7 @@ export class AddressNews {
   }
 
   #tellAll(about = [this.#options.node.peerId], except?: string): void {
-    for (const peerId of this.#options.listeners(about)) if (peerId !== except) void this.#tell(peerId);
+    for (const peerId of this.#options.recipients(about)) if (peerId !== except) void this.#tell(peerId);
   }
 
   async #tell(peerId: string): Promise<void> {
@@ -138,10 +140,10 @@ export class AddressNews {
       const stream = await connection.newStream([ADDRESS_PROTOCOL], { signal });
       const exchange = jsonExchange(stream, MAX_BYTES);
       signal.addEventListener('abort', () => exchange.abort(new Error('no answer in time')), { once: true });
-      exchange.send(this.#all());
+      exchange.send(this.#message());
       const answer = await exchange.receive();
       await exchange.close();
-      this.#take(answer, peerId);
+      this.#receiveNews(answer, peerId);
       return 'told';
     } catch (error) {
       this.#options.log('debug', 'transport.addressesNotTold', { peerId, problem: errorText(error) });
@@ -160,9 +162,9 @@ export class AddressNews {
     const timer = setTimeout(() => exchange.abort(new Error('no message in time')), EXCHANGE_MS);
     const answer = async (): Promise<void> => {
       const message = await exchange.receive();
-      exchange.send(this.#all());
+      exchange.send(this.#message());
       await exchange.close();
-      this.#take(message, peerId);
+      this.#receiveNews(message, peerId);
     };
     answer()
       .catch((error: unknown) => {
@@ -171,12 +173,13 @@ export class AddressNews {
       .finally(() => clearTimeout(timer));
   }
 
-  #all(): z.infer<typeof newsSchema> {
+  #message(): z.infer<typeof newsSchema> {
     const own = this.#own.addresses.length === 0 ? [] : [{ peerId: this.#options.node.peerId, ...this.#own }];
     return { hosts: [...own, ...[...this.#known.values()].slice(1 - MAX_HOSTS)] };
   }
 
-  #take(message: unknown, from: string): void {
+  /** Stores the news in a message and passes it on, and corrects wrong news about this host. */
+  #receiveNews(message: unknown, from: string): void {
     const parsed = newsSchema.safeParse(message);
     if (!parsed.success) {
       this.#options.log('warn', 'transport.addressesRefused', { peerId: from });
@@ -187,9 +190,9 @@ export class AddressNews {
     for (const news of parsed.data.hosts) {
       if (news.peerId === this.#options.node.peerId) {
         if (news.change < this.#own.change) continue;
-        const isTrue = same(news.addresses, this.#own.addresses);
-        this.#own = { ...this.#own, change: isTrue ? news.change : news.change + 1 };
-        corrected ||= !isTrue;
+        const isCorrect = same(news.addresses, this.#own.addresses);
+        this.#own = { ...this.#own, change: isCorrect ? news.change : news.change + 1 };
+        corrected ||= !isCorrect;
       } else if (this.#options.isMember(news.peerId) && this.#isNew(news)) {
         this.#known.delete(news.peerId);
         this.#known.set(news.peerId, news);
@@ -206,8 +209,8 @@ export class AddressNews {
   #isNew(news: HostNews): boolean {
     const known = this.#known.get(news.peerId);
     if (known !== undefined) return news.change > known.change;
-    const stated = this.#options.stated(news.peerId);
-    return stated === undefined || !same(stated, news.addresses);
+    const inState = this.#options.addressesInState(news.peerId);
+    return inState === undefined || !same(inState, news.addresses);
   }
 }
 

@@ -5,7 +5,10 @@ import { type MachineAddress, type MachineNetwork, machineNetwork } from './mach
 /** Maximum number of announced addresses, which is the limit in a host's record. */
 const MAX_ADDRESSES = 16;
 
-/** Quality of an address for other hosts. Lower is better. */
+/**
+ * Quality of an address for other hosts. Lower is better. `chosen` is a specific address that the host was told to
+ * listen on.
+ */
 const RANK = { chosen: 0, defaultRoute: 1, other: 2, virtual: 3, linkLocal: 4, loopback: 5, never: 6 } as const;
 
 /** Taps and bridges of n3x have the gateway's address, which is the same on every host. */
@@ -47,9 +50,10 @@ export function announcedAddresses(
     }
   }
   const best = Math.min(RANK.never, ...ranked.values());
-  const worst = Math.max(best, RANK.virtual);
+  // Announce everything up to the rank `virtual`. A worse rank counts only if there is nothing better.
+  const worstAccepted = Math.max(best, RANK.virtual);
   return [...ranked]
-    .filter(([, rank]) => rank <= worst && rank < RANK.never)
+    .filter(([, rank]) => rank <= worstAccepted && rank < RANK.never)
     .sort(([, a], [, b]) => a - b)
     .map(([address]) => address)
     .slice(0, MAX_ADDRESSES);
@@ -76,6 +80,7 @@ function rank(own: MachineAddress, { defaultRoutes }: MachineNetwork): number {
   // A link-local IPv6 address needs an interface, and its name differs between hosts.
   if (/^fe[89ab]/i.test(own.address)) return RANK.never;
   if (own.loopback) return RANK.loopback;
+  // A `passing` address is one that the kernel will soon drop, such as a temporary IPv6 address.
   if (own.passing) return RANK.never;
   if (own.address.startsWith('169.254.')) return RANK.linkLocal;
   if (defaultRoutes.has(own.interface)) return RANK.defaultRoute;

@@ -10,28 +10,29 @@ import type { PeerNode } from './node.ts';
 const HEAD_START_MS = 500;
 
 /** The result for one address. */
-export type Approach = { readonly address: string } & (
+export type DialResult = { readonly address: string } & (
   | { readonly connection: Connection }
   | { readonly connection: null; readonly problem: string }
 );
 
 /** Tries every address once, each for `connectMs`. When the caller stops, all pending attempts and connections end. */
-export async function* approaches(
+export async function* dialAll(
   node: PeerNode,
   addresses: readonly string[],
   connectMs: number,
-): AsyncGenerator<Approach, void, undefined> {
-  const over = new AbortController();
+): AsyncGenerator<DialResult, void, undefined> {
+  const stopped = new AbortController();
   const open = new Set<Connection>();
-  const pending = new Map<string, Promise<Approach>>();
-  const approach = async (address: string): Promise<Approach> => {
-    // The connection keeps listening to this signal, so no later timer may abort it.
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), connectMs);
-    const signal = AbortSignal.any([over.signal, late.signal]);
+  const pending = new Map<string, Promise<DialResult>>();
+  const dial = async (address: string): Promise<DialResult> => {
+    // Use a timer that is cleared afterwards. The open connection keeps listening to this signal, so a later timeout
+    // would abort it.
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), connectMs);
+    const signal = AbortSignal.any([stopped.signal, timeout.signal]);
     try {
       const connection = await node.connectToAnyone(address, signal);
-      if (over.signal.aborted) connection.abort(new Error('no longer needed'));
+      if (stopped.signal.aborted) connection.abort(new Error('no longer needed'));
       open.add(connection);
       return { address, connection };
     } catch (error) {
@@ -45,20 +46,20 @@ export async function* approaches(
   try {
     while (waiting.length > 0 || pending.size > 0) {
       const address = waiting.shift();
-      if (address !== undefined) pending.set(address, approach(address));
+      if (address !== undefined) pending.set(address, dial(address));
       const first = await firstOf([...pending.values()], waiting.length > 0 ? HEAD_START_MS : null);
       if (first === null) continue;
       pending.delete(first.address);
       yield first;
     }
   } finally {
-    over.abort();
+    stopped.abort();
     for (const connection of open) connection.abort(new Error('no longer needed'));
   }
 }
 
 /** The first one to settle, or null when none does within `ms`. */
-async function firstOf(pending: readonly Promise<Approach>[], ms: number | null): Promise<Approach | null> {
+async function firstOf(pending: readonly Promise<DialResult>[], ms: number | null): Promise<DialResult | null> {
   if (ms === null) return await Promise.race(pending);
   let timer: NodeJS.Timeout | undefined;
   const pause = new Promise<null>((resolve) => {

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '@n3x/core/raft/types';
-import { dialDirect, type LinkPlace, TICKET_BYTES } from './direct-links.ts';
+import { dialDirect, type LinkAddress, TICKET_BYTES } from './direct-links.ts';
 import { errorText } from './error-text.ts';
 import { type MemberStream, VOLUME_PROTOCOL } from './member-streams.ts';
 import { StorageStreams, type StorageStreamsOptions } from './storage-streams.ts';
@@ -15,10 +15,11 @@ import { StorageStreams, type StorageStreamsOptions } from './storage-streams.ts
 /** Protocol for reading the ranges of volumes and snapshots. */
 export const RANGES_PROTOCOL = '/n3x/volume/2';
 /** Time limit in ms for opening a direct link. After it, the copy uses the libp2p stream. */
-const DIRECT_MS = 3_000;
+const DIRECT_TIMEOUT_MS = 3_000;
 /** Time limit in ms for the ticket, and for its answer. */
-const ANSWER_MS = 30_000;
-const STAYS = 0;
+const ANSWER_TIMEOUT_MS = 30_000;
+/** The target's answers: the data stays on the libp2p stream, or takes the direct link. */
+const STAYS_ON_STREAM = 0;
 const DIRECT = 1;
 /** Maximum number of streams between two hosts. A live migration needs up to three, and one for each volume. */
 const MAX_STREAMS = 128;
@@ -60,29 +61,32 @@ export class CopyStreams {
     return this.#streams.stop();
   }
 
-  /** Opens a stream to a member. Read it with `data` events, and copy their bytes. Rejects when it is unreachable. */
+  /**
+   * Opens a stream to a member. Read it with `data` events, and copy their bytes. `hasRanges` is false if the member
+   * speaks only the older protocol. Rejects when it is unreachable.
+   */
   async open(hostId: NodeId): Promise<{ duplex: Duplex; hasRanges: boolean }> {
     const stream = await this.#streams.open(hostId);
     if (stream.protocol !== RANGES_PROTOCOL) return { duplex: stream, hasRanges: false };
-    const ticket = await take(stream, TICKET_BYTES);
+    const ticket = await readExactly(stream, TICKET_BYTES);
     try {
-      const signal = AbortSignal.timeout(this.#options.directMs ?? DIRECT_MS);
-      const socket = await dialDirect(this.#placeOf(stream, hostId), ticket, signal);
+      const signal = AbortSignal.timeout(this.#options.directMs ?? DIRECT_TIMEOUT_MS);
+      const socket = await dialDirect(this.#directAddress(stream, hostId), ticket, signal);
       stream.write(Buffer.of(DIRECT));
-      return { duplex: tied(socket, stream), hasRanges: true };
+      return { duplex: tieTogether(socket, stream), hasRanges: true };
     } catch (error) {
       if (stream.destroyed) throw stream.errored ?? error;
       const message = `this copy is slower, because it has no connection of its own: ${errorText(error)}`;
       this.#options.log('warn', 'transport.directNotUsed', { peer: hostId, message });
-      stream.write(Buffer.of(STAYS));
+      stream.write(Buffer.of(STAYS_ON_STREAM));
       return { duplex: stream, hasRanges: true };
     }
   }
 
   /** Where the other host listens, on the network that the stream uses. */
-  #placeOf({ connection, node }: MemberStream, hostId: NodeId): LinkPlace {
-    const remote = placeIn(connection.remoteAddr.toString());
-    const known = (this.#options.transport.peer(hostId)?.addresses ?? []).map(placeIn);
+  #directAddress({ connection, node }: MemberStream, hostId: NodeId): LinkAddress {
+    const remote = hostAndPort(connection.remoteAddr.toString());
+    const known = (this.#options.transport.peer(hostId)?.addresses ?? []).map(hostAndPort);
     // If the other host has dialled, its port on this connection is not its listening port.
     const place =
       connection.direction === 'outbound' ? remote : (known.find(({ host }) => host === remote.host) ?? known[0]);
@@ -96,12 +100,16 @@ export class CopyStreams {
     const ticket = await stream.node.directLinks.issue();
     try {
       stream.write(ticket.bytes);
-      const [choice] = await take(stream, 1);
+      const [choice] = await readExactly(stream, 1);
       const link = ticket.link.then((socket) =>
-        choice === DIRECT ? tied(socket.setNoDelay(), stream) : socket.destroy(),
+        choice === DIRECT ? tieTogether(socket.setNoDelay(), stream) : socket.destroy(),
       );
       if (choice !== DIRECT) return onStream(stream, from);
-      const socket = await Promise.race([link, once(stream, 'close', { signal: AbortSignal.timeout(ANSWER_MS) })]);
+      const socket = await Promise.race([
+        link,
+        once(stream, 'close', { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) }),
+      ]);
+      // An array is the result of `once`: the stream closed before the link arrived.
       if (!Array.isArray(socket)) onStream(socket, from);
     } catch (error) {
       log('debug', 'transport.copyNotOpened', { peer: from, problem: errorText(error) });
@@ -113,15 +121,18 @@ export class CopyStreams {
   }
 }
 
-function placeIn(multiaddr: string): LinkPlace {
+function hostAndPort(multiaddr: string): LinkAddress {
   const [, , host = '', , port] = multiaddr.split('/');
   return { host, port: Number(port) };
 }
 
 /** Reads exactly `length` bytes, and leaves the rest. Ends the stream when it rejects. */
-async function take(stream: Duplex, length: number): Promise<Buffer> {
+async function readExactly(stream: Duplex, length: number): Promise<Buffer> {
   const closed = new AbortController();
-  const timer = setTimeout(() => stream.destroy(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS);
+  const timer = setTimeout(
+    () => stream.destroy(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`)),
+    ANSWER_TIMEOUT_MS,
+  );
   stream.on('error', () => undefined).once('close', () => closed.abort());
   try {
     for (;;) {
@@ -144,7 +155,7 @@ async function take(stream: Duplex, length: number): Promise<Buffer> {
  * Ties a direct link to the libp2p stream that authenticated it, so that each closes with the other, for example when
  * the peer leaves the cluster. Returns the link.
  */
-function tied(socket: Socket, stream: Duplex): Socket {
+function tieTogether(socket: Socket, stream: Duplex): Socket {
   const cut = (): void => void socket.destroy(stream.errored ?? undefined);
   socket.on('error', () => undefined).once('close', () => stream.destroy());
   if (stream.destroyed || socket.destroyed) cut();

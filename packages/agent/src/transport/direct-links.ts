@@ -10,7 +10,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket, Server as TlsServer } from 'node:tls';
-import type { SocketTaker } from './new-sockets.ts';
+import type { SocketInterceptor } from './new-sockets.ts';
 
 const NAME_BYTES = 16;
 /** Bytes of a ticket: its name, then its key. */
@@ -18,9 +18,9 @@ export const TICKET_BYTES = NAME_BYTES + 32;
 /** First byte of a TLS handshake. A connection of libp2p begins with 0x13. */
 const TLS_HANDSHAKE = 0x16;
 /** Time limit in ms for the first byte of a connection, and for its handshake. */
-const HANDSHAKE_MS = 5_000;
+const HANDSHAKE_TIMEOUT_MS = 5_000;
 /** Maximum number of connections that have not yet shown what they are. Further ones go to libp2p, which has its own limits. */
-const UNKNOWN_MAX = 32;
+const UNIDENTIFIED_MAX = 32;
 /** Both are fast, the first one only with AES instructions. Pre-shared keys need SHA-256. */
 const SUITES = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256' } as const;
 
@@ -40,20 +40,20 @@ export class DirectLinks {
   /** The name that a connection has claimed. The end of its handshake proves it. */
   readonly #claims = new WeakMap<TLSSocket, string>();
   #server: TlsServer | undefined;
-  #unknown = 0;
+  #unidentified = 0;
 
   /** Keeps the sockets of direct links, and passes the others on. */
-  readonly take: SocketTaker = (socket, toLibp2p) => {
-    if (this.#tickets.size === 0 || this.#unknown >= UNKNOWN_MAX) toLibp2p(socket);
+  readonly take: SocketInterceptor = (socket, toLibp2p) => {
+    if (this.#tickets.size === 0 || this.#unidentified >= UNIDENTIFIED_MAX) toLibp2p(socket);
     else void this.#dispatch(socket, toLibp2p);
   };
 
   /** A new ticket. The caller must withdraw it. */
   async issue(): Promise<Ticket> {
-    // An idle host does not need the memory of TLS.
+    // Load TLS only now, so that an idle host saves its memory.
     const { createServer } = await import('node:tls');
     this.#server ??= createServer(
-      { ...SUITES, handshakeTimeout: HANDSHAKE_MS, pskCallback: (socket, name) => this.#keyOf(socket, name) },
+      { ...SUITES, handshakeTimeout: HANDSHAKE_TIMEOUT_MS, pskCallback: (socket, name) => this.#keyOf(socket, name) },
       (socket) => this.#arrived(socket),
     ).on('tlsClientError', (_error, socket) => socket.destroy());
     const bytes = randomBytes(TICKET_BYTES);
@@ -83,9 +83,9 @@ export class DirectLinks {
 
   /** Peeks at a connection's first byte, and passes the connection to the TLS server or to libp2p. */
   async #dispatch(socket: Socket, toLibp2p: (socket: Socket) => void): Promise<void> {
-    this.#unknown += 1;
+    this.#unidentified += 1;
     try {
-      await once(socket, 'readable', { signal: AbortSignal.timeout(HANDSHAKE_MS) });
+      await once(socket, 'readable', { signal: AbortSignal.timeout(HANDSHAKE_TIMEOUT_MS) });
       const first: unknown = socket.read();
       if (!Buffer.isBuffer(first)) throw new Error('the connection has ended');
       socket.unshift(first);
@@ -95,13 +95,13 @@ export class DirectLinks {
       // It was silent, or it broke. Nobody waits for it.
       socket.destroy();
     } finally {
-      this.#unknown -= 1;
+      this.#unidentified -= 1;
     }
   }
 }
 
 /** Where a direct link goes, and the address that it comes from. */
-export interface LinkPlace {
+export interface LinkAddress {
   readonly host: string;
   readonly port: number;
   readonly localAddress?: string | undefined;
@@ -111,7 +111,7 @@ export interface LinkPlace {
  * Opens a direct link. The bytes of its `data` events are valid only during the event, which halves the cost of
  * receiving. Rejects when the other side does not know the ticket, or on `signal`.
  */
-export async function dialDirect(place: LinkPlace, ticket: Buffer, signal: AbortSignal): Promise<TLSSocket> {
+export async function dialDirect(place: LinkAddress, ticket: Buffer, signal: AbortSignal): Promise<TLSSocket> {
   const { connect } = await import('node:tls');
   const callback = (length: number, bytes: Uint8Array): void => void socket.emit('data', bytes.subarray(0, length));
   const options: ConnectionOptions & { onread: object } = {

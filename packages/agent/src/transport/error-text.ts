@@ -3,8 +3,8 @@ import { describeError } from '@n3x/core/base/errors';
 
 /** One line for an error of libp2p, including the errors that it collects from several addresses. */
 export function errorText(error: unknown): string {
-  if (!(error instanceof AggregateError)) return plain(describeError(error));
-  const texts = error.errors.map((inner) => plain(describeError(inner)));
+  if (!(error instanceof AggregateError)) return simplify(describeError(error));
+  const texts = error.errors.map((inner) => simplify(describeError(inner)));
   return [...new Set(texts)].join('; ');
 }
 
@@ -32,7 +32,7 @@ export function otherKeys(error: unknown): 'none' | 'some' | 'all' {
   return others.length === failures.length ? 'all' : 'some';
 }
 
-function plain(text: string): string {
+function simplify(text: string): string {
   return text.replace(OTHER_KEY, 'another host answers');
 }
 

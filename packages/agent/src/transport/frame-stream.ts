@@ -24,7 +24,7 @@ export class FrameStream {
   readonly #writer: StreamWriter;
   readonly #handlers: FrameStreamHandlers;
   readonly #decoder: FrameDecoder;
-  #over = false;
+  #isEnded = false;
 
   /** Starts reading immediately. `maxBytes` limits accepted payloads. */
   constructor(stream: Stream, maxBytes: number, handlers: FrameStreamHandlers) {
@@ -32,20 +32,20 @@ export class FrameStream {
     this.#handlers = handlers;
     this.#decoder = new FrameDecoder(maxBytes);
     this.#writer = new StreamWriter(stream, 'control', () => {
-      if (!this.#over) handlers.onDrain();
+      if (!this.#isEnded) handlers.onDrain();
     });
     stream.addEventListener('message', ({ data }) => {
       handlers.onData?.(data.byteLength);
-      for (const piece of data instanceof Uint8Array ? [data] : data) this.#take(piece);
+      for (const piece of data instanceof Uint8Array ? [data] : data) this.#decode(piece);
     });
-    stream.addEventListener('end', () => this.#ended());
-    stream.addEventListener('close', (event) => this.#closed(event));
-    if (stream.readableEnded) queueMicrotask(() => this.#ended());
+    stream.addEventListener('end', () => this.#onPeerEnd());
+    stream.addEventListener('close', (event) => this.#onClose(event));
+    if (stream.readableEnded) queueMicrotask(() => this.#onPeerEnd());
   }
 
   /** Whether neither side has ended the stream. */
   get open(): boolean {
-    return !this.#over;
+    return !this.#isEnded;
   }
 
   /** Bytes that the stream has accepted but not sent yet. */
@@ -55,7 +55,7 @@ export class FrameStream {
 
   /** Sends payloads as frames in one buffer. Returns false when the stream accepts no more until `onDrain`. */
   send(payloads: readonly Uint8Array[]): boolean {
-    if (this.#over) return false;
+    if (this.#isEnded) return false;
     try {
       return this.#writer.write(encodeFrames(payloads, Buffer.allocUnsafe));
     } catch (error) {
@@ -66,12 +66,12 @@ export class FrameStream {
 
   /** Stops delivering payloads. The peer must wait once its window is used up. */
   pause(): void {
-    if (!this.#over) this.#stream.pause();
+    if (!this.#isEnded) this.#stream.pause();
   }
 
   /** Resumes delivery. */
   resume(): void {
-    if (!this.#over) this.#stream.resume();
+    if (!this.#isEnded) this.#stream.resume();
   }
 
   /** Ends the stream immediately. Unsent data is lost. */
@@ -84,7 +84,7 @@ export class FrameStream {
    * side. Does not call `onEnd`.
    */
   async close(timeoutMs: number): Promise<void> {
-    this.#over = true;
+    this.#isEnded = true;
     const stream = this.#stream;
     try {
       await this.#writer.close({ signal: AbortSignal.timeout(timeoutMs) });
@@ -96,22 +96,22 @@ export class FrameStream {
     stream.addEventListener('close', () => clearTimeout(timer), { once: true });
   }
 
-  readonly #pass = (payload: Uint8Array): void => {
-    if (!this.#over) this.#handlers.onPayload(payload);
+  readonly #deliver = (payload: Uint8Array): void => {
+    if (!this.#isEnded) this.#handlers.onPayload(payload);
   };
 
-  #take(piece: Uint8Array): void {
+  #decode(piece: Uint8Array): void {
     try {
-      this.#decoder.push(piece, this.#pass);
+      this.#decoder.push(piece, this.#deliver);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#finish(error);
     }
   }
 
-  /** The peer has ended its side. A peer stream is useless in only one direction. */
-  #ended(): void {
-    if (this.#over) return;
+  /** Handles the end of the peer's side by ending the whole stream, which is useless in only one direction. */
+  #onPeerEnd(): void {
+    if (this.#isEnded) return;
     try {
       // A reset or a broken connection may cut a frame, which is no fault of the peer.
       if (this.#stream.status === 'open') this.#decoder.end();
@@ -122,15 +122,15 @@ export class FrameStream {
     }
   }
 
-  #closed(event: StreamCloseEvent): void {
-    if (this.#over) return;
-    if (event.error === undefined) this.#ended();
+  #onClose(event: StreamCloseEvent): void {
+    if (this.#isEnded) return;
+    if (event.error === undefined) this.#onPeerEnd();
     else this.#finish(event.error);
   }
 
   #finish(problem: Error | undefined): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#stream.abort(problem ?? new Error('the peer ended the stream'));
     this.#handlers.onEnd(problem);
   }

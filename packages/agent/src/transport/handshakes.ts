@@ -1,12 +1,16 @@
-/** Queues new sockets before their handshakes, as the core's {@link HandshakeQueue} decides. */
+/**
+ * Limits how many libp2p handshakes run at once. It queues new sockets before their handshakes, as the core's
+ * {@link HandshakeQueue} decides.
+ */
 import { isIPv6, type Socket, SocketAddress } from 'node:net';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { HANDSHAKE_TURN_MS, HandshakeQueue } from '@n3x/core/wire/handshake-queue';
-import type { SocketTaker } from './new-sockets.ts';
+import type { SocketInterceptor } from './new-sockets.ts';
 
-interface Waiting {
+interface QueuedSocket {
   readonly socket: Socket;
   readonly ip: string;
+  /** Hands the socket to libp2p, which begins the handshake. */
   pass(socket: Socket): void;
 }
 
@@ -20,11 +24,15 @@ const ipIn = (multiaddr: string): string => canonical(multiaddr.split('/')[2]);
 
 /** The new sockets of one node. */
 export class Handshakes {
-  readonly #queue = new HandshakeQueue<Waiting>({
+  readonly #queue = new HandshakeQueue<QueuedSocket>({
     nowMs: () => performance.now(),
     idleMs: () => performance.nodeTiming.idleTime,
     addressOf: ({ ip }) => ip,
-    isOver: ({ socket }) => socket.destroyed || (socket.remotePort === this.#openedPort && !socket.isPaused()),
+    /**
+     * A handshake is over if its socket is gone, or if the socket has been started and its port is that of the last
+     * completed handshake.
+     */
+    isOver: ({ socket }) => socket.destroyed || (socket.remotePort === this.#lastOpenedPort && !socket.isPaused()),
     begin: ({ socket, pass }) => pass(socket.resume()),
     refuse: ({ socket }) => socket.destroy(),
   });
@@ -38,7 +46,7 @@ export class Handshakes {
    * The peer's port in the last completed handshake, which identifies the socket that has finished. If another peer has
    * the same port, a slot is only freed early.
    */
-  #openedPort = 0;
+  #lastOpenedPort = 0;
   #timer: NodeJS.Timeout | undefined;
 
   /**
@@ -50,7 +58,7 @@ export class Handshakes {
     this.#seenIps = new Map(servers.map(({ peerId }) => [peerId, this.#seenIps.get(peerId)]));
   }
 
-  readonly take: SocketTaker = (socket, pass) => {
+  readonly take: SocketInterceptor = (socket, pass) => {
     // A paused socket keeps its first bytes, and still notices a reset.
     socket.pause().on('error', () => undefined);
     const ip = canonical(socket.remoteAddress);
@@ -62,7 +70,7 @@ export class Handshakes {
   opened(peerId: string, address: string, direction: 'inbound' | 'outbound'): void {
     if (this.#seenIps.has(peerId)) this.#seenIps.set(peerId, ipIn(address));
     if (direction === 'outbound') return;
-    this.#openedPort = Number(/\/tcp\/(\d+)/.exec(address)?.[1]);
+    this.#lastOpenedPort = Number(/\/tcp\/(\d+)/.exec(address)?.[1]);
     this.#queue.run();
   }
 

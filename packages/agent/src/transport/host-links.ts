@@ -1,4 +1,7 @@
-/** Divides the machine's addresses between the cluster and copies of volumes, as `[network]` says. */
+/**
+ * Divides the machine's addresses between the cluster's traffic and the storage network, which carries copies of
+ * volumes. The section `[network]` of the configuration decides.
+ */
 import { isIP } from 'node:net';
 import type { AgentConfig } from '../config/config.ts';
 import { announcedAddresses, isLoopbackOnly, lanExits } from './announce.ts';
@@ -7,11 +10,14 @@ import { type MachineNetwork, machineNetwork } from './machine-network.ts';
 import type { Log } from './node.ts';
 import type { StorageEndpoint } from './storage-streams.ts';
 
-type Links = Pick<AgentConfig['network'], 'cluster' | 'storage'>;
+/** `cluster` names an interface, and `storage` an interface or an IP address. Each is null if it is not set. */
+type LinkSettings = Pick<AgentConfig['network'], 'cluster' | 'storage'>;
 
 /** The part of the machine's network on which other hosts may look for this one. Loopback always belongs to it. */
-export function clusterNetwork({ cluster, storage }: Links, network = machineNetwork()): MachineNetwork {
+export function clusterNetwork({ cluster, storage }: LinkSettings, network = machineNetwork()): MachineNetwork {
   const storageLink = network.addresses.find(({ address }) => address === storage)?.interface ?? storage;
+  // Keep the configured cluster interface, or without one all but the storage interface. Never keep the storage
+  // address.
   const addresses = network.addresses.filter(
     ({ address, interface: link, loopback }) =>
       loopback || (address !== storage && (cluster === null ? link !== storageLink : link === cluster)),
@@ -26,7 +32,7 @@ export function clusterExits({ network }: AgentConfig, addresses: readonly strin
 
 /** Returns a function that finds the addresses to announce. It warns once when `[network]` leaves none of them. */
 export function addressFinder(
-  config: { readonly listen: Pick<AgentConfig['listen'], 'announce'>; readonly network: Links },
+  config: { readonly listen: Pick<AgentConfig['listen'], 'announce'>; readonly network: LinkSettings },
   node: { addresses(): string[] },
   journal: { log: Log },
   readNetwork = machineNetwork,
@@ -38,10 +44,11 @@ export function addressFinder(
       : `interface ${cluster} has no address for the cluster, so other hosts cannot reach this one: see network.cluster`;
   let wasCutOff = false;
   return () => {
-    const whole = readNetwork();
-    const on = (network: MachineNetwork) => announcedAddresses(config.listen.announce, node.addresses(), network);
-    const addresses = on(clusterNetwork(config.network, whole));
-    const isCutOff = isLoopbackOnly(addresses) && !isLoopbackOnly(on(whole));
+    const wholeNetwork = readNetwork();
+    const announcedOn = (network: MachineNetwork) =>
+      announcedAddresses(config.listen.announce, node.addresses(), network);
+    const addresses = announcedOn(clusterNetwork(config.network, wholeNetwork));
+    const isCutOff = isLoopbackOnly(addresses) && !isLoopbackOnly(announcedOn(wholeNetwork));
     if (isCutOff && !wasCutOff) journal.log('warn', 'daemon.noClusterAddress', { message });
     wasCutOff = isCutOff;
     return addresses;
@@ -60,6 +67,7 @@ export function storageFinder(
   if (storage === null) return null;
   if (isIP(storage) !== 0) return () => ({ ip: storage, port });
   return () => {
+    // `passing` marks an address that is not permanent. The pattern matches link-local IPv6 addresses (fe80::/10).
     const [first] = readNetwork()
       .addresses.filter((one) => one.interface === storage && !one.passing && !/^fe[89ab]/i.test(one.address))
       .sort((a, b) => a.family - b.family);

@@ -10,7 +10,7 @@ export interface Identity {
   /** Text form of the peer id: `12D3KooW...`. */
   readonly peerId: string;
   readonly privateKey: PrivateKey;
-  /** The keys that it has replaced, see `succession.ts`. */
+  /** The earlier keys of this host, the latest first. Each has signed its successor, see `succession.ts`. */
   readonly formerKeys?: { peerId: string; signature: string }[] | undefined;
 }
 

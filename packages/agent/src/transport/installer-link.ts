@@ -1,4 +1,8 @@
-/** Both sides of the two protocols between an installer and a boot server. Noise proves both keys. */
+/**
+ * Both sides of the two protocols between an installer, which runs on a machine that has booted from the network, and
+ * its boot server. One carries the installer's reports, the other copies from the server's Nix store. The Noise
+ * handshake of the connection proves both keys.
+ */
 
 import { createHash } from 'node:crypto';
 import type { Duplex } from 'node:stream';
@@ -35,14 +39,15 @@ export function codeOfKey(peerId: string): string {
 }
 
 /** The side of a boot server. */
-export interface InstallerDesk {
+export interface InstallerHandler {
+  /** Whether the machine with this key has been accepted for installation. */
   isAccepted(peerId: string): boolean;
   answer(report: InstallerReport, peerId: string, address: string): Promise<InstallerAnswer>;
   /** Gets a stream of an accepted key, for `nix/store-exchange.ts`. */
   serveStore(duplex: Duplex, peerId: string): void;
 }
 
-async function answer(desk: InstallerDesk, stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> {
+async function answer(desk: InstallerHandler, stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> {
   const peerId = remotePeer.toString();
   const exchange = jsonExchange(stream, desk.isAccepted(peerId) ? ANSWER_BYTES : REPORT_BYTES);
   using _timer = setTimeout(() => exchange.abort(new Error('no report in time')), EXCHANGE_MS);
@@ -52,12 +57,13 @@ async function answer(desk: InstallerDesk, stream: Stream, { remotePeer, remoteA
 }
 
 /** Starts to answer installers. Returns a function that stops it. */
-export async function serveInstallers(node: PeerNode, desk: InstallerDesk): Promise<() => Promise<void>> {
+export async function serveInstallers(node: PeerNode, desk: InstallerHandler): Promise<() => Promise<void>> {
   const limits = { maxInboundStreams: 4, maxOutboundStreams: 4 };
+  // Accepted machines may connect without the limits that apply to other non-members.
   node.expect((peerId) => desk.isAccepted(peerId));
   await node.serve(
     REPORT_PROTOCOL,
-    // The installer shows the failure, and asks again. A non-member must not fill the journal.
+    // An error is not logged, because a non-member must not fill the journal. The installer shows it, and asks again.
     (stream, connection) =>
       void answer(desk, stream, connection).catch((error: unknown) => stream.abort(asError(error))),
     limits,
@@ -82,7 +88,7 @@ export class BootServerLink {
   readonly #node: PeerNode;
   readonly #addresses: readonly string[];
 
-  /** `name` is the server's key. */
+  /** `name` is the server's peer id. */
   constructor(node: PeerNode, name: string, addresses: readonly string[]) {
     this.#node = node;
     this.name = name;
@@ -98,7 +104,7 @@ export class BootServerLink {
     return answered;
   }
 
-  /** A stream to its store. */
+  /** Opens a stream to the server's Nix store. */
   async open(): Promise<Duplex> {
     return new StreamDuplex(await this.#open(STORE_PROTOCOL));
   }
@@ -109,17 +115,17 @@ export class BootServerLink {
    */
   hangUp(): void {
     for (const connection of this.#node.connections(this.name)) {
-      const copies = connection.streams.some(({ protocol }) => protocol === STORE_PROTOCOL);
-      if (!copies) connection.abort(new Error('no longer needed'));
+      const isCopying = connection.streams.some(({ protocol }) => protocol === STORE_PROTOCOL);
+      if (!isCopying) connection.abort(new Error('no longer needed'));
     }
   }
 
   async #open(protocol: string): Promise<Stream> {
     // The connection keeps listening to this signal, so no later timer may abort it.
-    const late = new AbortController();
-    using _timer = setTimeout(() => late.abort(new Error('no answer in time')), EXCHANGE_MS);
-    const connection = await this.#node.connect(this.name, this.#addresses, late.signal);
+    const timeout = new AbortController();
+    using _timer = setTimeout(() => timeout.abort(new Error('no answer in time')), EXCHANGE_MS);
+    const connection = await this.#node.connect(this.name, this.#addresses, timeout.signal);
     if (connection.remotePeer.toString() !== this.name) throw new Error('another key answers');
-    return await connection.newStream([protocol], { signal: late.signal });
+    return await connection.newStream([protocol], { signal: timeout.signal });
   }
 }

@@ -3,7 +3,7 @@
 import type { Connection } from '@libp2p/interface';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { JoinToken } from '@n3x/core/join/token';
-import { approaches } from './approaches.ts';
+import { dialAll } from './approaches.ts';
 import { errorText } from './error-text.ts';
 import {
   JOIN_VERSION,
@@ -54,15 +54,17 @@ export async function joinCluster(
   timeoutMs = 15_000,
 ): Promise<JoinAccepted> {
   const { id: tokenId, secret, clusterPrefix } = token;
+  // A host that joins a recovered version of its cluster sends its former keys, since that may know it by one of them.
   const { formerKeys } = node;
-  const proof = host.formerClusterId === undefined || formerKeys.length === 0 ? {} : { formerKeys };
-  const request: JoinRequest = { version: JOIN_VERSION, tokenId, secret, clusterPrefix, ...host, ...proof };
-  // A member may now have the address that another one had when the token was created.
+  const keyProof = host.formerClusterId === undefined || formerKeys.length === 0 ? {} : { formerKeys };
+  const request: JoinRequest = { version: JOIN_VERSION, tokenId, secret, clusterPrefix, ...host, ...keyProof };
+  // Accept any member of the token at any of its addresses, because addresses may have changed hands since.
   const members = new Set(token.addresses.map(({ peerId }) => peerId));
   const addresses = token.addresses.map(({ address }) => address);
   const asked = new Set<string>();
   const failed: FailedAddress[] = [];
-  for await (const { address, ...found } of approaches(node, addresses, Math.min(timeoutMs, CONNECT_MS))) {
+  // `dialAll` dials every address, and yields each connection or failure.
+  for await (const { address, ...found } of dialAll(node, addresses, Math.min(timeoutMs, CONNECT_MS))) {
     if (found.connection === null) {
       failed.push({ address, code: ERROR_CODES.unreachable, message: found.problem });
       continue;
@@ -75,7 +77,7 @@ export async function joinCluster(
     }
     if (asked.has(peerId)) continue;
     asked.add(peerId);
-    const result = await ask(found.connection, address, request, timeoutMs);
+    const result = await requestJoin(found.connection, address, request, timeoutMs);
     if (!('ok' in result)) {
       failed.push(result);
       continue;
@@ -92,10 +94,11 @@ export async function joinCluster(
     }
     return result;
   }
-  throw summary(failed);
+  throw combinedError(failed);
 }
 
-async function ask(
+/** Sends the request to one member. Returns its answer, or the failure if no valid answer arrives. */
+async function requestJoin(
   connection: Connection,
   address: string,
   request: JoinRequest,
@@ -113,7 +116,7 @@ async function ask(
     if (!response.success) {
       return { address, code: ERROR_CODES.version, message: 'this version does not understand the answer' };
     }
-    return response.data.ok ? response.data : { ok: false, error: toBody(response.data.error) };
+    return response.data.ok ? response.data : { ok: false, error: toErrorBody(response.data.error) };
   } catch (error) {
     return { address, code: codeOf(error), message: errorText(error) };
   } finally {
@@ -121,7 +124,7 @@ async function ask(
   }
 }
 
-function toBody(error: { code: ErrorCode; message: string; details?: Record<string, unknown> | undefined }) {
+function toErrorBody(error: { code: ErrorCode; message: string; details?: Record<string, unknown> | undefined }) {
   const { code, message, details } = error;
   return details === undefined ? { code, message } : { code, message, details };
 }
@@ -135,7 +138,7 @@ function codeOf(error: unknown): ErrorCode {
 }
 
 /** Combines the failures into one error. The code of a member's answer takes precedence over unreachable addresses. */
-function summary(failed: readonly FailedAddress[]): N3xError {
+function combinedError(failed: readonly FailedAddress[]): N3xError {
   const reasons = failed.map(({ address, message }) => `${address}: ${message}`).join('; ');
   const details = { addresses: failed.map((failure) => ({ ...failure })) };
   const answered = failed.find(({ code }) => code !== ERROR_CODES.unreachable && code !== ERROR_CODES.identity);

@@ -22,12 +22,18 @@ export const joinRequestSchema = z.strictObject({
   secret: z.string().regex(/^[0-9a-f]{32}$/),
   /** Beginning of the cluster id in the token, so that no other cluster accepts the host. */
   clusterPrefix: z.string().regex(/^[0-9a-f]{8}$/),
-  /** The cluster that the host belongs to now. The new cluster must be a recovered version of it. */
+  /**
+   * The cluster that the host belongs to now. The new cluster must be a recovered version of it, which has its data but
+   * a new id.
+   */
   formerClusterId: z
     .string()
     .regex(/^[0-9a-f]{32}$/)
     .optional(),
-  /** Only with `formerClusterId`. The recovered cluster may know the host under one of these. */
+  /**
+   * The host's earlier keys, with proof. The recovered cluster may know the host under one of these. Only with
+   * `formerClusterId`.
+   */
   formerKeys: formerKeysSchema.optional(),
   /** Unique id of the host. Retries keep it. */
   uid: z.string().min(1).max(64),

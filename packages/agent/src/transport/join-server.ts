@@ -30,8 +30,9 @@ export interface JoinServerOptions {
   /** Maximum number of joins from one address within `windowMs`. */
   readonly maxPerWindow?: number;
   readonly windowMs?: number;
-  /** Time limit in ms, first for the request to arrive, then for the answer. */
+  /** Time limit in ms for the request to arrive. */
   readonly requestMs?: number;
+  /** Time limit in ms for `handle` to decide. */
   readonly answerMs?: number;
 }
 
@@ -94,8 +95,8 @@ export class JoinServer {
   }
 
   async #answer(request: unknown, connection: Connection): Promise<JoinResponse> {
-    const remote = connection.remoteAddr.getComponents()[0]?.value ?? '';
-    if (!this.#limit.take(remote, performance.now())) {
+    const remoteIp = connection.remoteAddr.getComponents()[0]?.value ?? '';
+    if (!this.#limit.take(remoteIp, performance.now())) {
       return refusal(ERROR_CODES.overloaded, 'too many join requests from this address; try again later');
     }
     const version = joinVersionSchema.safeParse(request);

@@ -7,7 +7,7 @@ import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { RateLimit } from '../base/rate-limit.ts';
-import { approaches } from './approaches.ts';
+import { dialAll } from './approaches.ts';
 import { asError, errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
@@ -24,17 +24,19 @@ const PROOFS_PER_SECOND = 4;
 export class KeyNews {
   readonly #node: PeerNode;
   readonly #log: Log;
-  readonly #onNews: (peers: readonly PeerAddress[]) => void;
-  readonly #known = new Map<NodeId, { readonly peerId: string; readonly former: readonly string[] }>();
+  readonly #onNewKey: (peers: readonly PeerAddress[]) => void;
+  /** By host id: the new key that the member has proven, and the keys that it replaces. */
+  readonly #newKeys = new Map<NodeId, { readonly peerId: string; readonly former: readonly string[] }>();
   readonly #asking = new Set<NodeId>();
-  readonly #proofs = new RateLimit(PROOFS_PER_SECOND, 1_000);
-  #stated: readonly PeerAddress[] = [];
+  readonly #proofLimit = new RateLimit(PROOFS_PER_SECOND, 1_000);
+  /** The members, with the keys that the log has for them. */
+  #peersInLog: readonly PeerAddress[] = [];
 
   /** `onNews` gets all peers when one of them has proven a new key. */
   constructor(node: PeerNode, log: Log, onNews: (peers: readonly PeerAddress[]) => void) {
     this.#node = node;
     this.#log = log;
-    this.#onNews = onNews;
+    this.#onNewKey = onNews;
   }
 
   async start(): Promise<void> {
@@ -43,7 +45,7 @@ export class KeyNews {
   }
 
   async stop(): Promise<void> {
-    this.#stated = [];
+    this.#peersInLog = [];
     await this.#node.unserve(KEYS_PROTOCOL);
   }
 
@@ -52,23 +54,24 @@ export class KeyNews {
    * key that it replaces.
    */
   latest(stated: readonly PeerAddress[]): PeerAddress[] {
-    this.#stated = stated;
-    for (const [id, { former }] of this.#known) {
-      if (!stated.some((peer) => peer.id === id && former.includes(peer.peerId))) this.#known.delete(id);
+    this.#peersInLog = stated;
+    for (const [id, { former }] of this.#newKeys) {
+      if (!stated.some((peer) => peer.id === id && former.includes(peer.peerId))) this.#newKeys.delete(id);
     }
-    return stated.map((peer) => ({ ...peer, peerId: this.#known.get(peer.id)?.peerId ?? peer.peerId }));
+    return stated.map((peer) => ({ ...peer, peerId: this.#newKeys.get(peer.id)?.peerId ?? peer.peerId }));
   }
 
   /** Exchanges former keys with the host at a peer's addresses. Never rejects. */
   async ask({ id, peerId, addresses }: PeerAddress): Promise<void> {
     if (this.#asking.has(id)) return;
     this.#asking.add(id);
-    const [open] = this.#node.connections(peerId);
-    const attempts = open === undefined ? approaches(this.#node, addresses, EXCHANGE_MS) : [{ connection: open }];
+    const [openConnection] = this.#node.connections(peerId);
+    const attempts =
+      openConnection === undefined ? dialAll(this.#node, addresses, EXCHANGE_MS) : [{ connection: openConnection }];
     for await (const { connection } of attempts) {
       if (connection === null) continue;
       await this.#exchange(connection);
-      if (this.#known.get(id)?.peerId === connection.remotePeer.toString()) break;
+      if (this.#newKeys.get(id)?.peerId === connection.remotePeer.toString()) break;
     }
     this.#asking.delete(id);
   }
@@ -86,7 +89,7 @@ export class KeyNews {
       const exchange = jsonExchange(stream, MAX_BYTES);
       signal.addEventListener('abort', () => exchange.abort(new Error('no message in time')), { once: true });
       if (inbound === undefined) exchange.send(this.#node.formerKeys);
-      await this.#take(peerId, await exchange.receive());
+      await this.#learnNewKey(peerId, await exchange.receive());
       if (inbound !== undefined) exchange.send(this.#node.formerKeys);
       await exchange.close();
     } catch (error) {
@@ -99,16 +102,17 @@ export class KeyNews {
    * Verifies the former keys that a peer claims. If a member is known by one of them, it records `peerId` as that
    * member's new key.
    */
-  async #take(peerId: string, message: unknown): Promise<void> {
+  async #learnNewKey(peerId: string, message: unknown): Promise<void> {
     const claimed = formerKeysSchema.parse(message);
-    const ownerOf = (keys: readonly string[]) => this.#stated.find((peer) => keys.includes(peer.peerId));
-    if (ownerOf(claimed.map((key) => key.peerId)) === undefined || !this.#proofs.take(peerId, performance.now()))
+    const ownerOf = (keys: readonly string[]) => this.#peersInLog.find((peer) => keys.includes(peer.peerId));
+    // Verifying is expensive, so first check that the claim concerns a member and is within the rate limit.
+    if (ownerOf(claimed.map((key) => key.peerId)) === undefined || !this.#proofLimit.take(peerId, performance.now()))
       return;
     const former = await provenFormerKeys(peerId, claimed);
     const peer = ownerOf(former);
     if (peer === undefined || this.#node.isMember(peerId)) return;
-    this.#known.set(peer.id, { peerId, former });
+    this.#newKeys.set(peer.id, { peerId, former });
     this.#log('info', 'transport.keyChanged', { peer: peer.id, from: peer.peerId, to: peerId });
-    this.#onNews(this.latest(this.#stated));
+    this.#onNewKey(this.latest(this.#peersInLog));
   }
 }

@@ -17,7 +17,7 @@ const POLL_MS = 5_000;
 const MAX_POLLS = 12;
 /** Time in ms for which a joining host waits for answers, and number of its requests. */
 const ANSWERS_MS = 1_000;
-const QUESTIONS = 3;
+const MAX_REQUESTS = 3;
 
 /** The parts of a member that discovery needs. */
 export interface LanDiscoveryOptions {
@@ -31,7 +31,7 @@ export interface LanDiscoveryOptions {
   /** The stored hash of a join token's secret. */
   tokenHash(tokenId: string): string | undefined;
   /** Called when a host of the cluster has announced its addresses. */
-  onPlace(peerId: string, addresses: readonly string[]): void;
+  onAnnouncement(peerId: string, addresses: readonly string[]): void;
   readonly pollMs?: number;
 }
 
@@ -39,47 +39,49 @@ export interface LanDiscoveryOptions {
 export class LanDiscovery {
   readonly #options: LanDiscoveryOptions;
   readonly #key: LanKey;
-  readonly #ear: LanEar;
+  readonly #listener: LanEar;
   readonly #timer: NodeJS.Timeout;
   #addresses: readonly string[] = [];
+  /** Number of checks since the last announcement. */
   #polls = 0;
-  #calls = 0;
+  /** Number of announcements so far while a member is missing. It drives the back-off. */
+  #announcements = 0;
 
   constructor(options: LanDiscoveryOptions) {
     this.#options = options;
     this.#key = clusterKey(options.clusterId);
-    this.#ear = new LanEar(
-      (packet, reply) => this.#heard(packet, reply),
+    this.#listener = new LanEar(
+      (packet, reply) => this.#receive(packet, reply),
       (problem) => options.log('warn', 'discovery.failed', { problem: problem.message }),
     );
-    this.#timer = setInterval(() => this.#inspect(), options.pollMs ?? POLL_MS).unref();
+    this.#timer = setInterval(() => this.#announceIfDue(), options.pollMs ?? POLL_MS).unref();
   }
 
   /** Sets the current addresses of this host. Its interfaces may also have changed. */
   moved(addresses: readonly string[]): void {
     this.#addresses = addresses;
     this.#polls = 0;
-    this.#calls = 0;
-    this.#ear.hear(this.#options.exits());
+    this.#announcements = 0;
+    this.#listener.hear(this.#options.exits());
     if (this.#options.isMissing()) this.#announce();
   }
 
   stop(): void {
     clearInterval(this.#timer);
-    this.#ear.close();
+    this.#listener.close();
   }
 
   /** Announces this host, with back-off, while a member is missing. */
-  #inspect(): void {
+  #announceIfDue(): void {
     if (!this.#options.isMissing()) {
       this.#polls = 0;
-      this.#calls = 0;
+      this.#announcements = 0;
       return;
     }
     this.#polls += 1;
-    if (this.#polls < backoffDelay(this.#calls + 1, [1, MAX_POLLS])) return;
+    if (this.#polls < backoffDelay(this.#announcements + 1, [1, MAX_POLLS])) return;
     this.#polls = 0;
-    this.#calls += 1;
+    this.#announcements += 1;
     this.#announce();
   }
 
@@ -91,8 +93,12 @@ export class LanDiscovery {
     return sealLanMessage(kind, key, { peerId: this.#options.peerId, addresses: this.#addresses });
   }
 
-  #heard(packet: Buffer, reply: (packet: Buffer) => void): void {
-    const { tokenHash, onPlace, peerId } = this.#options;
+  /**
+   * Handles a packet: passes on another member's announcement (`here`), or answers a host that has a join token
+   * (`who`).
+   */
+  #receive(packet: Buffer, reply: (packet: Buffer) => void): void {
+    const { tokenHash, onAnnouncement: onPlace, peerId } = this.#options;
     const message = openLanMessage(packet, (name) => {
       if (name === this.#key.name) return this.#key;
       const hash = tokenHash(name);
@@ -110,7 +116,7 @@ export async function findMembers(token: JoinToken, peerId: string, exits: reado
   const key = tokenKey(token.id, hashTokenSecret(token.secret));
   const members = new Set(token.addresses.map((member) => member.peerId));
   const found = new Map<string, JoinAddress>();
-  for (let asked = 0; asked < QUESTIONS && found.size === 0; asked++) {
+  for (let asked = 0; asked < MAX_REQUESTS && found.size === 0; asked++) {
     await sendToLan(exits, sealLanMessage('who', key, { peerId, addresses: [] }), ANSWERS_MS, (packet) => {
       const answer = openLanMessage(packet, (name) => (name === key.name ? key : undefined));
       if (answer?.kind !== 'answer' || !members.has(answer.place.peerId)) return;

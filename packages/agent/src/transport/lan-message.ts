@@ -11,13 +11,13 @@ import { z } from 'zod';
  */
 export type LanMessageKind = 'here' | 'who' | 'answer';
 
-/** The addresses of a host. */
-const placeSchema = z.strictObject({
+/** Validates the content of a decrypted message. */
+const senderSchema = z.strictObject({
   peerId: z.string().min(1).max(128),
   addresses: z.array(z.string().max(256)).max(16),
 });
-/** The addresses of a host. */
-export interface LanPlace {
+/** The content of a message: the sender's peer id and addresses. */
+export interface LanSender {
   readonly peerId: string;
   readonly addresses: readonly string[];
 }
@@ -29,12 +29,12 @@ export interface LanKey {
   readonly bytes: Buffer;
 }
 
-const MARK = Buffer.from('n3x\x01', 'latin1');
+const MARKER = Buffer.from('n3x\x01', 'latin1');
 const KINDS: readonly LanMessageKind[] = ['here', 'who', 'answer'];
 const NAME_BYTES = 8;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
-const HEAD_BYTES = MARK.length + 1 + NAME_BYTES;
+const HEAD_BYTES = MARKER.length + 1 + NAME_BYTES;
 /** Maximum length of a message, which fits into one packet on any network. */
 const MAX_BYTES = 1_200;
 
@@ -54,11 +54,11 @@ export function tokenKey(tokenId: string, secretHash: string): LanKey {
 }
 
 /** Encrypts a message. If not all addresses fit, the last ones are left out. */
-export function sealLanMessage(kind: LanMessageKind, key: LanKey, place: LanPlace): Buffer {
+export function sealLanMessage(kind: LanMessageKind, key: LanKey, place: LanSender): Buffer {
   for (let count = place.addresses.length; ; count--) {
     const text = JSON.stringify({ ...place, addresses: place.addresses.slice(0, count) });
     if (HEAD_BYTES + NONCE_BYTES + TAG_BYTES + text.length > MAX_BYTES && count > 0) continue;
-    const head = Buffer.concat([MARK, Buffer.of(KINDS.indexOf(kind)), Buffer.from(key.name, 'hex')]);
+    const head = Buffer.concat([MARKER, Buffer.of(KINDS.indexOf(kind)), Buffer.from(key.name, 'hex')]);
     const nonce = randomBytes(NONCE_BYTES);
     const cipher = createCipheriv('aes-256-gcm', key.bytes, nonce).setAAD(head);
     const sealed = Buffer.concat([cipher.update(text, 'utf8'), cipher.final()]);
@@ -70,22 +70,23 @@ export function sealLanMessage(kind: LanMessageKind, key: LanKey, place: LanPlac
 export function openLanMessage(
   bytes: Buffer,
   keyOf: (name: string) => LanKey | undefined,
-): { readonly kind: LanMessageKind; readonly key: LanKey; readonly place: LanPlace } | null {
-  const body = HEAD_BYTES + NONCE_BYTES + TAG_BYTES;
-  if (bytes.length <= body || bytes.length > MAX_BYTES || !bytes.subarray(0, MARK.length).equals(MARK)) return null;
-  const kind = KINDS[bytes[MARK.length] ?? KINDS.length];
-  const key = keyOf(bytes.toString('hex', MARK.length + 1, HEAD_BYTES));
+): { readonly kind: LanMessageKind; readonly key: LanKey; readonly place: LanSender } | null {
+  const bodyOffset = HEAD_BYTES + NONCE_BYTES + TAG_BYTES;
+  if (bytes.length <= bodyOffset || bytes.length > MAX_BYTES || !bytes.subarray(0, MARKER.length).equals(MARKER))
+    return null;
+  const kind = KINDS[bytes[MARKER.length] ?? KINDS.length];
+  const key = keyOf(bytes.toString('hex', MARKER.length + 1, HEAD_BYTES));
   if (kind === undefined || key === undefined) return null;
   const nonce = bytes.subarray(HEAD_BYTES, HEAD_BYTES + NONCE_BYTES);
   const decipher = createDecipheriv('aes-256-gcm', key.bytes, nonce, { authTagLength: TAG_BYTES })
     .setAAD(bytes.subarray(0, HEAD_BYTES))
-    .setAuthTag(bytes.subarray(HEAD_BYTES + NONCE_BYTES, body));
+    .setAuthTag(bytes.subarray(HEAD_BYTES + NONCE_BYTES, bodyOffset));
   try {
-    const text = Buffer.concat([decipher.update(bytes.subarray(body)), decipher.final()]).toString('utf8');
-    const place = placeSchema.safeParse(JSON.parse(text));
+    const text = Buffer.concat([decipher.update(bytes.subarray(bodyOffset)), decipher.final()]).toString('utf8');
+    const place = senderSchema.safeParse(JSON.parse(text));
     return place.success ? { kind, key, place: place.data } : null;
   } catch {
-    // It belongs to others or was damaged in transit, so the tag does not match.
+    // The message belongs to others or was damaged in transit, so its authentication tag does not match.
     return null;
   }
 }

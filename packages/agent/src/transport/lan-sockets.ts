@@ -3,12 +3,12 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { hasCode } from '../base/files.ts';
 
-/** UDP port, the number of the TCP port that n3xd listens on by default. */
+/** The UDP port. It has the same number as n3xd's default TCP port. */
 export const LAN_PORT = 7420;
 /** Multicast groups: for IPv4 within the site (RFC 2365), for IPv6 within the link (RFC 4291, transient). */
 const GROUPS = { 4: '239.255.74.20', 6: 'ff12::7420' } as const;
 
-/** An interface and an IP version for outgoing packets. */
+/** An interface and an IP version on which multicast packets are sent and received. */
 export interface LanExit {
   readonly family: 4 | 6;
   /** For IPv4 the interface's address. For IPv6 its name, as in `::%eth0`. */
@@ -16,17 +16,18 @@ export interface LanExit {
 }
 
 /** Receives a packet. `reply` sends one back to its sender. */
-export type PacketTaker = (packet: Buffer, reply: (packet: Buffer) => void) => void;
+export type PacketHandler = (packet: Buffer, reply: (packet: Buffer) => void) => void;
 
-/** Receives packets sent to the groups. */
+/** Listens for packets to the multicast groups, with one socket for each IP version. */
 export class LanEar {
   readonly #sockets = new Map<4 | 6, Socket>();
   readonly #bound = new WeakSet<Socket>();
+  /** The interfaces (`via`) on which the group has been joined at some time. */
   readonly #joined = new Set<string>();
-  readonly #onPacket: PacketTaker;
+  readonly #onPacket: PacketHandler;
   readonly #onProblem: (problem: Error) => void;
 
-  constructor(onPacket: PacketTaker, onProblem: (problem: Error) => void) {
+  constructor(onPacket: PacketHandler, onProblem: (problem: Error) => void) {
     this.#onPacket = onPacket;
     this.#onProblem = onProblem;
   }
@@ -91,18 +92,19 @@ function sendThrough(
   onAnswer: (packet: Buffer) => void,
 ): Promise<void> {
   return new Promise((resolve) => {
-    const hears = answersMs > 0;
-    const socket = createSocket({ type: `udp${family}`, reuseAddr: hears, ipv6Only: family === 6 });
-    let over = false;
+    const expectsAnswers = answersMs > 0;
+    const socket = createSocket({ type: `udp${family}`, reuseAddr: expectsAnswers, ipv6Only: family === 6 });
+    let isClosed = false;
     const end = (): void => {
-      if (over) return;
-      over = true;
+      if (isClosed) return;
+      isClosed = true;
       socket.close(() => resolve());
     };
     socket.on('error', end);
     socket.on('message', onAnswer);
-    // Answers must arrive at the port that the firewall has open. It does not recognise them as answers to a multicast.
-    socket.bind(hears ? LAN_PORT : 0, () => {
+    // Answers must arrive at the port that the firewall has open, because the firewall does not recognise them as
+    // answers to a multicast.
+    socket.bind(expectsAnswers ? LAN_PORT : 0, () => {
       try {
         socket.setMulticastInterface(via);
       } catch {

@@ -1,10 +1,13 @@
-/** The daemon's transport: messages of Raft and snapshots over libp2p streams, only between members. */
+/**
+ * The daemon's transport: carries Raft messages and snapshots over libp2p streams, only between members. A link is this
+ * host's outgoing stream to one peer, with its pings and reconnects. The acceptor handles the incoming streams.
+ */
 
 import type { BackoffLimits } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
-import { CROWD_MS } from '@n3x/core/ports/transport';
+import { BACKOFF_PER_HOST_MS } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
@@ -25,7 +28,7 @@ const SPARSE_CHECKS = 10;
  * Time in ms for which an otherwise unneeded link is kept after this host's addresses change, or after the last other
  * stream to its peer ends.
  */
-const HOLD_MS = 15_000;
+const KEEP_LINK_MS = 15_000;
 
 export interface Libp2pTransportOptions {
   readonly node: PeerNode;
@@ -41,7 +44,7 @@ export interface Libp2pTransportOptions {
   supersedes?(clusterId: string): boolean;
   /** A member belongs to another cluster now, which is a recovered version of this host's. */
   onSuperseded?(id: NodeId): void;
-  /** Whether the host with that id has joined after this host's state. Default: never. */
+  /** Whether the host with that id joined later than this host's copy of the state reaches. Default: never. */
   joinedLater?(id: NodeId): boolean;
   /** A member does not know this host. With `isBehind`, its state is older than this host's join. */
   onUnknown?(id: NodeId, isBehind: boolean): void;
@@ -64,18 +67,23 @@ export class Libp2pTransport implements TransportPort {
   readonly #links = new Map<NodeId, PeerLink>();
   readonly #byPeerId = new Map<string, PeerAddress>();
   #byId = new Map<NodeId, PeerAddress>();
+  /**
+   * In a large cluster: the peers that this host dials (`only`), and whether it also links to peers that have dialled
+   * it (`answers`, false on an agent). Undefined if it dials all members.
+   */
   #dialling: Dialling | undefined;
-  #checked = 0;
-  #stated: readonly PeerAddress[] | undefined;
+  #checkCount = 0;
+  /** The peers from the log, as last given to {@link setPeers}. */
+  #peersInLog: readonly PeerAddress[] | undefined;
   #addresses: readonly string[] = [];
-  #movedAtMs = Number.NEGATIVE_INFINITY;
+  #addressesChangedAtMs = Number.NEGATIVE_INFINITY;
   /** By host id: the time until which a link is kept although `#dialling` does not ask for it. */
-  readonly #heldMs = new Map<NodeId, number>();
-  readonly #news: AddressNews;
-  readonly #keys: KeyNews;
-  #endConnectionNews: (() => void) | undefined;
-  #checks: NodeJS.Timeout | undefined;
-  #lastCheck = 0;
+  readonly #keepLinkUntilMs = new Map<NodeId, number>();
+  readonly #addressNews: AddressNews;
+  readonly #keyNews: KeyNews;
+  #stopWatchingConnections: (() => void) | undefined;
+  #checkTimer: NodeJS.Timeout | undefined;
+  #lastCheckMs = 0;
   #running = false;
 
   constructor(options: Libp2pTransportOptions) {
@@ -95,23 +103,24 @@ export class Libp2pTransport implements TransportPort {
       supersedes: (clusterId) => options.supersedes?.(clusterId) ?? false,
       onMessage: (from, message, peerId) => options.onMessage(from, message, peerId),
       joinedLater: (id) => options.joinedLater?.(id) ?? false,
-      onStream: (id) => this.#link(id),
+      onStream: (id) => this.#updateLink(id),
       onBusy: (id, connection) => this.#links.get(id)?.busy(connection),
     });
-    this.#keys = new KeyNews(options.node, options.log, (peers) => this.#connectTo(peers));
-    this.#news = new AddressNews({
+    this.#keyNews = new KeyNews(options.node, options.log, (peers) => this.#replacePeers(peers));
+    this.#addressNews = new AddressNews({
       node: options.node,
       log: options.log,
       isMember: (peerId) => this.#byPeerId.has(peerId),
-      stated: (peerId) => this.#byPeerId.get(peerId)?.addresses,
-      // The log tells agents about other agents.
-      listeners: (about) => {
+      addressesInState: (peerId) => this.#byPeerId.get(peerId)?.addresses,
+      // Chooses who hears of new addresses. News about this host or a host that it dials goes to all linked peers.
+      // Other news goes only to the peers that it dials, because the log tells agents about other agents.
+      recipients: (about) => {
         const isForAll = about.some(
           (peerId) => peerId === options.node.peerId || this.#dials(this.memberOf(peerId)?.id ?? 0),
         );
         return [...this.#links].flatMap(([id, link]) => (isForAll || this.#dials(id) ? link.peer.peerId : []));
       },
-      onNews: (peerId) => this.#moved(peerId),
+      onNews: (peerId) => this.#onPeerMoved(peerId),
     });
   }
 
@@ -123,16 +132,16 @@ export class Libp2pTransport implements TransportPort {
       maxInboundStreams: 4,
       maxOutboundStreams: 4,
     });
-    await this.#news.start();
-    await this.#keys.start();
-    this.#endConnectionNews = node.onConnection((peerId) => {
+    await this.#addressNews.start();
+    await this.#keyNews.start();
+    this.#stopWatchingConnections = node.onConnection((peerId) => {
       const peer = this.#byPeerId.get(peerId);
       if (peer === undefined) return;
       this.#links.get(peer.id)?.wake();
-      this.#news.met(peerId);
+      this.#addressNews.met(peerId);
     });
-    this.#lastCheck = performance.now();
-    this.#checks = setInterval(() => this.#check(), this.#tuning.checkMs);
+    this.#lastCheckMs = performance.now();
+    this.#checkTimer = setInterval(() => this.#check(), this.#tuning.checkMs);
   }
 
   send(to: NodeId, message: PeerMessage): void {
@@ -154,37 +163,41 @@ export class Libp2pTransport implements TransportPort {
   setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void {
     if (!this.#running) throw new N3xError(ERROR_CODES.internal, 'the transport is not started');
     this.#dialling = dialling;
-    if (peers !== this.#stated || dialling === undefined) this.#connectTo(this.#keys.latest(peers));
-    else for (const id of [...this.#links.keys(), ...dialling.only]) this.#link(id);
-    this.#stated = peers;
-    this.#nameServers();
+    // If the list of peers is unchanged, only the choice of links may need an update.
+    if (peers !== this.#peersInLog || dialling === undefined) this.#replacePeers(this.#keyNews.latest(peers));
+    else for (const id of [...this.#links.keys(), ...dialling.only]) this.#updateLink(id);
+    this.#peersInLog = peers;
+    this.#updateQueueExemptions();
   }
 
   /**
    * Tells the node which hosts skip the handshake queue: those that this host dials. In a small cluster these are all
    * members. They include an agent's relays, and the agents that the leader dials.
    */
-  #nameServers(): void {
+  #updateQueueExemptions(): void {
     const ids = [...(this.#dialling?.only ?? this.#byId.keys())];
     this.#options.node.setServers(ids.flatMap((id) => this.peer(id) ?? []));
   }
 
-  #connectTo(peers: readonly PeerAddress[]): void {
+  /**
+   * Replaces the known members, drops the streams of those that have left or changed their key, and updates all links.
+   */
+  #replacePeers(peers: readonly PeerAddress[]): void {
     const { node, hostId } = this.#options;
     const others = new Map(peers.filter((peer) => peer.id !== hostId).map((peer) => [peer.id, peer]));
     for (const [id, { peerId }] of this.#byId) {
       if (others.get(id)?.peerId === peerId) continue;
       this.#byId.delete(id);
-      this.#link(id);
+      this.#updateLink(id);
       this.#acceptor.drop(id);
     }
     this.#byId = others;
     this.#byPeerId.clear();
     for (const peer of others.values()) this.#byPeerId.set(peer.peerId, peer);
     node.setMembers(new Set(this.#byPeerId.keys()));
-    this.#news.forgetOld();
+    this.#addressNews.forgetOld();
     for (const peer of others.values()) {
-      this.#link(peer.id);
+      this.#updateLink(peer.id);
       this.#links.get(peer.id)?.setAddresses(this.#addressesOf(peer));
     }
   }
@@ -193,13 +206,16 @@ export class Libp2pTransport implements TransportPort {
     return this.#dialling?.only.has(id) ?? true;
   }
 
-  /** Opens or closes the link to a host, as it is needed now. */
-  #link(id: NodeId): void {
+  /**
+   * Opens or closes the link to a host. A member needs a link if this host dials it, keeps its link for a while, or
+   * answers a stream from it.
+   */
+  #updateLink(id: NodeId): void {
     const peer = this.#byId.get(id);
     const link = this.#links.get(id);
     if (
       peer === undefined ||
-      !(this.#dials(id) || this.#heldMs.has(id) || (this.#dialling?.answers && this.#acceptor.has(id)))
+      !(this.#dials(id) || this.#keepLinkUntilMs.has(id) || (this.#dialling?.answers && this.#acceptor.has(id)))
     ) {
       this.#links.delete(id);
       link?.close();
@@ -211,16 +227,17 @@ export class Libp2pTransport implements TransportPort {
     const now = performance.now();
     // Agents know only the old addresses, so their server must dial them.
     if (this.#dialling?.answers && !same(addresses, this.#addresses))
-      for (const id of this.#links.keys()) this.#heldMs.set(id, now + HOLD_MS);
-    if (this.#addresses.length > 0 && !same(addresses, this.#addresses)) this.#movedAtMs = now;
+      for (const id of this.#links.keys()) this.#keepLinkUntilMs.set(id, now + KEEP_LINK_MS);
+    if (this.#addresses.length > 0 && !same(addresses, this.#addresses)) this.#addressesChangedAtMs = now;
     this.#addresses = addresses;
+    // The connections may have died with the old addresses, so demand a quick pong on each.
     for (const link of this.#links.values()) link.doubt(now);
-    this.#news.announce(addresses);
+    this.#addressNews.announce(addresses);
   }
 
   /** Adds possible addresses of a member that did not come from its own messages. */
   heardOf(peerId: string, addresses: readonly string[]): void {
-    this.#news.heardOf(peerId, addresses);
+    this.#addressNews.addHints(peerId, addresses);
   }
 
   /** Whether any peer is disconnected. */
@@ -239,7 +256,7 @@ export class Libp2pTransport implements TransportPort {
     return peer && { ...peer, addresses: this.#addressesOf(peer) };
   }
 
-  /** Holds back messages until {@link resume}, because the loop has too many waiting inputs. */
+  /** Holds back incoming messages until {@link resume}, because the host's main loop has too many waiting inputs. */
   pause(): void {
     this.#acceptor.pause();
   }
@@ -261,31 +278,32 @@ export class Libp2pTransport implements TransportPort {
   async stop(): Promise<void> {
     if (!this.#running) return;
     this.#running = false;
-    clearInterval(this.#checks);
-    this.#endConnectionNews?.();
+    clearInterval(this.#checkTimer);
+    this.#stopWatchingConnections?.();
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
     this.#byId.clear();
     this.#byPeerId.clear();
     this.#acceptor.close();
-    await this.#keys.stop();
-    await this.#news.stop();
+    await this.#keyNews.stop();
+    await this.#addressNews.stop();
     await this.#options.node.unserve(PEER_PROTOCOL);
     this.#options.node.dismissMembers();
   }
 
   /** All known addresses of a peer, the latest first. */
   #addressesOf({ peerId, addresses }: PeerAddress): string[] {
-    return [...new Set([...this.#news.addressesOf(peerId), ...addresses])];
+    return [...new Set([...this.#addressNews.addressesOf(peerId), ...addresses])];
   }
 
-  #moved(peerId: string): void {
+  /** Passes a peer's new addresses on to its link. */
+  #onPeerMoved(peerId: string): void {
     const peer = this.#byPeerId.get(peerId);
     const link = peer === undefined ? undefined : this.#links.get(peer.id);
     if (peer === undefined || link === undefined) return;
     link.setAddresses(this.#addressesOf(peer));
     link.moved();
-    this.#nameServers();
+    this.#updateQueueExemptions();
   }
 
   /**
@@ -294,14 +312,18 @@ export class Libp2pTransport implements TransportPort {
    * so within its lease.
    */
   #backoff(): BackoffLimits {
-    const hasChanged = performance.now() - Math.max(this.#movedAtMs, this.#options.node.rekeyedAtMs) < HOLD_MS;
-    const crowd = this.#dialling?.answers === false && !hasChanged ? this.#byId.size : 0;
+    const hasChanged =
+      performance.now() - Math.max(this.#addressesChangedAtMs, this.#options.node.rekeyedAtMs) < KEEP_LINK_MS;
+    const competingHosts = this.#dialling?.answers === false && !hasChanged ? this.#byId.size : 0;
     const { backoffFirstMs, backoffLastMs } = this.#tuning;
-    return [Math.max(backoffFirstMs, crowd * CROWD_MS.first), Math.max(backoffLastMs, crowd * CROWD_MS.last)];
+    return [
+      Math.max(backoffFirstMs, competingHosts * BACKOFF_PER_HOST_MS.first),
+      Math.max(backoffLastMs, competingHosts * BACKOFF_PER_HOST_MS.last),
+    ];
   }
 
   #newLink(peer: PeerAddress): PeerLink {
-    const compareKeys = (): void => void this.#keys.ask(this.peer(peer.id) ?? peer);
+    const compareKeys = (): void => void this.#keyNews.ask(this.peer(peer.id) ?? peer);
     return new PeerLink({
       node: this.#options.node,
       peer,
@@ -319,32 +341,35 @@ export class Libp2pTransport implements TransportPort {
     });
   }
 
+  /** Runs on a timer. Lets each link check that its connection is alive. */
   #check(): void {
     const now = performance.now();
-    const late = Math.max(0, now - this.#lastCheck - this.#tuning.checkMs * 1.5);
-    this.#lastCheck = now;
-    this.#checked++;
+    // The time by which this timer is clearly overdue. The peers are not blamed for it.
+    const lateMs = Math.max(0, now - this.#lastCheckMs - this.#tuning.checkMs * 1.5);
+    this.#lastCheckMs = now;
+    this.#checkCount++;
     for (const [id, link] of this.#links) {
-      const isSparse = (this.#dialling?.answers === false || !this.#dials(id)) && !this.#heldMs.has(id);
-      link.check(now, late, !isSparse || (this.#checked + id) % SPARSE_CHECKS === 0);
+      // Links between an agent and its relay ping rarely, unless they are being kept for another reason.
+      const pingsRarely = (this.#dialling?.answers === false || !this.#dials(id)) && !this.#keepLinkUntilMs.has(id);
+      link.check(now, lateMs, !pingsRarely || (this.#checkCount + id) % SPARSE_CHECKS === 0);
     }
-    if (this.#dialling !== undefined) this.#checkUnlinked(now);
+    if (this.#dialling !== undefined) this.#maintainExtraLinks(now);
   }
 
   /**
    * Keeps a link to each peer whose connection is used by a copy or a console, because only a link notices a dead
    * connection. Also drops expired links, and closes unused connections.
    */
-  #checkUnlinked(now: number): void {
+  #maintainExtraLinks(now: number): void {
     const { node } = this.#options;
     for (const peerId of node.peersUsing((protocol) => protocol !== PEER_PROTOCOL && protocol !== ADDRESS_PROTOCOL)) {
       const peer = this.memberOf(peerId);
-      if (peer !== undefined) this.#heldMs.set(peer.id, now + HOLD_MS);
+      if (peer !== undefined) this.#keepLinkUntilMs.set(peer.id, now + KEEP_LINK_MS);
     }
-    for (const [id, untilMs] of this.#heldMs) {
-      if (now >= untilMs) this.#heldMs.delete(id);
-      this.#link(id);
+    for (const [id, untilMs] of this.#keepLinkUntilMs) {
+      if (now >= untilMs) this.#keepLinkUntilMs.delete(id);
+      this.#updateLink(id);
     }
-    if (this.#checked % SPARSE_CHECKS === 0) node.closeUnused();
+    if (this.#checkCount % SPARSE_CHECKS === 0) node.closeUnused();
   }
 }

@@ -18,10 +18,10 @@ function reasons({ address, port }: ListenKeys): Readonly<Record<string, string>
   };
 }
 
-/** Errors that may be over at the next start: after a boot, an address can appear late. */
+/** Errors that may be gone at the next start (`mayPass`). For example, an address can appear late after a boot. */
 const TRANSIENT = new Set(['EADDRINUSE', 'EADDRNOTAVAIL']);
 
-/** The error for addresses that libp2p cannot listen on. Its own message contains the system's, among much else. */
+/** The error for addresses that libp2p cannot listen on. It extracts the system's error from libp2p's long message. */
 export function listenError(addresses: readonly string[], cause: unknown, keys = USUAL_KEYS): N3xError {
   const found = /\b(EADDRINUSE|EADDRNOTAVAIL|EACCES): [\w ]+ (\S+:\d+)/.exec(String(cause));
   const code = found?.[1] ?? '';

@@ -10,7 +10,10 @@ export interface MachineAddress {
   readonly family: 4 | 6;
   readonly interface: string;
   readonly loopback: boolean;
-  /** The kernel will soon drop it: a temporary IPv6 privacy address, a deprecated address, or a floating one. */
+  /**
+   * Whether the address is likely to go away: a temporary IPv6 privacy address, a deprecated address, or a floating one
+   * such as the cluster's virtual IP.
+   */
   readonly passing: boolean;
 }
 
@@ -39,14 +42,14 @@ const REJECT = 0x200;
  * IP. It may move to another machine.
  */
 function isFloating({ cidr }: NetworkInterfaceInfo, ofInterface: readonly NetworkInterfaceInfo[]): boolean {
-  const own = parseSubnet(cidr ?? '');
+  const ownSubnet = parseSubnet(cidr ?? '');
   const subnets = ofInterface.flatMap((one) => parseSubnet(one.cidr ?? '') ?? []);
-  return own?.prefix === 32 && subnets.some((subnet) => subnet.prefix < 32 && contains(subnet, own));
+  return ownSubnet?.prefix === 32 && subnets.some((subnet) => subnet.prefix < 32 && contains(subnet, ownSubnet));
 }
 
 /** Reads the machine's network state. Unavailable information is left out. */
 export function machineNetwork(): MachineNetwork {
-  const passing = transientAddresses(table('if_inet6'));
+  const passing = transientAddresses(readKernelTable('if_inet6'));
   const addresses = Object.entries(networkInterfaces()).flatMap(([name, list]) =>
     (list ?? []).map((entry): MachineAddress => {
       const family = entry.family === 'IPv6' ? 6 : 4;
@@ -59,7 +62,7 @@ export function machineNetwork(): MachineNetwork {
       };
     }),
   );
-  return { addresses, defaultRoutes: defaultRoutes(table('route'), table('ipv6_route')) };
+  return { addresses, defaultRoutes: defaultRoutes(readKernelTable('route'), readKernelTable('ipv6_route')) };
 }
 
 /** Interfaces with default routes, from the kernel's tables `route` and `ipv6_route`. */
@@ -67,11 +70,12 @@ export function defaultRoutes(ipv4: string, ipv6: string): Set<string> {
   const out = new Set<string>();
   for (const line of ipv4.split('\n')) {
     const [name, destination, , flags, , , , mask] = line.split('\t');
-    if (name !== undefined && destination === '00000000' && mask === '00000000' && usable(flags)) out.add(name);
+    if (name !== undefined && destination === '00000000' && mask === '00000000' && isRouteUsable(flags)) out.add(name);
   }
   for (const line of ipv6.split('\n')) {
     const [destination, length, , , , , , , flags, name] = line.trim().split(/\s+/);
-    if (name !== undefined && length === '00' && /^0{32}$/.test(destination ?? '') && usable(flags)) out.add(name);
+    if (name !== undefined && length === '00' && /^0{32}$/.test(destination ?? '') && isRouteUsable(flags))
+      out.add(name);
   }
   return out;
 }
@@ -84,18 +88,19 @@ export function transientAddresses(ipv6: string): Set<string> {
     if (digits === undefined || flags === undefined || !/^[0-9a-f]{32}$/.test(digits)) continue;
     if ((Number.parseInt(flags, 16) & TRANSIENT_FLAGS) === 0) continue;
     const groups = digits.match(/.{4}/g) ?? [];
+    // `URL` shortens the address to the form that `os.networkInterfaces` uses.
     out.add(new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1));
   }
   return out;
 }
 
-function usable(flags: string | undefined): boolean {
+function isRouteUsable(flags: string | undefined): boolean {
   const bits = Number.parseInt(flags ?? '0', 16);
   return (bits & UP) !== 0 && (bits & REJECT) === 0;
 }
 
 /** The beginning of a table in /proc/self/net. Empty if the table does not exist. */
-function table(name: string): string {
+function readKernelTable(name: string): string {
   const buffer = Buffer.allocUnsafe(TABLE_BYTES);
   let file: number;
   try {

@@ -34,7 +34,7 @@ export class MemberStream extends StreamDuplex {
   }
 }
 
-/** The protocols of some streams, the preferred one first. */
+/** The protocols that these options name, the preferred one first. */
 export function protocolsOf({ protocol, olderProtocol }: MemberStreamsOptions): string[] {
   return olderProtocol === undefined ? [protocol] : [protocol, olderProtocol];
 }
@@ -47,7 +47,7 @@ export interface MemberStreamsOptions {
   /** Maximum number of its streams on one connection, in each direction. */
   readonly maxStreams: number;
   readonly node: PeerNode;
-  /** Knows the members. */
+  /** Looks up members by peer id and by host id. */
   readonly transport: Pick<Libp2pTransport, 'memberOf' | 'peer'>;
   readonly log: Log;
   /** A member has opened a stream to this host. */
@@ -96,7 +96,7 @@ export class MemberStreams {
           maxOutboundStreams: maxStreams,
         })
         .catch((error: unknown) => {
-          // No link watches a connection without streams, and the next attempt would use it again.
+          // Close a silent connection that has no streams. Nothing pings it, and the next attempt would use it again.
           if (control.signal.aborted && connection.streams.length === 0) connection.abort(asError(error));
           throw error;
         });

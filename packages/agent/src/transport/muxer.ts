@@ -1,11 +1,16 @@
-/** libp2p's yamux, with the limits of n3x. */
+/**
+ * Configures yamux, which multiplexes libp2p's streams over one connection, with limits against slow or hostile peers.
+ */
 import { yamux } from '@chainsafe/libp2p-yamux';
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface';
 import { asError } from './error-text.ts';
 
 /** Maximum amount of unread data in transit on a stream, in bytes. */
 const WINDOW_BYTES_MAX = 1024 * 1024;
-/** Streams may arrive with the end of the handshake, before libp2p listens for them. By default, eleven close the muxer. */
+/**
+ * Maximum number of streams that arrive with the end of the handshake, before libp2p listens for them. With yamux's
+ * default, the eleventh would close the muxer.
+ */
 const EARLY_STREAMS_MAX = 1_000;
 /**
  * Limits on the frames queued for a congested connection. Without them, a peer could request answers and never read
@@ -25,9 +30,11 @@ export function yamuxMuxer(): StreamMuxerFactory {
     guardSending(connection);
     refuseLargeFrames(connection);
     const muxer = library.createStreamMuxer(connection);
-    // Streams write in this order when a full connection has room again, and the first one may fill it. So they take turns.
+    // When a full connection has room again, streams write in the order of this list, and the first may fill it. Rotate
+    // the list, so that they take turns.
     connection.addEventListener('drain', () => muxer.streams.push(...muxer.streams.splice(0, 1)));
-    // After the peer's `goAway`, libp2p would keep offering a connection that can have no streams.
+    // Close the connection after the peer's `goAway` frame. Otherwise libp2p would keep offering it, though it can have
+    // no streams.
     connection.addEventListener('message', () => {
       if (muxer.status === 'closed') connection.close().catch((error: unknown) => connection.abort(asError(error)));
     });
@@ -60,17 +67,18 @@ function refuseLargeFrames(connection: MessageStream): void {
   let headerBytes = 0;
   let bodyBytesLeft = 0;
   connection.addEventListener('message', ({ data }) => {
-    let at = bodyBytesLeft;
-    while (at < data.byteLength) {
-      const part = data.subarray(at, Math.min(data.byteLength, at + HEADER.bytes - headerBytes));
+    // Go from header to header, skipping the bodies. Both may span several chunks of data.
+    let offset = bodyBytesLeft;
+    while (offset < data.byteLength) {
+      const part = data.subarray(offset, Math.min(data.byteLength, offset + HEADER.bytes - headerBytes));
       header.set(part, headerBytes);
-      at += part.length;
+      offset += part.length;
       headerBytes = (headerBytes + part.length) % HEADER.bytes;
       if (headerBytes > 0 || header[HEADER.typeAt] !== HEADER.dataType) continue;
       const length = header.readUInt32BE(HEADER.lengthAt);
       if (length > WINDOW_BYTES_MAX) return connection.abort(new Error('a frame exceeds the window of its stream'));
-      at += length;
+      offset += length;
     }
-    bodyBytesLeft = at - data.byteLength;
+    bodyBytesLeft = offset - data.byteLength;
   });
 }

@@ -3,12 +3,15 @@ import { Server, type Socket } from 'node:net';
 import type { Transport } from '@libp2p/interface';
 
 /** Takes a new socket. `pass` hands it on, immediately or later. */
-export type SocketTaker = (socket: Socket, pass: (socket: Socket) => void) => void;
+export type SocketInterceptor = (socket: Socket, pass: (socket: Socket) => void) => void;
 
-/** Creates transports whose listeners give each new socket to `take` first. Listeners of another kind stay as they are. */
-export function takingSockets<Components>(
+/**
+ * Wraps a transport factory, so that its TCP listeners give each new socket to `take` first. Listeners of another kind
+ * stay as they are.
+ */
+export function withSocketInterceptor<Components>(
   make: (components: Components) => Transport,
-  take: SocketTaker,
+  take: SocketInterceptor,
 ): (components: Components) => Transport {
   return (components) => {
     const transport = make(components);
@@ -22,11 +25,11 @@ export function takingSockets<Components>(
   };
 }
 
-function intercept(server: Server, take: SocketTaker): void {
-  const usual = server.listeners('connection');
+function intercept(server: Server, take: SocketInterceptor): void {
+  const originalListeners = server.listeners('connection');
   const pass = (socket: Socket): void => {
     if (!server.listening) socket.destroy();
-    else for (const listener of usual) Reflect.apply(listener, server, [socket]);
+    else for (const listener of originalListeners) Reflect.apply(listener, server, [socket]);
   };
   server.removeAllListeners('connection').on('connection', (socket) => take(socket, pass));
 }

@@ -1,7 +1,7 @@
 /**
- * The libp2p node of a host: TCP, noise, yamux, and a gate that decides who may connect. Members always may. Others may
- * connect only while this host accepts joins, a few at a time and for a short time. They can only join or
- * probe, since the protocols of members refuse them.
+ * The libp2p node of a host: TCP, Noise encryption, yamux streams, and a filter that decides who may connect. Members
+ * and expected installers always may. Others may connect only while this host accepts joins, a few at a time and for a
+ * short time. The protocols of members refuse them.
  */
 
 import { noise } from '@chainsafe/libp2p-noise';
@@ -18,10 +18,10 @@ import { Handshakes } from './handshakes.ts';
 import type { Identity } from './identity.ts';
 import { type ListenKeys, listenError } from './listen-error.ts';
 import { yamuxMuxer } from './muxer.ts';
-import { takingSockets } from './new-sockets.ts';
+import { withSocketInterceptor } from './new-sockets.ts';
 import { racingDials } from './racing-dials.ts';
 
-/** The function for log lines. */
+/** Writes a line to the daemon's journal. */
 export type Log = JournalPort['log'];
 
 export interface PeerNodeOptions {
@@ -47,16 +47,23 @@ function newLibp2p(
   options: PeerNodeOptions,
   listen: string[],
   filter: PeerFilter,
-  dialled: ReadonlyMap<string, readonly Multiaddr[]>,
+  addressesBeingDialled: ReadonlyMap<string, readonly Multiaddr[]>,
 ): Promise<Libp2p> {
   // libp2p passes these options on to `net.connect`.
   const dialOpts = { noDelay: true, localAddress: options.dialFrom };
-  const paced = takingSockets(tcp({ dialOpts, listenOpts: { noDelay: true } }), filter.handshakes.take);
+  // New sockets pass two stages before libp2p: direct links for bulk data are split off, and the others queue for their
+  // handshake.
+  const queuedTcp = withSocketInterceptor(tcp({ dialOpts, listenOpts: { noDelay: true } }), filter.handshakes.take);
   return createLibp2p({
     start: false,
     privateKey: options.identity.privateKey,
     addresses: { listen },
-    transports: [racingDials(takingSockets(paced, filter.directLinks.take), (peerId) => dialled.get(peerId) ?? [])],
+    transports: [
+      racingDials(
+        withSocketInterceptor(queuedTcp, filter.directLinks.take),
+        (peerId) => addressesBeingDialled.get(peerId) ?? [],
+      ),
+    ],
     connectionEncrypters: [noise()],
     streamMuxers: [yamuxMuxer],
     // Each peer link detects a dead connection itself, without opening a stream for each check.
@@ -70,7 +77,7 @@ function newLibp2p(
       // The default is 5 per second from one address, which is too low for a few hosts behind one address.
       inboundConnectionThreshold: 200,
       maxIncomingPendingConnections: 64,
-      // Peer links reconnect themselves. libp2p's own attempts would only be additional.
+      // Peer links reconnect themselves, so libp2p need not try too.
       reconnectRetries: 0,
     },
     connectionGater: {
@@ -86,8 +93,8 @@ export class PeerNode {
   #libp2p: Libp2p;
   readonly #filter: PeerFilter;
   readonly #listeners = new Set<Listener>();
-  readonly #served = new Map<string, readonly [StreamAcceptor, StreamHandlerOptions]>();
-  readonly #watchers = new Set<(peerId: string) => void>();
+  readonly #handlers = new Map<string, readonly [StreamAcceptor, StreamHandlerOptions]>();
+  readonly #connectionWatchers = new Set<(peerId: string) => void>();
   /** Connections by peer id. A lookup in libp2p's own list gets slower with every connection. */
   readonly #connections = new Map<string, Connection[]>();
   /** Connections that had no stream at the last {@link closeUnused}, and have not been used since. */
@@ -95,10 +102,11 @@ export class PeerNode {
   /** The listening addresses, saved for the duration of {@link rekey}. */
   #addressesDuringRekey: string[] | undefined;
   #stopped = false;
-  readonly #configured: readonly string[];
+  readonly #configuredAddresses: readonly string[];
   /** Addresses of peers that are being dialled, by peer id. */
   readonly #dialled: Map<string, readonly Multiaddr[]>;
   #options: PeerNodeOptions;
+  /** The second node, for the storage network. See {@link sibling}. */
   #sibling: PeerNode | undefined;
 
   private constructor(
@@ -111,7 +119,7 @@ export class PeerNode {
     this.#options = options;
     this.#libp2p = libp2p;
     this.#filter = filter;
-    this.#configured = configured;
+    this.#configuredAddresses = configured;
     this.#dialled = dialled;
   }
 
@@ -140,7 +148,7 @@ export class PeerNode {
       const peerId = detail.remotePeer.toString();
       this.#connections.set(peerId, [...this.connections(peerId), detail]);
       this.#filter.opened(detail);
-      for (const watcher of this.#watchers) watcher(peerId);
+      for (const watcher of this.#connectionWatchers) watcher(peerId);
     });
     libp2p.addEventListener('connection:close', ({ detail }) => {
       const peerId = detail.remotePeer.toString();
@@ -149,7 +157,7 @@ export class PeerNode {
       else this.#forget(libp2p, detail.remotePeer);
       this.#filter.closed(detail);
     });
-    for (const [protocol, [taker, limits]] of this.#served) await libp2p.handle(protocol, taker, limits);
+    for (const [protocol, [acceptor, limits]] of this.#handlers) await libp2p.handle(protocol, acceptor, limits);
     await libp2p.start();
   }
 
@@ -234,8 +242,9 @@ export class PeerNode {
   #asConfigured(address: string): string {
     const [, family, ip, ...rest] = address.split('/');
     const unspecified = family === 'ip6' ? '::' : '0.0.0.0';
-    const has = (host: string | undefined) => this.#configured.some((text) => text.startsWith(`/${family}/${host}/`));
-    return has(unspecified) && !has(ip) ? `/${family}/${unspecified}/${rest.join('/')}` : address;
+    const isConfigured = (host: string | undefined) =>
+      this.#configuredAddresses.some((text) => text.startsWith(`/${family}/${host}/`));
+    return isConfigured(unspecified) && !isConfigured(ip) ? `/${family}/${unspecified}/${rest.join('/')}` : address;
   }
 
   /** Replaces the set of peer ids that may always connect. Cuts the connections of removed ones. */
@@ -245,7 +254,7 @@ export class PeerNode {
     this.#sibling?.setMembers(peerIds);
     for (const connection of this.#libp2p.getConnections()) {
       const peerId = connection.remotePeer.toString();
-      // It no longer takes the place of a non-member.
+      // A peer that has become a member no longer counts against the limits for non-members.
       if (peerIds.has(peerId)) this.#filter.closed(connection);
       if (former.has(peerId) && !peerIds.has(peerId)) connection.abort(new Error('this peer is no longer a member'));
     }
@@ -301,6 +310,7 @@ export class PeerNode {
     const targets = addresses.map((address) => multiaddr(`${address}/p2p/${peerId}`));
     const [first] = targets;
     if (first === undefined) throw new Error('no address of the peer is known');
+    // libp2p gets only the first address. The wrapped transport looks up the others here, and races them.
     this.#dialled.set(peerId, targets);
     try {
       return await this.#libp2p.dial(first, { signal });
@@ -341,23 +351,23 @@ export class PeerNode {
 
   /** Calls `listener` for each new connection, whichever side opened it. Returns a function that unsubscribes. */
   onConnection(listener: (peerId: string) => void): () => void {
-    this.#watchers.add(listener);
-    return () => void this.#watchers.delete(listener);
+    this.#connectionWatchers.add(listener);
+    return () => void this.#connectionWatchers.delete(listener);
   }
 
   /** Accepts streams of `protocol` from now on. `limits` applies per connection. */
-  async serve(protocol: string, taker: StreamAcceptor, limits: StreamHandlerOptions): Promise<void> {
-    const noting: StreamAcceptor = (stream, connection) => {
+  async serve(protocol: string, acceptor: StreamAcceptor, limits: StreamHandlerOptions): Promise<void> {
+    const markUsedAndAccept: StreamAcceptor = (stream, connection) => {
       this.#unused.delete(connection);
-      taker(stream, connection);
+      acceptor(stream, connection);
     };
-    this.#served.set(protocol, [noting, limits]);
-    await this.#libp2p.handle(protocol, noting, limits);
+    this.#handlers.set(protocol, [markUsedAndAccept, limits]);
+    await this.#libp2p.handle(protocol, markUsedAndAccept, limits);
   }
 
   /** Stops accepting streams of `protocol`. */
   async unserve(protocol: string): Promise<void> {
-    this.#served.delete(protocol);
+    this.#handlers.delete(protocol);
     await this.#libp2p.unhandle(protocol);
   }
 
@@ -376,6 +386,7 @@ class PeerFilter {
   isExpected = (_peerId: string): boolean => false;
   readonly directLinks = new DirectLinks();
   readonly handshakes = new Handshakes();
+  /** The connections of non-members, each with the timer that ends it. */
   readonly #nonMembers = new Map<Connection, NodeJS.Timeout>();
   readonly #maxNonMembers: number;
   readonly #nonMemberMs: number;
@@ -410,6 +421,7 @@ class PeerFilter {
     this.#nonMembers.set(connection, timer.unref());
   }
 
+  /** Stops counting and timing a connection as a non-member's. */
   closed(connection: Connection): void {
     clearTimeout(this.#nonMembers.get(connection));
     this.#nonMembers.delete(connection);

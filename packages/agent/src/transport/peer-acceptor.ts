@@ -1,10 +1,21 @@
-/** Accepts streams from peers: first a hello, then messages. Each message is checked before it is passed on. */
+/**
+ * Accepts streams from peers. Each begins with a hello, which names the protocol version, the cluster and the host.
+ * Messages follow, and each is checked before it is passed on.
+ */
 
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { decodePeerMessage } from '@n3x/core/wire/codec';
-import { decodeHello, encodeHello, type Hello, isControl, PING, PONG, type RefusalReason } from '@n3x/core/wire/hello';
+import {
+  decodeHello,
+  encodeHello,
+  type Hello,
+  isControlFrame,
+  PING,
+  PONG,
+  type RefusalReason,
+} from '@n3x/core/wire/hello';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import { checkAddressing } from '@n3x/core/wire/schema';
 import { WireError } from '@n3x/core/wire/wire-error';
@@ -14,6 +25,7 @@ import type { TransportTuning } from './tuning.ts';
 
 /** The parts of the transport that an acceptor needs. */
 export interface PeerAcceptorOptions {
+  /** This host's own hello. */
   readonly hello: Hello;
   readonly log: Log;
   readonly tuning: TransportTuning;
@@ -39,7 +51,8 @@ const BULK_BYTES = 16 * 1024;
 export class PeerAcceptor {
   readonly #options: PeerAcceptorOptions;
   readonly #streams = new Map<NodeId, FrameStream>();
-  readonly #logged = new Map<string, number>();
+  /** By peer id and reason: when the refusal was last logged. */
+  readonly #lastLoggedMs = new Map<string, number>();
   #paused = false;
   #received = 0;
   #refused = 0;
@@ -63,7 +76,7 @@ export class PeerAcceptor {
     const peerId = connection.remotePeer.toString();
     const { tuning } = this.#options;
     let member: PeerAddress | undefined;
-    let busyMs = 0;
+    let lastBusyMs = 0;
     const frames = new FrameStream(stream, tuning.maxFrameBytes, {
       onPayload: (payload) => {
         if (member !== undefined) this.#deliver(member, frames, payload);
@@ -73,9 +86,9 @@ export class PeerAcceptor {
         }
       },
       onData: (bytes) => {
-        if (bytes < BULK_BYTES || member === undefined || performance.now() - busyMs < tuning.checkMs) return;
-        busyMs = performance.now();
-        // The peer's ping may wait behind this data for longer than its limit.
+        if (bytes < BULK_BYTES || member === undefined || performance.now() - lastBusyMs < tuning.checkMs) return;
+        lastBusyMs = performance.now();
+        // Send a pong unasked: the peer's ping may be stuck behind this data until its time limit has passed.
         frames.send([PONG]);
         this.#options.onBusy(member.id, connection);
       },
@@ -143,7 +156,7 @@ export class PeerAcceptor {
   }
 
   #deliver(member: PeerAddress, frames: FrameStream, payload: Uint8Array): void {
-    if (isControl(payload, PING)) {
+    if (isControlFrame(payload, PING)) {
       frames.send([PONG]);
       return;
     }
@@ -164,10 +177,10 @@ export class PeerAcceptor {
     this.#refused++;
     const key = `${peerId} ${reason}`;
     const now = performance.now();
-    const last = this.#logged.get(key);
+    const last = this.#lastLoggedMs.get(key);
     if (last !== undefined && now - last < LOG_QUIET_MS) return;
-    if (this.#logged.size >= 1_000) this.#logged.clear();
-    this.#logged.set(key, now);
+    if (this.#lastLoggedMs.size >= 1_000) this.#lastLoggedMs.clear();
+    this.#lastLoggedMs.set(key, now);
     this.#options.log('warn', 'transport.streamRefused', { peerId, peer, reason, message });
   }
 }

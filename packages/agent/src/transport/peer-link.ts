@@ -1,13 +1,21 @@
 /**
- * The connection to one peer: a long-lived stream that carries frames to it, and only answers back. It reconnects with
- * growing, jittered pauses, drops messages that exceed its bounded queue, and cuts a connection whose other end
- * confirms nothing.
+ * The link to one peer: a long-lived stream that carries this host's messages to it. Only a hello and pongs come back.
+ * The link reconnects with growing, jittered pauses, drops messages that exceed its bounded queue, and cuts a
+ * connection whose other end does not answer pings.
  */
 
 import type { Connection } from '@libp2p/interface';
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
 import type { PeerAddress } from '@n3x/core/ports/transport';
-import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG } from '@n3x/core/wire/hello';
+import {
+  decodeHello,
+  encodeHello,
+  type Hello,
+  isControlFrame,
+  MAX_HELLO_BYTES,
+  PING,
+  PONG,
+} from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { errorText, otherKeys } from './error-text.ts';
 import { FrameStream } from './frame-stream.ts';
@@ -23,6 +31,7 @@ const RESOLVED = Promise.resolve();
 export interface PeerLinkOptions {
   readonly node: PeerNode;
   readonly peer: PeerAddress;
+  /** This host's hello, the first frame of each stream. It names the protocol version, the cluster and the host. */
   readonly hello: Hello;
   readonly log: Log;
   readonly tuning: TransportTuning;
@@ -59,25 +68,26 @@ export class PeerLink {
   #connected = false;
   #closed = false;
   #attempt: AbortController | undefined;
-  #wake: (() => void) | undefined;
+  #endSleep: (() => void) | undefined;
   #lastProblem = '';
 
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
-  #flushing = false;
+  #isFlushScheduled = false;
   #writable = false;
   #sentMessages = 0;
   #dropped = 0;
   #sessions = 0;
 
   /** Whether messages were sent since the last ping. */
-  #unconfirmed = false;
+  #sentSincePing = false;
   /** Deadline for the answer to the current ping, monotonic. */
   #answerDueMs: number | undefined;
   /** Wall clock time of the last ping, comparable with the opening times of connections. */
-  #askedAtMs = 0;
-  /** Monotonic time of the last hello or ping, and how long the last three answers on this stream took. */
+  #pingWallMs = 0;
+  /** Monotonic time of the last hello or ping. */
   #sentMs = 0;
+  /** How long the last three answers on this stream took. */
   #roundTripsMs: readonly number[] = [];
 
   /** Starts connecting immediately. */
@@ -122,7 +132,7 @@ export class PeerLink {
     }
     this.#enqueue(payload);
     this.#sentMessages++;
-    this.#unconfirmed = true;
+    this.#sentSincePing = true;
   }
 
   /** Counts a message that was dropped before encoding. */
@@ -132,7 +142,7 @@ export class PeerLink {
 
   /** Ends the pause before the next attempt. Call it when the peer has connected or its address was reported. */
   wake(): void {
-    this.#wake?.();
+    this.#endSleep?.();
   }
 
   /**
@@ -159,14 +169,14 @@ export class PeerLink {
   }
 
   /**
-   * Checks whether the connection is alive. `nowMs` is monotonic, and `lateMs` is the time for which this host itself
-   * was asleep.
+   * Checks whether the connection is alive, and pings if messages were sent since the last ping. `nowMs` is monotonic.
+   * `lateMs` is the time for which this host itself was stalled, and extends the deadline.
    */
   check(nowMs: number, lateMs: number, mayPing: boolean): void {
     if (!this.#connected) return;
     const { node, peer, tuning } = this.#options;
     if (this.#answerDueMs === undefined) {
-      if (this.#unconfirmed && mayPing) this.#sendPing(nowMs + tuning.deadMs);
+      if (this.#sentSincePing && mayPing) this.#sendPing(nowMs + tuning.deadMs);
       return;
     }
     this.#answerDueMs += lateMs;
@@ -177,7 +187,7 @@ export class PeerLink {
     this.#connection?.abort(reason);
     // Other connections from before the ping are dead too, and the next attempt would use one of them.
     for (const connection of node.connections(peer.peerId)) {
-      if (connection.timeline.open < this.#askedAtMs) connection.abort(reason);
+      if (connection.timeline.open < this.#pingWallMs) connection.abort(reason);
     }
   }
 
@@ -191,9 +201,9 @@ export class PeerLink {
   }
 
   #sendPing(dueMs: number): void {
-    this.#unconfirmed = false;
+    this.#sentSincePing = false;
     this.#answerDueMs = dueMs;
-    this.#askedAtMs = Date.now();
+    this.#pingWallMs = Date.now();
     this.#sentMs = performance.now();
     this.#enqueue(PING);
   }
@@ -215,33 +225,36 @@ export class PeerLink {
     this.#closed = true;
     this.#attempt?.abort();
     this.#frames?.abort(new Error('this host ended the stream'));
-    this.#wake?.();
+    this.#endSleep?.();
   }
 
   /** Connects and reconnects, with back-off, until the link is closed. */
   async #run(): Promise<void> {
     const { node, hello, peer, tuning } = this.#options;
+    // The host with the higher id lets the other dial first, so that only one connection is made.
     if (hello.hostId > peer.id && node.connections(peer.peerId).length === 0) await this.#sleep(tuning.courtesyMs);
     let attempts = 0;
     while (!this.#closed) {
-      const sessions = this.#sessions;
-      const ended = await this.#session();
+      const sessionsBefore = this.#sessions;
+      const endReason = await this.#runSession();
       if (this.#closed) return;
-      attempts = this.#sessions > sessions ? 1 : attempts + 1;
+      // Restart the back-off if this attempt did connect.
+      attempts = this.#sessions > sessionsBefore ? 1 : attempts + 1;
       const pause = backoffDelay(attempts, this.#options.backoff());
-      this.#report(errorText(ended));
-      const withOtherKey = otherKeys(ended);
-      if (withOtherKey !== 'none') this.#options.onOtherKey();
+      this.#logUnavailable(errorText(endReason));
+      const otherKeyAddresses = otherKeys(endReason);
+      if (otherKeyAddresses !== 'none') this.#options.onOtherKey();
       // Pause for a long time if other keys answered at all addresses. But if this host has changed its key, the peer
-      // may have done so too, so use up the normal back-off first. A long pause after a failed first exchange would
-      // cost both hosts their leases.
-      const isTakenOver = withOtherKey === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
+      // may have done so too, so use up the normal back-off first. Otherwise one failed exchange of new keys would cost
+      // both hosts their leases.
+      const isTakenOver =
+        otherKeyAddresses === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
       await this.#sleep((isTakenOver ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
     }
   }
 
   /** Logs why the peer is unavailable. A repeated reason is logged only at debug level. */
-  #report(problem: string): void {
+  #logUnavailable(problem: string): void {
     const level = problem === this.#lastProblem ? 'debug' : 'info';
     this.#lastProblem = problem;
     const { id, peerId } = this.#options.peer;
@@ -249,7 +262,7 @@ export class PeerLink {
   }
 
   /** Connects, and waits until the stream ends. Resolves with the reason: a text, or the error of the connection. */
-  async #session(): Promise<unknown> {
+  async #runSession(): Promise<unknown> {
     const { node, peer, tuning } = this.#options;
     const attempt = new AbortController();
     this.#attempt = attempt;
@@ -265,13 +278,13 @@ export class PeerLink {
         timer.refresh();
         return await new Promise<string>((resolve) => {
           const frames = new FrameStream(stream, MAX_HELLO_BYTES, {
-            onPayload: (payload) => this.#received(payload, timer),
+            onPayload: (payload) => this.#onFrame(payload, timer),
             onDrain: () => {
               this.#writable = true;
               this.#flush();
             },
             onEnd: (problem) => {
-              this.#disconnected();
+              this.#onStreamEnd();
               resolve(problem === undefined ? 'the peer ended the stream' : problem.message);
             },
           });
@@ -294,12 +307,12 @@ export class PeerLink {
   }
 
   /** Handles a frame from the peer: first its hello or refusal, then pongs. `timer` is the time limit for the hello. */
-  #received(payload: Uint8Array, timer: NodeJS.Timeout): void {
+  #onFrame(payload: Uint8Array, timer: NodeJS.Timeout): void {
     const tookMs = performance.now() - this.#sentMs;
     if (!this.#connected) this.#roundTripsMs = [tookMs];
     else if (this.#answerDueMs !== undefined) this.#roundTripsMs = [...this.#roundTripsMs.slice(-2), tookMs];
     if (this.#connected) {
-      if (!isControl(payload, PONG)) throw new WireError('malformed', 'the peer did not answer with a pong');
+      if (!isControlFrame(payload, PONG)) throw new WireError('malformed', 'the peer did not answer with a pong');
       this.#answerDueMs = undefined;
       return;
     }
@@ -324,7 +337,7 @@ export class PeerLink {
       clearTimeout(timer);
       this.#connected = true;
       this.#writable = true;
-      this.#unconfirmed = false;
+      this.#sentSincePing = false;
       this.#answerDueMs = undefined;
       this.#sessions++;
       this.#lastProblem = '';
@@ -333,7 +346,7 @@ export class PeerLink {
     }
   }
 
-  #disconnected(): void {
+  #onStreamEnd(): void {
     this.#dropped += this.#queue.length;
     this.#queue = [];
     this.#queuedBytes = 0;
@@ -346,15 +359,16 @@ export class PeerLink {
   #enqueue(payload: Uint8Array): void {
     this.#queue.push(payload);
     this.#queuedBytes += payload.length;
-    if (this.#flushing) return;
-    this.#flushing = true;
-    // Send everything in one buffer, since many small writes cost several times as much as a large one. With
-    // setImmediate, the event loop's other work would delay it. Node's queueMicrotask costs more than a promise.
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    // Flush in a microtask, so that the messages of this turn go in one buffer: many small writes cost several times as
+    // much as a large one. With setImmediate, the event loop's other work would delay the flush. Node's queueMicrotask
+    // costs more than a promise.
     void RESOLVED.then(this.#flushQueued);
   }
 
   readonly #flushQueued = (): void => {
-    this.#flushing = false;
+    this.#isFlushScheduled = false;
     this.#flush();
   };
 
@@ -384,11 +398,11 @@ export class PeerLink {
     if (this.#closed) return;
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, ms);
-      this.#wake = () => {
+      this.#endSleep = () => {
         clearTimeout(timer);
         resolve();
       };
     });
-    this.#wake = undefined;
+    this.#endSleep = undefined;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Dials all addresses of a peer with short delays in between, and keeps the first connection that proves to be the
- * peer. libp2p tries them one at a time. Then two addresses that drop packets use up the time for all, which happens on
- * hosts with several networks.
+ * peer. libp2p alone would try them one at a time, so two addresses that drop packets could use up the whole time
+ * limit. That happens on hosts with several networks.
  */
 import type { Connection, Transport } from '@libp2p/interface';
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr';
@@ -15,7 +15,7 @@ const HANDSHAKE_MS = 4_000;
 
 type Dial = Transport['dial'];
 
-/** Creates transports that dial all addresses in `addressesOf` for a known peer. */
+/** Wraps a transport factory, so that a dial to a known peer races all its addresses from `addressesOf`. */
 export function racingDials<Components>(
   make: (components: Components) => Transport,
   addressesOf: (peerId: string) => readonly Multiaddr[],
@@ -41,25 +41,26 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
     const attempts = new Set<AbortController>();
     const failures: Error[] = [];
     let next = 0;
-    let over = false;
+    let isSettled = false;
     let timer: NodeJS.Timeout | undefined;
     const end = (): void => {
-      over = true;
+      isSettled = true;
       clearTimeout(timer);
       for (const attempt of attempts) attempt.abort(new Error('another address was faster'));
     };
-    const start = (): void => {
+    const dialNext = (): void => {
       clearTimeout(timer);
       const address = addresses[next];
-      if (address === undefined || over) return;
+      if (address === undefined || isSettled) return;
       next += 1;
-      timer = setTimeout(start, HEAD_START_MS);
+      timer = setTimeout(dialNext, HEAD_START_MS);
       // A connection keeps listening to its dial signal, so the winner's signal is never aborted.
       const attempt = new AbortController();
       attempts.add(attempt);
       const endAfter = (ms: number) => setTimeout(() => attempt.abort(new Error(`no answer within ${ms} ms`)), ms);
       let limit = endAfter(ADDRESS_MS);
       const onProgress = ({ type }: { readonly type: string }): void => {
+        // This event means that TCP has connected and the handshake begins.
         if (type !== 'upgrader:encrypt-outbound-connection') return;
         clearTimeout(limit);
         limit = endAfter(HANDSHAKE_MS);
@@ -71,7 +72,7 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
         })
         .then(
           (connection) => {
-            if (over) {
+            if (isSettled) {
               connection.abort(new Error('another address was faster'));
               return;
             }
@@ -79,11 +80,11 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
             resolve(connection);
           },
           (error: unknown) => {
-            if (over) return;
+            if (isSettled) return;
             const why = attempt.signal.aborted ? attempt.signal.reason : error;
             failures.push(new AddressError(String(address.decapsulateCode(CODE_P2P)), why));
             if (failures.length < addresses.length && !options.signal.aborted) {
-              start();
+              dialNext();
               return;
             }
             end();
@@ -91,6 +92,6 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
           },
         );
     };
-    start();
+    dialNext();
   });
 }

@@ -22,12 +22,12 @@ export type Standing = z.infer<typeof standingSchema>;
 
 /** Answers each request with the current result of `standing`. */
 export async function serveStanding(node: PeerNode, standing: () => Standing): Promise<void> {
-  const taker = (stream: Parameters<typeof jsonExchange>[0]): void => {
+  const sendAnswer = (stream: Parameters<typeof jsonExchange>[0]): void => {
     const exchange = jsonExchange(stream, MAX_BYTES);
     exchange.send(standing());
     exchange.close().catch((error: unknown) => exchange.abort(error instanceof Error ? error : new Error('closed')));
   };
-  await node.serve(STANDING_PROTOCOL, taker, { maxInboundStreams: 4, maxOutboundStreams: 4 });
+  await node.serve(STANDING_PROTOCOL, sendAnswer, { maxInboundStreams: 4, maxOutboundStreams: 4 });
 }
 
 /** Asks the host at an address. Rejects when there is no answer in time. */

@@ -25,11 +25,11 @@ const MAX_BYTES = 2 * PROBE_BYTES;
 /** Time limit in ms for finding and trying the storage network. */
 const OPEN_MS = 10_000;
 
-const placeSchema = z.object({ ip: z.union([z.ipv4(), z.ipv6()]), port: z.int().min(1).max(65_535) });
-const answerSchema = z.union([z.null(), placeSchema, z.object({ problem: z.string().max(1024) })]);
+const endpointSchema = z.object({ ip: z.union([z.ipv4(), z.ipv6()]), port: z.int().min(1).max(65_535) });
+const answerSchema = z.union([z.null(), endpointSchema, z.object({ problem: z.string().max(1024) })]);
 
 /** An IP address and a TCP port on the storage network. */
-export type StorageEndpoint = z.infer<typeof placeSchema>;
+export type StorageEndpoint = z.infer<typeof endpointSchema>;
 
 /** Options for the streams of copies. */
 export interface StorageStreamsOptions extends MemberStreamsOptions {
@@ -50,21 +50,25 @@ interface Listening {
 /** Opens and accepts the streams of one protocol, and prefers the storage network. */
 export class StorageStreams {
   readonly #options: StorageStreamsOptions;
-  readonly #usual: MemberStreams;
-  /** Number of copies on each connection that this host has opened. libp2p joins dials that overlap. */
-  readonly #users = new Map<Connection, number>();
+  /** The same streams over the cluster network, as the fallback. */
+  readonly #clusterStreams: MemberStreams;
+  /**
+   * Number of copies on each connection that this host has opened. Copies can share one, because libp2p merges dials
+   * that overlap.
+   */
+  readonly #copyCounts = new Map<Connection, number>();
   #listening: Listening | undefined;
   #starting: Promise<Listening> | undefined;
   #stopped = false;
 
   constructor(options: StorageStreamsOptions) {
     this.#options = options;
-    this.#usual = new MemberStreams(options);
+    this.#clusterStreams = new MemberStreams(options);
   }
 
   /** Starts to accept streams from members. */
   async start(): Promise<void> {
-    await this.#usual.start();
+    await this.#clusterStreams.start();
     await this.#serve(this.#options.node, STORAGE_ADDRESS_PROTOCOL, () => this.#ownAnswer());
   }
 
@@ -76,7 +80,7 @@ export class StorageStreams {
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#options.node.unserve(STORAGE_ADDRESS_PROTOCOL);
-    await this.#usual.stop();
+    await this.#clusterStreams.stop();
     await Promise.allSettled([this.#starting]);
     await this.#listening?.node.stop();
   }
@@ -87,10 +91,12 @@ export class StorageStreams {
    */
   async open(hostId: NodeId): Promise<MemberStream> {
     const peer = this.#options.transport.peer(hostId);
-    const tried = peer === undefined ? 'the other host is unknown' : await this.#overStorage(peer).catch(asError);
-    if (typeof tried !== 'string' && !(tried instanceof Error)) return tried;
-    const duplex = await this.#usual.open(hostId);
-    const [level, why] = typeof tried === 'string' ? (['info', tried] as const) : (['warn', errorText(tried)] as const);
+    // The outcome is a stream, a text if the hosts share no storage network, or an error if that network fails.
+    const outcome = peer === undefined ? 'the other host is unknown' : await this.#overStorage(peer).catch(asError);
+    if (typeof outcome !== 'string' && !(outcome instanceof Error)) return outcome;
+    const duplex = await this.#clusterStreams.open(hostId);
+    const [level, why] =
+      typeof outcome === 'string' ? (['info', outcome] as const) : (['warn', errorText(outcome)] as const);
     const message = `this copy uses the cluster network: ${why}`;
     this.#options.log(level, 'transport.storageNotUsed', { peer: hostId, message });
     return duplex;
@@ -109,8 +115,8 @@ export class StorageStreams {
     const timer = setTimeout(() => control.abort(new Error(`no answer within ${openMs} ms`)), openMs);
     const { signal } = control;
     try {
-      const usual = await node.connect(peer.peerId, peer.addresses, signal);
-      const theirs = answerSchema.safeParse(await ask(usual, STORAGE_ADDRESS_PROTOCOL, signal)).data;
+      const clusterConnection = await node.connect(peer.peerId, peer.addresses, signal);
+      const theirs = answerSchema.safeParse(await ask(clusterConnection, STORAGE_ADDRESS_PROTOCOL, signal)).data;
       if (theirs === undefined) throw new Error('the other host names an invalid storage address');
       if (theirs === null) return 'the other host has no network.storage';
       if ('problem' in theirs) throw new Error(`the other host says: ${theirs.problem}`);
@@ -118,6 +124,7 @@ export class StorageStreams {
         throw new Error(`${own.place.ip} cannot reach ${theirs.ip}: use the same IP version on all hosts`);
       }
       const duplex = await this.#dial(own.node, peer, theirs, signal);
+      // The data of a copy flows from the peer to this host.
       log('info', 'transport.storageUsed', { peer: peer.id, from: theirs.ip, to: own.place.ip });
       return duplex;
     } catch (error) {
@@ -132,14 +139,21 @@ export class StorageStreams {
    * Connects to the peer's storage address, checks the MTU and opens a stream. The connection closes with its last
    * stream, because nothing would notice if an idle connection died.
    */
-  async #dial(node: PeerNode, peer: PeerAddress, place: StorageEndpoint, signal: AbortSignal): Promise<MemberStream> {
+  async #dial(
+    node: PeerNode,
+    peer: PeerAddress,
+    endpoint: StorageEndpoint,
+    signal: AbortSignal,
+  ): Promise<MemberStream> {
     const { maxStreams } = this.#options;
     const failure = (what: string) => (error: unknown) => {
-      throw new Error(`${place.ip} port ${place.port} ${what}: ${errorText(signal.aborted ? signal.reason : error)}`);
+      throw new Error(
+        `${endpoint.ip} port ${endpoint.port} ${what}: ${errorText(signal.aborted ? signal.reason : error)}`,
+      );
     };
-    const address = `${multiaddrOf(place)}/p2p/${peer.peerId}`;
+    const address = `${multiaddrOf(endpoint)}/p2p/${peer.peerId}`;
     const connection = await node.connectToAnyone(address, signal).catch(failure('cannot be reached'));
-    this.#users.set(connection, (this.#users.get(connection) ?? 0) + 1);
+    this.#copyCounts.set(connection, (this.#copyCounts.get(connection) ?? 0) + 1);
     try {
       await ask(connection, PROBE_PROTOCOL, signal).catch(
         failure('answers, but not with large packets (check the MTU)'),
@@ -153,12 +167,12 @@ export class StorageStreams {
   }
 
   #release(connection: Connection): void {
-    const left = (this.#users.get(connection) ?? 1) - 1;
+    const left = (this.#copyCounts.get(connection) ?? 1) - 1;
     if (left > 0) {
-      this.#users.set(connection, left);
+      this.#copyCounts.set(connection, left);
       return;
     }
-    this.#users.delete(connection);
+    this.#copyCounts.delete(connection);
     connection.close().catch((error: unknown) => connection.abort(asError(error)));
   }
 
@@ -181,33 +195,33 @@ export class StorageStreams {
    * Returns the node that listens on the current storage address, starting or replacing it as needed. An address may
    * appear late, and DHCP may change it.
    */
-  async #listen(findPlace: () => StorageEndpoint): Promise<Listening> {
+  async #listen(findEndpoint: () => StorageEndpoint): Promise<Listening> {
     if (this.#stopped) throw new Error('n3xd is stopping');
-    const place = findPlace();
-    if (this.#listening?.place.ip === place.ip) return this.#listening;
-    this.#starting ??= this.#moveTo(place).finally(() => {
+    const endpoint = findEndpoint();
+    if (this.#listening?.place.ip === endpoint.ip) return this.#listening;
+    this.#starting ??= this.#restartOn(endpoint).finally(() => {
       this.#starting = undefined;
     });
     return await this.#starting;
   }
 
-  async #moveTo(place: StorageEndpoint): Promise<Listening> {
+  async #restartOn(endpoint: StorageEndpoint): Promise<Listening> {
     const former = this.#listening;
     this.#listening = undefined;
     await former?.node.stop();
     const keys = { address: 'network.storage', port: 'network.storage_port' };
-    const node = await this.#options.node.sibling({ listen: [multiaddrOf(place)], dialFrom: place.ip, keys });
+    const node = await this.#options.node.sibling({ listen: [multiaddrOf(endpoint)], dialFrom: endpoint.ip, keys });
     await new MemberStreams({ ...this.#options, node }).start();
     await this.#serve(node, PROBE_PROTOCOL, async () => ' '.repeat(PROBE_BYTES));
-    this.#options.log('info', 'transport.storageReady', { ...place });
-    this.#listening = { node, place };
+    this.#options.log('info', 'transport.storageReady', { ...endpoint });
+    this.#listening = { node, place: endpoint };
     return this.#listening;
   }
 
   /** Gives members one answer on each stream of `protocol`. */
   async #serve(node: PeerNode, protocol: string, answer: () => Promise<unknown>): Promise<void> {
     const { transport, log, maxStreams, openMs = OPEN_MS } = this.#options;
-    const take = (stream: Stream, connection: Connection): void => {
+    const acceptStream = (stream: Stream, connection: Connection): void => {
       const peerId = connection.remotePeer.toString();
       if (transport.memberOf(peerId) === undefined) {
         stream.abort(new Error('only members may open this protocol'));
@@ -224,7 +238,7 @@ export class StorageStreams {
         .catch((error: unknown) => log('debug', 'transport.storageNotTold', { peerId, problem: errorText(error) }))
         .finally(() => clearTimeout(timer));
     };
-    await node.serve(protocol, take, { maxInboundStreams: maxStreams, maxOutboundStreams: maxStreams });
+    await node.serve(protocol, acceptStream, { maxInboundStreams: maxStreams, maxOutboundStreams: maxStreams });
   }
 }
 
@@ -232,6 +246,7 @@ function multiaddrOf({ ip, port }: StorageEndpoint): string {
   return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
 }
 
+/** Sends an empty request on a new stream of `protocol`, and returns the answer. */
 async function ask(connection: Connection, protocol: string, signal: AbortSignal): Promise<unknown> {
   const exchange = jsonExchange(await connection.newStream([protocol], { signal }), MAX_BYTES);
   const abort = (): void => exchange.abort(asError(signal.reason));

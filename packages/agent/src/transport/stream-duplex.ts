@@ -11,7 +11,8 @@ import { StreamWriter } from './stream-writer.ts';
 export class StreamDuplex extends Duplex {
   readonly #stream: Stream;
   readonly #writer: StreamWriter;
-  #waiting: (() => void) | undefined;
+  /** The callback of a write that waits until the stream has drained. */
+  #pendingWriteDone: (() => void) | undefined;
   #ended = false;
   /** Whether the stream is resuming. It delivers its buffered data then, and must not be paused meanwhile. */
   #resuming = false;
@@ -20,10 +21,10 @@ export class StreamDuplex extends Duplex {
   constructor(stream: Stream) {
     super({ allowHalfOpen: true });
     this.#stream = stream;
-    stream.addEventListener('message', (event) => this.#take(event));
-    this.#writer = new StreamWriter(stream, 'bulk', () => this.#drained());
+    stream.addEventListener('message', (event) => this.#onMessage(event));
+    this.#writer = new StreamWriter(stream, 'bulk', () => this.#finishPendingWrite());
     stream.addEventListener('end', () => this.#end());
-    stream.addEventListener('close', (event) => this.#closed(event));
+    stream.addEventListener('close', (event) => this.#onClose(event));
     // A peer can reset a stream at any time, also before its owner listens. That must not end the daemon.
     this.on('error', () => undefined);
     if (stream.status === 'reset' || stream.status === 'aborted') this.destroy(new Error('the stream was reset'));
@@ -35,7 +36,8 @@ export class StreamDuplex extends Duplex {
     if (this.#stream.readStatus !== 'paused') return;
     this.#isFull = false;
     this.#resuming = true;
-    // The stream always asks the other side for more when resuming ends, so an earlier pause would have no effect.
+    // `resume` always ends by asking the other side for more data, which would undo a pause made meanwhile. So pause
+    // afterwards.
     this.#stream.resume();
     this.#resuming = false;
     if (this.#isFull) this.#pause();
@@ -44,7 +46,7 @@ export class StreamDuplex extends Duplex {
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
     try {
       if (this.#writer.write(chunk)) done();
-      else this.#waiting = done;
+      else this.#pendingWriteDone = done;
     } catch (error) {
       done(asError(error));
     }
@@ -58,28 +60,28 @@ export class StreamDuplex extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    this.#drained();
+    this.#finishPendingWrite();
     if (this.#stream.status === 'open' || this.#stream.status === 'closing') {
       this.#stream.abort(error ?? new Error('the stream was closed'));
     }
     done(error);
   }
 
-  #take(event: StreamMessageEvent): void {
+  #onMessage(event: StreamMessageEvent): void {
     const pieces = event.data instanceof Uint8Array ? [event.data] : event.data;
-    let more = true;
-    for (const piece of pieces) more = this.push(piece);
-    this.#isFull = !more;
-    if (!more && !this.#resuming) this.#pause();
+    let wantsMore = true;
+    for (const piece of pieces) wantsMore = this.push(piece);
+    this.#isFull = !wantsMore;
+    if (!wantsMore && !this.#resuming) this.#pause();
   }
 
   #pause(): void {
     if (this.#stream.readStatus === 'readable') this.#stream.pause();
   }
 
-  #drained(): void {
-    const done = this.#waiting;
-    this.#waiting = undefined;
+  #finishPendingWrite(): void {
+    const done = this.#pendingWriteDone;
+    this.#pendingWriteDone = undefined;
     done?.();
   }
 
@@ -89,13 +91,13 @@ export class StreamDuplex extends Duplex {
     this.push(null);
   }
 
-  #closed(event: StreamCloseEvent): void {
+  #onClose(event: StreamCloseEvent): void {
     if (this.destroyed) return;
     if (event.error !== undefined) {
       this.destroy(event.error);
       return;
     }
-    this.#drained();
+    this.#finishPendingWrite();
     // The next `_read` delivers the remaining data, followed by the end.
     if (this.#stream.readBufferLength === 0) this.#end();
   }

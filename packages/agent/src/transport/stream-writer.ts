@@ -30,8 +30,8 @@ export class StreamWriter {
       }
       onDrain();
     };
-    const later = priority === 'control' ? queueMicrotask : setImmediate;
-    stream.addEventListener('drain', () => later(resume));
+    const schedule = priority === 'control' ? queueMicrotask : setImmediate;
+    stream.addEventListener('drain', () => schedule(resume));
   }
 
   /** Bytes that have not been sent yet. */
@@ -54,6 +54,7 @@ export class StreamWriter {
     await this.#stream.close(options);
   }
 
+  /** Sends queued slices while the stream has room. Returns true if the queue is empty and the stream accepts more. */
   #flush(): boolean {
     while (!this.#stream.writableNeedsDrain) {
       const slice = this.#queue.shift();

@@ -15,14 +15,14 @@ export const formerKeysSchema = z
 export type FormerKeys = z.infer<typeof formerKeysSchema>;
 
 /** The bytes that an old key signs to name its successor. */
-function statement(from: string, to: string): Uint8Array {
+function bytesToSign(from: string, to: string): Uint8Array {
   return Buffer.from(`n3x host key ${from} is replaced by ${to}`);
 }
 
 /** Creates a new identity, and signs it with the key of the given one. */
 export async function createSuccessor({ peerId, privateKey, formerKeys = [] }: Identity): Promise<Identity> {
   const next = await createIdentity();
-  const signature = Buffer.from(await privateKey.sign(statement(peerId, next.peerId))).toString('hex');
+  const signature = Buffer.from(await privateKey.sign(bytesToSign(peerId, next.peerId))).toString('hex');
   return { ...next, formerKeys: [{ peerId, signature }, ...formerKeys].slice(0, FORMER_KEYS_MAX) };
 }
 
@@ -34,7 +34,7 @@ export async function provenFormerKeys(current: string, formerKeys: FormerKeys):
   const proven: string[] = [];
   for (const { peerId, signature } of formerKeys) {
     const key = peerIdToKey(peerId);
-    const signed = statement(peerId, proven.at(-1) ?? current);
+    const signed = bytesToSign(peerId, proven.at(-1) ?? current);
     if (key === undefined || !(await publicKeyFromRaw(key).verify(signed, Buffer.from(signature, 'hex')))) break;
     proven.push(peerId);
   }

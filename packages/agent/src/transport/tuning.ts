@@ -1,4 +1,4 @@
-/** Limits and times of the transport. */
+/** Limits and times of the transport between hosts, with their defaults. */
 
 /** Limits and times of the transport; all times in ms. */
 export interface TransportTuning {
@@ -24,7 +24,7 @@ export interface TransportTuning {
   readonly courtesyMs: number;
   /** Time between two checks whether a connection is alive. */
   readonly checkMs: number;
-  /** Time after which a connection with unconfirmed data counts as dead. */
+  /** Time after which a connection counts as dead if a ping stays unanswered. */
   readonly deadMs: number;
   /** Replaces `deadMs` when the connection is suspected to be dead. Two round trips are added to it. */
   readonly doubtMs: number;

@@ -5,7 +5,7 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { standingOf } from '@n3x/core/machine/warning/backup-maintenance';
+import { taskStatuses } from '@n3x/core/machine/warning/backup-maintenance';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import { slotsAround } from '@n3x/core/model/backup/backup-slots';
@@ -14,10 +14,11 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 /** A schedule with its VMs, and its next time after the wall clock `nowMs`. */
 export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowMs: number): ScheduleView {
   const vms = [...vmsOfProject(state, projectOf(schedule.name))].filter((vm) => selects(schedule, vm));
+  // `agingIndex` is internal to retention.
   const { agingIndex: _, ...shown } = schedule;
   return {
     ...shown,
-    followUps: standingOf(state, schedule, nowMs),
+    followUps: taskStatuses(state, schedule, nowMs),
     nextAtMs: slotsAround(schedule.settings, nowMs).nextMs,
     vms: vms.map(({ name }) => name),
   };
@@ -25,7 +26,7 @@ export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowM
 
 /**
  * Returns a job without its `saved` description of the VM. A waiting job also shows the job that blocks it, by name
- * only if the predicate allows that. By default, jobs of the same project are named.
+ * only if `mayName` allows that. By default, jobs of the same project are named.
  */
 export function jobView(
   state: ClusterState,
@@ -33,7 +34,7 @@ export function jobView(
   mayName = (name: string): boolean => projectOf(name) === projectOf(stored.name),
 ): JobView {
   const { saved: _, ...job } = stored;
-  const other = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
-  if (other === undefined) return job;
-  return { ...job, waitsFor: { type: other.type, ...(mayName(other.name) && { name: other.name }) } };
+  const blocker = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
+  if (blocker === undefined) return job;
+  return { ...job, waitsFor: { type: blocker.type, ...(mayName(blocker.name) && { name: blocker.name }) } };
 }

@@ -10,20 +10,23 @@ import { formatSizeMib } from '@n3x/core/model/quantity';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import { placeAdvice, volumeObstacle } from '@n3x/core/model/volume/data-place-text';
-import { declaredVolumes, keepingOf, placesOf, serves, unusedVolumes } from '@n3x/core/model/volume/vm-data';
+import { declaredVolumes, placesOf, serves, storageOf, unusedVolumes } from '@n3x/core/model/volume/vm-data';
 import type { VmVolume } from '@n3x/core/model/volume/volume';
 
 const TITLES = { image: 'Image', share: 'Share', other: 'Device' } as const;
 
 function volumeText(state: ClusterState, vm: Vm, { name, uid, sizeMib, pool }: VmVolume): string {
-  const replica = newestReplica(state, vm)?.hosts.map((host) => host.name);
-  const copies = replica === undefined ? 'has no replica' : `has a replica on ${replica.join(', ')}`;
+  const replicaHosts = newestReplica(state, vm)?.hosts.map((host) => host.name);
+  const copies = replicaHosts === undefined ? 'has no replica' : `has a replica on ${replicaHosts.join(', ')}`;
   return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); is included in moves, snapshots and backups, and ${copies}`;
 }
 
+/** Says how the data in a place is protected, or why it is not. */
 function protectionText(state: ClusterState, vm: Vm, place: DataPlace): string {
   const volume = declaredVolumes(vm).find((one) => serves(one, place));
-  const keeping = keepingOf(vm, place);
+  // What happens to the place when the VM changes hosts: it moves along (`volume`), stays behind (`host`), exists on
+  // the other hosts too (`shared`), or has no data (`none`).
+  const keeping = storageOf(vm, place);
   if (volume !== undefined) return keeping === 'volume' ? volumeText(state, vm, volume) : 'is being transferred';
   if (keeping === 'none') return `no data: it is ${place.readOnly === true ? 'read-only' : 'deleted at each start'}`;
   if (keeping === 'shared') return 'on shared storage, and in no snapshot or backup';
@@ -39,7 +42,7 @@ export function dataView(state: ClusterState, vm: Vm): Pick<VmView, 'data'> {
   if (dataPlaces === undefined) return {};
   const used = dataPlaces.map((place) => ({
     path: place.path,
-    keeping: keepingOf(vm, place),
+    keeping: storageOf(vm, place),
     title: place.type === 'unknown' ? 'Data' : `${TITLES[place.type]} ${place.path}`,
     message: `${place.mountPoint === undefined ? '' : `at ${place.mountPoint}; `}${protectionText(state, vm, place)}`,
   }));

@@ -22,17 +22,20 @@ function rolloutsOf(state: ClusterState, name: string): { readonly rollout: Roll
 
 /**
  * Returns the flake that the host was last meant to run, as the user named it. Only rollouts with the action `switch`
- * count, unless they are merely planned or were aborted before this host.
+ * (a lasting change of the system) count, unless they are merely planned or were aborted before this host.
  */
 export function lastFlake(state: ClusterState, name: string): string | undefined {
   const last = rolloutsOf(state, name).find(({ rollout, one }) => {
-    const wasDropped = rollout.state === 'aborted' && one.step === 'skipped';
-    return rollout.spec.action === 'switch' && rollout.state !== 'planned' && !wasDropped;
+    const wasAbortedBeforeHost = rollout.state === 'aborted' && one.step === 'skipped';
+    return rollout.spec.action === 'switch' && rollout.state !== 'planned' && !wasAbortedBeforeHost;
   });
   return last?.rollout.spec.flake;
 }
 
-/** Returns the system that a rollout left running on the host. Undefined if the host's step has no final result. */
+/**
+ * Returns the system that a rollout left running on the host. Undefined if the host has not finished, failed or was
+ * skipped. `from` and `to` are the systems before and after the change, and `back` marks a rollback.
+ */
 function systemAfterRollout({ step, back, from, to }: RolloutHost): string | undefined {
   switch (step) {
     case 'unchanged':
@@ -41,25 +44,30 @@ function systemAfterRollout({ step, back, from, to }: RolloutHost): string | und
       return from;
     case 'updated':
     case 'returned':
-      // For a host that was rolled back, `to` holds its previous system.
+      // Normally an `updated` host runs `to`, and a `returned` one runs `from`. In a rollback the result is the
+      // reverse.
       return (step === 'updated') === (back !== true) ? to : from;
     default:
       return undefined;
   }
 }
 
-/** Compares a host with its flake and with its last rollout. */
+/**
+ * Compares a host with its flake and with its last rollout. In `facts`, `running` is the present system, `next` the one
+ * for the next boot, and `wanted` the one that the flake describes.
+ */
 export function driftOf(state: ClusterState, name: string, facts: SystemFacts): HostDrift {
   const { running, next, reboot, flake, wanted, problem } = facts;
-  const all = rolloutsOf(state, name);
-  const last = all.find(({ one }) => systemAfterRollout(one) !== undefined);
-  const left = last === undefined ? undefined : systemAfterRollout(last.one);
+  const rollouts = rolloutsOf(state, name);
+  const last = rollouts.find(({ one }) => systemAfterRollout(one) !== undefined);
+  const installed = last === undefined ? undefined : systemAfterRollout(last.one);
   const items: HostDrift['items'] = [];
   if (wanted !== undefined && wanted !== running) {
     items.push({ kind: 'flake', message: 'the flake describes another system' });
   }
-  const isChanging = all.some(({ one }) => isTaken(one));
-  if (!isChanging && left !== undefined && left !== running) {
+  // While a rollout has the host out of service, its system is expected to differ.
+  const isChanging = rollouts.some(({ one }) => isTaken(one));
+  if (!isChanging && installed !== undefined && installed !== running) {
     items.push({ kind: 'switched', message: `somebody has switched it since rollout ${last?.rollout.name}` });
   }
   if (!isChanging && next !== running) {

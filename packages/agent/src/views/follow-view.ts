@@ -1,6 +1,7 @@
 /**
  * Builds the views that clients get of a follow: its state, what it waits for, and the commit and drift of each host
- * and object.
+ * and object. A follow's `change` is the deployment of a commit that is in progress. Drift is a difference between what
+ * is there and what the commit declares.
  */
 
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
@@ -33,15 +34,17 @@ import { isHostDone } from '@n3x/core/model/rollout/rollout-host';
 type FollowedObject = FollowDetail['objects'][number];
 
 /** Returns what the change in progress waits for. Undefined if there is no change, or it is not waiting. */
-function waitOf(state: ClusterState, follow: Follow, nowMs: number): { on: Awaited; message: string } | undefined {
+function currentWait(state: ClusterState, follow: Follow, nowMs: number): { on: Awaited; message: string } | undefined {
   if (!isChanging(follow)) return undefined;
   const next = nextOf(state, follow, nowMs);
   if (next.type !== 'wait') return undefined;
+  // Look for a host that is ready for its turn, but which the follow still holds back.
   const rollout = next.on === 'hosts' ? rolloutOf(state, follow.change) : undefined;
   const ready = rollout ? hostsOf(state, rollout).filter(({ step }) => step === 'ready') : [];
   const blocker = rollout && ready.map((one) => followBlocker(state, rollout, one)).find(Boolean);
   if (blocker === undefined && next.on !== 'window') return next;
-  // The replicated state records an opening of the window slightly late, so check the clock too.
+  // The change seems to wait for its maintenance window. The replicated state records an opening of the window slightly
+  // late, so check the clock too.
   const { window } = follow.settings;
   return window && isWithin(nextOpening(window, nowMs), nowMs)
     ? undefined
@@ -56,14 +59,16 @@ function statusOf(state: ClusterState, follow: Follow, nowMs: number): Pick<Foll
   const behind = problems.find(({ code }) => code === 'FollowBehind')?.message;
   if (follow.paused) return { state: 'paused', message: failure ?? behind ?? '' };
   if (block !== undefined) return { state: 'blocked', message: block };
+  // Show a change in progress, unless it only catches up on hosts and guests that stayed behind while a failure stands.
   if (isChanging(follow) && !(follow.change.catchesUp && failure !== undefined)) {
-    const message = [failure, waitOf(state, follow, nowMs)?.message].filter(Boolean).join('. Now ');
+    const message = [failure, currentWait(state, follow, nowMs)?.message].filter(Boolean).join('. Now ');
     return { state: goesBack(follow.change) ? 'returning' : hasBegun(follow) ? 'deploying' : 'waiting', message };
   }
   if (failure !== undefined) return { state: 'failed', message: failure };
+  // `head` is the last commit of the branch that the follow has dealt with.
   if (follow.head === undefined) return { state: 'fetching', message: 'the leader fetches and evaluates the branch' };
-  const left = problems.find(({ code }) => code !== 'FollowNotes')?.message;
-  return { state: 'current', message: left ?? driftText(state, follow) };
+  const otherProblem = problems.find(({ code }) => code !== 'FollowNotes')?.message;
+  return { state: 'current', message: otherProblem ?? driftText(state, follow) };
 }
 
 function driftText(state: ClusterState, follow: Follow): string {
@@ -76,9 +81,9 @@ function driftText(state: ClusterState, follow: Follow): string {
 /** Returns the commit that awaits a user's approval, with the reason. Null if there is none. */
 function approvalOf(follow: Follow): FollowView['approval'] {
   const { change } = follow;
-  const open = change && !change.approved && !goesBack(change) ? change.steps.slice(change.applied) : [];
-  if (change && open.some(needsApproval))
-    return { commit: change.commit, reason: open.some(({ deletes }) => deletes) ? 'deletes' : 'startsEmpty' };
+  const remainingSteps = change && !change.approved && !goesBack(change) ? change.steps.slice(change.applied) : [];
+  if (change && remainingSteps.some(needsApproval))
+    return { commit: change.commit, reason: remainingSteps.some(({ deletes }) => deletes) ? 'deletes' : 'startsEmpty' };
   const failure = lastFailure(follow);
   return failure?.result === 'rewritten' ? { commit: failure.commit, reason: 'rewritten' } : null;
 }
@@ -94,7 +99,7 @@ export function followView(state: ClusterState, follow: Follow, nowMs: number): 
     settings,
     key: state.table('key').get(follow.key.id)?.name ?? null,
     ...statusOf(state, follow, nowMs),
-    waitsOn: waitOf(state, follow, nowMs)?.on ?? null,
+    waitsOn: currentWait(state, follow, nowMs)?.on ?? null,
     deployed: deployed ? { commit: deployed.commit, subject: deployed.subject, atMs: deployed.atMs } : null,
     change: change
       ? {
@@ -111,25 +116,27 @@ export function followView(state: ClusterState, follow: Follow, nowMs: number): 
   };
 }
 
+/** Returns a row for each host that the follow concerns, with its commit, its drift and its pending step. */
 function hostViews(state: ClusterState, { hosts, change, behind = [] }: Follow): FollowDetail['hosts'] {
-  const left = new Set(behind.flatMap(({ kind, name }) => (kind === 'host' ? name : [])));
+  const laggingHosts = new Set(behind.flatMap(({ kind, name }) => (kind === 'host' ? name : [])));
   const rollout = change && rolloutOf(state, change);
-  const parts = new Map((rollout ? hostsOf(state, rollout) : []).map((one) => [one.hostId, one]));
-  const known = new Map(hosts.map((one) => [one.hostId, one]));
+  const rolloutHosts = new Map((rollout ? hostsOf(state, rollout) : []).map((one) => [one.hostId, one]));
+  const followedHosts = new Map(hosts.map((one) => [one.hostId, one]));
   return [...state.hosts()].flatMap(({ id, name }) => {
-    const part = parts.get(id);
-    const own = known.get(id);
-    if (part === undefined && own === undefined && !left.has(name)) return [];
-    if (change && (part?.step === 'updated' || (part?.back && !isHostDone(part))))
+    const inRollout = rolloutHosts.get(id);
+    const followed = followedHosts.get(id);
+    if (inRollout === undefined && followed === undefined && !laggingHosts.has(name)) return [];
+    // A host that the change has updated, or is still rolling back (`back`), runs the change's commit.
+    if (change && (inRollout?.step === 'updated' || (inRollout?.back && !isHostDone(inRollout))))
       return {
         name,
         commit: change.commit,
         drift: null,
-        pending: part.back ? { step: part.step, way: part.way ?? null } : null,
+        pending: inRollout.back ? { step: inRollout.step, way: inRollout.way ?? null } : null,
       };
-    const drift = own?.runs === undefined ? null : `it runs another system: ${own.runs}`;
-    const pending = part && !isHostDone(part) ? { step: part.step, way: part.way ?? null } : null;
-    return { name, commit: own?.commit ?? null, drift, pending };
+    const drift = followed?.runs === undefined ? null : `it runs another system: ${followed.runs}`;
+    const pending = inRollout && !isHostDone(inRollout) ? { step: inRollout.step, way: inRollout.way ?? null } : null;
+    return { name, commit: followed?.commit ?? null, drift, pending };
   });
 }
 
@@ -147,32 +154,38 @@ function driftOf(
   return digest === settingsDigest(object) ? null : 'it was changed by hand, or has rolled back';
 }
 
+/**
+ * Returns a row for each object of the follow. Later layers overwrite earlier ones: the members of its collections, the
+ * objects of the deployed commit, and the change in progress.
+ */
 function objectViews(state: ClusterState, { deployed, change, strays, collections }: Follow): FollowedObject[] {
   const views = new Map<string, FollowedObject>();
-  const put = ({ kind, name }: Reference, collection: string, facts: Partial<FollowedObject>): void => {
+  const upsert = ({ kind, name }: Reference, collection: string, facts: Partial<FollowedObject>): void => {
     const before = views.get(referenceText({ kind, name })) ?? { commit: null, drift: null, pending: null };
     views.set(referenceText({ kind, name }), { ...before, kind, name, collection, ...facts });
   };
   // A stray is an object that still has the declaration of a failed or replaced commit.
-  const stray = new Map(strays.map((one) => [referenceText(one), one.commit]));
+  const strayCommits = new Map(strays.map((one) => [referenceText(one), one.commit]));
   for (const collection of collections)
     for (const one of membersOf(state, collection))
-      put(one, collection, { drift: 'the deployed commit does not declare it' });
+      upsert(one, collection, { drift: 'the deployed commit does not declare it' });
   for (const { name, objects } of deployed?.collections ?? []) {
     for (const one of objects) {
-      const drift = driftOf(state, stray.has(referenceText(one)) ? { ...one, digest: undefined } : one, name);
-      put(one, name, { commit: deployed?.commit ?? null, drift });
+      const drift = driftOf(state, strayCommits.has(referenceText(one)) ? { ...one, digest: undefined } : one, name);
+      upsert(one, name, { commit: deployed?.commit ?? null, drift });
     }
   }
-  for (const [key, one] of views) views.set(key, { ...one, commit: stray.get(key) ?? one.commit });
+  for (const [key, one] of views) views.set(key, { ...one, commit: strayCommits.get(key) ?? one.commit });
   if (change === undefined) return [...views.values()];
   const { steps, applied, undo, commit } = change;
   const appliedSteps = goesBack(change) ? undo : steps.slice(0, applied);
   for (const { collection, items } of appliedSteps)
-    for (const one of items) put(one, collection, { commit, drift: null });
+    for (const one of items) upsert(one, collection, { commit, drift: null });
   for (const { collection, items, interrupts, deletes } of goesBack(change) ? [] : steps.slice(applied)) {
     for (const { action, fields, startsEmpty, ...one } of items)
-      put(one, collection, { pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }) } });
+      upsert(one, collection, {
+        pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }) },
+      });
   }
   return [...views.values()];
 }
@@ -182,17 +195,18 @@ export function followDetail(
   state: ClusterState,
   follow: Follow,
   nowMs: number,
-  sees: (object: Reference) => boolean,
+  maySee: (object: Reference) => boolean,
 ): FollowDetail {
+  // A lag says that a host or an object has stayed behind a commit.
   const lags = new Map(lagsOf(state, follow).map((one) => [`${one.kind} ${one.name}`, one]));
   const withLag = <Row extends { name: string }>(kind: string, row: Row): Row => {
     const lag = lags.get(`${kind} ${row.name}`);
     return lag === undefined ? row : { ...row, behind: { sinceMs: lag.sinceMs, message: lagText(follow, lag) } };
   };
   const hosts = hostViews(state, follow).map((one) => withLag('host', one));
-  const objects = objectViews(state, follow).flatMap((one) => (sees(one) ? withLag(one.kind, one) : []));
+  const objects = objectViews(state, follow).flatMap((one) => (maySee(one) ? withLag(one.kind, one) : []));
   const notes = notedCommits(follow).flatMap(({ commit, notes }) =>
-    notes.filter(sees).map((one) => ({ ...one, commit })),
+    notes.filter(maySee).map((one) => ({ ...one, commit })),
   );
   return { ...followView(state, follow, nowMs), hosts, objects, ...(notes.length > 0 && { notes }) };
 }

@@ -22,9 +22,9 @@ function obstacleAt(state: ClusterState, vm: Vm, host: Host): string | undefined
 export function liveTargets(state: ClusterState, vm: Vm): Pick<VmView, 'liveObstacle' | 'notLiveTo'> {
   if (liveObstacle(state, vm) !== undefined) return {};
   const others = [...state.hosts()].filter(({ id }) => id !== vm.assignment?.hostId);
-  const unfit = others.filter((host) => obstacleAt(state, vm, host) !== undefined);
-  const why = unfit[0] && obstacleAt(state, vm, unfit[0]);
+  const unfitHosts = others.filter((host) => obstacleAt(state, vm, host) !== undefined);
+  const why = unfitHosts[0] && obstacleAt(state, vm, unfitHosts[0]);
   if (why === undefined) return {};
-  if (unfit.length === others.length) return { liveObstacle: why };
-  return { notLiveTo: `${someNames(unfit.map(({ name }) => name))}, because ${why}` };
+  if (unfitHosts.length === others.length) return { liveObstacle: why };
+  return { notLiveTo: `${someNames(unfitHosts.map(({ name }) => name))}, because ${why}` };
 }

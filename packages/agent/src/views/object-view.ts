@@ -15,13 +15,14 @@ import { hostView, keyView, lockView, networkView, projectView, tokenView, vmVie
 import { volumeView } from './volume-view.ts';
 import { channelView } from './warning-view.ts';
 
-type Objects = { [One in ClusterObject as One['kind']]: One };
+/** Maps each kind to the type of its objects. */
+type ObjectsByKind = { [One in ClusterObject as One['kind']]: One };
 type View<Stored> = (state: ClusterState, object: Stored, nowMs: number, leaderId: number) => unknown;
 
 /** For a kind that has nothing to hide, and nothing to add. */
 const AS_STORED: View<unknown> = (_state, object) => object;
 
-const VIEWS: { readonly [Kind in keyof Objects]: View<Objects[Kind]> } = {
+const VIEWS: { readonly [Kind in keyof ObjectsByKind]: View<ObjectsByKind[Kind]> } = {
   cluster: AS_STORED,
   host: (state, host, _nowMs, leaderId) => hostView(state, host, leaderId),
   vm: vmView,
@@ -51,7 +52,7 @@ const VIEWS: { readonly [Kind in keyof Objects]: View<Objects[Kind]> } = {
   event: AS_STORED,
 };
 
-function viewOf<Kind extends keyof Objects>(kind: Kind): View<Objects[Kind]> {
+function viewOf<Kind extends keyof ObjectsByKind>(kind: Kind): View<ObjectsByKind[Kind]> {
   return VIEWS[kind];
 }
 

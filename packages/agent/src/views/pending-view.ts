@@ -3,16 +3,19 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { wantedSpec } from '@n3x/core/model/pending/pending';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
-import { lateVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
+import { hotPluggedVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
 import { pendingProblem } from '@n3x/core/notes/pending';
 
 /** Returns the names of the new volumes that cannot be hot-plugged into the running guest. */
 function waitingVolumes(vm: Vm): string[] {
   const { spec, status, power } = vm;
-  const late = lateVolumes(vm, status.bootedRunner);
-  if (late.length === 0 || spec.source.kind !== 'inline' || power !== 'running') return [];
+  // The uids of the volumes that were added after the guest's process had started.
+  const addedSinceBoot = hotPluggedVolumes(vm, status.bootedRunner);
+  if (addedSinceBoot.length === 0 || spec.source.kind !== 'inline' || power !== 'running') return [];
   const { source } = spec;
-  return vmVolumes(vm).flatMap(({ uid, name }) => (late.includes(uid) && plugProblem(source, name) ? name : []));
+  return vmVolumes(vm).flatMap(({ uid, name }) =>
+    addedSinceBoot.includes(uid) && plugProblem(source, name) ? name : [],
+  );
 }
 
 /** Returns the spec changes and volumes that the VM does not have yet. Undefined if there are none. */

@@ -1,4 +1,4 @@
-/** Rollouts in the form for clients. */
+/** Builds the views that clients get of a rollout and its hosts, including what each is waiting for. */
 
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
@@ -13,20 +13,20 @@ import { type Effort, searchesPerPass } from '@n3x/core/scheduler/effort';
 import { relocate } from '@n3x/core/scheduler/relocation';
 
 /** Returns why this host cannot proceed, apart from the rollout's own limits. Empty if nothing blocks it. */
-function whyHostWaits(state: ClusterState, rollout: Rollout, one: RolloutHost): string {
+function whyHostWaits(state: ClusterState, rollout: Rollout, rolloutHost: RolloutHost): string {
   // An updated host is still checked, because it must stay healthy.
-  if (isHostDone(one) && one.step !== 'updated') return '';
-  const host = state.host(one.hostId);
-  if (host === undefined) return `${one.host} is no longer a member of the cluster`;
-  if (!host.reachable) return `${one.host} is unreachable`;
-  if (one.step === 'draining') return whyNotSwitch(state, rollout, one, host, []) ?? '';
-  if (one.step !== 'ready' && one.step !== 'building') return '';
+  if (isHostDone(rolloutHost) && rolloutHost.step !== 'updated') return '';
+  const host = state.host(rolloutHost.hostId);
+  if (host === undefined) return `${rolloutHost.host} is no longer a member of the cluster`;
+  if (!host.reachable) return `${rolloutHost.host} is unreachable`;
+  if (rolloutHost.step === 'draining') return whyNotSwitch(state, rollout, rolloutHost, host, []) ?? '';
+  if (rolloutHost.step !== 'ready' && rolloutHost.step !== 'building') return '';
   if (isQueuedBuilder(state, rollout, host.id)) return `only ${BUILDERS_MAX} hosts build at a time`;
   return whyNeeded(state, host, []) ?? whyOnlyVoter(state, host) ?? '';
 }
 
 /** Returns the hosts in the order in which they are updated: the leader comes last. */
-function inOrder(hosts: readonly RolloutHost[], leaderId: number): RolloutHost[] {
+function leaderLast(hosts: readonly RolloutHost[], leaderId: number): RolloutHost[] {
   return [...hosts.filter(({ hostId }) => hostId !== leaderId), ...hosts.filter(({ hostId }) => hostId === leaderId)];
 }
 
@@ -34,17 +34,18 @@ function inOrder(hosts: readonly RolloutHost[], leaderId: number): RolloutHost[]
  * Estimates from the time of the update whether the host is in its soak time. Only the leader knows that exactly, by
  * its own clock. After a change of leaders, this estimate ends too early.
  */
-function isSoaking(state: ClusterState, { spec }: Rollout, one: RolloutHost, nowMs: number): boolean {
-  if (one.step !== 'updated' || one.back === true) return false;
-  return state.host(one.hostId)?.reachable === false || nowMs < one.sinceMs + spec.soakSeconds * 1000;
+function isSoaking(state: ClusterState, { spec }: Rollout, rolloutHost: RolloutHost, nowMs: number): boolean {
+  // A host that is rolled back (`back`) has no soak time.
+  if (rolloutHost.step !== 'updated' || rolloutHost.back === true) return false;
+  return state.host(rolloutHost.hostId)?.reachable === false || nowMs < rolloutHost.sinceMs + spec.soakSeconds * 1000;
 }
 
 /** Returns why an active rollout does not start on another host. Empty if it can. */
 function whyNoneBegins(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[], nowMs: number): string {
   const soaking = new Set(all.filter((one) => isSoaking(state, rollout, one, nowMs)).map(({ hostId }) => hostId));
   const draining = all.filter(({ step }) => step === 'draining').map((one) => whyHostWaits(state, rollout, one));
-  const held = draining.find((why) => why !== '');
-  if (held !== undefined) return held;
+  const drainBlocker = draining.find((why) => why !== '');
+  if (drainBlocker !== undefined) return drainBlocker;
   // Only the leader knows when the pause between servers ends. Assume that it still lasts, because a server begins
   // immediately after it.
   const pauseMs = serverPauseMs(state, DEFAULT_LOOP_OPTIONS.directHosts);
@@ -83,7 +84,7 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
 const PLAN_PASSES = 8;
 
 /** Whether the caller may know of a VM. */
-type Sees = (vm: string) => boolean;
+type MaySee = (vm: string) => boolean;
 
 /**
  * Predicts which running VMs would migrate live and which would restart if the host rebooted now. Each placement search
@@ -93,30 +94,45 @@ function rebootImpact(
   state: ClusterState,
   { spec }: Rollout,
   { hostId }: RolloutHost,
-  sees: Sees,
+  sees: MaySee,
   effort: Effort,
 ): RolloutHostView['guests'] {
   const guests: NonNullable<RolloutHostView['guests']> = { live: [], restart: [] };
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.power !== 'running' || vm.deleting || !sees(vm.name)) continue;
-    const goal =
+    // Only a rollout that drains hosts migrates VMs. Search for a new host as the drain would.
+    const placement =
       spec.drainSeconds > 0 && liveObstacle(state, vm) === undefined ? relocate(state, vm, 'drain') : undefined;
-    if (goal !== undefined) effort.searches -= 1;
-    const isLive = goal !== undefined && 'host' in goal && liveObstacle(state, vm, goal.host) === undefined;
+    if (placement !== undefined) effort.searches -= 1;
+    const isLive =
+      placement !== undefined && 'host' in placement && liveObstacle(state, vm, placement.host) === undefined;
     guests[isLive ? 'live' : 'restart'].push(vm.name);
   }
   return { live: guests.live.sort(), restart: guests.restart.sort() };
 }
 
-function hostView(state: ClusterState, parent: Rollout, one: RolloutHost, sees: Sees, effort: Effort): RolloutHostView {
+/** Builds the view of one host of a rollout. In a plan, a host that would reboot also shows what happens to its VMs. */
+function hostView(
+  state: ClusterState,
+  parent: Rollout,
+  rolloutHost: RolloutHost,
+  sees: MaySee,
+  effort: Effort,
+): RolloutHostView {
+  // Drop the fields that are the rollout's own bookkeeping.
   const { kind, rollout, modifiedIndex, createdAtMs, token, drained, interrupted, vms, mayStop, yields, ...shown } =
-    one;
-  const reachable = state.host(one.hostId)?.reachable === true;
+    rolloutHost;
+  const reachable = state.host(rolloutHost.hostId)?.reachable === true;
   const guests =
-    parent.state === 'planned' && one.way === 'reboot' && effort.searches > 0
-      ? { guests: rebootImpact(state, parent, one, sees, effort) }
+    parent.state === 'planned' && rolloutHost.way === 'reboot' && effort.searches > 0
+      ? { guests: rebootImpact(state, parent, rolloutHost, sees, effort) }
       : {};
-  return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : whyHostWaits(state, parent, one) };
+  return {
+    ...shown,
+    ...guests,
+    reachable,
+    waitsFor: isFinished(parent) ? '' : whyHostWaits(state, parent, rolloutHost),
+  };
 }
 
 /** A rollout with its hosts, in the order of their turns. */
@@ -125,9 +141,9 @@ export function rolloutDetail(
   rollout: Rollout,
   leaderId: number,
   nowMs: number,
-  sees: Sees,
+  sees: MaySee,
 ): RolloutDetail {
   const effort = { searches: PLAN_PASSES * searchesPerPass(state) };
-  const hosts = inOrder(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one, sees, effort));
+  const hosts = leaderLast(hostsOf(state, rollout), leaderId).map((one) => hostView(state, rollout, one, sees, effort));
   return { ...rolloutView(state, rollout, nowMs), hosts };
 }

@@ -23,6 +23,7 @@ export function secretView(state: ClusterState, secret: Secret, uses: SecretUses
     follow,
     hosts,
     exposedBy,
+    /** `locked`: no server can open the secret. `exposed`: a removed host could read it. */
     state: isLocked(state, secret) ? 'locked' : exposedBy.length > 0 ? 'exposed' : 'ready',
     vms: (uses.get(name) ?? []).map((vm) => vm.name),
     readers: [...state.hosts()].filter((host) => canOpen(host, secret)).map((host) => host.name),
@@ -35,7 +36,7 @@ export function secretView(state: ClusterState, secret: Secret, uses: SecretUses
  * Counts the secrets that a removed host could read. Returns a field for an API response, or no field if there are
  * none.
  */
-export function exposure(state: ClusterState, host: string): { exposedSecrets?: number } {
+export function exposedSecretsField(state: ClusterState, host: string): { exposedSecrets?: number } {
   const { length } = [...state.table('secret').all()].filter(({ exposedBy }) => exposedBy.includes(host));
   return length === 0 ? {} : { exposedSecrets: length };
 }

@@ -10,6 +10,7 @@ import { wantedAddresses } from '@n3x/core/model/network/vm-address';
 import { templateRevision, type VmSet } from '@n3x/core/model/set/vm-set';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 
+/** Returns the view of the VM at one numbered position of a set, as a list that is empty if there is no such VM. */
 function memberView(state: ClusterState, { vm, ordinal, available }: Place): SetView['members'] {
   if (vm === undefined) return [];
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
@@ -21,6 +22,7 @@ function memberView(state: ClusterState, { vm, ordinal, available }: Place): Set
 
 /** A set with its members, their progress, and the reasons for waiting. */
 export function setView(state: ClusterState, set: VmSet): SetView {
+  // `span`, the upper bound of the members' numbers, is internal.
   const { span: _span, ...shown } = set;
   const progress = setProgress(state, set);
   const current = templateRevision(set, set.current) ?? set.revisions[0];
@@ -49,15 +51,16 @@ export function setView(state: ClusterState, set: VmSet): SetView {
 
 /** Lists the DNS names and the ports on the virtual IP at which the set can be reached. */
 function reachedAt(state: ClusterState, name: string, template: VmSpec): string[] {
-  // Skip networks on a bridge, where a router assigns the addresses and names.
-  const named = wantedAddresses(template).filter(({ network }) => {
+  // Skip networks on a bridge, where a router assigns the addresses and names. A set with a host's name gets no DNS
+  // names.
+  const withDnsName = wantedAddresses(template).filter(({ network }) => {
     const link = state.table('network').get(network)?.spec.link;
     return link !== undefined && link.bridge === undefined && state.hostByName(name) === undefined;
   });
   const address = state.cluster?.settings.address ?? '';
   const ports = parseAddress(address)?.family === 'ipv4' ? portClaims(template) : [];
   return [
-    ...new Set(named.map(({ network }) => `${name}.${network}.${NAME_DOMAIN}`)),
+    ...new Set(withDnsName.map(({ network }) => `${name}.${network}.${NAME_DOMAIN}`)),
     ...ports.map((claim) => `${address}:${claimText(claim)}`),
   ];
 }

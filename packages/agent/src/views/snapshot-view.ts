@@ -10,10 +10,11 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { madeAt, type StoredVolume } from '@n3x/core/model/volume/volume';
+import { createdIndexOf, type StoredVolume } from '@n3x/core/model/volume/volume';
 import { copiesFields } from './warning-view.ts';
 
-function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
+/** Lists the hosts that are taking, hold (`completeCopies`), have lost or are copying the snapshot. */
+function hostRows(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
   const row = (id: number, stage: SnapshotView['hosts'][number]['state'], name = `host ${id}`, problem?: string) => {
     const host = state.host(id);
     const reachable = host?.reachable === true;
@@ -26,6 +27,8 @@ function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts']
   };
   if (isPending(snapshot)) return [row(snapshot.hostId, 'taking')];
   return [
+    // A view (`isView`) is a temporary image that serves only one replica or backup. Its end is normal, so it is not
+    // shown as missing.
     ...snapshot.holders.flatMap(({ hostId, host, missing, isView }) =>
       missing && isView ? [] : row(hostId, missing ? 'missing' : 'whole', host),
     ),
@@ -34,16 +37,18 @@ function hostsOf(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts']
 }
 
 function stateOf(snapshot: Snapshot, hosts: SnapshotView['hosts']): SnapshotView['state'] {
+  // `moment` is set once a host has taken the snapshot.
   if (snapshot.moment === undefined) return isPending(snapshot) ? 'pending' : 'failed';
-  const whole = hosts.filter(({ state }) => state === 'whole');
-  if (whole.length === 0) return snapshot.holders.every(({ isView }) => isView) ? 'ended' : 'lost';
-  return whole.some(({ reachable }) => reachable) ? 'ready' : 'unreachable';
+  const completeCopies = hosts.filter(({ state }) => state === 'whole');
+  // A snapshot that only ever had temporary views has ended normally.
+  if (completeCopies.length === 0) return snapshot.holders.every(({ isView }) => isView) ? 'ended' : 'lost';
+  return completeCopies.some(({ reachable }) => reachable) ? 'ready' : 'unreachable';
 }
 
 /** A snapshot with its state and the names of its hosts. */
 export function snapshotView(state: ClusterState, snapshot: Snapshot): SnapshotView {
   const { kind, id, name, purpose, vm, atMs, moment, failure } = snapshot;
-  const hosts = hostsOf(state, snapshot);
+  const hosts = hostRows(state, snapshot);
   return {
     kind,
     id,
@@ -52,6 +57,7 @@ export function snapshotView(state: ClusterState, snapshot: Snapshot): SnapshotV
     state: stateOf(snapshot, hosts),
     vm,
     project: projectOf(vm),
+    /** A `line` identifies a volume across restores and failovers, which change its uid. */
     volumes: snapshot.parts.map(({ uid, line, name, sizeMib }) => ({ uid, line, name, sizeMib })),
     atMs,
     consistency: moment?.consistency ?? null,
@@ -72,10 +78,11 @@ export function snapshotsOfVm(state: ClusterState, vm: Vm): Snapshot[] {
 export function replicasView(state: ClusterState, vm: Vm, nowMs: number): ReplicasView | undefined {
   if (vm.volumes === undefined) return undefined;
   const plan = replicaPlan(state, vm);
-  const all = replicaRounds(state, vm);
-  if (plan === undefined && all.length === 0) return undefined;
+  // The snapshots that were taken for replication.
+  const rounds = replicaRounds(state, vm);
+  if (plan === undefined && rounds.length === 0) return undefined;
   const newest = newestReplica(state, vm);
-  const failure = roundFailure(all);
+  const failure = roundFailure(rounds);
   const wait = automaticFailover(state, vm, nowMs)?.wait;
   return {
     everySeconds: plan?.everySeconds ?? null,
@@ -91,7 +98,7 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
             lossMs: lossMs(vm, newest.snapshot, nowMs),
           },
     ...(wait && { wait }),
-    hosts: replicaHosts(state, vm, all),
+    hosts: replicaHosts(state, vm, rounds),
   };
 }
 
@@ -102,9 +109,11 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
 function successorOf(state: ClusterState, { name, formerVm }: StoredVolume): ReplacedView['successor'] {
   const vm = state.vm(formerVm);
   if (vm?.spec.source.kind !== 'inline' || vm.memberOf !== undefined) return undefined;
-  const asked = vm.spec.source.volumes.find((one) => one.name === name);
+  const inSpec = vm.spec.source.volumes.find((one) => one.name === name);
   const volume = vmVolumes(vm).find((one) => one.name === name);
-  return asked && volume && { uid: volume.uid, host: volume.place?.host ?? null, mountPoint: asked.mountPoint ?? null };
+  return (
+    inSpec && volume && { uid: volume.uid, host: volume.place?.host ?? null, mountPoint: inSpec.mountPoint ?? null }
+  );
 }
 
 /** A volume that a failover or a restore has replaced; undefined for any other. */
@@ -126,17 +135,19 @@ export function replacedView(state: ClusterState, volume: StoredVolume): Replace
   };
 }
 
-/** The replaced volumes that `fits` accepts, the oldest first. */
-export function replacedViews(state: ClusterState, fits: (volume: StoredVolume) => boolean): ReplacedView[] {
-  const kept = [...state.table('volume').all()].filter((volume) => volume.deleting !== true && fits(volume));
-  return kept.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).flatMap((volume) => replacedView(state, volume) ?? []);
+/** The replaced volumes that `matches` accepts, the oldest first. */
+export function replacedViews(state: ClusterState, matches: (volume: StoredVolume) => boolean): ReplacedView[] {
+  const kept = [...state.table('volume').all()].filter((volume) => volume.deleting !== true && matches(volume));
+  return kept
+    .sort((a, b) => createdIndexOf(a.uid) - createdIndexOf(b.uid))
+    .flatMap((volume) => replacedView(state, volume) ?? []);
 }
 
 /**
  * Returns the copies, replicas and replaced volumes of one VM. This scans all volumes that have no VM, so it is too
  * slow for lists.
  */
-export function vmData(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof vmDataFields> {
+export function vmDataSafety(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof vmDataFields> {
   const replicas = replicasView(state, vm, Date.now());
   const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);
   return {
@@ -146,16 +157,16 @@ export function vmData(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof v
   };
 }
 
-/** The replicas and the replaced volumes on one host, of the VMs that `sees` accepts. */
+/** The replicas and the replaced volumes on one host, of the VMs that `maySee` accepts. */
 export function hostData(
   state: ClusterState,
   host: { readonly id: number; readonly name: string },
-  sees: (vm: string) => boolean,
+  maySee: (vm: string) => boolean,
 ): Pick<HostView, 'replicas' | 'replaced'> {
   const replicas = [...state.vms()].flatMap((vm) => {
     const held = replicasView(state, vm, 0)?.hosts.find((one) => one.host === host.name);
-    return held === undefined || !sees(vm.name) ? [] : { vm: vm.name, atMs: held.atMs, problem: held.problem };
+    return held === undefined || !maySee(vm.name) ? [] : { vm: vm.name, atMs: held.atMs, problem: held.problem };
   });
-  const replaced = replacedViews(state, ({ place, formerVm }) => place?.hostId === host.id && sees(formerVm));
+  const replaced = replacedViews(state, ({ place, formerVm }) => place?.hostId === host.id && maySee(formerVm));
   return { ...(replicas.length === 0 ? {} : { replicas }), ...(replaced.length === 0 ? {} : { replaced }) };
 }

@@ -30,7 +30,8 @@ import { dataView } from './data-view.ts';
 import { pendingView } from './pending-view.ts';
 
 /** Adjusts the status of a VM that was changed while it was stopped, so that it shows the size of the next start. */
-function withCountedSize(vm: Vm, status: Vm['status']): Vm['status'] {
+function withNextStartSize(vm: Vm, status: Vm['status']): Vm['status'] {
+  // `isCold`: the VM has no process, and its change is not built yet, so `evaluated` still describes an earlier build.
   if (vm.revision?.isCold === undefined || status.evaluated === undefined) return status;
   return { ...status, evaluated: { ...status.evaluated, ...vmResources(vm) } };
 }
@@ -38,8 +39,9 @@ function withCountedSize(vm: Vm, status: Vm['status']): Vm['status'] {
 /** A VM with its host's name, its ports, and the status to show. */
 export function vmView(state: ClusterState, vm: Vm): VmView {
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
-  const status = withCountedSize(vm, effectiveStatus(vm, host));
-  // Omit `decision`: the options that were considered appear in the explanation of the VM's placement.
+  const status = withNextStartSize(vm, effectiveStatus(vm, host));
+  // Omit the fields that are internal or replaced below. `decision`, with the options that were considered, appears in
+  // the explanation of the VM's placement.
   const {
     revisions: _revisions,
     decision: _decision,
@@ -51,11 +53,11 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
   const pending = pendingView(state, vm);
   const standby = standbyView(state, vm);
   const movingTo = state.host(moveTargetId(vm))?.name;
-  const to = movingTo === undefined ? {} : { movingTo };
+  const movingToField = movingTo === undefined ? {} : { movingTo };
   return {
     ...shown,
-    ...(moving === undefined ? {} : { moving: shownMove(moving) }),
-    ...to,
+    ...(moving === undefined ? {} : { moving: withoutWeighing(moving) }),
+    ...movingToField,
     ...(pending === undefined ? {} : { pending }),
     ...dataView(state, vm),
     ...(standby === undefined ? {} : { standby }),
@@ -107,13 +109,15 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
  * result.
  */
 function lastBackup({ volumes, backups }: Vm): VmBrief['backup'] {
+  // A VM without volumes needs no backup, so it gets no summary.
   if (backups === undefined) return volumes && { atMs: null };
   const atMs = backups.good[0]?.atMs ?? null;
   if (backups.failure !== undefined) return { atMs, problem: 'failed' };
   return backups.schedules.some(({ overdue }) => overdue) ? { atMs, problem: 'late' } : { atMs };
 }
 
-function shownMove(moving: Moving): Moving {
+/** Returns the move without its weighing. */
+function withoutWeighing(moving: Moving): Moving {
   if (!('step' in moving)) return moving;
   const { weighing: _weighing, ...shown } = moving;
   return shown;
@@ -134,7 +138,8 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
   const load = state.load(host.id);
   return {
     ...host,
-    // A released n3xctl does not know the trouble `load`, so report it as `link` with an extra flag.
+    // `trouble` says what ails a host. Released versions of n3xctl do not know the value `load` (n3xd gets too little
+    // processor time), so report it as `link` with an extra flag.
     ...(host.trouble === 'load' && { trouble: 'link', overloaded: true }),
     leader: host.id === leaderId,
     capacity,
@@ -178,8 +183,8 @@ export function poolViews(state: ClusterState, host: Host): HostView['pools'] {
 /** A token without the hash of its secret. `nowMs` is the wall clock, which decides about expiry for display only. */
 export function tokenView(state: ClusterState, token: Token, nowMs: number): TokenView {
   const { secretHash: _, usedBy, ...shown } = token;
-  const unused = nowMs < token.expiresAtMs ? 'open' : 'expired';
-  if (usedBy === undefined) return { ...shown, state: unused };
+  const stateIfUnused = nowMs < token.expiresAtMs ? 'open' : 'expired';
+  if (usedBy === undefined) return { ...shown, state: stateIfUnused };
   const hostName = state.host(usedBy.hostId)?.name;
   return { ...shown, usedBy: { ...usedBy, ...(hostName === undefined ? {} : { hostName }) }, state: 'used' };
 }
@@ -187,8 +192,9 @@ export function tokenView(state: ClusterState, token: Token, nowMs: number): Tok
 /** An API key with its state, and without the hash of its secret. */
 export function keyView(state: ClusterState, key: Key, nowMs: number): KeyView {
   const isDisabled = state.table('user').get(key.user)?.disabled === true;
-  const unused = key.expiresAtMs <= nowMs ? 'expired' : isDisabled ? 'disabled' : 'valid';
-  return keyViewSchema.parse({ ...key, state: key.usedFor === undefined ? unused : 'used' });
+  const stateIfUnused = key.expiresAtMs <= nowMs ? 'expired' : isDisabled ? 'disabled' : 'valid';
+  // `usedFor` marks an invitation that has been used. The schema drops the secret's hash.
+  return keyViewSchema.parse({ ...key, state: key.usedFor === undefined ? stateIfUnused : 'used' });
 }
 
 /** A lock with its free slots. */
@@ -205,15 +211,20 @@ export function networkView(state: ClusterState, network: Network): NetworkView 
   for (const family of families) {
     const plan = state.addresses.plan(network.name, family);
     if (plan === undefined) continue;
-    const barred = plan.skipped.reduce((sum, { first, last }) => sum + (last - first + 1n), 0n);
-    const all = plan.subnet.last - plan.subnet.first + 1n - barred;
-    const left = all - BigInt(uses) - BigInt(Math.ceil(held / families.length));
-    free[family] = left < 0n ? 0 : Number(left > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : left);
+    const skippedCount = plan.skipped.reduce((sum, { first, last }) => sum + (last - first + 1n), 0n);
+    const usable = plan.subnet.last - plan.subnet.first + 1n - skippedCount;
+    // `held` counts the addresses of all IP versions together, so each version gets an equal share.
+    const remaining = usable - BigInt(uses) - BigInt(Math.ceil(held / families.length));
+    free[family] =
+      remaining < 0n ? 0 : Number(remaining > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : remaining);
   }
   return { ...network, uses, held, free };
 }
 
-/** A project with its usage. */
+/**
+ * A project with its usage. `standing` counts only the VMs that have a host, and `detachedMib` the volumes without a
+ * VM.
+ */
 export function projectView(state: ClusterState, project: Project): ProjectView {
   const { used, standing, detachedMib } = countedUse(state, project.name);
   return { ...project, used: { ...used }, standing: { ...standing }, detachedMib };
@@ -227,6 +238,7 @@ export function clusterStatus(
   stale: boolean,
 ): ClusterStatus {
   const hosts = [...state.hosts()];
+  // A host that is `leaving` still has its vote.
   const voters = hosts.filter((host) => host.membership === 'voter' || host.membership === 'leaving');
   const leader = local.leaderId === 0 ? undefined : state.host(local.leaderId);
   const vmsByPhase: Partial<Record<VmPhase, number>> = {};

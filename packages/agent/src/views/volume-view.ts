@@ -2,7 +2,7 @@
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { originProblem } from '@n3x/core/machine/snapshot/find';
-import { keptSnapshots, scheduleProblem } from '@n3x/core/machine/snapshot/standing';
+import { scheduleProblem, userAndScheduledSnapshots } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { sourceOf } from '@n3x/core/machine/volume/source';
 import type { Mirror, VolumeMirror } from '@n3x/core/model/mirror/mirror';
@@ -12,6 +12,10 @@ import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import { replacedView, replicasView } from './snapshot-view.ts';
 
+/**
+ * The fields about comparing the two images of a mirror: the last comparison, the progress of a running one, and a
+ * difference that was found.
+ */
 function comparisonView(mirror: Mirror | undefined) {
   const { comparedAtMs, comparison, difference } = mirror ?? {};
   return {
@@ -47,12 +51,12 @@ function mirrorView(state: ClusterState, link: VolumeMirror | undefined): Pick<V
 }
 
 /** A volume, and its VM if it has one. */
-export interface Owned {
+export interface VolumeWithVm {
   readonly volume: VmVolume | StoredVolume;
   readonly vm: Vm | undefined;
 }
 
-function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'] {
+function stateOf(state: ClusterState, { volume, vm }: VolumeWithVm): VolumeView['state'] {
   if ('deleting' in volume && volume.deleting === true) return 'deleting';
   if (!volume.created) return 'planned';
   if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return 'lost';
@@ -61,7 +65,12 @@ function stateOf(state: ClusterState, { volume, vm }: Owned): VolumeView['state'
   return vm === undefined ? 'kept' : 'attached';
 }
 
-function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView, 'move' | 'poolMove' | 'moveFailure'> {
+/** The fields about a move to another host or pool, and about the last failure of one. */
+function moveView(
+  state: ClusterState,
+  volume: VolumeWithVm['volume'],
+): Pick<VolumeView, 'move' | 'poolMove' | 'moveFailure'> {
+  // Only a volume without a VM is an object with a `kind`, and moves on its own.
   const { moving, moveFailure } = 'kind' in volume ? volume : {};
   const to = state.host(moving?.targetId)?.name;
   const { copiedBytes = 0, problem = null } = moving ?? {};
@@ -74,7 +83,13 @@ function moveView(state: ClusterState, volume: Owned['volume']): Pick<VolumeView
   };
 }
 
-function restoringView(state: ClusterState, { origin, place, problem }: Owned['volume']): VolumeView['restoring'] {
+/**
+ * Describes a restore into the volume. `origin` is the source of the data, and is absent if no restore is under way.
+ */
+function restoringView(
+  state: ClusterState,
+  { origin, place, problem }: VolumeWithVm['volume'],
+): VolumeView['restoring'] {
   if (origin?.type !== 'snapshot') return origin && { snapshot: null, problem: problem ?? null };
   const target = state
     .table('snapshot')
@@ -87,10 +102,10 @@ function restoringView(state: ClusterState, { origin, place, problem }: Owned['v
 }
 
 /** The fields about snapshots and replicas that have a value. */
-function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<VolumeView> {
+function protectionView(state: ClusterState, { volume, vm }: VolumeWithVm): Partial<VolumeView> {
   const { line, protection } = volume;
   const { snapshotSeconds: everySeconds, retention = DEFAULT_RETENTION } = protection ?? {};
-  const kept = keptSnapshots(state, volume);
+  const kept = userAndScheduledSnapshots(state, volume);
   const problem = scheduleProblem(state, { volume, vm }) ?? null;
   const fields: Partial<VolumeView> = {
     line,
@@ -108,7 +123,7 @@ function protectionView(state: ClusterState, { volume, vm }: Owned): Partial<Vol
 }
 
 /** A volume with its state, its host and its protection. */
-export function volumeView(state: ClusterState, owned: Owned): VolumeView {
+export function volumeView(state: ClusterState, owned: VolumeWithVm): VolumeView {
   const { volume, vm } = owned;
   const { uid, name, pool, sizeMib, fsType, writer, place } = volume;
   return {

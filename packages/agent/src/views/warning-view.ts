@@ -17,6 +17,7 @@ export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<V
   for (const kind of COPY_KINDS) {
     const copy = all[kind];
     if (copy === undefined) continue;
+    // `asked` compares the copy with its schedule, and is absent if no regular copies are configured.
     const { atMs, isCurrent, asked, problem = null } = copy;
     const state = problem === null ? (asked === undefined ? 'unplanned' : 'ok') : asked?.isLate ? 'late' : 'failing';
     copies[kind] = { state, atMs, isCurrent, problem };
@@ -25,9 +26,9 @@ export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<V
   return { ...(Object.keys(copies).length > 0 && { copies }), ...(mirrorProblem && { mirrorProblem }) };
 }
 
-/** The present warnings that `fits` accepts, with only the first few of each code. */
-export function warningViews(state: ClusterState, fits: (warning: Warning) => boolean): Warning[] {
-  return foldWarnings(state, warningsOf(state, Date.now()).filter(fits));
+/** The present warnings that `matches` accepts, with only the first few of each code. */
+export function warningViews(state: ClusterState, matches: (warning: Warning) => boolean): Warning[] {
+  return foldWarnings(state, warningsOf(state, Date.now()).filter(matches));
 }
 
 /** A channel with the numbers of its open and queued notices, instead of the notices themselves. */

@@ -8,16 +8,16 @@ import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
 import { DEFAULT_PROJECT, nameInProject } from '../sdk/requests/project-name.ts';
 import type { Terminal } from '../terminal/terminal.ts';
-import { type Expected, expectedAt, type Named } from './expected.ts';
+import { type Expected, expectedAt, type NameKind } from './expected.ts';
 
 /** Time limit for looking up the names of objects. It is short because the user is waiting at the prompt. */
 const LOOKUP_TIMEOUT = '2s';
 
 /** Names that can be written without the selected project. */
-const IN_PROJECTS: readonly Named[] = ['vm', 'set', 'guest-path', 'backup', 'schedule', 'job'];
+const PROJECT_SCOPED_KINDS: readonly NameKind[] = ['vm', 'set', 'guest-path', 'backup', 'schedule', 'job'];
 
 /** Names of existing objects, from any host that answers, also without a quorum. */
-async function namesOf(context: Context, kind: Named): Promise<string[]> {
+async function namesOf(context: Context, kind: NameKind): Promise<string[]> {
   if (kind === 'context') return readContexts(context.terminal.env).contexts.map(({ name }) => name);
   const { client } = context;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
@@ -120,14 +120,14 @@ function spellings(project: string, name: string): string[] {
  * Looks up the names of `kind` in the cluster and project that the command line selects. Returns nothing if the lookup
  * fails.
  */
-async function lookup(terminal: Terminal, { globals }: Expected, kind: Named): Promise<string[]> {
+async function lookup(terminal: Terminal, { globals }: Expected, kind: NameKind): Promise<string[]> {
   const { '--socket': socket, '--context': named, '--project': project } = globals;
   const options = { output: 'table', color: false, quiet: true, stale: true, timeout: LOOKUP_TIMEOUT } as const;
   try {
     const given = { ...(socket && { socket }), ...(named && { context: named }), ...(project && { project }) };
     const context = new Context(terminal, { ...options, ...given, unattended: true });
     const names = await namesOf(context, kind).finally(() => context.close());
-    return IN_PROJECTS.includes(kind) ? names.flatMap((name) => spellings(context.project, name)) : names;
+    return PROJECT_SCOPED_KINDS.includes(kind) ? names.flatMap((name) => spellings(context.project, name)) : names;
   } catch (error) {
     if (error instanceof ConnectionError || error instanceof N3xError || error instanceof UsageError) return [];
     throw error;
@@ -139,6 +139,7 @@ export async function complete(program: Command, terminal: Terminal, words: read
   const expected = expectedAt(program, words);
   const { source, prefix, candidates } = expected;
   if (source === 'file' || source === 'directory') {
+    // The lines `:file` and `:directory` tell the shell's script to complete paths itself.
     terminal.stdout.write(`:${source}\n`);
     return;
   }

@@ -7,8 +7,15 @@ import { SETTINGS } from '../sdk/requests/protection.ts';
 import { PAGES } from '../ui/pages.ts';
 import { commandNamed } from '../verbs/spellings.ts';
 
-/** Objects whose names can be looked up. */
-export type Named =
+/**
+ * The kinds of names that can be looked up in the cluster or the contexts. The less obvious ones:
+ * - `hardware`: devices other than folders
+ * - `share`: folder devices, as `NAME:/NAME`
+ * - `own-secret`: secrets, without their project
+ * - `guest-path`: VMs, as `NAME:`
+ * - `target`, `schedule` and `job`: those of backups
+ */
+export type NameKind =
   | 'vm'
   | 'set'
   | 'host'
@@ -51,7 +58,7 @@ export interface Candidate {
 export interface Expected {
   readonly candidates: readonly Candidate[];
   /** The kind of object names, or of paths, to offer as well. */
-  readonly source?: Named | 'file' | 'directory';
+  readonly source?: NameKind | 'file' | 'directory';
   /** The prefix of every completion, such as `--flag=` in `--flag=value`. */
   readonly prefix: string;
   /** Values of global flags on the command line, by their long name. Names are looked up with the same ones. */
@@ -100,7 +107,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
 };
 
 /** Flags that get no name completion, because their value does not name an existing object. */
-const OWN_NAMES: ReadonlySet<string> = new Set(['--volume', '--mount']);
+const FLAGS_WITHOUT_LOOKUP: ReadonlySet<string> = new Set(['--volume', '--mount']);
 
 function findOption(command: Command, name: string): Option | undefined {
   for (let at: Command | null = command; at !== null; at = at.parent) {
@@ -110,7 +117,7 @@ function findOption(command: Command, name: string): Option | undefined {
   return undefined;
 }
 
-function plain(words: readonly string[] | undefined): Candidate[] {
+function toCandidates(words: readonly string[] | undefined): Candidate[] {
   return (words ?? []).map((word) => ({ word, description: '' }));
 }
 
@@ -131,10 +138,10 @@ function valuesOf(option: Option): Pick<Expected, 'candidates' | 'source'> {
   // The verbs of `device` take folders too, but this flag does not.
   if (option.long === '--device') return { candidates: [], source: 'hardware' };
   const source =
-    option.long !== undefined && OWN_NAMES.has(option.long)
+    option.long !== undefined && FLAGS_WITHOUT_LOOKUP.has(option.long)
       ? undefined
       : SOURCES[/<([\w-]+)(?:\.\.\.)?>/.exec(option.flags)?.[1] ?? ''];
-  return { candidates: plain(option.argChoices), ...(source === undefined ? {} : { source }) };
+  return { candidates: toCandidates(option.argChoices), ...(source === undefined ? {} : { source }) };
 }
 
 function flagsOf(command: Command): Candidate[] {
@@ -165,12 +172,12 @@ function parseWords(program: Command, words: readonly string[]): ParseState {
   let position = 0;
   let pending: Option | undefined;
   let isLiteral = false;
-  const take = (option: Option | undefined, value: string): void => {
+  const recordGlobal = (option: Option | undefined, value: string): void => {
     if (option?.long !== undefined && program.options.includes(option)) globals[option.long] = value;
   };
   for (const word of words) {
     if (pending !== undefined) {
-      take(pending, word);
+      recordGlobal(pending, word);
       pending = undefined;
     } else if (isLiteral || !/^-./.test(word)) {
       const next = position === 0 && !isLiteral ? commandNamed(command, word) : undefined;
@@ -181,7 +188,7 @@ function parseWords(program: Command, words: readonly string[]): ParseState {
     } else {
       const [name = '', value] = word.split(/=(.*)/s);
       const option = findOption(command, name);
-      if (value !== undefined) take(option, value);
+      if (value !== undefined) recordGlobal(option, value);
       else if (option?.required === true) pending = option;
     }
   }
@@ -219,7 +226,7 @@ export function expectedAt(program: Command, words: readonly string[]): Expected
   const argument = declared[position] ?? (last?.variadic === true ? last : undefined);
   const source = command.name() === 'copy' ? 'guest-path' : SOURCES[argument?.name() ?? ''];
   return {
-    candidates: [...verbs, ...plain(wordsFor(command, argument))],
+    candidates: [...verbs, ...toCandidates(wordsFor(command, argument))],
     ...(source === undefined ? {} : { source }),
     prefix: '',
     globals,

@@ -10,7 +10,8 @@ import type { Remote } from './schema.ts';
 
 /**
  * Lists the context's URLs without duplicates, in order of preference: the URL that the user configured, the last one
- * that worked, each host's first URL, and then the rest.
+ * that worked, each host's first URL, and then the rest. Each comes with its pins: the hashes of the TLS public keys
+ * that are accepted there.
  */
 export function addressesOf({ url: own, pins, endpoints, lastUrl }: Remote): Address[] {
   const announced = endpoints

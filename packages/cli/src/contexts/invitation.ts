@@ -3,7 +3,7 @@
  * - the secret (32)
  * - the start of the cluster's id (4)
  * - the user
- * - for each host: its pin, the number of its URLs (1), and the URLs
+ * - for each host: its pin (the hash of its TLS public key), the number of its URLs (1), and the URLs
  * - a CRC-32 of all that (4)
  *
  * The user, each pin and each URL begin with their length (1). A URL of length 0 is followed by an IPv4 address and a
@@ -35,14 +35,19 @@ export interface Invitation {
   readonly endpoints: readonly KnownHost[];
 }
 
-function field(bytes: Buffer): number[] {
+function lengthPrefixed(bytes: Buffer): number[] {
   return [bytes.length, ...bytes];
 }
 
+/**
+ * Encodes a URL. An IPv4 address with a port takes the short form. Any other URL is stored as text, without its scheme.
+ */
 function urlBytes(url: string): number[] {
   const numbers = /^https:\/\/(\d+)\.(\d+)\.(\d+)\.(\d+):(\d+)$/.exec(url)?.slice(1).map(Number);
   const port = numbers?.pop() ?? 0;
-  return numbers === undefined ? field(Buffer.from(url.slice(SCHEME.length))) : [0, ...numbers, port >> 8, port & 0xff];
+  return numbers === undefined
+    ? lengthPrefixed(Buffer.from(url.slice(SCHEME.length)))
+    : [0, ...numbers, port >> 8, port & 0xff];
 }
 
 /** The text of an invitation. */
@@ -51,10 +56,10 @@ export function encodeInvitation({ secret, cluster, user, endpoints }: Invitatio
     const kept = urls
       .filter((url) => isHttpsUrl(url) && Buffer.byteLength(url) <= FIELD_BYTES_MAX)
       .slice(0, URLS_MAX[index]);
-    return [...field(Buffer.from(pin, 'base64')), kept.length, ...kept.flatMap(urlBytes)];
+    return [...lengthPrefixed(Buffer.from(pin, 'base64')), kept.length, ...kept.flatMap(urlBytes)];
   });
   const start = Buffer.from(secret + cluster.slice(0, 2 * CLUSTER_BYTES), 'hex');
-  const body = Buffer.from([...start, ...field(Buffer.from(user)), ...hosts]);
+  const body = Buffer.from([...start, ...lengthPrefixed(Buffer.from(user)), ...hosts]);
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
   checksum.writeUInt32BE(crc32(body));
   return PREFIX + Buffer.concat([body, checksum]).toString('base64url');

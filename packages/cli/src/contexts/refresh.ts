@@ -25,21 +25,21 @@ export function pinsOf(hosts: readonly KnownHost[]): string[] {
 
 /** Returns the context updated with the cluster's current hosts and pins. */
 export function refreshed(saved: SavedContext, cluster: Whoami['cluster'], lastUrl: string | undefined): SavedContext {
-  const named = { ...saved, cluster: { id: cluster.id, name: cluster.name }, lastUrl, refreshedAtMs: Date.now() };
+  const updated = { ...saved, cluster: { id: cluster.id, name: cluster.name }, lastUrl, refreshedAtMs: Date.now() };
   const endpoints = cluster.endpoints.map(({ host, urls, pins }) => ({ host, urls: urls.filter(isHttpsUrl), pins }));
-  if (isSshUrl(saved.url ?? '') || endpoints.length === 0) return named;
+  if (isSshUrl(saved.url ?? '') || endpoints.length === 0) return updated;
   // If the user's URL has the pin of a host, it leads to the hosts, so it gets all their current pins. Any other pin
   // belongs to a proxy, and is kept.
-  const ofHosts = new Set(pinsOf([...saved.endpoints, ...endpoints]));
-  const foreign = saved.pins.filter((pin) => !ofHosts.has(pin));
-  const pins = foreign.length === saved.pins.length ? foreign : [...foreign, ...pinsOf(endpoints)];
-  return { ...named, endpoints, pins };
+  const hostPins = new Set(pinsOf([...saved.endpoints, ...endpoints]));
+  const proxyPins = saved.pins.filter((pin) => !hostPins.has(pin));
+  const pins = proxyPins.length === saved.pins.length ? proxyPins : [...proxyPins, ...pinsOf(endpoints)];
+  return { ...updated, endpoints, pins };
 }
 
 /** The context without the addresses and pins of one host. */
 export function withoutHost(saved: SavedContext, name: string): SavedContext {
-  const gone = pinsOf(saved.endpoints.filter(({ host }) => host === name));
-  const pins = saved.pins.filter((pin) => !gone.includes(pin));
+  const removedPins = pinsOf(saved.endpoints.filter(({ host }) => host === name));
+  const pins = saved.pins.filter((pin) => !removedPins.includes(pin));
   // Drop the user's URL with its last pin. Otherwise it would be checked against the system's CAs.
   const url = pins.length === 0 && saved.pins.length > 0 ? undefined : saved.url;
   return { ...saved, url, pins, endpoints: saved.endpoints.filter(({ host }) => host !== name) };
@@ -67,10 +67,10 @@ export async function refreshContext(
     const { cluster } = await client.call('whoami', { deadline: new Deadline(TIMEOUT_MS) });
     await changeContexts(env, (file) => {
       // Another n3xctl may have replaced or removed it since.
-      const now = file.contexts.find(
+      const stored = file.contexts.find(
         ({ name, key, url }) => name === saved.name && key === saved.key && url === saved.url,
       );
-      return now === undefined ? file : withContext(file, refreshed(now, cluster, client.answeredBy));
+      return stored === undefined ? file : withContext(file, refreshed(stored, cluster, client.answeredBy));
     });
   } catch (error) {
     // Ignore the failure: the command already has its result, and the file may be read-only on purpose. The next

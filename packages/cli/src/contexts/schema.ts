@@ -11,6 +11,7 @@ import { isHttpsUrl, isPin, isSshUrl } from '../sdk/requests/remote.ts';
 export interface KnownHost {
   readonly host: string;
   readonly urls: readonly string[];
+  /** The hashes of the TLS public keys by which n3xctl authenticates the host. */
   readonly pins: readonly string[];
 }
 
@@ -25,6 +26,7 @@ export interface Remote {
   readonly endpoints: readonly KnownHost[];
   /** The URL that answered last. */
   readonly lastUrl?: string | undefined;
+  /** The API key. */
   readonly key?: string | undefined;
 }
 
@@ -37,6 +39,7 @@ export interface SavedContext extends Remote {
   readonly project?: string | undefined;
   /** The id of the invitation that led to `key`. */
   readonly invitation?: string | undefined;
+  /** When the hosts and pins were last fetched from the cluster. */
   readonly refreshedAtMs: number;
 }
 

@@ -36,24 +36,25 @@ export async function changeContexts(
   env: Terminal['env'],
   change: (file: ContextFile) => ContextFile,
 ): Promise<ContextFile> {
-  const named = contextsPath(env);
-  if (named === undefined) throw new UsageError('there is no directory for contexts: set HOME or XDG_CONFIG_HOME');
-  const refuse = (why: string) => new N3xError(ERROR_CODES.storage, `cannot write ${named}: ${why}`);
+  const configuredPath = contextsPath(env);
+  if (configuredPath === undefined)
+    throw new UsageError('there is no directory for contexts: set HOME or XDG_CONFIG_HOME');
+  const refuse = (why: string) => new N3xError(ERROR_CODES.storage, `cannot write ${configuredPath}: ${why}`);
   try {
-    mkdirSync(dirname(named), { recursive: true, mode: 0o700 });
+    mkdirSync(dirname(configuredPath), { recursive: true, mode: 0o700 });
     // Write to the target of a symbolic link, so that the rename does not replace the link.
-    const path = existsSync(named) ? realpathSync(named) : named;
+    const path = existsSync(configuredPath) ? realpathSync(configuredPath) : configuredPath;
     const lock = `${path}.lock`;
-    const next = `${path}.${randomUUID()}`;
+    const temporaryPath = `${path}.${randomUUID()}`;
     await takeLock(lock);
     try {
       const file = change(readContexts(env));
       checkFile(file, refuse);
-      writeFileSync(next, `${JSON.stringify(file, null, 2)}\n`, { flag: 'wx', mode: 0o600, flush: true });
-      renameSync(next, path);
+      writeFileSync(temporaryPath, `${JSON.stringify(file, null, 2)}\n`, { flag: 'wx', mode: 0o600, flush: true });
+      renameSync(temporaryPath, path);
       return file;
     } finally {
-      for (const one of [next, lock]) rmSync(one, { force: true });
+      for (const one of [temporaryPath, lock]) rmSync(one, { force: true });
     }
   } catch (error) {
     if (error instanceof N3xError || codeOf(error) === undefined) throw error;

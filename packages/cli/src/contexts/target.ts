@@ -24,23 +24,28 @@ export type Target =
   /** No cluster was found. The error is thrown only by commands that need n3xd. */
   | { readonly type: 'none'; readonly error: ConnectionError };
 
-type Surroundings = Pick<Terminal, 'env' | 'cwd'>;
+type ProcessInfo = Pick<Terminal, 'env' | 'cwd'>;
 
 /** The places where n3xctl looks for local sockets. */
 export const LOCAL_PLACES = { ownDirectory: import.meta.dirname, systemSocket: SYSTEM_SOCKET };
 /** Variables that name a cluster. */
 export const TARGET_VARIABLES = ['N3X_SOCKET', 'N3X_URL', 'N3X_CONTEXT'] as const;
 
-function keyOf({ env }: Surroundings): string | undefined {
+/** Returns the API key in `N3X_TOKEN`, if it is set. */
+function keyOf({ env }: ProcessInfo): string | undefined {
   return env.N3X_TOKEN ? parseKeyText('N3X_TOKEN', env.N3X_TOKEN) : undefined;
 }
 
 /** The path in `N3X_CA_FILE`. */
-export function caFileOf({ env, cwd }: Surroundings): string | undefined {
+export function caFileOf({ env, cwd }: ProcessInfo): string | undefined {
   return env.N3X_CA_FILE ? resolve(cwd, env.N3X_CA_FILE) : undefined;
 }
 
-function targetFromEnv(surroundings: Surroundings, urls: string): Target {
+/**
+ * Builds the target from the comma-separated URLs of `N3X_URL`. `N3X_PIN` has the pins: the hashes of the hosts' TLS
+ * public keys.
+ */
+function targetFromEnv(surroundings: ProcessInfo, urls: string): Target {
   const { N3X_PIN: pin } = surroundings.env;
   const [url = '', ...others] = urls.split(',').map((one) => parseUrl('N3X_URL', one));
   if (others.length > 0 && [url, ...others].some(isSshUrl)) throw new UsageError('N3X_URL: ssh:// must stand alone');
@@ -55,7 +60,7 @@ function targetFromEnv(surroundings: Surroundings, urls: string): Target {
   return { type: 'remote', remote: { url, pins, caFile, key, endpoints } };
 }
 
-function targetFromContext(surroundings: Surroundings, saved: SavedContext): Target {
+function targetFromContext(surroundings: ProcessInfo, saved: SavedContext): Target {
   // With N3X_URL set, the other variables belong to that URL. Ignore them, so that its key is not sent to a different
   // cluster.
   if (surroundings.env.N3X_URL) return { type: 'remote', remote: saved, saved };
@@ -64,11 +69,12 @@ function targetFromContext(surroundings: Surroundings, saved: SavedContext): Tar
   return { type: 'remote', remote, saved };
 }
 
-function currentName({ env }: Surroundings): string | undefined {
+/** Returns the name of the current context. Undefined if there is none, or if the file cannot be read. */
+function currentName({ env }: ProcessInfo): string | undefined {
   try {
     return readContexts(env).current;
   } catch (error) {
-    // The socket is needed for repairs, so it works with a damaged file too.
+    // Commands through the local socket are needed for repairs, so they must work with a damaged file too.
     if (error instanceof UsageError) return undefined;
     throw error;
   }
@@ -79,19 +85,20 @@ function currentName({ env }: Surroundings): string | undefined {
  * context.
  */
 export function chooseTarget(
-  surroundings: Surroundings,
+  surroundings: ProcessInfo,
   { socket, context }: { readonly socket?: string; readonly context?: string },
   places = LOCAL_PLACES,
 ): Target {
   const { env, cwd } = surroundings;
-  const named = (name: string) => targetFromContext(surroundings, findContext(readContexts(env), name));
+  const contextTarget = (name: string) => targetFromContext(surroundings, findContext(readContexts(env), name));
   if (socket !== undefined && context !== undefined) throw new UsageError('use either --socket or --context');
-  if (context !== undefined) return named(context);
+  if (context !== undefined) return contextTarget(context);
   if (socket === undefined) {
-    const set = TARGET_VARIABLES.filter((name) => env[name]);
-    if (set.length > 1) throw new UsageError(`${set.join(' and ')} each name a cluster: set only one`);
+    const setVariables = TARGET_VARIABLES.filter((name) => env[name]);
+    if (setVariables.length > 1)
+      throw new UsageError(`${setVariables.join(' and ')} each name a cluster: set only one`);
     if (env.N3X_URL) return targetFromEnv(surroundings, env.N3X_URL);
-    if (env.N3X_CONTEXT) return named(env.N3X_CONTEXT);
+    if (env.N3X_CONTEXT) return contextTarget(env.N3X_CONTEXT);
   }
   try {
     const sockets = discoverSockets({ socket, environment: env.N3X_SOCKET, cwd, ...places });
@@ -100,7 +107,7 @@ export function chooseTarget(
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
     const { current, contexts } = readContexts(env);
-    if (current !== undefined) return named(current);
+    if (current !== undefined) return contextTarget(current);
     const hint =
       contexts.length > 0
         ? `choose a context: n3xctl context use ${contexts.map(({ name }) => name).join('|')}`

@@ -16,18 +16,18 @@ export async function agree(context: Context, warning: string, name: string, yes
     throw new UsageError(`nothing was changed: ${warning}`, 'to confirm without a terminal, add --yes');
   }
   stderr.write(`${warning}\n`);
-  const asking = createInterface({ input: stdin, output: stderr });
+  const readline = createInterface({ input: stdin, output: stderr });
   // Ctrl-D closes the prompt without an answer, which counts as no. During the prompt, Ctrl-C raises a readline event
   // instead of a signal.
   let isInterrupted = false;
-  asking.once('SIGINT', () => {
+  readline.once('SIGINT', () => {
     isInterrupted = true;
-    asking.close();
+    readline.close();
   });
-  const gone = new Promise<undefined>((resolve) => asking.once('close', () => resolve(undefined)));
-  const answer = asking.question(`Type ${name} to continue: `, { signal: interrupted }).catch(() => undefined);
-  const typed = await Promise.race([answer, gone]);
-  asking.close();
+  const closed = new Promise<undefined>((resolve) => readline.once('close', () => resolve(undefined)));
+  const answer = readline.question(`Type ${name} to continue: `, { signal: interrupted }).catch(() => undefined);
+  const typed = await Promise.race([answer, closed]);
+  readline.close();
   if (typed === undefined) stderr.write('\n');
   if (isInterrupted) throw new Interrupted('nothing was changed', `run it again, and type ${name}`);
   if (typed?.trim() !== name) throw new UsageError(`nothing was changed: you did not type ${name}`);

@@ -50,6 +50,7 @@ export interface GlobalOptions {
 /** Marks a result that may be stale, because it was read without a quorum. */
 export interface StaleMark {
   readonly stale: boolean;
+  /** The log index of the state that was read. */
   readonly index: number;
 }
 
@@ -57,7 +58,7 @@ export interface StaleMark {
 export class Context {
   readonly terminal: Terminal;
   readonly options: GlobalOptions;
-  /** For standard output. */
+  /** Colours text for standard output, if colours are on. */
   readonly paint: Paint;
   readonly hasColours: boolean;
   /** The value of `--timeout`, in ms. */
@@ -67,7 +68,8 @@ export class Context {
   readonly #shownNotes = new Set<string>();
   #client: ApiClient | undefined;
   #lastTrace: string | undefined;
-  #chosen: Target | undefined;
+  #cachedTarget: Target | undefined;
+  /** When {@link restartClock} last restarted `--timeout`. */
   #restartedAtMs: number | undefined;
 
   /** Throws `UsageError` for a wrong `--timeout` or `--project`. */
@@ -83,8 +85,8 @@ export class Context {
   }
 
   get #target(): Target {
-    this.#chosen ??= chooseTarget(this.terminal, this.options);
-    return this.#chosen;
+    this.#cachedTarget ??= chooseTarget(this.terminal, this.options);
+    return this.#cachedTarget;
   }
 
   /** The sockets on this machine that the command uses. Empty if none exists, undefined for a remote cluster. */
@@ -121,7 +123,8 @@ export class Context {
     if (target.type === 'local' && target.shadowed !== undefined) {
       this.tell(`using the n3xd on this machine; for the current context add --context ${target.shadowed}`);
     }
-    this.#client = target.type === 'local' ? this.#open(target.sockets, target.key) : this.clientFor(target.remote);
+    this.#client =
+      target.type === 'local' ? this.#openClient(target.sockets, target.key) : this.clientFor(target.remote);
     return this.#client;
   }
 
@@ -132,13 +135,13 @@ export class Context {
 
   /** Creates a client for any remote cluster. It is closed when the command ends. */
   clientFor(remote: Remote): ApiClient {
-    return this.#open(
+    return this.#openClient(
       dialerOf(remote, { env: this.terminal.env, mayAsk: this.options.unattended !== true }),
       remote.key,
     );
   }
 
-  #open(to: Dialer | readonly string[], key: string | undefined): ApiClient {
+  #openClient(to: Dialer | readonly string[], key: string | undefined): ApiClient {
     const onCall = () => showCallProgress(this.terminal.stderr, this.hidesProgress);
     const client = new ApiClient(to, onCall, {
       key,
@@ -156,7 +159,7 @@ export class Context {
   }
 
   /** Prints a note that names the command's cluster, if it is remote. */
-  nameCluster(): void {
+  announceCluster(): void {
     const target = this.#target;
     if (target.type !== 'remote') return;
     const { saved, remote } = target;
@@ -186,6 +189,7 @@ export class Context {
     for (const client of this.#clients) client.close();
   }
 
+  /** The deadline for one request: that of `--timeout`, or else 15 s from now. */
   requestDeadline(): Deadline {
     return this.deadline(REQUEST_TIMEOUT_MS);
   }

@@ -1,4 +1,4 @@
-/** Users, keys and endpoints as text for people. */
+/** Formats users, API keys and the hosts of the remote API as text for people. */
 import type { KeyView } from '@n3x/core/api/user-schemas';
 import { type Grant, grantText } from '@n3x/core/model/user/role';
 import type { User } from '@n3x/core/model/user/user';
@@ -12,7 +12,7 @@ export function grantsText(grants: readonly Grant[]): string {
   return grants.map(grantText).join(', ') || 'no role';
 }
 
-/** One field for each host of the remote API. */
+/** One field for each host of the remote API, with its URLs and pins (the hashes of its TLS public keys). */
 export function endpointFields(hosts: readonly KnownHost[]): [string, string][] {
   return hosts.map(({ host, urls, pins }) => [
     `Host ${host}`,

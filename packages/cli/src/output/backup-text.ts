@@ -1,7 +1,7 @@
-/** Backups, their targets, schedules and jobs as text. */
+/** Formats backups, their targets (the repositories that store them), schedules and jobs as text. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
-import { isAhead } from '@n3x/core/model/volume/copies';
+import { isInFuture } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import {
   clusterText,
@@ -28,14 +28,17 @@ export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: num
     },
     { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
     {
+      /** The last attempt to save the cluster's own state to this target. */
       head: 'STATE SAVED',
       cell: ({ state }) => (state?.failure ? 'failed' : state ? formatAge(state.atMs, nowMs) : '-'),
     },
+    // Only a target with a `recipient`, a public key, can recover the cluster's secrets.
     { head: 'SECRETS', cell: ({ recipient }) => (recipient === undefined ? 'no' : 'yes') },
   ];
   return renderTable(columns, targets, wide);
 }
 
+/** The tasks that a schedule can run on its backups. The API lists their results as `followUps`. */
 const MAINTENANCE_TASKS = [
   { type: 'copy', head: 'COPIED', label: 'Copy' },
   { type: 'verify', head: 'VERIFIED', label: 'Verify' },
@@ -56,6 +59,7 @@ function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint
   return code === undefined ? text : paint('bad', `${text} (${code.endsWith('Overdue') ? 'overdue' : 'failed'})`);
 }
 
+/** Everything about one schedule. */
 export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number): string {
   const { name, settings, nextAtMs, vms, followUps = [] } = schedule;
   const results = MAINTENANCE_TASKS.flatMap(({ type, label }) => {
@@ -109,7 +113,7 @@ export function backupTable(backups: readonly BackupView[], _: Paint, nowMs: num
   return renderTable(columns, backups, wide);
 }
 
-/** What a job does, such as `the backup of web`. */
+/** Names what a job does, such as `the backup of web`. */
 export function jobSubject({ type, vm, creates, target, backup }: JobView): string {
   if (type === 'copy') return `the copy to ${target}`;
   const noun = type === 'verify' ? 'check' : type === 'delete' ? 'deletion' : type;
@@ -121,6 +125,7 @@ export function jobSubject({ type, vm, creates, target, backup }: JobView): stri
 /** The line for a job that was accepted, or that went well. */
 export function jobLine(job: JobView): string {
   const { type, vm, host, target } = job;
+  // A restore either creates a new VM, or replaces the data of an existing one.
   const restored = job.creates ?? job.replaces;
   const id = job.backup?.slice(0, 8);
   const message = printable(job.message ?? '');
@@ -154,7 +159,7 @@ export function backupFields(
   nowMs: number,
 ): (readonly [string, string | undefined])[] {
   const { good = [], failure } = backups ?? {};
-  const ago = (atMs: number): string => (isAhead(atMs, nowMs) ? 'in the future' : `${formatAge(atMs, nowMs)} ago`);
+  const ago = (atMs: number): string => (isInFuture(atMs, nowMs) ? 'in the future' : `${formatAge(atMs, nowMs)} ago`);
   return [
     ...good.map(
       ({ id, target, atMs }) =>

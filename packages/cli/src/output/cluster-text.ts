@@ -1,4 +1,4 @@
-/** The cluster as text for people. */
+/** Formats the cluster's status for `cluster status`. */
 
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { ClusterStatus } from '@n3x/core/api/schemas';
@@ -16,11 +16,11 @@ import { hostTable } from './host-text.ts';
 import { renderFields } from './table.ts';
 import { warningText } from './warning-text.ts';
 
-/** Health of the quorum in words, from the counts of voters, of those needed and of those heard from. */
-export function quorumText(quorum: ClusterStatus['quorum'], leader: boolean, paint: Paint): string {
+/** Describes the health of the quorum, and how many more failures it tolerates. */
+export function quorumText(quorum: ClusterStatus['quorum'], hasLeader: boolean, paint: Paint): string {
   const { voters, needed, reachable } = quorum;
   const count = `${reachable} of ${voters} voters reachable`;
-  if (!leader) return paint('bad', `none: this host knows no leader, and reaches ${reachable} of ${voters} voters`);
+  if (!hasLeader) return paint('bad', `none: this host knows no leader, and reaches ${reachable} of ${voters} voters`);
   if (reachable < needed) return paint('bad', `lost: ${count}, ${needed} needed`);
   const spare = reachable - needed;
   if (spare === 0) {
@@ -34,7 +34,7 @@ export function quorumText(quorum: ClusterStatus['quorum'], leader: boolean, pai
  * Returns advice for a host that was removed, left out of a recovery or is overloaded, or for a cluster without a
  * leader. Undefined if all is well.
  */
-function nextText({ local, leader }: ClusterStatus): string | undefined {
+function adviceText({ local, leader }: ClusterStatus): string | undefined {
   if (local.superseded === true) {
     return 'this cluster was recovered without this host: join it again with "n3xctl cluster join TOKEN"';
   }
@@ -84,11 +84,11 @@ function replicaWaitText({ replicaWaitSeconds: seconds }: ClusterStatus['cluster
  * `DIRECT_HOSTS` agents, or a user has set that wait.
  */
 function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | undefined {
-  const isFleet = hosts.filter((host) => host.settings.role === 'agent').length > DIRECT_HOSTS;
-  if (!isFleet && settings.outageWaitSeconds === undefined) return undefined;
+  const hasManyAgents = hosts.filter((host) => host.settings.role === 'agent').length > DIRECT_HOSTS;
+  if (!hasManyAgents && settings.outageWaitSeconds === undefined) return undefined;
   const seconds = outageWaitSeconds(settings);
   const wait = seconds === 0 ? 'do not wait' : `wait for ${formatSpan(seconds * 1000)}`;
-  return `failovers ${wait} if three in four agents are lost${isFleet ? '' : `, with ${DIRECT_HOSTS + 1} or more agents`}`;
+  return `failovers ${wait} if three in four agents are lost${hasManyAgents ? '' : `, with ${DIRECT_HOSTS + 1} or more agents`}`;
 }
 
 /** Says how the answering host makes sure that its reads are up to date. */
@@ -100,6 +100,7 @@ function readsText({ name, reads }: ClusterStatus['local']): string {
 
 /** Describes the version of a source that new builds use, and names the hosts that have a different version. */
 function sourceText({ cluster: { sources }, hosts }: ClusterStatus, role: SourceRole): string | undefined {
+  // The pin is the exact version of nixpkgs or microvm.nix that the cluster has chosen.
   const pin = sources?.[role]?.pin;
   if (pin === undefined) {
     // Hosts report their sources once all of them are upgraded.
@@ -121,14 +122,17 @@ export function clusterText(
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
   const { cluster, local, warnings = [] } = status;
   const { vcpuOvercommit } = cluster.settings;
-  const unwarned = status.hosts.filter(({ name }) => !warnings.some(({ key }) => key === `host/${name}/state`));
+  // Hosts whose state already has a warning need no line of their own.
+  const hostsWithoutWarning = status.hosts.filter(
+    ({ name }) => !warnings.some(({ key }) => key === `host/${name}/state`),
+  );
   const fields = renderFields([
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Relay', local.relay && `${local.name} follows ${local.relay}`],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
     ['Meanwhile', status.leader === null ? withoutQuorumText(local) : undefined],
-    ...unwarned.map((host) => ['Host', absenceText(host)] as const),
+    ...hostsWithoutWarning.map((host) => ['Host', absenceText(host)] as const),
     ...warnings.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
     ...(status.follows ?? []).map((one) => ['Follow', followSummary(one, paint)] as const),
     ['Failover', printable(status.coverage ?? '')],
@@ -149,7 +153,7 @@ export function clusterText(
     ['Reads', readsText(local)],
     ['Note', status.leader === null ? undefined : (status.quorum.note ?? undefined)],
     ['VMs', total === 0 ? 'none' : `${total}: ${detail}`],
-    ['Next', nextText(status)],
+    ['Next', adviceText(status)],
     ['Index', String(status.index)],
     ['Answered by', `${local.name} (${local.role}, term ${local.term}, n3xd ${printable(local.version)})`],
   ]);

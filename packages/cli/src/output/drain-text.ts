@@ -44,8 +44,8 @@ export function drainLine(view: DrainView): string {
 /** A note about detached volumes on a drained host. Empty if there are none. */
 export function volumesLeftText({ volumes }: DrainView): string {
   if (volumes.length === 0) return '';
-  const [word, them] = volumes.length === 1 ? ['detached volume stays', 'it'] : ['detached volumes stay', 'them'];
-  return `${volumes.length} ${word} on the host (${firstFew(volumes, 8)}); to move ${them}: n3xctl volume move\n`;
+  const [word, pronoun] = volumes.length === 1 ? ['detached volume stays', 'it'] : ['detached volumes stay', 'them'];
+  return `${volumes.length} ${word} on the host (${firstFew(volumes, 8)}); to move ${pronoun}: n3xctl volume move\n`;
 }
 
 /** Lists the VMs that are still on the host, one per line, with the reason. */
@@ -60,10 +60,10 @@ export function drainFields(host: HostView, nowMs: number): (readonly [string, s
   const moved = Math.max(0, drain.total - host.vms);
   const how = drain.mode === 'drain' ? `at most ${drain.parallel} at a time` : 'all at once';
   const word = drain.outcome ?? (drain.mode === 'drain' ? 'draining' : 'evacuating');
-  const left = drain.deadlineMs === undefined ? undefined : formatDeadline(drain.deadlineMs, nowMs);
+  const deadlineText = drain.deadlineMs === undefined ? undefined : formatDeadline(drain.deadlineMs, nowMs);
   return [
     ['Drain', `${word}, ${moved} of ${drain.total} moved, ${how}, for ${formatAge(drain.startedAtMs, nowMs)}`],
-    ['Deadline', left],
+    ['Deadline', deadlineText],
     ['Drain says', drain.message === undefined ? undefined : printable(drain.message)],
   ];
 }
@@ -88,16 +88,16 @@ export function drainTable(view: DrainView, paint: Paint): string {
 
 type PlannedMove = RebalancePlanView['moves'][number];
 
-const PLAN: readonly Column<PlannedMove>[] = [
+const PLAN_COLUMNS: readonly Column<PlannedMove>[] = [
   { head: 'VM', cell: ({ name }) => name },
   { head: 'FROM', cell: ({ from }) => from },
   { head: 'TO', cell: ({ to }) => to },
   { head: 'GAIN', cell: ({ gain }) => gain.toFixed(1) },
 ];
 
-/** A plan as a table. */
+/** Formats a rebalancing plan as a table. GAIN is how many points the new host scores higher. */
 export function planText(plan: RebalancePlanView): string {
-  const weighed = `${plan.considered} VM${plan.considered === 1 ? '' : 's'} considered`;
-  if (plan.moves.length === 0) return `nothing to move: no VM would run better elsewhere (${weighed})\n`;
-  return renderTable(PLAN, plan.moves, false);
+  const consideredText = `${plan.considered} VM${plan.considered === 1 ? '' : 's'} considered`;
+  if (plan.moves.length === 0) return `nothing to move: no VM would run better elsewhere (${consideredText})\n`;
+  return renderTable(PLAN_COLUMNS, plan.moves, false);
 }

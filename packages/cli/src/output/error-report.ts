@@ -34,7 +34,7 @@ export class CommandFailure extends N3xError {
   }
 }
 
-/** Ctrl-C ended a wait. The cluster continues, and the error says so. */
+/** The error for a wait that the user ended with Ctrl-C. The message and the hint say what becomes of the work. */
 export class Interrupted extends CommandFailure {
   constructor(message: string, hint: string) {
     super(ERROR_CODES.timeout, message, { hint });
@@ -56,24 +56,25 @@ function oneLine(text: string): string {
 /** Makes the report of an error. */
 export function reportOf(error: unknown): ErrorReport {
   const exitCode = error instanceof Interrupted ? EXIT_CODES.interrupted : exitCodeOf(error);
-  const none = { details: undefined, log: undefined, exitCode };
-  if (error instanceof UsageError) return { ...none, code: 'USAGE', message: oneLine(error.message), hint: error.hint };
+  const defaults = { details: undefined, log: undefined, exitCode };
+  if (error instanceof UsageError)
+    return { ...defaults, code: 'USAGE', message: oneLine(error.message), hint: error.hint };
   if (error instanceof ConnectionError) {
-    return { ...none, code: 'CANNOT_REACH', message: oneLine(error.message), hint: error.hint };
+    return { ...defaults, code: 'CANNOT_REACH', message: oneLine(error.message), hint: error.hint };
   }
   if (error instanceof N3xError) {
-    const own = error instanceof CommandFailure ? error : undefined;
-    const log = own?.log ?? (typeof error.details?.log === 'string' ? error.details.log : undefined);
+    const commandFailure = error instanceof CommandFailure ? error : undefined;
+    const log = commandFailure?.log ?? (typeof error.details?.log === 'string' ? error.details.log : undefined);
     return {
       code: error.code,
       message: oneLine(error.message),
-      hint: own?.hint ?? HINTS[error.code],
+      hint: commandFailure?.hint ?? HINTS[error.code],
       details: error.details,
       log: log === undefined || log === '' || log.endsWith('\n') ? log : `${log}\n`,
       exitCode,
     };
   }
-  return { ...none, code: 'FAILED', message: oneLine(describeError(error)), hint: undefined };
+  return { ...defaults, code: 'FAILED', message: oneLine(describeError(error)), hint: undefined };
 }
 
 /** The report as text for people: the log's end first, so that the reason is the last thing read. */

@@ -1,6 +1,6 @@
 /**
- * Short descriptions of a follow, for the output of other commands such as `cluster status`. This file loads no
- * schemas.
+ * Short descriptions of a follow (which keeps hosts and collections at a Git branch), for the output of other commands
+ * such as `cluster status`. This file loads no schemas.
  */
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { NamedCommit } from '@n3x/core/model/follow/follow';

@@ -1,4 +1,7 @@
-/** Follows as text for people. Subjects and messages come from whoever can push, so all are made printable. */
+/**
+ * Formats follows as text for people. Commit subjects and messages come from whoever can push, so all are made
+ * printable.
+ */
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
 import type { FollowSettings, Outcome } from '@n3x/core/model/follow/follow';
 import { type Opening, windowText } from '@n3x/core/model/follow/window';
@@ -19,7 +22,10 @@ import { exactSpan } from './replica-text.ts';
 import { checkText } from './rollout-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** Ends a sentence about a window: `opens in 3d, at 2026-05-03T03:00:00+02:00`. */
+/**
+ * Ends a sentence about a follow's window, the time in which it may reboot hosts and restart VMs: `opens in 3d, at
+ * 2026-05-03T03:00:00+02:00`.
+ */
 export function openingText({ fromMs, untilMs }: Opening, nowMs: number): string {
   return fromMs <= nowMs
     ? `is open until ${formatTime(untilMs)}`
@@ -33,7 +39,7 @@ export function followLine({ name, state, message, deployed }: FollowView): stri
   return `follow ${name}: ${state}${message && `: ${printable(message)}`}\n`;
 }
 
-function idCell(commit: string | null | undefined, wide: boolean): string {
+function commitCell(commit: string | null | undefined, wide: boolean): string {
   return commit ? (wide ? commit : shortCommit(commit)) : '-';
 }
 
@@ -41,9 +47,9 @@ export function followTable(follows: readonly FollowView[], paint: Paint, nowMs:
   const columns: Column<FollowView>[] = [
     { head: 'NAME', cell: ({ name }) => name },
     { head: 'STATE', cell: ({ state }) => paint(STATE_TONES[state], state) },
-    { head: 'DEPLOYED', cell: ({ deployed }) => idCell(deployed?.commit, wide) },
+    { head: 'DEPLOYED', cell: ({ deployed }) => commitCell(deployed?.commit, wide) },
     { head: 'SINCE', cell: ({ deployed }) => (deployed ? formatAge(deployed.atMs, nowMs) : '-') },
-    { head: 'PENDING', cell: ({ change }) => idCell(change?.commit, wide) },
+    { head: 'PENDING', cell: ({ change }) => commitCell(change?.commit, wide) },
     { head: 'BRANCH', cell: ({ settings }) => printable(settings.flake) },
     { head: 'WINDOW', wide: true, cell: ({ settings }) => (settings.window ? windowText(settings.window) : '-') },
     { head: 'KEY', wide: true, cell: ({ key }) => key ?? '-' },
@@ -53,7 +59,7 @@ export function followTable(follows: readonly FollowView[], paint: Paint, nowMs:
 }
 
 /** Formats the options of a follow's rollouts as command-line flags. */
-function rulesText({ rollout }: FollowSettings): string {
+function rolloutFlagsText({ rollout }: FollowSettings): string {
   const span = (seconds: number | undefined) => seconds && exactSpan(seconds);
   const flags = [
     ...Object.entries(rollout.select ?? {}).map(([key, value]) => ['select', `${key}=${value}`]),
@@ -97,7 +103,7 @@ function fieldsText(follow: FollowDetail, paint: Paint, nowMs: number): string {
       `fetches every ${exactSpan(settings.intervalSeconds)}; a step may take ${exactSpan(settings.stepSeconds)}`,
     ],
     ['Hosts', settings.skipsHosts && 'are left alone'],
-    ['Options', rulesText(settings)],
+    ['Options', rolloutFlagsText(settings)],
     ['Objects', settings.take && 'are taken over, if they were made by hand or by another collection'],
   ]);
 }
@@ -105,7 +111,7 @@ function fieldsText(follow: FollowDetail, paint: Paint, nowMs: number): string {
 /** Everything about one follow. */
 export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number, wide: boolean): string {
   const commitColumns = <Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] => [
-    { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },
+    { head: 'COMMIT', cell: ({ commit }) => commitCell(commit, wide) },
     { head: 'PENDING', cell: (row) => printable(pending(row)) || '-' },
     { head: 'DRIFT', cell: ({ drift }) => (drift === null ? '-' : paint('busy', printable(drift))) },
   ];
@@ -116,7 +122,7 @@ export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number,
     ...commitColumns(objectPendingText),
   ];
   const outcomes: Column<Outcome>[] = [
-    { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },
+    { head: 'COMMIT', cell: ({ commit }) => commitCell(commit, wide) },
     {
       head: 'RESULT',
       cell: ({ result }) => paint(result === 'deployed' ? 'good' : result === 'replaced' ? 'faint' : 'bad', result),
@@ -134,7 +140,7 @@ export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number,
     { head: 'WHY', cell: ({ message }) => printable(message) },
   ];
   const notes: Column<NonNullable<FollowDetail['notes']>[number]>[] = [
-    { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },
+    { head: 'COMMIT', cell: ({ commit }) => commitCell(commit, wide) },
     { head: 'OBJECT', cell: ({ kind, name }) => `${kind}/${name}` },
     { head: 'NOTE', cell: ({ message }) => printable(message) },
   ];

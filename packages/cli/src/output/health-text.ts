@@ -44,10 +44,10 @@ function restartText(spec: VmView['spec']): string {
  * The fields of `vm show` about readiness, health, restarts and the stop timeout. Without `wide`, each of these
  * settings is shown only in the phase in which it applies.
  */
-export function careFields(vm: VmView, wide: boolean): [string, string | undefined][] {
+export function lifecycleFields(vm: VmView, wide: boolean): [string, string | undefined][] {
   const { spec, status } = vm;
   const ifInPhase = (phase: VmView['phase'], text: string) => (wide || vm.phase === phase ? text : undefined);
-  const again = status.startedAgain;
+  const recentRestarts = status.startedAgain;
   const afterSeconds = spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS;
   return [
     ['Starts after', spec.after && `${spec.after.join(', ')} (waits at most ${afterSeconds}s)`],
@@ -55,7 +55,7 @@ export function careFields(vm: VmView, wide: boolean): [string, string | undefin
     ['Ready when', ifInPhase('starting', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`)],
     ['Healthy when', ifInPhase('unhealthy', healthText(spec))],
     ['Restart', ifInPhase('failed', restartText(spec))],
-    ['Restarted', again === undefined ? undefined : `${again} lately, because its process had ended`],
+    ['Restarted', recentRestarts === undefined ? undefined : `${recentRestarts} lately, because its process had ended`],
     ['Updates', spec.switch && 'switch in place where possible'],
     [
       'Had to reboot',

@@ -25,8 +25,8 @@ export function historyTable(items: readonly RevisionView[], nowMs: number, wide
 
 /** The revisions of a set as a table, oldest first. */
 export function setHistoryTable(set: SetView, nowMs: number, wide: boolean): string {
-  type One = SetView['revisions'][number];
-  const columns: Column<One>[] = [
+  type SetRevision = SetView['revisions'][number];
+  const columns: Column<SetRevision>[] = [
     { head: 'REVISION', cell: (one) => `${one.number}${one.number === set.current ? ' (current)' : ''}` },
     { head: 'AGE', cell: (one) => formatAge(one.atMs, nowMs) },
     { head: 'OUTCOME', cell: (one) => one.outcome },

@@ -21,7 +21,10 @@ import { powerMethodText } from './power-text.ts';
 import { hostDataFields } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** A host's state, in a word or two. */
+/**
+ * A host's state, in a word or two. `membership` is its place in the Raft group, where `lost` means that the cluster
+ * was recovered without it.
+ */
 function stateText(host: HostView, paint: Paint): string {
   if (host.membership === 'joining' || host.membership === 'leaving') return paint('busy', host.membership);
   if (host.membership === 'lost') return paint('bad', 'lost');
@@ -36,8 +39,8 @@ function stateText(host: HostView, paint: Paint): string {
 /** A host's state, and how long it has been reachable or unreachable: `drained, up for 5m`. */
 function sinceText(host: HostView, paint: Paint, nowMs: number): string {
   const state = stateText(host, paint);
-  const heard = host.reachable ? paint('good', 'up') : paint('bad', 'unreachable');
-  return `${state === heard ? '' : `${state}, `}${heard} for ${formatAge(host.reachableSinceMs, nowMs)}`;
+  const reachability = host.reachable ? paint('good', 'up') : paint('bad', 'unreachable');
+  return `${state === reachability ? '' : `${state}, `}${reachability} for ${formatAge(host.reachableSinceMs, nowMs)}`;
 }
 
 /** A host's role in the Raft group. */
@@ -52,7 +55,7 @@ function labelsText(host: HostView): string {
 }
 
 /** Formats vCPUs and memory for one cell: `6/3.5G`. */
-function amount({ vcpu, memoryMib }: HostView['free']): string {
+function resourcesCell({ vcpu, memoryMib }: HostView['free']): string {
   return `${vcpu}/${formatMemory(memoryMib)}`;
 }
 
@@ -68,7 +71,7 @@ function fenceText(host: HostView, paint: Paint): string | undefined {
 }
 
 /** Describes the microVMs and volumes that other clusters or hosts have left on this host's disks. */
-function othersText({ name, facts }: HostView): string | undefined {
+function leftoversText({ name, facts }: HostView): string | undefined {
   if (facts?.others === undefined) return undefined;
   const { vms, volumes } = facts.others;
   const parts = [
@@ -93,7 +96,9 @@ const LONGER_LEASE = {
 } as const;
 
 /**
- * Explains a host's longer lease, such as during a restart of n3xd, and says until when its fenced VMs are affected.
+ * Explains why a host was promised a longer lease, and until when its fenced VMs may run or must wait. Without a
+ * `cause`, the reason is a restart of n3xd. Without a `bootId`, a recovery of the cluster could not know whether it had
+ * made the promise.
  */
 function restartText({ restarting }: HostView, nowMs: number): string | undefined {
   if (restarting === undefined) return undefined;
@@ -127,8 +132,8 @@ function columns(paint: Paint, nowMs: number): Column<HostView>[] {
       head: 'MEMORY',
       cell: (host) => `${formatMemory(host.used.memoryMib)}/${formatMemory(host.capacity.memoryMib)}`,
     },
-    { head: 'FREE', cell: (host) => amount(host.free) },
-    { head: 'RESERVED', cell: (host) => amount(host.reserved) },
+    { head: 'FREE', cell: (host) => resourcesCell(host.free) },
+    { head: 'RESERVED', cell: (host) => resourcesCell(host.reserved) },
     { head: 'DISK', cell: diskText },
     { head: 'AGE', cell: (host) => formatAge(host.createdAtMs, nowMs) },
     { head: 'SINCE', wide: true, cell: (host) => formatAge(host.reachableSinceMs, nowMs) },
@@ -149,7 +154,7 @@ export function hostTable(hosts: readonly HostView[], paint: Paint, nowMs: numbe
 /** Everything about one host. */
 export function hostDetails(host: HostView & { readonly follow?: Followed }, paint: Paint, nowMs: number): string {
   const { facts, settings } = host;
-  const whole = ({ vcpu, memoryMib }: HostView['free']) => `${vcpu} vcpu, ${formatMemory(memoryMib)}`;
+  const resourcesText = ({ vcpu, memoryMib }: HostView['free']) => `${vcpu} vcpu, ${formatMemory(memoryMib)}`;
   const { overcommit } = settings;
   const blocked = facts?.blockedNetworks?.map(blockedText);
   return renderFields([
@@ -162,10 +167,10 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ['Raft', raftText(host)],
     ['Follow', host.follow && followedText(host.follow, paint)],
     ['VMs', String(host.vms)],
-    ['Capacity', whole(host.capacity)],
-    ['Used', whole(host.used)],
-    ['Free', whole(host.free)],
-    ['Reserved', whole(host.reserved)],
+    ['Capacity', resourcesText(host.capacity)],
+    ['Used', resourcesText(host.used)],
+    ['Free', resourcesText(host.free)],
+    ['Reserved', resourcesText(host.reserved)],
     [
       'Overcommit',
       overcommit === undefined && vcpuFactor(host) === 1
@@ -177,7 +182,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
       ['  can do', abilitiesText(pool)] as const,
     ]),
     ...hostDataFields(host, paint, nowMs),
-    ['Others', othersText(host)],
+    ['Others', leftoversText(host)],
     ['Bridges', printable(facts?.bridges?.join(', ') ?? '') || undefined],
     ['VLANs', blocked && paint('bad', printable(blocked.join('; ')))],
     ['Firewall', facts?.firewall === undefined ? undefined : paint('bad', printable(facts.firewall))],

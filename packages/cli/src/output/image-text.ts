@@ -17,6 +17,7 @@ function stateText({ state }: ImageView, paint: Paint): string {
   return state === 'pending' ? state : paint(state === 'ready' ? 'good' : 'bad', state);
 }
 
+/** Describes one host's copy of the image. An incomplete copy shows its problem or its progress. */
 function hostText({ host, pool, isWhole, reachable, progress, problem }: ImageView['hosts'][number]): string {
   const work =
     progress === null ? 'waiting' : `${progress.step}${progress.bytes ? ` ${formatBytes(progress.bytes)}` : ''}`;
@@ -32,11 +33,13 @@ function sha256Text({ content, moment }: ImageView): string {
   return moment === undefined ? (content?.sha256 ?? '') : '';
 }
 
+/** For an image from a VM: says what state the guest was in when the disk was captured. */
 function momentText({ moment }: ImageView): string {
   if (moment === undefined) return '';
   return `${CONSISTENCY_TEXTS[moment.consistency]}${moment.note === undefined ? '' : `; ${printable(moment.note)}`}`;
 }
 
+/** For an image from a VM: formats that VM's hardware as flags of `vm create`. */
 function machineText({ machine: all }: ImageView): string {
   if (all === undefined) return '';
   const { firmware, tpm, os, machine, diskBus, nic } = all;

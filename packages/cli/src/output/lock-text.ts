@@ -1,4 +1,7 @@
-/** Locks as text for people. */
+/**
+ * Formats locks as text for people. A claim is one holder's request for a lock. It has a ticket from the start, and a
+ * fencing token once it holds the lock.
+ */
 
 import type { LockView } from '@n3x/core/api/lock-schemas';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -18,7 +21,7 @@ function holdersText(claims: readonly Claim[]): string {
   return firstFew(names, NAMED_MAX);
 }
 
-function reasons(lock: LockView): string {
+function reasonsText(lock: LockView): string {
   return printable([...new Set(lock.holders.map((hold) => hold.reason))].filter((text) => text !== '').join('; '));
 }
 
@@ -33,7 +36,7 @@ function columns(paint: Paint, nowMs: number): Column<LockView>[] {
     { head: 'HOLDER', cell: (lock) => holdersText(lock.holders) },
     { head: 'SINCE', cell: (lock) => formatAge(oldest(lock), nowMs) },
     { head: 'WAITING', cell: (lock) => String(lock.waiters.length) },
-    { head: 'REASON', cell: (lock) => reasons(lock) || '-' },
+    { head: 'REASON', cell: (lock) => reasonsText(lock) || '-' },
     { head: 'TOKEN', wide: true, cell: (lock) => lock.holders.map((hold) => hold.token).join(', ') },
     {
       head: 'RENEWED',

@@ -7,11 +7,11 @@ import { renderTable } from './table.ts';
 /** One line per host, and one per problem. */
 export function checkTable(rows: readonly NetworkCheck[], paint: Paint): string {
   const lines = rows.flatMap(({ host, problems: own, notes, items }) => {
-    const wrong = items.filter((one) => one.problem !== '');
-    const problems = [...own, ...wrong.map((one) => `${one.to}: ${one.problem}`)].map((text) =>
+    const failedLinks = items.filter((one) => one.problem !== '');
+    const problems = [...own, ...failedLinks.map((one) => `${one.to}: ${one.problem}`)].map((text) =>
       paint('bad', printable(text)),
     );
-    const reaches = `${items.length - wrong.length} of ${items.length}`;
+    const reaches = `${items.length - failedLinks.length} of ${items.length}`;
     const texts = [
       ...(problems.length === 0 ? [paint('good', 'none')] : problems),
       ...notes.map((note) => `note: ${printable(note)}`),

@@ -29,6 +29,9 @@ function holdText({ spec }: NetworkView): string {
   return spec.holdSeconds === 0 || spec.link?.bridge !== undefined ? 'none' : formatSpan(spec.holdSeconds * 1000);
 }
 
+/**
+ * Describes what connects the network's VMs: a bridge, a VXLAN or a VLAN. Undefined if n3x only gives out addresses.
+ */
 function linkText(network: NetworkView): string | undefined {
   const { link } = network.spec;
   if (link?.bridge !== undefined) return bridgeText(link.bridge, link);
@@ -88,11 +91,12 @@ function releasedColumns(nowMs: number): Column<Released>[] {
 }
 
 /** Says whether a network is open or closed to connections between its VMs. */
-export function defaultText(spec: NetworkSpec): string {
+export function accessText(spec: NetworkSpec): string {
   if (spec.link?.trunk !== undefined) return 'none: its VMs are routers, and may send anything on its VLANs';
   const rules = enforcedRules(spec);
-  const wide = rules?.findIndex(opensAll) ?? -1;
-  if (wide >= 0) return `open by rule ${wide + 1}: all VMs reach each other`;
+  const openRuleIndex = rules?.findIndex(opensAll) ?? -1;
+  if (openRuleIndex >= 0) return `open by rule ${openRuleIndex + 1}: all VMs reach each other`;
+  // Rules for machines outside the network do not count. The count is undefined if no rules are enforced.
   const count = rules?.filter(({ outside }) => outside === undefined).length;
   const change = '(`n3xctl network acl default` changes that)';
   if (count === undefined && spec.rules?.length) return `open: its rules are not enforced ${change}`;
@@ -141,7 +145,7 @@ export function networkDetails(network: NetworkView | NetworkDetail, nowMs: numb
     ['Name', network.name],
     ...subnets,
     ['Link', link && `${link}, ${isBridged ? 'addresses from your router' : `packets of up to ${mtuOf(spec)} bytes`}`],
-    ['ACL', link && defaultText(spec)],
+    ['ACL', link && accessText(spec)],
     ['Shape', shapeText(spec.shape)],
     ['DNS', spec.dns?.join(', ') ?? (perFamily((family) => network.nameServer?.[family]) || undefined)],
     ['Hosts', network.hosts?.map((host) => perFamily((family) => host[family]) || 'none free').join(', ')],

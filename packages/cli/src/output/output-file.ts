@@ -10,6 +10,7 @@ export async function openForWriting(path: string, flags: 'w' | 'wx'): Promise<F
   try {
     return await open(path, flags, 0o600);
   } catch (cause) {
+    // With `wx` the path is usually a temporary file, so name only its directory.
     const what = flags === 'w' ? path : `to ${dirname(path)}`;
     throw new N3xError(ERROR_CODES.storage, `cannot write ${what}: ${reasonOf(cause)}`, { cause });
   }

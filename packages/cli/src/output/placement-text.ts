@@ -7,25 +7,25 @@ import { type Column, renderFields, renderTable } from './table.ts';
 
 type HostVerdict = PlacementView['hosts'][number];
 
-function number(value: number): string {
+function scoreText(value: number): string {
   return value.toFixed(1);
 }
 
 /** The rules that exclude a host, or else the parts of its score. */
 function why({ fits, rules, parts }: HostVerdict): string {
   if (!fits) return rules.map(({ text }) => text).join(' and ');
-  return parts.map(({ part, points }) => `${part} ${number(points)}`).join(', ');
+  return parts.map(({ part, points }) => `${part} ${scoreText(points)}`).join(', ');
 }
 
 function columns(view: PlacementView, paint: Paint): Column<HostVerdict>[] {
-  const mark = ({ host, here }: HostVerdict) => {
+  const hostSuffix = ({ host, here }: HostVerdict) => {
     if (view.asOf === 'decision') return host === view.choice ? ' (chosen)' : '';
     return here ? ' (here)' : host === view.choice ? ' (chosen)' : '';
   };
   return [
-    { head: 'HOST', cell: (opinion) => opinion.host + mark(opinion) },
+    { head: 'HOST', cell: (opinion) => opinion.host + hostSuffix(opinion) },
     { head: 'FITS', cell: ({ fits }) => (fits ? paint('good', 'yes') : paint('bad', 'no')) },
-    { head: 'SCORE', cell: ({ score }) => (score === null ? '-' : number(score)) },
+    { head: 'SCORE', cell: ({ score }) => (score === null ? '-' : scoreText(score)) },
     { head: 'WHY', cell: why },
     { head: 'RULES', cell: ({ rules }) => rules.map(({ rule }) => rule).join(',') || '-', wide: true },
   ];
@@ -35,8 +35,8 @@ function columns(view: PlacementView, paint: Paint): Column<HostVerdict>[] {
 function decisionText({ decision }: PlacementView, nowMs: number): string {
   if (decision === null) return '';
   const { atMs, index, by, from } = decision;
-  const seen = by === null ? '' : `, by ${by} from the state of index ${from}`;
-  return `; decided ${formatAge(atMs, nowMs)} ago at index ${index}${seen}`;
+  const decidedBy = by === null ? '' : `, by ${by} from the state of index ${from}`;
+  return `; decided ${formatAge(atMs, nowMs)} ago at index ${index}${decidedBy}`;
 }
 
 /** Summarises why the hosts that are not listed were not chosen. */
@@ -50,7 +50,7 @@ function unlistedText({ decision }: PlacementView): string {
 
 /** A summary, then the hosts, the best ones first. */
 export function placementText(view: PlacementView, paint: Paint, nowMs: number, wide: boolean): string {
-  // Keep the order of a recorded decision: a host that was chosen in rotation comes first, even without a better score.
+  // Keep the order of a recorded decision. Its chosen host comes first, even if it won only because hosts take turns.
   const hosts =
     view.asOf === 'decision' ? view.hosts : [...view.hosts].sort((a, b) => (b.score ?? -1) - (a.score ?? -1));
   const priority = view.priority === 0 ? '' : `, priority ${view.priority}`;

@@ -1,10 +1,11 @@
-/** The plan of an apply, for people. */
+/** Formats the plan of `n3xctl apply`: what would happen, or has happened, to each object. */
 import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
 import { firstFew } from '@n3x/core/base/first-few';
 import { messagesOf } from '@n3x/core/model/note';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
 
+/** For each action: its sign, its colour, and its words before and after the apply. */
 const ACTIONS: Readonly<Record<Planned['action'], readonly [sign: string, tone: Tone, ahead: string, done: string]>> = {
   create: ['+', 'good', 'to create', 'created'],
   change: ['~', 'busy', 'to change', 'changed'],
@@ -56,10 +57,10 @@ function objectText({ kind, name, action, drift, fields, notes, placements }: Pl
 /** Shows a hint that several objects share only once, at the first object, and appends the names of the others. */
 function withHintsOnce(objects: readonly Planned[]): Planned[] {
   const hints = objects.flatMap((one) => messagesOf(one, 'hint').map((message) => ({ message, one })));
-  const sharers = Map.groupBy(hints, ({ message }) => message);
+  const hintsByMessage = Map.groupBy(hints, ({ message }) => message);
   return objects.map((one) => {
     const notes = one.notes.flatMap((message) => {
-      const all = (sharers.get(message) ?? []).map((hint) => hint.one);
+      const all = (hintsByMessage.get(message) ?? []).map((hint) => hint.one);
       if (all.length < 2) return [message];
       if (all[0] !== one) return [];
       const others = all.slice(1).map(({ name }) => name);
@@ -69,7 +70,7 @@ function withHintsOnce(objects: readonly Planned[]): Planned[] {
   });
 }
 
-/** Every object that differs from the files. Empty when none does. */
+/** Describes every object that differs from the files or has pending changes. Empty if there is none. */
 export function planText({ objects }: Pick<PlanView, 'objects'>, paint: Paint): string {
   const shown = withHintsOnce(
     objects.filter(({ action, noteCodes }) => action !== 'none' || noteCodes?.includes('ChangesPending')),

@@ -1,6 +1,6 @@
 /** What pools can do, as text for people. */
 import type { PoolView } from '@n3x/core/api/schemas';
-import type { PoolOffer } from '@n3x/core/api/volume-routes';
+import type { PublicPool } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
@@ -8,12 +8,16 @@ import type { Paint } from '../terminal/terminal.ts';
 import { exactSpan } from './replica-text.ts';
 import { type Column, renderTable } from './table.ts';
 
-const SNAPSHOTS = {
+const SNAPSHOT_TEXTS = {
   instant: { cell: 'instant', tone: 'good', text: 'instant snapshots' },
   copy: { cell: 'full copy', tone: 'busy', text: 'snapshots as full copies' },
   none: { cell: 'no', tone: 'bad', text: 'no snapshots' },
 } as const;
 
+/**
+ * Describes the pool's default replication, like `every 5m to 2`, where 2 is the number of hosts. Undefined if it is
+ * off.
+ */
 function replicateText({
   replicateSeconds,
   replicas = 1,
@@ -21,20 +25,29 @@ function replicateText({
   return replicateSeconds === undefined ? undefined : `every ${exactSpan(replicateSeconds)} to ${replicas}`;
 }
 
-/** What a pool can do, in one line. Undefined until its host has reported that. */
+/**
+ * Says in one line what a pool can do, or why it has failed. Undefined until its host has reported that. `can.changes`
+ * means that the pool knows what has changed since a snapshot without reading the data.
+ */
 export function abilitiesText(pool: PoolView): string | undefined {
   const { can, failure } = pool;
   if (failure !== undefined) return printable(`nothing, because it has failed: ${failure.message}`);
   if (can === undefined) return undefined;
-  const parts = [SNAPSHOTS[can.snapshots].text, can.changes ? 'copies read only the changes' : 'copies read all data'];
+  const parts = [
+    SNAPSHOT_TEXTS[can.snapshots].text,
+    can.changes ? 'copies read only the changes' : 'copies read all data',
+  ];
   const replicate = replicateText(pool);
   if (replicate !== undefined) parts.push(`replicas ${replicate} of the other hosts`);
   return printable(`${can.backend}: ${parts.join('; ')}${can.note === undefined ? '' : ` (${can.note})`}`);
 }
 
 /** A pool of a host. Only users who may see hosts get its space. */
-export type PoolRow = PoolOffer & Partial<PoolView & { readonly freeBytes: number | null }>;
+export type PoolRow = PublicPool & Partial<PoolView & { readonly freeBytes: number | null }>;
 
+/**
+ * Shows the pool's most serious problem or note. `keptSpace` reports data that n3x has deleted, or has no record of.
+ */
 function noteCell({ can, failure, health }: PoolRow, paint: Paint): string {
   if (failure !== undefined) return paint('bad', printable(`failed: ${failure.message}`));
   if (health?.degraded !== undefined) return paint('bad', printable(`degraded: ${health.degraded}`));
@@ -58,7 +71,7 @@ export function poolTable(pools: readonly PoolRow[], paint: Paint, wide: boolean
     {
       head: 'SNAPSHOTS',
       cell: ({ can, failure }) => {
-        const shown = can && SNAPSHOTS[failure === undefined ? can.snapshots : 'none'];
+        const shown = can && SNAPSHOT_TEXTS[failure === undefined ? can.snapshots : 'none'];
         return shown ? paint(shown.tone, shown.cell) : '-';
       },
     },

@@ -37,8 +37,8 @@ function guaranteesText(project: ProjectView): string {
     .flatMap((resource) => {
       const guaranteed = project.quotas[resource]?.guaranteed;
       if (guaranteed === undefined) return [];
-      const standing = amount(resource, project.standing[resource]);
-      return [`${RESOURCE_NAMES[resource]} ${standing} of ${amount(resource, guaranteed)}`];
+      const placed = amount(resource, project.standing[resource]);
+      return [`${RESOURCE_NAMES[resource]} ${placed} of ${amount(resource, guaranteed)}`];
     })
     .join(', ');
 }
@@ -62,13 +62,14 @@ export function projectTable(projects: readonly ProjectView[], paint: Paint, now
   return renderTable(columns(paint, nowMs), projects, wide);
 }
 
+/** Formats the use of a resource with its maximum and guarantee. A guarantee counts only the VMs that have a host. */
 function quotaField(project: ProjectView, resource: QuotaResource): string {
   const { guaranteed, maximum } = project.quotas[resource] ?? {};
-  const most = maximum === undefined ? '' : ` of ${amount(resource, maximum)} at most`;
-  const standing = amount(resource, project.standing[resource]);
-  const least =
-    guaranteed === undefined ? '' : ` (${amount(resource, guaranteed)} guaranteed, ${standing} placed on hosts)`;
-  return `${amount(resource, project.used[resource])}${most}${least}`;
+  const maximumText = maximum === undefined ? '' : ` of ${amount(resource, maximum)} at most`;
+  const placed = amount(resource, project.standing[resource]);
+  const guaranteeText =
+    guaranteed === undefined ? '' : ` (${amount(resource, guaranteed)} guaranteed, ${placed} placed on hosts)`;
+  return `${amount(resource, project.used[resource])}${maximumText}${guaranteeText}`;
 }
 
 /** Everything about one project. */

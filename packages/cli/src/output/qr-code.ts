@@ -1,4 +1,4 @@
-/** QR codes for terminals. */
+/** Renders QR codes for terminals. A module is one square of a code. */
 import { generate } from 'lean-qr';
 
 /** Width of the light border, in modules. */

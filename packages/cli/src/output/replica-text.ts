@@ -36,7 +36,7 @@ export function lossText(lossMs: number): string {
 }
 
 /** How often and to how many hosts a VM is replicated. */
-export function planText(replicas: ReplicasView | undefined): string {
+export function replicationText(replicas: ReplicasView | undefined): string {
   if (replicas === undefined || replicas.everySeconds === null) return 'off';
   return `every ${exactSpan(replicas.everySeconds)} to ${replicas.wanted} ${replicas.wanted === 1 ? 'host' : 'hosts'}`;
 }
@@ -56,10 +56,11 @@ export function replicaCell(replicas: ReplicasView | undefined, paint: Paint, no
   return hasProblem ? paint('bad', `${text} (problem)`) : text;
 }
 
+/** The time that one full comparison of a replica with its source takes. */
 const WEEK_MS = 7 * 86_400_000;
 
 /** Describes the replica that one host holds: its age, and its problem or progress. */
-function heldText(
+function heldReplicaText(
   held: Omit<ReplicasView['hosts'][number], 'host' | 'reachable'>,
   paint: Paint,
   nowMs: number,
@@ -69,7 +70,11 @@ function heldText(
   return problem === null ? age + progressText(held, nowMs) : `${age}; ${paint('bad', printable(problem))}`;
 }
 
-function progressText({ copying, comparedPercent }: Parameters<typeof heldText>[0], nowMs: number): string {
+/**
+ * Describes the progress of the next replica's copy, or else of the weekly comparison with the source, and estimates
+ * the time left.
+ */
+function progressText({ copying, comparedPercent }: Parameters<typeof heldReplicaText>[0], nowMs: number): string {
   const left = (percent: number, wholeMs: number) => `about ${formatSpan((wholeMs * (100 - percent)) / 100)} left`;
   if (copying !== undefined) {
     const { percent, sinceMs } = copying;
@@ -84,11 +89,11 @@ export function replicaFields(replicas: ReplicasView | undefined, paint: Paint, 
   const { problem, newest } = replicas;
   const loss = newest && lossText(newest.lossMs);
   return [
-    ['Replicas', `${planText(replicas)}${loss === null ? '' : `; a failover would lose ${loss}`}`],
+    ['Replicas', `${replicationText(replicas)}${loss === null ? '' : `; a failover would lose ${loss}`}`],
     ['  problem', problem === null ? undefined : paint('bad', printable(problem))],
     ...replicas.hosts.map((one): Field => {
       const problem = one.reachable ? one.problem : 'the host is unreachable';
-      return [`  on ${one.host}`, heldText({ ...one, problem }, paint, nowMs)];
+      return [`  on ${one.host}`, heldReplicaText({ ...one, problem }, paint, nowMs)];
     }),
   ];
 }
@@ -99,8 +104,8 @@ export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number)
 }
 
 /**
- * Returns the command line that gives a replaced volume back to its VM. The VM's current volume is kept. The move needs
- * the old host, so it comes before the stop.
+ * Returns the command line that gives a replaced volume back to its VM. The VM's current volume (`successor`) is
+ * detached and kept. Moving the replaced volume needs its old host and may fail, so it comes before the VM is stopped.
  */
 function reattachCommands({ uid, name, vm, host, successor }: ReplacedView): string | undefined {
   if (successor === undefined) return undefined;
@@ -116,7 +121,8 @@ function reattachCommands({ uid, name, vm, host, successor }: ReplacedView): str
 
 /**
  * Returns fields with the commands that read, reattach or delete a replaced volume. `prune` holds the arguments of
- * `volume prune` that select all of `volumes`.
+ * `volume prune` that select all of `volumes`. A share is a volume that holds a directory which is shared with the
+ * guest, instead of a disk.
  */
 export function replacedCommands(uid: string, volumes: readonly ReplacedView[], prune = ''): Field[] {
   const disk = volumes.find(({ isShare }) => !isShare);
@@ -157,8 +163,8 @@ function replacedFields(
   const newest = replaced?.at(-1);
   if (replaced === undefined || newest === undefined) return [];
   if (!wide && replaced.length > REPLACED_MAX) {
-    const ways = `-o wide lists them, and \`n3xctl volume prune ${prune}\` deletes them`;
-    return [['Replaced', `${replaced.length} volumes keep later writes: ${ways}`]];
+    const advice = `-o wide lists them, and \`n3xctl volume prune ${prune}\` deletes them`;
+    return [['Replaced', `${replaced.length} volumes keep later writes: ${advice}`]];
   }
   return [
     ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
@@ -183,7 +189,7 @@ export function dataFields(
 /** The replicas and the replaced volumes that a host holds. */
 export function hostDataFields({ name, replicas = [], replaced }: HostView, paint: Paint, nowMs: number): Field[] {
   return [
-    ...replicas.map((one): Field => [`Replica of ${one.vm}`, heldText(one, paint, nowMs)]),
+    ...replicas.map((one): Field => [`Replica of ${one.vm}`, heldReplicaText(one, paint, nowMs)]),
     ...replacedFields(replaced, `--host ${name}`, nowMs),
   ];
 }

@@ -27,6 +27,7 @@ export interface Restored {
 /** A table of all VMs, and a line with the counts. */
 export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: number): string {
   const jobOf = ({ result, job }: Restored) => (result === 'failed' ? undefined : job);
+  // The kinds of settings that the restore had to leave out.
   const leftOut = (one: Restored) => jobOf(one)?.creates?.leftOut?.map(({ rule }) => rule) ?? [];
   const staysStopped = (one: Restored) => (jobOf(one)?.creates ?? jobOf(one)?.replaces)?.start === false;
   const resultOf = (one: Restored) =>
@@ -41,14 +42,14 @@ export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: 
     { head: 'RESULT', cell: resultOf },
     { head: 'LEFT OUT', cell: (one) => (one.result === 'planned' ? 'not checked' : leftOut(one).join(',') || '-') },
   ];
-  const counted = (words: string, is: (one: Restored) => boolean): string[] =>
+  const countPhrase = (words: string, is: (one: Restored) => boolean): string[] =>
     items.some(is) ? [`${items.filter(is).length} ${words}`] : [];
   const results = Object.entries(RESULT_TEXTS).flatMap(([result, words]) =>
-    counted(words, (one) => one.result === result),
+    countPhrase(words, (one) => one.result === result),
   );
   const facts = [
-    ...counted('with something left out', (one) => leftOut(one).length > 0),
-    ...counted('stopped', staysStopped),
+    ...countPhrase('with something left out', (one) => leftOut(one).length > 0),
+    ...countPhrase('stopped', staysStopped),
   ];
   const line = `${items.length} VM${items.length === 1 ? '' : 's'}: ${results.join(', ')}`;
   return `${renderTable(columns, items, false)}${line}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}\n`;

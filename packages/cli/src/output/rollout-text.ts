@@ -70,6 +70,7 @@ function spanText(seconds: number): string {
   return formatSpan(seconds * 1000);
 }
 
+/** Formats `--max-unavailable`, which is a number of hosts or a percentage. */
 function hostCount(share: RolloutView['spec']['maxUnavailable']): string {
   return typeof share === 'number' ? hostsText(share) : `${share} of the hosts`;
 }
@@ -164,15 +165,16 @@ function ruleFields({ spec }: RolloutView): (readonly [string, string | undefine
 
 /** What the reboots of a plan mean for running VMs. */
 function guestsText({ hosts }: RolloutDetail): string {
-  const names = (way: 'live' | 'restart'): string =>
+  const vmNames = (way: 'live' | 'restart'): string =>
     hosts
       .flatMap(({ guests }) => guests?.[way] ?? [])
       .sort()
       .join(', ');
-  const live = names('live');
-  const restart = names('restart');
+  const live = vmNames('live');
+  const restart = vmNames('restart');
   const reboots = hosts.filter(({ way }) => way === 'reboot');
-  const left = reboots.filter(({ guests }) => guests === undefined).length;
+  // A very large plan lists the guests only for its first hosts.
+  const unexamined = reboots.filter(({ guests }) => guests === undefined).length;
   return live + restart === ''
     ? ''
     : `\n${renderFields([
@@ -180,7 +182,9 @@ function guestsText({ hosts }: RolloutDetail): string {
         ['VMs that restart', restart],
         [
           'Not examined',
-          left === 0 ? undefined : `the VMs on ${left} of ${reboots.length} hosts: plan fewer hosts to see them`,
+          unexamined === 0
+            ? undefined
+            : `the VMs on ${unexamined} of ${reboots.length} hosts: plan fewer hosts to see them`,
         ],
       ])}`;
 }
@@ -240,7 +244,7 @@ export function planText(
   wide: boolean,
 ): string {
   const { name } = rollout;
-  // For how long a host has been ready says nothing about the plan.
+  // Leave out the column FOR: how long a host has been ready says nothing about the plan.
   const columns = hostColumns(paint, nowMs).filter(({ head }) => head !== 'FOR');
   const table = `${renderTable(columns, rollout.hosts, wide)}${changesText(rollout)}${guestsText(rollout)}\n`;
   if (!canStart) return `${table}nothing to start: the plan was dropped\n`;

@@ -1,4 +1,7 @@
-/** Secrets as text for people. */
+/**
+ * Formats secrets as text for people. A secret is `exposed` if a removed host could read it, and `locked` if no server
+ * can. `follow` says whether VMs restart for a new version.
+ */
 import type { SecretView } from '@n3x/core/api/secret-routes';
 import { formatAge } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';

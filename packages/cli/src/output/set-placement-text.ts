@@ -19,10 +19,11 @@ function columns(paint: Paint): Column<Member>[] {
 
 /** A summary, then the VMs. A host in parentheses is the one that a VM would get. */
 export function setPlacementText({ name, replicas, members }: SetPlacementView, paint: Paint): string {
-  const here = members.filter(({ host }) => host !== null).length;
+  const placed = members.filter(({ host }) => host !== null).length;
+  // A VM that has a host has a `choice` too, so this count includes the placed ones.
   const placeable = members.filter(({ choice }) => choice !== null).length;
-  const more = placeable === here ? '' : `, ${placeable - here} would get one`;
+  const more = placeable === placed ? '' : `, ${placeable - placed} would get one`;
   const none = members.length === placeable ? '' : `, ${members.length - placeable} fit nowhere now`;
-  const head = `set ${name}: ${here} of ${replicas} VMs have a host${more}${none}\n`;
+  const head = `set ${name}: ${placed} of ${replicas} VMs have a host${more}${none}\n`;
   return members.length === 0 ? head : `${head}\n${renderTable(columns(paint), members, false)}`;
 }

@@ -1,4 +1,7 @@
-/** Link profiles as text for people. */
+/**
+ * Formats link profiles (named values for delay, loss and bandwidth) as text. An object's `shape` is the name of its
+ * profile.
+ */
 import { linkParamsOf, profileText } from '@n3x/core/model/host/link-profile';
 
 /** The name of a profile, with its main values if it is built in. Undefined without a profile. */

@@ -15,7 +15,7 @@ const TONES: Readonly<Record<SnapshotView['state'], Tone>> = {
   ended: 'good',
 };
 
-const GUEST = {
+const CONSISTENCY_TEXTS = {
   stopped: 'the guest was stopped',
   running: 'the guest was running',
   quiesced: 'the guest had frozen its file systems',
@@ -23,13 +23,14 @@ const GUEST = {
 
 const volumesText = ({ volumes }: SnapshotView): string => volumes.map(({ name }) => name).join(',');
 
+/** Lists the hosts that hold the snapshot, with the state of each copy that is not complete. */
 function hostsText({ hosts }: SnapshotView): string {
   return hosts.map(({ host, state }) => (state === 'whole' ? host : `${host} (${state})`)).join(', ');
 }
 
 function guestText({ consistency, pausedMs }: SnapshotView): string | undefined {
   if (consistency === null) return undefined;
-  return `${GUEST[consistency]}${pausedMs === null || pausedMs === 0 ? '' : `, paused for ${pausedMs} ms`}`;
+  return `${CONSISTENCY_TEXTS[consistency]}${pausedMs === null || pausedMs === 0 ? '' : `, paused for ${pausedMs} ms`}`;
 }
 
 function problemText({ failure, note, hosts }: SnapshotView): string {

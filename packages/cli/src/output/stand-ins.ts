@@ -6,9 +6,18 @@ import { isIP } from 'node:net';
 import { isRecord } from '../sdk/client/answers.ts';
 
 /** Names that are not replaced, because they reveal nothing about their owner. */
-const COMMON: ReadonlySet<string> = new Set(['default', 'n3x', 'root', 'localhost', 'socket', 'zone', 'true', 'false']);
+const COMMON_NAMES: ReadonlySet<string> = new Set([
+  'default',
+  'n3x',
+  'root',
+  'localhost',
+  'socket',
+  'zone',
+  'true',
+  'false',
+]);
 /** Maps a JSON field to the kind of name that it holds. The kind becomes the prefix of the stand-in. */
-const FIELDS: ReadonlyMap<string, string> = new Map(
+const KIND_BY_FIELD: ReadonlyMap<string, string> = new Map(
   Object.entries({
     name: 'name',
     vm: 'vm',
@@ -24,7 +33,8 @@ const FIELDS: ReadonlyMap<string, string> = new Map(
     hosts: 'host',
   }),
 );
-const LABELS = /^(?:labels|ownLabels|requireLabels|groups)$/;
+/** Matches the JSON fields whose keys and values are both anonymised, as labels. */
+const LABEL_FIELDS = /^(?:labels|ownLabels|requireLabels|groups)$/;
 /** Values that are recognised by a pattern, wherever they occur. */
 const PATTERNS: readonly (readonly [kind: string, form: RegExp])[] = [
   ['url', /\b(?:[a-z+]{2,16}:\/\/|(?:github|gitlab|sourcehut|path):)[^\s"'\\#]+/g],
@@ -33,26 +43,27 @@ const PATTERNS: readonly (readonly [kind: string, form: RegExp])[] = [
   ['peer', /\b12D3KooW\w+/g],
   ['mac', /(?<![\w:])(?:[0-9a-f]{2}:){5}[0-9a-f]{2}(?![\w:])/gi],
 ];
+/** Matches what may be an IPv4 or IPv6 address. `isIP` then confirms each match. */
 const ADDRESS = /\b\d{1,3}(?:\.\d{1,3}){3}\b|(?<![\w:])[0-9a-f]{0,4}(?:::?[0-9a-f]{1,4}){1,7}(?:::)?|\b[0-9a-f]{4}::/gi;
 
 /** The stand-ins of one bundle or report. */
 export class StandIns {
-  readonly #known = new Map<string, string>();
-  readonly #counts = new Map<string, number>();
+  readonly #standInByName = new Map<string, string>();
+  readonly #countByKind = new Map<string, number>();
   /** The maximum number of pieces in a known name. A piece is a word or one character between words. */
-  #longest = 1;
+  #piecesMax = 1;
 
   /**
    * Returns the stand-in for a name, and creates it on first use. Common names and plain numbers are returned
    * unchanged.
    */
   add(kind: string, name: string): string {
-    const known = COMMON.has(name) || /^\d*$/.test(name) ? name : this.#known.get(name);
+    const known = COMMON_NAMES.has(name) || /^\d*$/.test(name) ? name : this.#standInByName.get(name);
     if (known !== undefined) return known;
-    const count = (this.#counts.get(kind) ?? 0) + 1;
-    this.#counts.set(kind, count);
-    this.#known.set(name, `${kind}-${count}`);
-    if (kind !== 'url') this.#longest = Math.min(32, Math.max(this.#longest, pieces(name).length));
+    const count = (this.#countByKind.get(kind) ?? 0) + 1;
+    this.#countByKind.set(kind, count);
+    this.#standInByName.set(name, `${kind}-${count}`);
+    if (kind !== 'url') this.#piecesMax = Math.min(32, Math.max(this.#piecesMax, pieces(name).length));
     // Metrics name a VM without its project.
     if (kind === 'vm') for (const part of name.split('.')) this.add('name', part);
     return `${kind}-${count}`;
@@ -62,18 +73,22 @@ export class StandIns {
   learn(value: unknown, field = ''): void {
     if (Array.isArray(value)) for (const item of value) this.learn(item, field);
     else if (typeof value === 'string') this.#learnText(value, field);
-    else if (isRecord(value) && LABELS.test(field))
+    else if (isRecord(value) && LABEL_FIELDS.test(field))
       for (const text of Object.entries(value).flat()) this.add('label', String(text));
     else if (isRecord(value)) for (const [key, item] of Object.entries(value)) this.learn(item, key);
   }
 
+  /**
+   * Learns a string itself if its field holds names. Also learns the names inside it, as in `vm=web`, URLs and flake
+   * paths.
+   */
   #learnText(text: string, field: string): void {
-    const kind = FIELDS.get(field);
+    const kind = KIND_BY_FIELD.get(field);
     if (kind !== undefined) this.add(kind, text);
     for (const [, key = '', name = ''] of text.matchAll(
       /\b(vm|host|name|principal|user|project)(?:":"|="?)([\w.:@-]+)/g,
     ))
-      this.add(FIELDS.get(key) ?? '', name);
+      this.add(KIND_BY_FIELD.get(key) ?? '', name);
     for (const [, host = ''] of text.matchAll(/:\/\/(?:[^\s/]{0,64}@)?([a-z][\w-]*\.[\w.-]+)/gi))
       this.add('host', host);
     for (const [, path = ''] of text.matchAll(/\b(?:path:|file:\/\/)(\/[\w./-]+)/g)) this.add('path', path);
@@ -84,6 +99,7 @@ export class StandIns {
     // Enclose each inserted stand-in in NUL characters, so that it is not replaced again.
     let marked = text.replaceAll('\0', '');
     for (const [kind, form] of PATTERNS) marked = marked.replaceAll(form, (found) => `\0${this.add(kind, found)}\0`);
+    // Loopback and wildcard addresses reveal nothing, and are kept.
     marked = marked.replaceAll(ADDRESS, (found) =>
       isIP(found) === 0 || /^(?:127\.|0\.0\.0\.0|::1$)/.test(found) ? found : `\0${this.add('ip', found)}\0`,
     );
@@ -103,11 +119,11 @@ export class StandIns {
       let next = at + 1;
       for (
         let end = at;
-        end < Math.min(all.length, at + this.#longest) && all[end] !== ' ' && all[end] !== '"';
+        end < Math.min(all.length, at + this.#piecesMax) && all[end] !== ' ' && all[end] !== '"';
         end++
       ) {
         name += all[end];
-        const standIn = this.#known.get(name);
+        const standIn = this.#standInByName.get(name);
         if (standIn !== undefined) {
           best = standIn;
           next = end + 1;
@@ -121,15 +137,22 @@ export class StandIns {
 
   /** Returns a JSON value with stand-ins in its strings. Field names are kept, except for the keys of labels. */
   value(value: unknown, field = ''): unknown {
-    if (typeof value === 'string') return this.#known.get(value) ?? this.text(value);
+    if (typeof value === 'string') return this.#standInByName.get(value) ?? this.text(value);
     if (Array.isArray(value)) return value.map((item) => this.value(item, field));
     if (!isRecord(value)) return value;
     return Object.fromEntries(
-      Object.entries(value).map(([key, item]) => [LABELS.test(field) ? this.text(key) : key, this.value(item, key)]),
+      Object.entries(value).map(([key, item]) => [
+        LABEL_FIELDS.test(field) ? this.text(key) : key,
+        this.value(item, key),
+      ]),
     );
   }
 }
 
+/**
+ * Splits text into words and the single characters between them. An escaped newline is one piece, so that its letter
+ * does not join the next word.
+ */
 function pieces(text: string): string[] {
   return text.match(/\\n|\w+|\W/g) ?? [];
 }

@@ -25,11 +25,11 @@ export function generationTable(answer: GenerationsView, paint: Paint, wide: boo
     { head: 'IS', cell: (one) => statusCell(one, paint) },
     { head: 'PATH', wide: true, cell: ({ path }) => path },
   ];
-  const strays = [
+  const nonGenerationNotes = [
     items.some((one) => one.running) ? '' : `${host} runs ${running.path}, which is not a generation\n`,
     items.some((one) => one.booted) ? '' : `${host} has booted ${booted.path}, which is not a generation\n`,
   ];
-  return renderTable(columns, items, wide) + strays.join('');
+  return renderTable(columns, items, wide) + nonGenerationNotes.join('');
 }
 
 /** Indented lines under a heading. Empty when there are none. */
@@ -65,10 +65,10 @@ export function driftTable(rows: readonly Row[], paint: Paint, wide: boolean): s
   const lines = rows.flatMap((row) => {
     const all = findings(row, paint);
     const isCompared = 'items' in row && row.flake !== null;
-    const none = isCompared
+    const noFindingsText = isCompared
       ? paint('good', 'no drift')
       : paint('bad', 'not compared: no rollout says which flake it belongs to, so name it with --flake');
-    const shown = all.length === 0 ? [none] : all;
+    const shown = all.length === 0 ? [noFindingsText] : all;
     return shown.map((text, at) => ({ row, text, isFirst: at === 0 }));
   });
   const path = (row: Row, key: 'running' | 'wanted') => ('items' in row ? (row[key] ?? '-') : '-');

@@ -19,26 +19,28 @@ export interface Histories {
   readonly items: readonly VmUsageHistory[];
 }
 
+/** One measured quantity, such as CPU or memory, and how to show it. */
 interface Resource {
   readonly head: string;
   readonly metric: Metric;
   /** If set, `metric` is shown as a fraction of this metric. */
   readonly per?: Metric;
   readonly format: (value: number) => string;
+  /** The `--sort` value that sorts by this resource. */
   readonly order?: UsageOrder;
 }
 
 const percent = (value: number): string => `${Math.round(value * 100)}%`;
-const HOST: readonly Resource[] = [
+const HOST_RESOURCES: readonly Resource[] = [
   { head: 'CPU', metric: 'busyCpus', per: 'cpus', format: percent },
   { head: 'LOAD', metric: 'load', format: (load) => load.toFixed(1) },
   { head: 'MEMORY', metric: 'memoryBytes', format: formatBytes },
 ];
-const POOL: readonly Resource[] = [
+const POOL_RESOURCES: readonly Resource[] = [
   { head: 'USED', metric: 'usedBytes', format: formatBytes },
   { head: 'FULL', metric: 'usedBytes', per: 'sizeBytes', format: percent },
 ];
-const VM: readonly Resource[] = [
+const VM_RESOURCES: readonly Resource[] = [
   { head: 'CPU', metric: 'busyCpus', format: percent, order: 'cpu' },
   { head: 'MEMORY', metric: 'memoryBytes', format: formatBytes, order: 'memory' },
   { head: 'READ/S', metric: 'diskReadBytesPerSecond', format: formatBytes, order: 'disk' },
@@ -55,8 +57,10 @@ interface Subject {
   readonly series: Series;
 }
 
-const minute = (atMs: number): string => formatTime(atMs).slice(5, 16).replace('T', ' ');
-const resourcesOf = (order: UsageOrder) => VM.filter((one) => one.order === (order === 'name' ? 'cpu' : order));
+const minuteText = (atMs: number): string => formatTime(atMs).slice(5, 16).replace('T', ' ');
+/** Returns the resources of a VM that `order` sorts by. Sorting by name uses the CPU. */
+const resourcesOf = (order: UsageOrder) =>
+  VM_RESOURCES.filter((one) => one.order === (order === 'name' ? 'cpu' : order));
 const curve = ({ points }: Series, { metric, per }: Resource): Curve => curveOf(points, metric, per);
 
 /** The VMs with the highest average first, and equal ones by name. */
@@ -70,11 +74,11 @@ export function sortedHistories(items: readonly VmUsageHistory[], order: UsageOr
 }
 
 /** Draws the averages as a sparkline, scaled from 0 to the highest. A dot marks a gap. */
-function bars(all: Curve): string {
-  const size = Math.ceil(all.length / BARS_MAX);
+function sparkline(all: Curve): string {
+  const pointsPerBar = Math.ceil(all.length / BARS_MAX);
   const means = Array.from(
-    { length: Math.ceil(all.length / size) },
-    (_, at) => summaryOf(all.slice(at * size, (at + 1) * size))?.average,
+    { length: Math.ceil(all.length / pointsPerBar) },
+    (_, at) => summaryOf(all.slice(at * pointsPerBar, (at + 1) * pointsPerBar))?.average,
   );
   const highest = Math.max(Number.MIN_VALUE, ...means.map((mean) => mean ?? 0));
   return means.map((mean) => (mean === undefined ? '·' : BARS[Math.round((mean / highest) * 7)])).join('');
@@ -96,8 +100,8 @@ function summaryTable(head: string, subjects: readonly Subject[], resources: rea
       cell: ({ resource, summary }) => (summary ? resource.format(summary.average) : '-').padStart(7),
     },
     { head: ' PEAK', cell: ({ resource, summary }) => (summary ? resource.format(summary.peak) : '-').padStart(5) },
-    { head: 'PEAK AT', cell: ({ summary }) => (summary && summary.peak > 0 ? minute(summary.peakAtMs) : '-') },
-    { head: 'HISTORY', cell: ({ all, summary }) => (summary ? bars(all) : '-') },
+    { head: 'PEAK AT', cell: ({ summary }) => (summary && summary.peak > 0 ? minuteText(summary.peakAtMs) : '-') },
+    { head: 'HISTORY', cell: ({ all, summary }) => (summary ? sparkline(all) : '-') },
   ];
   return renderTable(columns, rows, false);
 }
@@ -105,7 +109,7 @@ function summaryTable(head: string, subjects: readonly Subject[], resources: rea
 /** A row for each step of each subject. */
 function stepTable(head: string, subjects: readonly Subject[], resources: readonly Resource[]): string {
   const rows = subjects.flatMap(({ name, series }) => series.points.map((point) => ({ name, point })));
-  const figure = ({ metric, per, format }: Resource, part: 'average' | 'peak', title: string) => ({
+  const figureColumn = ({ metric, per, format }: Resource, part: 'average' | 'peak', title: string) => ({
     head: title.padStart(5),
     cell: ({ point }: { point: Point }) => {
       const value = curveOf([point], metric, per)[0]?.[part] ?? null;
@@ -114,14 +118,14 @@ function stepTable(head: string, subjects: readonly Subject[], resources: readon
   });
   const columns: Column<(typeof rows)[number]>[] = [
     { head, cell: ({ name }) => printable(name) },
-    { head: 'TIME', cell: ({ point }) => minute(point.atMs) },
-    ...resources.flatMap((one) => [figure(one, 'average', one.head), figure(one, 'peak', 'PEAK')]),
+    { head: 'TIME', cell: ({ point }) => minuteText(point.atMs) },
+    ...resources.flatMap((one) => [figureColumn(one, 'average', one.head), figureColumn(one, 'peak', 'PEAK')]),
   ];
   return renderTable(columns, rows, false);
 }
 
 function gapLine({ name, series }: Subject): string[] {
-  const gaps = gapsOf(series).map(({ fromMs, toMs }) => `${minute(fromMs)} to ${toMs ? minute(toMs) : 'now'}`);
+  const gaps = gapsOf(series).map(({ fromMs, toMs }) => `${minuteText(fromMs)} to ${toMs ? minuteText(toMs) : 'now'}`);
   return gaps.length === 0 ? [] : [`no figures of ${printable(name)} from ${firstFew(gaps, 3)}\n`];
 }
 
@@ -131,9 +135,9 @@ function gapLine({ name, series }: Subject): string[] {
  */
 export function historyTables({ hosts, pools, items }: Histories, wide: boolean, only?: UsageOrder): string {
   const groups = [
-    ['HOST', hosts.map((series) => ({ name: series.name, series })), HOST],
-    ['POOL', pools.map((series) => ({ name: `${series.host}/${series.name}`, series })), POOL],
-    ['VM', items.map((series) => ({ name: series.name, series })), only ? resourcesOf(only) : VM],
+    ['HOST', hosts.map((series) => ({ name: series.name, series })), HOST_RESOURCES],
+    ['POOL', pools.map((series) => ({ name: `${series.host}/${series.name}`, series })), POOL_RESOURCES],
+    ['VM', items.map((series) => ({ name: series.name, series })), only ? resourcesOf(only) : VM_RESOURCES],
   ] as const;
   const shown = groups.filter(([, subjects]) => subjects.length > 0);
   const first = shown[0]?.[1][0]?.series;
@@ -141,8 +145,9 @@ export function historyTables({ hosts, pools, items }: Histories, wide: boolean,
   const title = `from ${formatTime(first.points[0]?.atMs ?? 0)} to now, in steps of ${formatSpan(first.stepSeconds * 1000)}\n`;
   const tables = shown.map(([head, subjects, resources]) => {
     if (wide) return stepTable(head, subjects, resources);
-    const hasGaps = head === 'VM' ? only === undefined : head === 'HOST' || hosts.length === 0;
-    return summaryTable(head, subjects, resources) + (hasGaps ? subjects.flatMap(gapLine).join('') : '');
+    // List the gaps for hosts, for VMs unless `only` is set, and for pools unless their hosts are shown too.
+    const listsGaps = head === 'VM' ? only === undefined : head === 'HOST' || hosts.length === 0;
+    return summaryTable(head, subjects, resources) + (listsGaps ? subjects.flatMap(gapLine).join('') : '');
   });
   return [title, ...tables].join('\n');
 }

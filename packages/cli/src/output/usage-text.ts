@@ -8,17 +8,17 @@ import { type Column, renderTable } from './table.ts';
 /** An order of the rows. */
 export type UsageOrder = (typeof USAGE_ORDERS)[number];
 
-const share = (part: number, whole: number): number => (whole === 0 ? 0 : part / whole);
-const VM_WEIGHTS: Readonly<Record<UsageOrder, (vm: VmUsage) => number>> = {
+const fraction = (part: number, whole: number): number => (whole === 0 ? 0 : part / whole);
+const VM_SORT_KEYS: Readonly<Record<UsageOrder, (vm: VmUsage) => number>> = {
   cpu: ({ perSecond }) => perSecond.cpuSeconds ?? 0,
   memory: ({ memoryBytes }) => memoryBytes,
   disk: ({ perSecond }) => (perSecond.diskReadBytes ?? 0) + (perSecond.diskWrittenBytes ?? 0),
   network: ({ perSecond }) => (perSecond.networkReceivedBytes ?? 0) + (perSecond.networkSentBytes ?? 0),
   name: () => 0,
 };
-const HOST_WEIGHTS: Readonly<Partial<Record<UsageOrder, (host: HostUsage) => number>>> = {
-  cpu: (host) => share(host.busyCpus, host.cpus),
-  memory: (host) => share(host.memoryBytes, host.memoryTotalBytes),
+const HOST_SORT_KEYS: Readonly<Partial<Record<UsageOrder, (host: HostUsage) => number>>> = {
+  cpu: (host) => fraction(host.busyCpus, host.cpus),
+  memory: (host) => fraction(host.memoryBytes, host.memoryTotalBytes),
 };
 
 /** The busiest first, and equal ones by name. */
@@ -26,7 +26,11 @@ export function sortedUsage(usage: Usage, order: UsageOrder, isReversed = false)
   const { compare } = new Intl.Collator('en', { numeric: true });
   const sorted = <T extends { name: string }>(rows: readonly T[], weight: (row: T) => number = () => 0): T[] =>
     rows.toSorted((a, b) => (weight(b) - weight(a) || compare(a.name, b.name)) * (isReversed ? -1 : 1));
-  return { ...usage, items: sorted(usage.items, VM_WEIGHTS[order]), hosts: sorted(usage.hosts, HOST_WEIGHTS[order]) };
+  return {
+    ...usage,
+    items: sorted(usage.items, VM_SORT_KEYS[order]),
+    hosts: sorted(usage.hosts, HOST_SORT_KEYS[order]),
+  };
 }
 
 const percent = (value: number): string => `${Math.round(value * 100)}%`;
@@ -40,7 +44,7 @@ function numberColumn<T>(head: string, value: (row: T) => number | null, format:
 
 const HOST_COLUMNS: readonly Column<HostUsage>[] = [
   { head: 'HOST', cell: (host) => printable(host.name) },
-  numberColumn('CPU', (host) => share(host.busyCpus, host.cpus), percent),
+  numberColumn('CPU', (host) => fraction(host.busyCpus, host.cpus), percent),
   numberColumn('CORES', (host) => host.cpus, String),
   numberColumn(
     'LOAD',

@@ -1,4 +1,4 @@
-/** VMs as text for people. */
+/** Formats VMs for people: the table of `vm list`, the details of `vm show`, and the line after a change. */
 
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -29,15 +29,18 @@ import type { Paint, Tone } from '../terminal/terminal.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { backupFields } from './backup-text.ts';
 import { followedText } from './follow-brief.ts';
-import { careFields } from './health-text.ts';
+import { lifecycleFields } from './health-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 import { copyCell, copyFields, copyProblems } from './warning-text.ts';
 
+/** A VM with the extra facts that `vm show` gathers. */
 type ShownVm = VmView & {
   readonly guest?: GuestReport;
+  /** The VM's status in the follow that manages it. */
   readonly follow?: Followed;
+  /** One line for each pending change of its spec. */
   readonly waiting?: readonly string[];
 };
 
@@ -57,7 +60,7 @@ export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
 /** Maximum length of a reason in the table. `vm show` and `-o wide` show all of it. */
 const REASON_WIDTH = 72;
 /** The limit with `-o wide`, which is longer than any reason. */
-const REASON_LENGTH_MAX = 2048;
+const WIDE_REASON_WIDTH = 2048;
 
 function shorten(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
@@ -90,19 +93,19 @@ export function reasonText(status: Pick<VmView['status'], 'reason' | 'message'>)
   return message === '' ? status.reason : `${status.reason}: ${message}`;
 }
 
-/** One line after a change: the change and the present state. */
-export function vmLine(vm: VmView, done: string): string {
+/** The line to print after a change: what was done, such as "stopped", and the VM's present state. */
+export function vmLine(vm: VmView, pastAction: string): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const ports = vm.ports.length === 0 || vm.hostName === null ? '' : `, ports ${portsText(vm)}`;
   // Omit the phase if it would repeat `done`, as in "stopped (stopped)".
-  const phase = vm.deleting ? 'being deleted' : vm.phase === done ? '' : vm.phase;
+  const phase = vm.deleting ? 'being deleted' : vm.phase === pastAction ? '' : vm.phase;
   const state = `${phase}${where}${ports}`.trim();
-  const reason = vm.status.reason.toLowerCase() === done ? '' : vm.status.reason;
+  const reason = vm.status.reason.toLowerCase() === pastAction ? '' : vm.status.reason;
   const why = vm.phase === 'running' || vm.phase === 'stopped' ? '' : reasonText({ ...vm.status, reason });
-  return `vm ${vm.name}: ${done}${state === '' ? '' : ` (${state})`}${why === '' ? '' : `: ${why}`}\n`;
+  return `vm ${vm.name}: ${pastAction}${state === '' ? '' : ` (${state})`}${why === '' ? '' : `: ${why}`}\n`;
 }
 
-/** Its host, and its next one during a move. */
+/** The VM's host. During a move, also the host that it moves to. */
 function hostText(vm: VmView): string {
   const host = vm.hostName ?? '-';
   return vm.movingTo === undefined ? host : `${host} -> ${vm.movingTo}`;
@@ -113,10 +116,10 @@ function troubleText(vm: VmView): string {
   const { phase, status } = vm;
   const problem = phase === 'running' || phase === 'stopped' ? copyProblems(vm)[0] : undefined;
   if (problem !== undefined) return reasonText({ reason: problem.code, message: problem.message });
-  const lacksPart = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER].includes(
+  const mattersWhileRunning = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER].includes(
     status.reason,
   );
-  if (phase !== 'running' || lacksPart) return reasonText(status);
+  if (phase !== 'running' || mattersWhileRunning) return reasonText(status);
   return vm.pending === undefined ? '' : 'has pending changes';
 }
 
@@ -153,19 +156,22 @@ function columns(vms: readonly VmView[], paint: Paint, nowMs: number, reasonWidt
 
 /** The list of VMs as a table. */
 export function vmTable(vms: readonly VmView[], paint: Paint, nowMs: number, wide: boolean): string {
-  return renderTable(columns(vms, paint, nowMs, wide ? REASON_LENGTH_MAX : REASON_WIDTH), vms, wide);
+  return renderTable(columns(vms, paint, nowMs, wide ? WIDE_REASON_WIDTH : REASON_WIDTH), vms, wide);
 }
 
 /** Describes a volume's pool and flags, and its uid and host once it has been created. */
-function volumePlace(vm: VmView, name: string): string {
+function volumeSuffix(vm: VmView, name: string): string {
   const volume = vm.volumes?.find((one) => one.name === name);
   if (volume === undefined) return '';
-  const kept = `${volume.keep === true ? ', kept' : ''}${volume.protection?.backup === false ? ', excluded from backups' : ''}`;
+  const flags = `${volume.keep === true ? ', kept' : ''}${volume.protection?.backup === false ? ', excluded from backups' : ''}`;
   const pool = volume.pool === 'default' ? '' : ` in pool ${volume.pool}`;
-  return volume.created ? `, ${volume.uid} on ${volume.place?.host ?? 'no host'}${pool}${kept}` : `${pool}${kept}`;
+  return volume.created ? `, ${volume.uid} on ${volume.place?.host ?? 'no host'}${pool}${flags}` : `${pool}${flags}`;
 }
 
-/** The versions of the cluster's sources that the VM has. `cluster status` shows those of new builds in the same form. */
+/**
+ * The field with the revisions of the cluster's sources, such as nixpkgs, that the VM was built from. Each pin fixes
+ * one source at a revision. `cluster status` shows the revisions for new builds in the same form.
+ */
 function builtFrom({ status }: VmView): (readonly [string, string])[] {
   const versions = (status.built?.pins ?? []).flatMap((pin) =>
     pin.role === undefined ? [] : [`${SOURCE_NAMES[pin.role]} ${revisionText(pin)}`],
@@ -184,6 +190,10 @@ function loginFields({ spec: { source }, keyChange, guest }: ShownVm): (readonly
   return [['SSH login', `${keys} (${guest?.login?.message ?? 'not confirmed by the guest'})`]];
 }
 
+/**
+ * The fields of a VM whose spec describes its system: a generated NixOS VM or an image-based VM. Empty for a VM from a
+ * user's flake.
+ */
 function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[] {
   const { source } = vm.spec;
   if (source.kind === 'flake') return [];
@@ -192,7 +202,7 @@ function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[]
       .filter((one) => wide || !isMachineVolume(one))
       .map((volume): readonly [string, string] => [
         `Volume ${volume.name}`,
-        `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumePlace(vm, volume.name)}`,
+        `${formatMemory(vm.volumes?.find(({ name }) => name === volume.name)?.sizeMib ?? volume.sizeMib)}${volume.fsType === 'none' ? '' : ` ${volume.fsType}`}${volume.mountPoint === undefined ? '' : ` on ${volume.mountPoint}`}${volumeSuffix(vm, volume.name)}`,
       ]),
     ...(source.boot === undefined
       ? [['Files', filesText(source, [], `\`n3xctl volume create ${vm.name} root:SIZE:/\``)] as const]
@@ -210,35 +220,40 @@ function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[]
   ];
 }
 
+/** One field for each network interface. For a VM from a user's flake, one field for each allocated address instead. */
 function interfaceFields(vm: VmView): (readonly [string, string])[] {
-  const addresses = (given: AllocatedAddress) => addressTexts(vm, [given]).join(', ') || 'no address from DHCP yet';
+  const addresses = (allocated: AllocatedAddress) =>
+    addressTexts(vm, [allocated]).join(', ') || 'no address from DHCP yet';
   const { source } = vm.spec;
   if (source.kind === 'flake') {
-    return (vm.allocation.addresses ?? []).map((given): readonly [string, string] => [
-      `Network ${given.network}`,
-      addresses(given),
+    return (vm.allocation.addresses ?? []).map((allocated): readonly [string, string] => [
+      `Network ${allocated.network}`,
+      addresses(allocated),
     ]);
   }
   return vm.allocation.macs.map((mac, position): readonly [string, string] => {
-    const asked = source.interfaces[position];
-    const given = vm.allocation.addresses?.filter((one) => one.position === position) ?? [];
-    const network = given.map((one) => `on ${one.network} with ${addresses(one)}`).join();
-    const routed = asked?.type === 'tap' && asked.routed ? 'routed' : '';
-    const device = asked?.type === 'bridge' ? ` ${asked.bridge}` : asked?.type === 'macvtap' ? ` ${asked.link}` : '';
+    const declared = source.interfaces[position];
+    const allocated = vm.allocation.addresses?.filter((one) => one.position === position) ?? [];
+    const network = allocated.map((one) => `on ${one.network} with ${addresses(one)}`).join();
+    const routed = declared?.type === 'tap' && declared.routed ? 'routed' : '';
+    const device =
+      declared?.type === 'bridge' ? ` ${declared.bridge}` : declared?.type === 'macvtap' ? ` ${declared.link}` : '';
     return [
       `Interface ${position}`,
-      [`${asked?.type ?? ''}${device}`, routed, vm.allocation.interfaceNames[position], mac, network]
+      [`${declared?.type ?? ''}${device}`, routed, vm.allocation.interfaceNames[position], mac, network]
         .filter(Boolean)
         .join(' '),
     ];
   });
 }
 
+/** Names the runner whose system the guest has switched to since its boot, if any. */
 function switchedText({ switchedRunner, currentRunner, switching }: VmView['status']): string | undefined {
   if (switchedRunner === undefined) return undefined;
   return `${switchedRunner === currentRunner ? 'the runner above' : switchedRunner}${switching ? '; its last switch is not confirmed' : ''}`;
 }
 
+/** Names the runner that the VM's process was started from. */
 function bootedText(status: VmView['status']): string | undefined {
   if (status.bootedRunner === undefined) return undefined;
   return status.bootedRunner === status.currentRunner ? 'the same' : status.bootedRunner;
@@ -247,8 +262,8 @@ function bootedText(status: VmView['status']): string | undefined {
 /** The fields for a VM's placement rules and preferences, other than its host and required labels. */
 function placementFields({ placement, priority, reserve, disposable }: VmView['spec']): [string, string | undefined][] {
   const { system, features, near, apart, limits, strategy, prefer, spread, pack, costWeight } = placement;
-  const preferencesText = (wishes: typeof spread) =>
-    wishes?.map(({ label, per, weight }) => `${label} per ${per}, weight ${weight}`).join('; ');
+  const preferencesText = (preferences: typeof spread) =>
+    preferences?.map(({ label, per, weight }) => `${label} per ${per}, weight ${weight}`).join('; ');
   return [
     ['System', placement.emulate === true ? `${system}, native or emulated` : system],
     ['Features', features?.join(', ')],
@@ -271,8 +286,8 @@ function failoverText(vm: VmView): string {
   const { failover, spec } = vm;
   if (spec.failover === 'stay') return 'stay: it waits for its host, and drains do not move it';
   if (failover === 'stay') return 'off: it waits for its host';
-  const waits = volumesWaitText(vm);
-  if (waits !== undefined) return waits;
+  const waitText = volumesWaitText(vm);
+  if (waitText !== undefined) return waitText;
   const grace = spec.hostLossGraceSeconds ?? 0;
   return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease ends`;
 }
@@ -281,8 +296,8 @@ function failoverText(vm: VmView): string {
 function buildText({ revision }: VmView): string | undefined {
   if (revision === undefined) return undefined;
   const { generation, state, restores, message } = revision;
-  const back = restores === undefined ? '' : `, brings back generation ${restores}`;
-  return `generation ${generation}, ${state}${back}${message === undefined ? '' : `: ${printable(message)}`}`;
+  const restoresText = restores === undefined ? '' : `, brings back generation ${restores}`;
+  return `generation ${generation}, ${state}${restoresText}${message === undefined ? '' : `: ${printable(message)}`}`;
 }
 
 /**
@@ -291,26 +306,26 @@ function buildText({ revision }: VmView): string | undefined {
  */
 export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolean): string {
   const { status, spec } = vm;
-  const detail = (text: string | undefined, matters = false) => (wide || matters ? text : undefined);
-  const needs = resources(vm);
+  const ifWide = (text: string | undefined, showAnyway = false) => (wide || showAnyway ? text : undefined);
+  const size = resources(vm);
   return renderFields([
     ['Name', vm.name],
     ['Project', vm.project === DEFAULT_PROJECT ? undefined : vm.project],
     ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
     ['Reason', reasonText(status)],
     ['Failed units', failedUnitsNow(status).join(', ') || undefined],
-    ['Power', detail(`${vm.power}${vm.deleting ? ', being deleted' : ''}`, vm.deleting || vm.power !== vm.phase)],
+    ['Power', ifWide(`${vm.power}${vm.deleting ? ', being deleted' : ''}`, vm.deleting || vm.power !== vm.phase)],
     ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
     ...(vm.waiting ?? []).map((line) => ['Pending', printable(line)] as const),
     ['Clone of', vm.clonedFrom?.name],
     ['Former name', vm.renamed?.from],
     ['Host', vm.hostName === null ? 'none' : hostText(vm)],
     ...moveFields(vm).map(([name, text]) => [name, text && printable(text)] as const),
-    ['Epoch', detail(vm.assignment?.epoch.toString())],
+    ['Epoch', ifWide(vm.assignment?.epoch.toString())],
     ['Source', sourceText(vm.spec.source)],
-    ['Vcpu', String(needs.vcpu)],
+    ['Vcpu', String(size.vcpu)],
     ['CPU model', cpuText(vm)],
-    ['Memory', formatMemory(needs.memoryMib)],
+    ['Memory', formatMemory(size.memoryMib)],
     ...inlineFields(vm, wide),
     ...(vm.data ?? []).map(({ title, message }) => [printable(title), printable(message)] as const),
     ...interfaceFields(vm),
@@ -318,7 +333,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ['Ports', portsText(vm)],
     ...(wide ? vsockRows(vm) : []),
     ...(vm.guest ? reportFields(vm.guest, wide) : []),
-    ...careFields(vm, wide),
+    ...lifecycleFields(vm, wide),
     ['Failover', failoverText(vm)],
     ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
     ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
@@ -340,20 +355,20 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ],
     ['Labels', labelsText(spec.labels)],
     ...annotationFields(vm.annotations),
-    ['PID', detail(status.pid?.toString())],
-    ['Runner', detail(status.currentRunner)],
-    ['Booted', detail(bootedText(status))],
-    ['Switched to', detail(switchedText(status))],
+    ['PID', ifWide(status.pid?.toString())],
+    ['Runner', ifWide(status.currentRunner)],
+    ['Booted', ifWide(bootedText(status))],
+    ['Switched to', ifWide(switchedText(status))],
     ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
     ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
-    ['Build', detail(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
-    ['Restarts', detail(`${vm.restarts} requested, ${status.observedRestarts} done`)],
-    ['Generation', detail(`${vm.generation}, observed ${status.observedGeneration}`)],
-    ['Modified', detail(`index ${vm.modifiedIndex}`)],
+    ['Build', ifWide(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
+    ['Restarts', ifWide(`${vm.restarts} requested, ${status.observedRestarts} done`)],
+    ['Generation', ifWide(`${vm.generation}, observed ${status.observedGeneration}`)],
+    ['Modified', ifWide(`index ${vm.modifiedIndex}`)],
     ['Collection', vm.collection?.name],
     ['Follow', vm.follow && followedText(vm.follow, paint)],
     ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
-    ['UID', detail(vm.uid)],
+    ['UID', ifWide(vm.uid)],
   ]);
 }
 

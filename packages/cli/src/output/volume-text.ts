@@ -1,7 +1,7 @@
 /** Volumes as text for people. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
-import { isExcluded } from '@n3x/core/model/volume/protection';
+import { isExcludedFromBackups } from '@n3x/core/model/volume/protection';
 import { formatAge } from '../sdk/texts/age.ts';
 import { isImported } from '../sdk/texts/machine-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
@@ -29,6 +29,9 @@ export function usedText({ usedBytes }: VolumeView): string {
       : formatMemory(Math.round(usedBytes / 1_048_576));
 }
 
+/**
+ * The volume's state. An unreachable host, a restore or a move between pools takes precedence over the reported state.
+ */
 function stateText(volume: VolumeView, paint: Paint): string {
   if (volume.host !== null && !volume.reachable && volume.state !== 'lost') return paint('bad', 'unreachable');
   if (volume.restoring !== undefined && volume.state !== 'lost' && volume.state !== 'deleting')
@@ -37,7 +40,7 @@ function stateText(volume: VolumeView, paint: Paint): string {
   return paint(TONES[volume.state], volume.state);
 }
 
-/** Columns that only some clusters need appear when a volume has something to show there. */
+/** The columns of the table. Those that only some clusters need appear only if a volume has something to show there. */
 function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): Column<VolumeView>[] {
   const ifAny = (field: keyof VolumeView, head: string, cell: Column<VolumeView>['cell']): Column<VolumeView>[] =>
     volumes.some((volume) => volume[field] !== undefined) ? [{ head, cell }] : [];
@@ -46,6 +49,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'NAME', cell: (volume) => volume.name },
     {
       head: 'VM',
+      /** A kept volume shows its deleted VM in parentheses. A standalone volume never had a VM. */
       cell: (volume) => volume.vm ?? (volume.formerVm === null || volume.standalone ? '-' : `(${volume.formerVm})`),
     },
     { head: 'STATE', cell: (volume) => stateText(volume, paint) },
@@ -54,8 +58,8 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'SIZE', cell: (volume) => formatMemory(volume.sizeMib) },
     { head: 'USED', cell: usedText },
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
-    ...(volumes.some(isExcluded)
-      ? [{ head: 'BACKUP', cell: (one: VolumeView) => (isExcluded(one) ? 'no' : 'yes') }]
+    ...(volumes.some(isExcludedFromBackups)
+      ? [{ head: 'BACKUP', cell: (one: VolumeView) => (isExcludedFromBackups(one) ? 'no' : 'yes') }]
       : []),
     ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
     ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
@@ -72,6 +76,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
 
 /** How far the move of a volume is: `512M of 10G are copied`. */
 export function copiedText({ move: toHost, poolMove, sizeMib }: VolumeView): string {
+  // `switch` is the last step of a move between pools.
   if (poolMove?.step === 'switch') return 'fully copied, and switching to the copy';
   const move = poolMove === undefined ? toHost : { ...poolMove, problem: null };
   if (move === null) return 'does not move';
@@ -90,7 +95,7 @@ function oldCopyText({ copiedFrom, vm }: VolumeView): string {
 }
 
 /** The field for a volume that is still being created or restored. */
-function fillingField({ restoring, standalone }: VolumeView): readonly [string, string | undefined] {
+function restoringField({ restoring, standalone }: VolumeView): readonly [string, string | undefined] {
   if (restoring === undefined) return ['Restoring', undefined];
   const problem = restoring.problem === null ? '' : `: ${printable(restoring.problem)}`;
   if (restoring.snapshot === null && standalone) return ['Creating', `an empty volume${problem}`];
@@ -108,7 +113,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
     ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
     ...(replaced === undefined ? [] : replacedCommands(replaced.uid, [replaced])),
-    fillingField(volume),
+    restoringField(volume),
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],
     ['Moves', volume.move === null ? undefined : `to ${volume.move.to}: ${copiedText(volume)}`],
@@ -126,7 +131,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Made from', sourceText(volume)],
     ['Last writer', volume.writer === 0 ? 'no VM yet' : `epoch ${volume.writer}`],
     ['Outlives VM', volume.keep ? 'yes' : 'no'],
-    ['Backups', isExcluded(volume) ? 'excluded' : undefined],
+    ['Backups', isExcludedFromBackups(volume) ? 'excluded' : undefined],
     ['Snapshots', snapshots === undefined ? undefined : `${snapshots}: n3xctl snapshot list ${uid}`],
     ['Schedule', scheduleText(volume)],
     ['  problem', schedule?.problem ? paint('bad', printable(schedule.problem)) : undefined],
@@ -135,7 +140,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
   ]);
 }
 
-/** The snapshot, replica, backup or file that a volume was restored from; undefined when none is known. */
+/** The snapshot, replica, backup, file or cloned VM that a volume was made from. Undefined if none is known. */
 export function sourceText({ madeFrom }: VolumeView): string | undefined {
   if (madeFrom === undefined) return undefined;
   if (madeFrom.type === 'clone') return `VM ${madeFrom.name}`;
@@ -153,24 +158,29 @@ function mirrorCell(mirror: Mirror, paint: Paint): string {
   return tone === undefined ? text : paint(tone, text);
 }
 
+/** Says whether another host could take over the volume. A mirror without a peer is in Ceph. */
 function takeoverText({ peer }: NonNullable<Mirror>): string {
   if (peer === null) return 'every host with this pool can take over';
   if (peer.inSync) return `it has every write, and can take over${peer.reachable ? '' : ' once it is back'}`;
   return 'it cannot take over until it has caught up';
 }
 
+/**
+ * The fields about DRBD's comparison of the two images: when it last ran, its progress, and any difference that it
+ * found.
+ */
 function comparisonFields(mirror: NonNullable<Mirror>, paint: Paint, nowMs: number): [string, string][] {
   const { comparedAtMs, comparedMib, difference } = mirror;
   const last = comparedAtMs === undefined ? 'never' : `${formatAge(comparedAtMs, nowMs)} ago`;
-  const present = comparedMib === undefined ? '' : `; a comparison is at ${formatMemory(comparedMib)}`;
-  const compared: [string, string] = ['  compared', `${last}${present}`];
+  const progress = comparedMib === undefined ? '' : `; a comparison is at ${formatMemory(comparedMib)}`;
+  const compared: [string, string] = ['  compared', `${last}${progress}`];
   if (difference === undefined) return [compared];
   const { atMs, kib, host, isRepaired } = difference;
   const found = `${kib} KiB ${formatAge(atMs, nowMs)} ago, ${isRepaired ? 'overwritten' : 'to be overwritten'} on ${host}`;
   return [compared, ['  differed', paint('bad', found)]];
 }
 
-/** The lines of `volume show` about a mirror. */
+/** The lines of `volume show` about a mirror. Only a DRBD mirror has a port. */
 function mirrorFields(mirror: Mirror, paint: Paint, nowMs: number): [string, string][] {
   if (mirror === undefined) return [];
   const { name, port, problems, nextPeer } = mirror;

@@ -4,7 +4,7 @@
  */
 import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { VmView } from '@n3x/core/api/schemas';
-import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/volume/copies';
+import { COPY_KINDS, type CopyKind, isInFuture } from '@n3x/core/model/volume/copies';
 import type { Warning } from '@n3x/core/model/warning/warning';
 import { formatAge } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
@@ -17,7 +17,9 @@ export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Pai
   // An older n3xd, and `vm list --at`, report only the time of the last backup.
   const { atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined, isCurrent, state } = copies?.[kind] ?? {};
   if (atMs === undefined) return '-';
-  const age = atMs === null ? 'none' : isCurrent ? 'current' : isAhead(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);
+  // `atMs` is null if there is no copy yet. `isCurrent` means that the VM has not run since the copy.
+  const age =
+    atMs === null ? 'none' : isCurrent ? 'current' : isInFuture(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);
   return state === 'late' || state === 'failing' ? paint('bad', `${age},${state}`) : age;
 }
 
@@ -30,25 +32,26 @@ export function copyProblems({ copies, mirrorProblem }: VmView): { readonly code
 /** The lines about copies in `vm show`. */
 export function copyFields(vm: VmView, paint: Paint, nowMs: number): (readonly [string, string | undefined])[] {
   const kinds = COPY_KINDS.filter((kind) => vm.copies?.[kind] !== undefined);
-  const each = kinds.map((kind) => {
+  const kindTexts = kinds.map((kind) => {
     const { state, atMs } = vm.copies?.[kind] ?? {};
-    const ok = atMs === null ? ' (the first is not due yet)' : ' (as asked)';
-    const remark = state === 'ok' ? ok : state === 'unplanned' ? ' (no schedule)' : '';
+    const okRemark = atMs === null ? ' (the first is not due yet)' : ' (as asked)';
+    const remark = state === 'ok' ? okRemark : state === 'unplanned' ? ' (no schedule)' : '';
     return `${kind} ${copyCell(vm, kind, paint, nowMs)}${remark}`;
   });
   return [
-    ['Copies', each.join('; ')],
+    ['Copies', kindTexts.join('; ')],
     ...copyProblems(vm).map(
       ({ code, message }) => ['Warning', paint('bad', `${code}: ${printable(message)}`)] as const,
     ),
   ];
 }
 
-/** A warning in one line. */
+/** A warning in one line. A warning with a `count` summarises several others, so the line names no object. */
 export function warningText({ code, kind, name, message, count }: Warning): string {
   return printable(`${code}${count === undefined ? ` of ${kind} ${name}` : ''}: ${message}`);
 }
 
+/** Says how a channel's last delivery went. */
 function resultText({ problem, last }: ChannelView, paint: Paint, nowMs: number): string {
   if (last === undefined) return 'nothing sent yet';
   const age = `${formatAge(last.atMs, nowMs)} ago`;

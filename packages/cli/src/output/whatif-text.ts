@@ -1,4 +1,7 @@
-/** The answer of `whatif` as text for people. */
+/**
+ * Formats the answer of `whatif` for people. The answer predicts what a failure or an operation would do to the VMs,
+ * usually from several simulated runs.
+ */
 import type { VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
 import { formatAge } from '../sdk/texts/age.ts';
@@ -18,6 +21,7 @@ const COLUMNS: readonly Column<VmAnswer>[] = [
   {
     head: 'DOWN FOR',
     cell: ({ downMs, unknown, isLive }) =>
+      // `unknown` lists the steps of unknown duration, such as a build, which add to the downtime.
       isLive ? 'migrates live' : downMs === null ? '' : [rangeText(downMs), ...unknown].join(' + '),
   },
   { head: 'RUNNER', cell: runnerText },
@@ -25,25 +29,27 @@ const COLUMNS: readonly Column<VmAnswer>[] = [
 ];
 
 /** The VMs that would be down, or would block a drain. */
-export function leftBehind({ vms }: WhatifAnswer): VmAnswer[] {
+export function strandedVms({ vms }: WhatifAnswer): VmAnswer[] {
   return vms.filter(({ outcome }) => outcome === 'down' || outcome === 'stays');
 }
 
-function table(vms: readonly VmAnswer[]): string[] {
+/** The lines of a table of VMs, without its empty columns. */
+function tableLines(vms: readonly VmAnswer[]): string[] {
   const filled = COLUMNS.filter(({ cell }) => vms.some((vm) => cell(vm) !== ''));
   return vms.length === 0 ? [] : renderTable(filled, vms, false).trimEnd().split('\n');
 }
 
+/** Says what the answer is based on: the method, the number of runs, and the age of the state. */
 function basisText({ method, runs, violations, index, atMs }: WhatifAnswer, nowMs: number): string {
   const state = `The state is from index ${index}, ${formatAge(atMs, nowMs)} ago.`;
   if (method === 'scheduler') return `Only the scheduler has answered, so there are no times. ${state}`;
-  const few = runs < 10 ? ' So few runs may miss an outcome: raise --runs or --time.' : '';
-  return `${violations.length || 'None'} of ${runs} simulated runs broke a rule. ${state}${few}`;
+  const fewRunsNote = runs < 10 ? ' So few runs may miss an outcome: raise --runs or --time.' : '';
+  return `${violations.length || 'None'} of ${runs} simulated runs broke a rule. ${state}${fewRunsNote}`;
 }
 
 /**
- * Formats the answer: the verdict, the VMs that would not run again, the other VMs, what would be tight afterwards, and
- * the assumptions.
+ * Formats the answer: the verdict, the VMs that would not run again, the other VMs, where quorum or capacity would be
+ * tight afterwards, and the assumptions. `condition` completes the sentence "If ...".
  */
 export function whatifText(
   condition: string,
@@ -52,25 +58,26 @@ export function whatifText(
   nowMs: number,
   wide: boolean,
 ): string {
-  const share = (runs: number) => (runs === answer.runs ? '' : ` (${runs} of ${answer.runs} runs)`);
-  const reasons = (vms: readonly VmAnswer[]) =>
-    vms.flatMap((vm) => [`${vm.name} ${vm.message}${share(vm.runs)}`, `  remedy: ${vm.remedy}`]);
-  const list = (lines: typeof table, ...outcomes: VmAnswer['outcome'][]): string[] => {
+  const runsNote = (runs: number) => (runs === answer.runs ? '' : ` (${runs} of ${answer.runs} runs)`);
+  const reasonLines = (vms: readonly VmAnswer[]) =>
+    vms.flatMap((vm) => [`${vm.name} ${vm.message}${runsNote(vm.runs)}`, `  remedy: ${vm.remedy}`]);
+  // Formats the VMs that have one of the outcomes.
+  const linesFor = (toLines: typeof tableLines, ...outcomes: VmAnswer['outcome'][]): string[] => {
     const vms = answer.vms.filter(({ outcome }) => outcomes.includes(outcome));
     return wide || vms.length <= SHOWN_VMS_MAX
-      ? lines(vms)
-      : [...lines(vms.slice(0, SHOWN_VMS_MAX)), 'and more: see -o wide'];
+      ? toLines(vms)
+      : [...toLines(vms.slice(0, SHOWN_VMS_MAX)), 'and more: see -o wide'];
   };
   return [
     `${paint(answer.ok ? 'good' : 'bad', printable(`If ${condition}, ${answer.summary}.`))}\n`,
-    section('Endings', answer.endings.length < 2 ? [] : answer.endings.map(({ text, runs }) => text + share(runs))),
+    section('Endings', answer.endings.length < 2 ? [] : answer.endings.map(({ text, runs }) => text + runsNote(runs))),
     section(
       'Broken rules (please report this bug)',
       answer.violations.map(({ seed, rule, message }) => `seed ${seed}: ${rule}: ${message}`),
     ),
-    section('Down', list(reasons, 'down')),
-    section('Cannot leave', list(reasons, 'stays')),
-    section('Running again', list(table, 'moves', 'restarts')),
+    section('Down', linesFor(reasonLines, 'down')),
+    section('Cannot leave', linesFor(reasonLines, 'stays')),
+    section('Running again', linesFor(tableLines, 'moves', 'restarts')),
     section('Not ready', [buildsWarning(answer.vms) ?? []].flat()),
     section('Tight afterwards', answer.tight),
     section('Assumed', answer.assumed),

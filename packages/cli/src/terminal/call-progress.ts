@@ -5,16 +5,16 @@ import type { Progress } from './progress.ts';
 import type { OutputStream } from './terminal.ts';
 
 /** How long, in ms, a call may take before its progress line appears. */
-const SILENT_MS = 1_500;
+const PROGRESS_DELAY_MS = 1_500;
 
-const SILENT: CallObserver = { answered: () => undefined, lost: () => undefined, end: () => undefined };
+const SILENT_OBSERVER: CallObserver = { answered: () => undefined, lost: () => undefined, end: () => undefined };
 
 /**
  * Returns an observer that shows a progress line once the call is slow. It shows nothing if `stream` is not a terminal
  * or `quiet` is set.
  */
 export function showCallProgress(stream: OutputStream, quiet: boolean): CallObserver {
-  if (quiet || stream.isTTY !== true) return SILENT;
+  if (quiet || stream.isTTY !== true) return SILENT_OBSERVER;
   let text = 'waiting for n3xd to answer';
   let progress: Progress | undefined;
   let isOver = false;
@@ -29,9 +29,9 @@ export function showCallProgress(stream: OutputStream, quiet: boolean): CallObse
     progress = startProgress(stream, quiet);
     progress.update(text);
   };
-  const timer = setTimeout(() => void begin(), SILENT_MS);
+  const timer = setTimeout(() => void begin(), PROGRESS_DELAY_MS);
   return {
-    answered: (code) => say(textOf(code)),
+    answered: (code) => say(retryText(code)),
     lost: () => say('n3xd does not answer: trying again'),
     end() {
       isOver = true;
@@ -41,7 +41,7 @@ export function showCallProgress(stream: OutputStream, quiet: boolean): CallObse
   };
 }
 
-function textOf(code: ErrorCode): string {
+function retryText(code: ErrorCode): string {
   if (code === ERROR_CODES.noQuorum) return 'no quorum: waiting for a leader that a majority of the servers follows';
   if (code === ERROR_CODES.overloaded) return 'n3xd is overloaded: trying again';
   return 'no answer in time: asking again';

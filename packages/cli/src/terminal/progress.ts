@@ -25,11 +25,11 @@ const inUse = new WeakSet<OutputStream>();
 export function startProgress(stream: OutputStream, quiet: boolean): Progress {
   if (quiet || stream.isTTY !== true || inUse.has(stream)) return SILENT;
   inUse.add(stream);
-  const began = performance.now();
+  const startedAtMs = performance.now();
   let frame = 0;
   let text = '';
   const draw = () => {
-    const span = formatSpan(performance.now() - began);
+    const span = formatSpan(performance.now() - startedAtMs);
     const width = Math.max(20, (stream.columns || 80) - 1);
     const line = `${FRAMES[frame % FRAMES.length]} ${printable(text)} (${span})`;
     stream.write(`\r\u001b[K${line.length > width ? `${line.slice(0, width - 1)}…` : line}`);

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { reasonOf } from '../sdk/errors/file-error.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
-import { textOf } from '../sdk/requests/small-file.ts';
+import { decodeInput } from '../sdk/requests/small-file.ts';
 import type { Terminal } from './terminal.ts';
 
 /** The API takes no larger body. */
@@ -33,8 +33,8 @@ export async function readText(
   parse?: (text: string) => unknown,
 ): Promise<string> {
   const where = inputName(file);
-  const asks = file === '-' && stdin.isTTY === true && prompt !== undefined;
-  if (asks) stderr.write(`${prompt}: `);
+  const isPrompting = file === '-' && stdin.isTTY === true && prompt !== undefined;
+  if (isPrompting) stderr.write(`${prompt}: `);
   const chunks: Buffer[] = [];
   let length = 0;
   try {
@@ -42,11 +42,11 @@ export async function readText(
       const bytes = Buffer.from(chunk);
       chunks.push(bytes);
       length += bytes.length;
-      if (length > BYTES_MAX || (asks && bytes.includes('\n'))) break;
+      if (length > BYTES_MAX || (isPrompting && bytes.includes('\n'))) break;
     }
   } catch (error) {
     throw new UsageError(`cannot read ${where}: ${reasonOf(error)}`);
   }
   if (length > BYTES_MAX) throw new UsageError(`${where} is larger than 1 MiB`);
-  return textOf(where, Buffer.concat(chunks), parse);
+  return decodeInput(where, Buffer.concat(chunks), parse);
 }

@@ -1,10 +1,10 @@
 /** The reference in `docs/reference/cli.md`, from the command tree. */
 import { type Argument, Command, type Option } from 'commander';
-import { withRules } from '../commands/rollout/tree.ts';
+import { withRolloutFlags } from '../commands/rollout/tree.ts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '../sdk/requests/vm-flags.ts';
 import { allVerbs, type FoundVerb } from './tree.ts';
 
-const ROLLOUT_FLAGS = withRules(new Command()).options;
+const ROLLOUT_FLAGS = withRolloutFlags(new Command()).options;
 /** Flags that several verbs have in common. They have one table each. */
 const SHARED = [
   ['options of a VM', VM_FLAGS.map(({ long }) => long)],

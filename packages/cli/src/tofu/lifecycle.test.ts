@@ -2,7 +2,7 @@
 import { PassThrough } from 'node:stream';
 import { declarationSchema, type Planned } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
-import { SYSTEM_TIMEOUTS } from '@n3x/core/model/vm/boot-limits';
+import { IMAGE_VM_TIMEOUTS } from '@n3x/core/model/vm/boot-limits';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
 import { Context } from '../invocation/context.ts';
@@ -14,10 +14,10 @@ import { valuesMessage } from './plugin/messages.ts';
 import { pack } from './plugin/msgpack.ts';
 import { encodeMessage, Received } from './plugin/protobuf.ts';
 import { Provider } from './provider.ts';
-import { imported, read } from './read.ts';
+import { importState, read } from './read.ts';
 import { RESOURCE_TYPES } from './resource-types.ts';
 import { Cluster } from './resources/cluster.ts';
-import { checked } from './values/check.ts';
+import { parseSettings } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
 import { keysOf, mapParts, UNKNOWN, type Values, valueAt } from './values/paths.ts';
 
@@ -70,7 +70,7 @@ async function setUp(t: Test, objects: object[] = [], actions: Record<string, Pl
 }
 
 t.test('known values are checked beside unknown ones, with the names of tofu', async (t) => {
-  const check = (values: Values) => checked(VM.schema, VM.shape, values);
+  const check = (values: Values) => parseSettings(VM.schema, VM.shape, values);
   t.equal(check(vm({ volumes: UNKNOWN, interfaces: [{ type: UNKNOWN }], boot: {} }, { labels: UNKNOWN })), undefined);
   t.throws(() => check(vm({ volumes: [{ name: UNKNOWN, sizeMib: 0 }] })), {
     message: /^spec.source.volumes\[0\].size_mib: must be at least 1/,
@@ -85,7 +85,7 @@ t.test('known values are checked beside unknown ones, with the names of tofu', a
 
 t.test('a whole system gets its timeouts, and a plan shows the shorter ones of an older VM', async (t) => {
   const config = vm({ boot: {} });
-  const settings = checked(VM.schema, VM.shape, config);
+  const settings = parseSettings(VM.schema, VM.shape, config);
   t.has(settings, { spec: { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } });
   const { task } = await setUp(t, [{ kind: 'vm', ...config }]);
   t.same((await read(VM, task(config)))?.['spec'], {
@@ -124,9 +124,9 @@ t.test('any part of a configuration may be unknown', async (t) => {
   for (const [name, sample] of Object.entries(samples)) {
     const { schema, shape } = typeOf(name);
     const config = { name: 'it', ...sample };
-    t.ok(checked(schema, shape, config), name);
+    t.ok(parseSettings(schema, shape, config), name);
     t.same(
-      variants(config).filter((one) => checked(schema, shape, one)),
+      variants(config).filter((one) => parseSettings(schema, shape, one)),
       [],
       name,
     );
@@ -140,7 +140,7 @@ t.test('what the cluster fills in or spells otherwise is no drift', async (t) =>
     [
       'vm',
       { ...booting, deleteData: true },
-      { spec: { ...booting.spec, ...SYSTEM_TIMEOUTS }, power: 'stopped', protected: true },
+      { spec: { ...booting.spec, ...IMAGE_VM_TIMEOUTS }, power: 'stopped', protected: true },
     ],
     ['vm', vm({ volumes: [{ ...disk, from: 'v1-0' }] }), vm({ volumes: [{ ...disk, pool: 'fast' }] })],
     ['vm', vm({ volumes: [{ ...disk, pool: 'default' }] }), vm({ volumes: [disk] })],
@@ -169,14 +169,14 @@ t.test('a refresh and an import have only what differs from the defaults', async
   const { task, fresh } = await setUp(t, [{ kind: 'vm', power: 'running', ...actual }]);
   const wanted = toTofu(VM.shape, { ...actual, ...STORED, addresses: [] });
   t.strictSame(toTofu(VM.shape, await read(VM, task(vm({}, { labels: { gone: 'x' } })))), wanted);
-  t.strictSame(toTofu(VM.shape, await imported(VM, fresh)), wanted);
+  t.strictSame(toTofu(VM.shape, await importState(VM, fresh)), wanted);
 });
 
 t.test('an object is gone only in its own cluster, and for a caller who would see it', async (t) => {
   const { api, task, fresh } = await setUp(t);
   t.equal(await read(VM, task(vm())), undefined);
   t.equal(await read(VM, task({ clusterId: 'former' })), undefined);
-  await t.rejects(imported(VM, fresh), { code: 'N3X_NOT_FOUND' });
+  await t.rejects(importState(VM, fresh), { code: 'N3X_NOT_FOUND' });
   await t.rejects(read(VM, task({ clusterId: 'other' })), { code: 'N3X_CONFLICT' });
   await t.rejects(destroy(VM, task({ clusterId: 'other' })), { code: 'N3X_CONFLICT' });
   api.on('deleteVm', () => Promise.reject(apiError('N3X_NOT_FOUND', 'gone')));

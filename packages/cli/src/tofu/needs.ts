@@ -9,11 +9,11 @@ import { isCatalogueRef } from '@n3x/core/model/image/image-names';
 import { DEFAULT_PROJECT, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { type ResourceType, stateKey } from './resource-types.ts';
 import { namesOf, type Task } from './resources/resource.ts';
-import { pathsLike, type Values, valueAt } from './values/paths.ts';
+import { matchingPaths, type Values, valueAt } from './values/paths.ts';
 
 const READS = { project: 'getProject', network: 'getNetwork', secret: 'getSecret', image: 'getImage' } as const;
 
-function refusal({ id }: Task, code: N3xError['code'], why: string): N3xError {
+function notReplacedError({ id }: Task, code: N3xError['code'], why: string): N3xError {
   return new N3xError(code, `${id} is not replaced, because ${why}`);
 }
 
@@ -25,14 +25,18 @@ async function requireObject(task: Task, kind: keyof typeof READS, name: string)
     // A caller may be allowed to use an object that it cannot read.
     if (code === ERROR_CODES.forbidden) return;
     if (code !== ERROR_CODES.notFound) throw error;
-    throw refusal(
+    throw notReplacedError(
       task,
       code,
       `${kind} ${name} does not exist: correct the name, or refer to the resource that creates it`,
     );
   });
   if (found?.kind === 'image' && found.state !== 'ready' && found.state !== 'pending')
-    throw refusal(task, ERROR_CODES.refused, `image ${name} cannot be used: see \`n3xctl image show ${name}\``);
+    throw notReplacedError(
+      task,
+      ERROR_CODES.refused,
+      `image ${name} cannot be used: see \`n3xctl image show ${name}\``,
+    );
 }
 
 /**
@@ -41,7 +45,7 @@ async function requireObject(task: Task, kind: keyof typeof READS, name: string)
  */
 async function requireFreeName(type: ResourceType, task: Task, id: string): Promise<void> {
   if (id === task.id || (await type.find({ ...task, id, state: {} })) === undefined) return;
-  throw refusal(
+  throw notReplacedError(
     task,
     ERROR_CODES.conflict,
     `${type.kind} ${id} exists already: choose another name, or free this one in an earlier apply`,
@@ -53,17 +57,24 @@ async function requireFreeName(type: ResourceType, task: Task, id: string): Prom
  */
 function requireCatalogueEntry(task: Task, ref: string): void {
   if (catalogueEntry(ref) !== undefined) return;
-  throw refusal(task, ERROR_CODES.notFound, `the catalogue has no image ${ref}: see \`n3xctl image list --catalogue\``);
+  throw notReplacedError(
+    task,
+    ERROR_CODES.notFound,
+    `the catalogue has no image ${ref}: see \`n3xctl image list --catalogue\``,
+  );
 }
 
-/** Rejects if `config` has a taken name, or names an object that neither exists nor is planned. Unknown names pass. */
+/**
+ * Rejects if the name in `config` is taken, or if `config` refers to an object that neither exists nor is planned.
+ * Names that tofu does not know yet are not checked.
+ */
 export async function checkNeeds(type: ResourceType, task: Task, config: Values): Promise<void> {
   const { project = DEFAULT_PROJECT, name: own } = config;
   if (typeof project !== 'string') return;
   if (project !== DEFAULT_PROJECT) await requireObject(task, 'project', project);
   if (typeof own === 'string') await requireFreeName(type, task, qualifiedName(project, own));
   for (const [pattern, kind] of Object.entries(type.needs ?? {})) {
-    for (const path of pathsLike(pattern.split('.'), config, config)) {
+    for (const path of matchingPaths(pattern.split('.'), config, config)) {
       const name = valueAt(config, path);
       if (typeof name !== 'string') continue;
       if (kind === 'image' && isCatalogueRef(name)) requireCatalogueEntry(task, name);

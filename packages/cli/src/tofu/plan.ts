@@ -5,54 +5,56 @@ import { checkNeeds } from './needs.ts';
 import { hasNamesake } from './read.ts';
 import { type ResourceType, settingsIn, stateKey } from './resource-types.ts';
 import { fullName, type Named, showNotes, type Task } from './resources/resource.ts';
-import { checked } from './values/check.ts';
+import { parseSettings } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
-import { alike } from './values/drift.ts';
-import { fillUnknowns, isKnown, type Path, pathsLike, UNKNOWN, type Values, valueAt } from './values/paths.ts';
+import { isEquivalent } from './values/drift.ts';
+import { fillUnknowns, isKnown, matchingPaths, type Path, UNKNOWN, type Values, valueAt } from './values/paths.ts';
 
-/** What tofu shows. */
+/** The result of planning one resource. */
 export interface Plan {
-  /** Absent for a deletion. */
+  /** The state after the apply. Absent for a deletion. */
   readonly planned?: Values;
   /** The attributes that force a replacement. */
   readonly replacing: readonly Path[];
 }
 
-/** Returns `config` plus the computed attributes, whose values come from `of`. */
-function withComputed({ shape }: ResourceType, config: Values, of: (key: string) => unknown): Values {
+/** Returns `config` plus the computed attributes, whose values come from the callback. */
+function withComputed({ shape }: ResourceType, config: Values, valueOfKey: (key: string) => unknown): Values {
   const computed = shape.fields.filter(({ use }) => use === 'computed');
-  return { ...config, ...Object.fromEntries(computed.map(({ key }) => [key, of(key)])) };
+  return { ...config, ...Object.fromEntries(computed.map(({ key }) => [key, valueOfKey(key)])) };
 }
 
 function differs(path: Path, a: unknown, b: unknown): boolean {
-  return !alike(valueAt(a, path), valueAt(b, path));
+  return !isEquivalent(valueAt(a, path), valueAt(b, path));
 }
 
 /** Returns the paths that match `patterns` and at which the configuration differs from the state. */
 function editedPaths(patterns: readonly string[], { state }: Task, config: Values): Path[] {
-  const paths = patterns.flatMap((pattern) => pathsLike(pattern.split('.'), state, config));
+  const paths = patterns.flatMap((pattern) => matchingPaths(pattern.split('.'), state, config));
   return paths.filter((path) => differs(path, state, config));
 }
 
 /**
  * Returns the immutable attributes that change, or may change. A different spelling of the same value does not count.
- * `likely` is the configuration with its unknown values taken from the state.
+ * `assumed` is the configuration with its unknown values taken from the state.
  */
-async function changedFixed(type: ResourceType, task: Task, config: Values, likely?: Named): Promise<Path[]> {
+async function changedImmutablePaths(type: ResourceType, task: Task, config: Values, assumed?: Named): Promise<Path[]> {
   const edited = editedPaths(type.fixed, task, config);
   const actual = edited.length === 0 ? undefined : await type.find(task);
-  if (actual === undefined || likely === undefined) return edited;
-  const expected = type.expected(likely, actual);
+  if (actual === undefined || assumed === undefined) return edited;
+  const expected = type.expected(assumed, actual);
   return edited.filter((path) => valueAt(config, path) === UNKNOWN || differs(path, expected, actual));
 }
 
 /** Returns the attributes that force a replacement, and warns of the consequences of the change. */
-async function replacingOf(type: ResourceType, task: Task, config: Values): Promise<Path[]> {
-  const likely = settingsIn(type, fillUnknowns(config, task.state));
-  const paths = await changedFixed(type, task, config, likely);
-  if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
-  if (paths.length > 0 && fullName(likely) !== task.id) return paths;
-  const preview = (await type.preview?.(task, likely)) ?? { isRefused: false, notes: [] };
+async function replacingPathsOf(type: ResourceType, task: Task, config: Values): Promise<Path[]> {
+  const assumed = settingsIn(type, fillUnknowns(config, task.state));
+  const paths = await changedImmutablePaths(type, task, config, assumed);
+  // The cluster cannot be asked about values that are not known yet, so assume a replacement.
+  if (assumed === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
+  // A new name always means a replacement. For any other change, ask the cluster whether it would accept an update.
+  if (paths.length > 0 && fullName(assumed) !== task.id) return paths;
+  const preview = (await type.preview?.(task, assumed)) ?? { isRefused: false, notes: [] };
   const { isRefused, notes } = preview;
   if (isRefused && paths.length > 0) {
     task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
@@ -66,10 +68,11 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
 /** Rejects settings that n3xd tolerates in a stored VM or set but refuses in a new one, such as broken user-data. */
 async function checkAsNew(type: ResourceType, task: Task, config: Values): Promise<void> {
   if (type.kind !== 'vm' && type.kind !== 'vmset') return;
-  const likely = settingsIn(type, fillUnknowns(config, task.state));
-  if (likely === undefined) return;
-  const unused = { ...likely, name: 'tofu-replacement' };
-  await type.preview?.({ ...task, id: fullName(unused), state: {} }, unused).catch((error: unknown) => {
+  const assumed = settingsIn(type, fillUnknowns(config, task.state));
+  if (assumed === undefined) return;
+  // Preview the settings under an unused name, so that n3xd checks them as those of a new object.
+  const renamed = { ...assumed, name: 'tofu-replacement' };
+  await type.preview?.({ ...task, id: fullName(renamed), state: {} }, renamed).catch((error: unknown) => {
     if (!(error instanceof N3xError)) throw error;
     // A policy may allow the caller only the real name.
     if (error.code !== ERROR_CODES.forbidden)
@@ -108,8 +111,8 @@ async function checkCreation(type: ResourceType, task: Task, config: Values): Pr
  */
 export async function plan(type: ResourceType, task: Task, config: Values | undefined): Promise<Plan> {
   const { cluster, state } = task;
-  if (config !== undefined) checked(type.schema, type.shape, config);
-  const clusterId = await cluster.identify(state['clusterId']);
+  if (config !== undefined) parseSettings(type.schema, type.shape, config);
+  const clusterId = await cluster.checkedClusterId(state['clusterId']);
   if (config === undefined) {
     await type.checkDelete?.(task);
     return { replacing: [] };
@@ -119,10 +122,12 @@ export async function plan(type: ResourceType, task: Task, config: Values | unde
     cluster.coming.add(stateKey(type, config));
     return { planned: { ...withComputed(type, config, () => UNKNOWN), clusterId }, replacing: [] };
   }
-  const kept = withComputed(type, config, (key) => state[key]);
-  if (isDeepStrictEqual(toTofu(type.shape, kept), toTofu(type.shape, state))) return { planned: kept, replacing: [] };
-  const replacing = await replacingOf(type, task, config);
+  const withOldOutputs = withComputed(type, config, (key) => state[key]);
+  if (isDeepStrictEqual(toTofu(type.shape, withOldOutputs), toTofu(type.shape, state)))
+    return { planned: withOldOutputs, replacing: [] };
+  const replacing = await replacingPathsOf(type, task, config);
   if (replacing.length > 0) await checkReplacement(type, task, config);
+  // Some changes make the cluster compute its attributes anew. Those are unknown until the apply.
   const { renewed: causes = [], schemas = {} } = type.outputs ?? {};
   const renewed = causes === true || editedPaths(causes, task, config).length > 0 ? schemas : {};
   return { planned: withComputed(type, config, (key) => (key in renewed ? UNKNOWN : state[key])), replacing };

@@ -19,11 +19,11 @@ import {
 } from './plugin/messages.ts';
 import type { Message, Received } from './plugin/protobuf.ts';
 import type { Method } from './plugin/server.ts';
-import { imported, read } from './read.ts';
+import { importState, read } from './read.ts';
 import { RESOURCE_TYPES, type ResourceType, stateKey } from './resource-types.ts';
 import { Cluster } from './resources/cluster.ts';
 import type { Task } from './resources/resource.ts';
-import { checked, WrongAttribute } from './values/check.ts';
+import { parseSettings, WrongAttribute } from './values/check.ts';
 import { fromTofu } from './values/convert.ts';
 import type { Values } from './values/paths.ts';
 import { fieldsOf, type ObjectShape } from './values/shape.ts';
@@ -38,6 +38,7 @@ const settingsSchema = z.strictObject({
     .min(1)
     .max(86_400)
     .default(WAIT_TIMEOUT_MS / 1000),
+  /** The id that the cluster had before a recovery. A state with this id is accepted too. */
   formerClusterId: z.string().optional(),
 });
 const SETTINGS: ObjectShape = { type: 'object', fields: fieldsOf(settingsSchema.shape) };
@@ -48,6 +49,7 @@ interface Call {
   readonly request: Received;
   /** The values in a field of the request. */
   values(field: number): Values | undefined;
+  /** Makes the context for working on one object, from the state that tofu has stored for it. */
   task(state: Values | undefined): Task;
   /** Sets the new state, which is field 1 of the answer. It is sent even if the call fails later. */
   store(state: unknown): void;
@@ -61,14 +63,16 @@ export function getSchema(): Message {
 }
 
 async function validateResource({ type, request, values }: Call): Promise<undefined> {
-  const knowsWriteOnly = request.message(3).flag(2);
-  if (!knowsWriteOnly && type.shape.fields.some(({ isWriteOnly }) => isWriteOnly)) {
+  // Field 3 has the client's capabilities. Its field 2 says whether the client supports write-only attributes.
+  const supportsWriteOnly = request.message(3).flag(2);
+  if (!supportsWriteOnly && type.shape.fields.some(({ isWriteOnly }) => isWriteOnly)) {
     const message = `${request.text(1)} needs OpenTofu or Terraform 1.11, because older ones would store its value`;
     throw new N3xError(ERROR_CODES.version, message);
   }
-  checked(type.schema, type.shape, values(2));
+  parseSettings(type.schema, type.shape, values(2));
 }
 
+/** Converts the stored state, which arrives as JSON in field 3, and remembers it for the checks of a later plan. */
 async function upgradeState({ type, request, task, store }: Call): Promise<undefined> {
   const state = fromTofu(type.shape, JSON.parse(request.message(3).text(1)));
   assert(isRecord(state), 'a state is an object');
@@ -82,11 +86,16 @@ async function readResource({ type, values, task, store }: Call): Promise<undefi
   store(await read(type, task(prior)));
 }
 
+/** Field 1 of the request is the resource type, and field 2 is the id that the user gave. */
 async function importResource({ type, request, task }: Call): Promise<Message> {
-  const state = await imported(type, { ...task(undefined), id: request.text(2) });
+  const state = await importState(type, { ...task(undefined), id: request.text(2) });
   return { 1: { 1: request.text(1), 2: valuesMessage(type.shape, state) } };
 }
 
+/**
+ * Field 2 of the request is the prior state, and field 4 is the configuration. Field 2 of the answer lists the
+ * attributes that force a replacement.
+ */
 async function planChange({ type, values, task, store }: Call): Promise<Message> {
   const { planned, replacing } = await plan(type, task(values(2)), values(4));
   store(planned);
@@ -146,7 +155,7 @@ export class Provider {
 
   #configure(request: Received): Message {
     try {
-      const settings = checked(settingsSchema, SETTINGS, valuesIn(SETTINGS, request.message(2)) ?? {});
+      const settings = parseSettings(settingsSchema, SETTINGS, valuesIn(SETTINGS, request.message(2)) ?? {});
       if (settings === undefined) {
         const message = 'the settings of the provider are not known yet: apply what they depend on first, with -target';
         throw new N3xError(ERROR_CODES.invalid, message);
@@ -170,7 +179,7 @@ export class Provider {
       const type = RESOURCE_TYPES.get(request.text(1));
       assert(type !== undefined, 'tofu asks only about the types of the schema');
       const { shape } = type;
-      const reports: Message[] = [];
+      const diagnosticMessages: Message[] = [];
       const states: unknown[] = [];
       const answer = await work({
         type,
@@ -184,16 +193,18 @@ export class Provider {
             cluster,
             id: String(state['id'] ?? ''),
             state,
-            warn: (text, code) => reports.push(warningMessage(text, code)),
+            warn: (text, code) => diagnosticMessages.push(warningMessage(text, code)),
           };
         },
       }).catch((error): undefined => {
-        reports.push(errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined));
+        diagnosticMessages.push(
+          errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined),
+        );
       });
       return {
         ...(states.length > 0 && { 1: valuesMessage(shape, states.at(-1)) }),
         ...answer,
-        [diagnostics]: reports,
+        [diagnostics]: diagnosticMessages,
       };
     };
   }

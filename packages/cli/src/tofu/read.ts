@@ -7,7 +7,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { withoutDefaults } from '../output/without-defaults.ts';
 import { type ResourceType, settingsIn } from './resource-types.ts';
 import type { Named, Task } from './resources/resource.ts';
-import { alike, withDrift } from './values/drift.ts';
+import { isEquivalent, withDrift } from './values/drift.ts';
 import type { Values } from './values/paths.ts';
 
 /** Whether another object has taken the name since the state was written. */
@@ -34,7 +34,7 @@ export async function actualOf(type: ResourceType, task: Task): Promise<Named | 
   const actual = await type.find(task);
   if (actual !== undefined) return actual;
   const project = type.kind === 'project' ? task.id : String(task.state['project'] ?? projectOf(task.id));
-  await task.cluster.requireSight(type.kind, project);
+  await task.cluster.assertMayList(type.kind, project);
   return undefined;
 }
 
@@ -44,14 +44,14 @@ function minimalSettings(type: ResourceType, actual: Named): object {
     const settings = settingsIn(type, short);
     if (settings === undefined) return false;
     const whenNew = { power: 'running', ...settings };
-    return alike(type.expected(settings, whenNew), actual);
+    return isEquivalent(type.expected(settings, whenNew), actual);
   });
 }
 
 /** Refreshes a resource, and returns its new state. Undefined if the object is gone. */
 export async function read(type: ResourceType, task: Task): Promise<Values | undefined> {
   const { cluster, state } = task;
-  const clusterId = await cluster.identify(state['clusterId']);
+  const clusterId = await cluster.checkedClusterId(state['clusterId']);
   const actual = await actualOf(type, task);
   if (actual === undefined) return undefined;
   if (await hasNamesake(type, task)) {
@@ -59,13 +59,14 @@ export async function read(type: ResourceType, task: Task): Promise<Values | und
     return undefined;
   }
   const settings = settingsIn(type, state);
+  // Without valid settings in the state, as in an import, start from the actual settings.
   const values = settings ? withDrift(state, type.expected(settings, actual), actual) : minimalSettings(type, actual);
   const outputs = await outputsOf(type, task);
   return { ...Object(values), clusterId, ...outputs, uid: state['uid'] ?? outputs['uid'] };
 }
 
 /** The first state of an existing object. */
-export async function imported(type: ResourceType, task: Task): Promise<Values> {
+export async function importState(type: ResourceType, task: Task): Promise<Values> {
   const state = await read(type, task);
   if (state !== undefined) return state;
   const form = type.kind === 'volume' ? 'its uid, from `n3xctl volume list`' : 'NAME, or PROJECT.NAME within a project';

@@ -1,4 +1,4 @@
-/** The types of resources. */
+/** The table of the provider's resource types, each with the attributes that tofu sees. */
 
 import { normalized } from '@n3x/core/api/normalize';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
@@ -21,7 +21,7 @@ export interface ResourceType extends Resource {
   readonly shape: ObjectShape;
 }
 
-function typeOf(resource: Resource): ResourceType {
+function withShape(resource: Resource): ResourceType {
   const ids = { id: z.string(), clusterId: z.string(), ...(resource.uid && { uid: z.string() }) };
   const computed = fieldsOf({ ...ids, ...resource.outputs?.schemas }, 'computed');
   return { ...resource, shape: { type: 'object', fields: [...fieldsOf(resource.schema.shape), ...computed] } };
@@ -29,14 +29,14 @@ function typeOf(resource: Resource): ResourceType {
 
 /** The types, by their names in tofu. */
 export const RESOURCE_TYPES: ReadonlyMap<string, ResourceType> = new Map([
-  ['n3x_vm', typeOf(VM)],
-  ['n3x_vm_set', typeOf(SET)],
-  ['n3x_image', typeOf(IMAGE)],
-  ['n3x_network', typeOf(NETWORK)],
-  ['n3x_volume', typeOf(VOLUME)],
-  ['n3x_project', typeOf(PROJECT)],
-  ['n3x_secret', typeOf(SECRET)],
-  ['n3x_backup_schedule', typeOf(SCHEDULE)],
+  ['n3x_vm', withShape(VM)],
+  ['n3x_vm_set', withShape(SET)],
+  ['n3x_image', withShape(IMAGE)],
+  ['n3x_network', withShape(NETWORK)],
+  ['n3x_volume', withShape(VOLUME)],
+  ['n3x_project', withShape(PROJECT)],
+  ['n3x_secret', withShape(SECRET)],
+  ['n3x_backup_schedule', withShape(SCHEDULE)],
 ]);
 
 /** The key of a state or a configuration in `Cluster.states`. */

@@ -16,19 +16,28 @@ export function browserCommand(env: Env, platform: string = process.platform): r
 }
 
 /** Starts the browser, which outlives n3xctl. The link replaces `%s`, or comes last. */
-export function launch([program = '', ...given]: readonly string[], link: string, env: Env, failed: () => void): void {
-  const args = (given.includes('%s') ? given : [...given, '%s']).map((one) => (one === '%s' ? link : one));
+export function launch(
+  [program = '', ...browserArgs]: readonly string[],
+  link: string,
+  env: Env,
+  onFailure: () => void,
+): void {
+  const args = (browserArgs.includes('%s') ? browserArgs : [...browserArgs, '%s']).map((one) =>
+    one === '%s' ? link : one,
+  );
+  // The browser must not inherit the API key.
   const { N3X_TOKEN: _key, ...rest } = env;
   const child = spawn(program, args, { env: rest, stdio: 'ignore', detached: true });
-  child.once('error', failed);
+  child.once('error', onFailure);
   child.once('exit', (code) => {
-    if (code !== 0) failed();
+    if (code !== 0) onFailure();
   });
   child.unref();
 }
 
 /** How to reach `port` from another computer. */
 export function forwardingAdvice(env: Env, port: number): string {
+  // `SSH_CONNECTION` has the client's address and port, and then the server's.
   const [, , host = hostname(), sshPort = '22'] = env.SSH_CONNECTION?.split(' ') ?? [];
   const user = env.SUDO_USER || env.USER;
   const target = `${sshPort === '22' ? '' : `-p ${sshPort} `}${user ? `${user}@` : ''}${host}`;

@@ -32,15 +32,15 @@ export async function forward(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const gone = new AbortController();
-  response.once('close', () => gone.abort());
+  const disconnected = new AbortController();
+  response.once('close', () => disconnected.abort());
   const body = await readBody(request, BODY_BYTES_MAX);
-  const askedMs = Number(request.headers[TIMEOUT_HEADER]);
-  const limitMs = askedMs > 0 ? Math.min(askedMs, TIMEOUT_MS_MAX) : timeoutMs;
+  const requestedMs = Number(request.headers[TIMEOUT_HEADER]);
+  const limitMs = requestedMs > 0 ? Math.min(requestedMs, TIMEOUT_MS_MAX) : timeoutMs;
   const answer = await client.request(
     { method: request.method ?? 'GET', path, ...(body === '' ? {} : { body }) },
     // Pin a long request to one host. Short attempts on several hosts would restart its work again and again.
-    { deadline: new Deadline(limitMs), signal: gone.signal, pinned: limitMs > DEFAULT_TIMEOUT_MS },
+    { deadline: new Deadline(limitMs), signal: disconnected.signal, pinned: limitMs > DEFAULT_TIMEOUT_MS },
   );
   response.writeHead(answer.status, { 'content-type': answer.headers['content-type'] ?? 'application/octet-stream' });
   response.flushHeaders();

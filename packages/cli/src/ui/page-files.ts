@@ -9,6 +9,7 @@ import { BUILT, type PageFiles, ROOT, readPage } from '@n3x/serve/built-files';
 const BUNDLER = join(ROOT, 'scripts/page.ts');
 const BUNDLER_LIMITS = { maxBuffer: 16 * 1024 * 1024, timeout: 120_000 };
 
+/** Whether a source file of the web UI is newer than the built page. */
 function isOutOfDate(): boolean {
   const builtMs = statSync(BUILT, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const sources = join(ROOT, 'packages/web/src');
@@ -16,7 +17,9 @@ function isOutOfDate(): boolean {
   return names.some((name) => statSync(join(sources, name)).mtimeMs > builtMs);
 }
 
-/** The built page. In a clone with newer sources it bundles those. Rejects with `N3X_INTERNAL`. */
+/**
+ * Loads the built page. In a Git clone whose sources are newer, it bundles them instead. Rejects with `N3X_INTERNAL`.
+ */
 export function loadPage(): Promise<PageFiles> {
   if (!process.features.typescript || !existsSync(BUNDLER) || !isOutOfDate()) return readPage();
   return readPage(async () => (await promisify(execFile)(process.execPath, [BUNDLER], BUNDLER_LIMITS)).stdout);

@@ -25,7 +25,7 @@ export const PAGES = [
   'settings',
 ];
 /** The pages that also exist for a single object, as in `vms/NAME`. */
-const WITH_NAMES = ['vms', 'hosts', 'rollouts', 'follows'];
+const OBJECT_PAGES = ['vms', 'hosts', 'rollouts', 'follows'];
 
 /** The path for `vms`, `/vms/web` or `vm/web`. Throws `UsageError`. */
 export function pagePath(text: string, project: string): string {
@@ -37,8 +37,8 @@ export function pagePath(text: string, project: string): string {
     throw new UsageError(`there is no page ${JSON.stringify(word)}: ${hint}`);
   }
   if (name === undefined) return page === 'cluster' ? '/' : `/${page}`;
-  if (more.length > 0 || !WITH_NAMES.includes(page)) {
-    const named = WITH_NAMES.map((one) => `${one}/NAME`).join(', ');
+  if (more.length > 0 || !OBJECT_PAGES.includes(page)) {
+    const named = OBJECT_PAGES.map((one) => `${one}/NAME`).join(', ');
     throw new UsageError(`there is no page ${JSON.stringify(text)}: use ${page}, or one of ${named}`);
   }
   return `/${page}/${encodeURIComponent(page === 'vms' ? vmNameIn(project, name) : name)}`;

@@ -12,11 +12,11 @@ function procAddress(port = 0): string {
 }
 
 /** The owner of the connecting socket, from the text of Linux's tables. */
-export function peerUid(tables: string, ends: Pick<Socket, 'localPort' | 'remotePort'>): number | undefined {
+export function peerUid(tables: string, ports: Pick<Socket, 'localPort' | 'remotePort'>): number | undefined {
   for (const line of tables.split('\n')) {
     const [, from, to, state, , , , uid] = line.trim().split(/\s+/);
     // State 01 is an established connection. Closed ones have no owner.
-    if (state === '01' && from?.endsWith(procAddress(ends.remotePort)) && to?.endsWith(procAddress(ends.localPort))) {
+    if (state === '01' && from?.endsWith(procAddress(ports.remotePort)) && to?.endsWith(procAddress(ports.localPort))) {
       return Number(uid);
     }
   }

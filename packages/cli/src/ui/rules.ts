@@ -12,7 +12,7 @@ const LOOPBACK = /^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/;
  * Throws `N3X_FORBIDDEN` if the `Host` header is not a loopback name (DNS rebinding), or if the request comes from a
  * page of another origin.
  */
-export function refuseForeign({ host = '', origin }: IncomingHttpHeaders): void {
+export function assertSameOrigin({ host = '', origin }: IncomingHttpHeaders): void {
   if (!LOOPBACK.test(host)) throw new N3xError('N3X_FORBIDDEN', 'open the web UI as 127.0.0.1 or localhost');
   if (origin !== undefined && origin !== `http://${host}`) {
     throw new N3xError('N3X_FORBIDDEN', 'pages of another origin may not use "n3xctl ui"');
@@ -37,13 +37,14 @@ function routesAt(method: string, segments: readonly string[]): Route[] {
   });
 }
 
+/** Whether a read-only web UI may use a route. That excludes changes, revealing secrets, downloads and raw streams. */
 function onlyReads({ method, changes, access, answer }: Route): boolean {
   if (changes || access.action === 'reveal' || access.verb === 'download' || answer.type === 'upgrade') return false;
   return method === 'GET' || access.action === 'read';
 }
 
 /** Throws `N3X_NOT_FOUND` for an unknown route, and `N3X_FORBIDDEN` if `readOnly` excludes the route. */
-export function admit(method: string, path: string, readOnly: boolean): void {
+export function assertRouteAllowed(method: string, path: string, readOnly: boolean): void {
   const segments = segmentsOf(path);
   const routes = routesAt(method, segments);
   if (routes.length === 0) {

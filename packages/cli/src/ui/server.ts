@@ -13,7 +13,7 @@ import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { openFarEnd } from './far-end.ts';
 import { forward, readBody } from './forward.ts';
 import { isOwnUser } from './peer-user.ts';
-import { admit, refuseForeign, segmentsOf } from './rules.ts';
+import { assertRouteAllowed, assertSameOrigin, segmentsOf } from './rules.ts';
 import type { Sessions } from './sessions.ts';
 
 const SESSION_HEADER = 'n3x-session';
@@ -44,7 +44,7 @@ export interface UiServer {
 
 /** Parses the URL of a request. Throws if the request has a foreign host or origin. */
 function urlOf({ headers, url = '' }: IncomingMessage): URL {
-  refuseForeign(headers);
+  assertSameOrigin(headers);
   if (!url.startsWith('/')) throw new N3xError('N3X_INVALID', 'the path must start with /');
   return new URL(`http://localhost${url}`);
 }
@@ -71,7 +71,7 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
   }
   if (pathname.startsWith('/v1/')) {
     sessions.require(request.headers[SESSION_HEADER]);
-    admit(method, pathname, about.readOnly);
+    assertRouteAllowed(method, pathname, about.readOnly);
     return await forward(options, pathname + search, request, response);
   }
   await site.answer(pathname, request, response);
@@ -83,8 +83,8 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
 function upgradeTargetOf({ sessions, client, about }: UiOptions, request: IncomingMessage): FarEndOpener {
   const { pathname } = urlOf(request);
   sessions.require(tokenOf(request));
-  const asked = { operation: bridgedAt(pathname), name: segmentsOf(pathname)[3] ?? '', readOnly: about.readOnly };
-  return { open: (signal) => openFarEnd(client, asked, signal), failureOf };
+  const target = { operation: bridgedAt(pathname), name: segmentsOf(pathname)[3] ?? '', readOnly: about.readOnly };
+  return { open: (signal) => openFarEnd(client, target, signal), failureOf };
 }
 
 /** Listens on 127.0.0.1. Rejects with the system's error if it cannot. */

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { peerUid } from './peer-user.ts';
-import { CODE_MS, Sessions } from './sessions.ts';
+import { CODE_LIFETIME_MS, Sessions } from './sessions.ts';
 
 const own = () => true;
 const other = () => false;
@@ -15,10 +15,10 @@ t.test('a launched code is for the same user, and expires before a printed one',
   t.throws(() => sessions.redeem(launched, other), /another user/);
   t.throws(() => sessions.require(launched), /no session/);
   const token = sessions.redeem(launched, own);
-  nowMs = CODE_MS.launched;
+  nowMs = CODE_LIFETIME_MS.launched;
   t.throws(() => sessions.redeem(late, own), /expired/);
   t.not(sessions.redeem(printed, other), token);
-  nowMs = CODE_MS.printed;
+  nowMs = CODE_LIFETIME_MS.printed;
   t.throws(() => sessions.redeem(forgotten, own), /expired/);
   t.equal(sessions.require(token), token);
   for (let count = 0; count < 64; count++) sessions.redeem(sessions.newCode('printed'), own);

@@ -3,15 +3,15 @@ import { createHash, randomBytes } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
 
 /**
- * Lifetimes of codes in ms. The reader of a printed link may first have to set up `ssh -L`. A launched link is in the
- * arguments of a process, where other users can read it.
+ * Lifetimes of codes in ms. A `printed` link is shown to the user, who may first have to set up `ssh -L`. A `launched`
+ * link is passed to the browser in the arguments of a process, where other users can read it.
  */
-export const CODE_MS = { printed: 15 * 60_000, launched: 60_000 } as const;
+export const CODE_LIFETIME_MS = { printed: 15 * 60_000, launched: 60_000 } as const;
 /** Maximum number of codes, and of tokens. A further one replaces the oldest. */
 const KEPT_MAX = 64;
 const NEW_LINK_HINT = 'for a new link, press Enter where "n3xctl ui" runs, or start it again';
 
-type Use = keyof typeof CODE_MS;
+type LinkKind = keyof typeof CODE_LIFETIME_MS;
 
 /** Secrets are looked up by digest, so the time of a lookup tells nothing about them. */
 function digest(secret: string): string {
@@ -19,17 +19,17 @@ function digest(secret: string): string {
 }
 
 /** Generates a random secret, and stores `value` under its digest. A full map first loses its oldest entry. */
-function issueSecret<T>(kept: Map<string, T>, value: T): string {
+function issueSecret<T>(entries: Map<string, T>, value: T): string {
   const secret = randomBytes(16).toString('hex');
-  const [oldest = ''] = kept.keys();
-  if (kept.size === KEPT_MAX) kept.delete(oldest);
-  kept.set(digest(secret), value);
+  const [oldest = ''] = entries.keys();
+  if (entries.size === KEPT_MAX) entries.delete(oldest);
+  entries.set(digest(secret), value);
   return secret;
 }
 
 /** Who may use one proxy. Methods that refuse throw `N3X_UNAUTHENTICATED`. */
 export class Sessions {
-  readonly #codes = new Map<string, { readonly use: Use; readonly untilMs: number }>();
+  readonly #codes = new Map<string, { readonly use: LinkKind; readonly untilMs: number }>();
   readonly #tokens = new Map<string, true>();
   readonly #nowMs: () => number;
 
@@ -38,8 +38,8 @@ export class Sessions {
   }
 
   /** A code for one link. */
-  newCode(use: Use): string {
-    return issueSecret(this.#codes, { use, untilMs: this.#nowMs() + CODE_MS[use] });
+  newCode(use: LinkKind): string {
+    return issueSecret(this.#codes, { use, untilMs: this.#nowMs() + CODE_LIFETIME_MS[use] });
   }
 
   /** Exchanges a code for a token. Another OS user can neither redeem a launched code nor use it up. */

@@ -5,14 +5,14 @@
 
 /** Version 3.8, no password, and a shared screen: the other choice would disconnect all other viewers. */
 const HANDSHAKE = Buffer.from('RFB 003.008\n\x01\x01');
-/** The messages of a client (RFC 6143, 7.5). */
+/** The type numbers of a client's messages (RFC 6143, 7.5). */
 const PIXEL_FORMAT = 0;
 const ENCODINGS = 2;
 const UPDATE_REQUEST = 3;
 const KEY = 4;
 const POINTER = 5;
 const CLIPBOARD = 6;
-const PASSED = [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST];
+const ALLOWED_TYPES = [PIXEL_FORMAT, ENCODINGS, UPDATE_REQUEST];
 const MESSAGE_BYTES_MAX = 1024;
 
 /** Length of the first message, or of its head while that is incomplete. Infinite for an unknown message. */
@@ -41,20 +41,20 @@ function lengthOf(bytes: Buffer): number {
  * means that it cannot parse the stream, and that the connection must end.
  */
 export function viewOnly(): (bytes: Buffer) => Buffer | undefined {
-  let expected = HANDSHAKE;
-  let rest = Buffer.alloc(0);
+  let handshakeLeft = HANDSHAKE;
+  let buffered = Buffer.alloc(0);
   return (bytes) => {
-    const greeting = bytes.subarray(0, expected.length);
-    if (!greeting.equals(expected.subarray(0, greeting.length))) return undefined;
-    expected = expected.subarray(greeting.length);
-    rest = Buffer.concat([rest, bytes.subarray(greeting.length)]);
+    const greeting = bytes.subarray(0, handshakeLeft.length);
+    if (!greeting.equals(handshakeLeft.subarray(0, greeting.length))) return undefined;
+    handshakeLeft = handshakeLeft.subarray(greeting.length);
+    buffered = Buffer.concat([buffered, bytes.subarray(greeting.length)]);
     const passed = [greeting];
-    while (rest.length > 0) {
-      const length = lengthOf(rest);
+    while (buffered.length > 0) {
+      const length = lengthOf(buffered);
       if (length > MESSAGE_BYTES_MAX) return undefined;
-      if (length > rest.length) break;
-      if (PASSED.includes(rest.readUInt8(0))) passed.push(rest.subarray(0, length));
-      rest = rest.subarray(length);
+      if (length > buffered.length) break;
+      if (ALLOWED_TYPES.includes(buffered.readUInt8(0))) passed.push(buffered.subarray(0, length));
+      buffered = buffered.subarray(length);
     }
     return Buffer.concat(passed);
   };

@@ -10,9 +10,12 @@ import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { type Followed, hostPendingText, objectPendingText } from '../sdk/texts/follow-changes.ts';
 
 /** Time limit in ms for each request. */
-const ASK_MS = 3_000;
+const REQUEST_TIMEOUT_MS = 3_000;
 
-const staleReadOptions = () => ({ deadline: new Deadline(ASK_MS), query: { consistency: 'stale' } as const });
+const staleReadOptions = () => ({
+  deadline: new Deadline(REQUEST_TIMEOUT_MS),
+  query: { consistency: 'stale' } as const,
+});
 
 /** Swallows API and connection errors. An older n3xd has no follows, and a user may lack the right to see them. */
 function ignoreApiError(error: unknown): undefined {

@@ -8,7 +8,7 @@ import { formatTime } from '../sdk/texts/age.ts';
 import type { Rows } from './listing.ts';
 
 /** A list, and how its changes are printed. The name of a row identifies it. */
-export interface Followed<Item> extends Rows<Item> {
+export interface FollowedList<Item> extends Rows<Item> {
   readonly read: () => Promise<{ readonly items: readonly Item[]; readonly index: number }>;
   /** The kinds of objects whose changes may change the list. */
   readonly kinds: () => readonly string[];
@@ -17,27 +17,28 @@ export interface Followed<Item> extends Rows<Item> {
   readonly gone: (item: Item) => readonly [unknown, string];
 }
 
+/** Prints the items that are new or changed, and then those that have left the list. */
 async function showChanges<Item>(
   context: Context,
-  list: Followed<Item>,
+  list: FollowedList<Item>,
   before: readonly Item[],
   now: readonly Item[],
 ): Promise<void> {
   const known = new Map(before.map((one) => [list.name(one), one]));
-  const stamp = formatTime(Date.now());
+  const timestamp = formatTime(Date.now());
   for (const one of now) {
     const name = list.name(one);
     const isSame = JSON.stringify(known.get(name)) === JSON.stringify(one);
     known.delete(name);
-    if (!isSame) await context.showItem(one, () => (context.quiet ? `${name}\n` : `${stamp}  ${list.line(one)}`));
+    if (!isSame) await context.showItem(one, () => (context.quiet ? `${name}\n` : `${timestamp}  ${list.line(one)}`));
   }
   for (const [document, line] of [...known.values()].map(list.gone)) {
-    await context.showItem(document, () => (context.quiet ? '' : `${stamp}  ${line}`));
+    await context.showItem(document, () => (context.quiet ? '' : `${timestamp}  ${line}`));
   }
 }
 
 /** Prints the list, and then each change of it, until Ctrl-C or `--timeout`. */
-export async function followList<Item>(context: Context, list: Followed<Item>): Promise<void> {
+export async function followList<Item>(context: Context, list: FollowedList<Item>): Promise<void> {
   let last = await list.read();
   if (context.structured || context.quiet) await showChanges(context, list, [], last.items);
   else context.write(list.table(last.items, context.paint, Date.now(), context.options.output === 'wide'));
@@ -48,15 +49,17 @@ export async function followList<Item>(context: Context, list: Followed<Item>): 
     while (!signal.aborted) {
       const query = { from: last.index, kinds: list.kinds().join() };
       for await (const line of watch(context.client, { query, signal, reconnectMs: RECONNECT_MS })) {
+        // Skip bookmarks, which only report the index, and changes that the last read already includes.
         if (line.type === 'bookmark' || ('index' in line && line.index <= last.index)) continue;
-        const began = performance.now();
+        const readStartMs = performance.now();
         const next = await list.read();
         await showChanges(context, list, last.items, next.items);
         last = next;
+        // `relist` means that the watch has missed changes, so start a new one.
         if (line.type === 'relist') break;
         // Pause for twice as long as the read took. A busy cluster changes all the time, and n3xd should spend at most
         // a third of its time on this list.
-        await pause(2 * (performance.now() - began), signal);
+        await pause(2 * (performance.now() - readStartMs), signal);
       }
     }
   } finally {

@@ -5,12 +5,12 @@ import { declarationOf } from './verb.ts';
 /** `--help` shows this many options of a verb that has many. */
 const COMMON_COUNT = 12;
 /** A verb with up to this many shows them all: hiding one or two would save no line. */
-const FEW_MAX = 14;
+const SHOW_ALL_MAX = 14;
 /** If `--help` hides more options than this, it names their groups instead of the options. */
 const NAMED_MAX = 12;
 
 /** The heading of the commands that only `--help-all` lists, because a newer command does the same. */
-export const EARLIER_FORMS = 'Earlier forms of "n3xctl snapshot":';
+export const EARLIER_FORMS_HEADING = 'Earlier forms of "n3xctl snapshot":';
 
 /** Commander's default help formatter. */
 const DEFAULT_HELP = new Help();
@@ -24,7 +24,7 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
-/** The options of a verb, without the one of `--wait` and `--no-wait` that changes nothing. */
+/** The visible options of a verb. Of `--wait` and `--no-wait`, it omits the one that is the default. */
 function ownOptions(command: Command): Option[] {
   const { work } = declarationOf(command) ?? {};
   const redundant = work && (work.waits ? '--wait' : '--no-wait');
@@ -38,7 +38,7 @@ function ownOptions(command: Command): Option[] {
 function commonOptions(command: Command): Option[] {
   const all = ownOptions(command);
   const verb = declarationOf(command);
-  if (verb === undefined || all.length <= FEW_MAX) return all;
+  if (verb === undefined || all.length <= SHOW_ALL_MAX) return all;
   const words = [...(verb.common ?? []), ...verb.examples.flatMap((line) => line.split(' '))];
   const named = words.flatMap((word) => all.filter(({ long, short }) => word === long || word === short));
   const ranked = new Set([...all.filter(({ mandatory }) => mandatory), ...named, ...all]);
@@ -46,17 +46,18 @@ function commonOptions(command: Command): Option[] {
 }
 
 /** What the short help leaves out, and how to see it. */
-function restText(command: Command): string {
+function omittedOptionsText(command: Command): string {
   const common = commonOptions(command);
   const rest = ownOptions(command).filter((option) => !common.includes(option));
-  const more = `"${pathOf(command)} --help-all"`;
-  if (command.parent === null) return `"n3xctl COMMAND --help" explains a command. ${more} adds the exit codes.`;
-  if (rest.length === 0) return `${more} explains the global options.`;
-  if (rest.length <= NAMED_MAX) return `${more} also explains ${rest.map(({ long }) => long).join(', ')}.`;
+  const helpAllCommand = `"${pathOf(command)} --help-all"`;
+  if (command.parent === null)
+    return `"n3xctl COMMAND --help" explains a command. ${helpAllCommand} adds the exit codes.`;
+  if (rest.length === 0) return `${helpAllCommand} explains the global options.`;
+  if (rest.length <= NAMED_MAX) return `${helpAllCommand} also explains ${rest.map(({ long }) => long).join(', ')}.`;
   const headings = new Set(rest.flatMap(({ helpGroupHeading }) => helpGroupHeading ?? []));
   headings.delete('Options:');
   const topics = [...headings].map((heading) => heading.replace(/(?: \(|[,:]).*/, ''));
-  return `${more} has ${rest.length} more options${topics.length === 0 ? '' : `: ${topics.join('; ')}`}.`;
+  return `${helpAllCommand} has ${rest.length} more options${topics.length === 0 ? '' : `: ${topics.join('; ')}`}.`;
 }
 
 /** The sections of the usual help, with the commands before the options: people look for verbs first. */
@@ -64,6 +65,7 @@ function sectionsOf(command: Command, helper: Help): string[] {
   const sections = DEFAULT_HELP.formatHelp(command, helper).split(/\n\n(?=\S)/);
   const groups = new Set(helper.visibleCommands(command).map((one) => one.helpGroup() || 'Commands:'));
   const listsCommands = (section: string) => groups.has(section.split('\n', 1)[0] ?? '');
+  // The first section that begins with a heading line. Usage and description come before it.
   const firstList = sections.findIndex((section) => /^[^\n]*:\n/.test(section));
   if (firstList === -1) return sections;
   const lists = sections.slice(firstList);
@@ -76,22 +78,26 @@ function shortSections(command: Command, helper: Help): string[] {
   const wrap = (text: string, indent = '') =>
     helper.boxWrap(text, (helper.helpWidth ?? 80) - indent.length).replace(/^/gm, indent);
   const options = commonOptions(command);
-  const commands = helper.visibleCommands(command).filter((one) => one.helpGroup() !== EARLIER_FORMS);
-  const brief: Help = Object.assign(Object.create(helper), {
+  const commands = helper.visibleCommands(command).filter((one) => one.helpGroup() !== EARLIER_FORMS_HEADING);
+  // A helper that formats everything except the options, which are formatted below. Its column width fits only the
+  // common options.
+  const briefHelper: Help = Object.assign(Object.create(helper), {
     showGlobalOptions: false,
     visibleOptions: () => [],
     visibleCommands: () => commands,
     longestOptionTermLength: () => Math.max(0, ...options.map(({ flags }) => flags.length)),
     longestGlobalOptionTermLength: () => 0,
   });
-  const width = brief.padWidth(command, brief);
-  const items = options.map((one) => brief.formatItem(one.flags, width, brief.optionDescription(one), brief));
+  const width = briefHelper.padWidth(command, briefHelper);
+  const items = options.map((one) =>
+    briefHelper.formatItem(one.flags, width, briefHelper.optionDescription(one), briefHelper),
+  );
   const globals = DEFAULT_HELP.visibleGlobalOptions.call(helper, command).flatMap(({ long }) => long ?? []);
   return [
-    ...sectionsOf(command, brief),
+    ...sectionsOf(command, briefHelper),
     ...(items.length === 0 ? [] : [`Options:\n${items.join('\n')}`]),
     ...(globals.length === 0 ? [] : [`Global Options:\n${wrap(globals.join(', '), '  ')}`]),
-    wrap(restText(command)),
+    wrap(omittedOptionsText(command)),
   ];
 }
 

@@ -22,7 +22,9 @@ interface Read {
 export interface Kind<Item extends { readonly name: string }, Detail extends { readonly name: string }> {
   /** The kind as users call it. */
   readonly kind: string;
+  /** Reads the list of all objects. */
   readonly all: (client: ApiClient, read: Read) => Promise<Listed<Item>>;
+  /** Reads one object by name. */
   readonly one: (client: ApiClient, read: Read & { readonly params: { readonly name: string } }) => Promise<Detail>;
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;
   readonly details: (item: Item | Detail, paint: Paint, nowMs: number) => string;
@@ -38,6 +40,7 @@ export interface Rows<Item> {
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;
 }
 
+/** Prints a list. The last argument is set if the list shows an earlier state, as with `--at`. */
 export function showList<Item>(
   context: Context,
   answer: Listed<Item>,
@@ -53,14 +56,14 @@ export function showList<Item>(
 }
 
 /** For `create` of a kind whose route also replaces: throws a conflict if the object exists now. */
-export async function refuseExisting(
+export async function assertAbsent(
   context: Context,
   kind: string,
   name: string,
-  one: (read: Read & { readonly params: { readonly name: string } }) => Promise<unknown>,
+  readOne: (read: Read & { readonly params: { readonly name: string } }) => Promise<unknown>,
 ): Promise<void> {
   try {
-    await one({ deadline: context.requestDeadline(), query: context.consistency, params: { name } });
+    await readOne({ deadline: context.requestDeadline(), query: context.consistency, params: { name } });
   } catch (error) {
     if (error instanceof N3xError && error.code === ERROR_CODES.notFound) return;
     throw error;

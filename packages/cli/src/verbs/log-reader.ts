@@ -21,6 +21,7 @@ export const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
 /** Reads one log, over any number of connections. */
 export class LogReader {
   readonly context: Context;
+  /** Whether it keeps reading new lines, as with `--follow`. */
   readonly follows: boolean;
   /** Aborts at Ctrl-C or at the time limit. */
   readonly signal: AbortSignal;
@@ -64,7 +65,10 @@ export class LogReader {
   }
 }
 
-/** Runs `read` within the command's time limit. Following has none by default. Rejects with `CommandFailure` when time is up. */
+/**
+ * Runs `read` within the command's time limit. With `--follow` there is no limit by default. `owner` names the log's
+ * object in the message. Rejects with `CommandFailure` when time is up.
+ */
 export async function readLog(
   context: Context,
   owner: string,

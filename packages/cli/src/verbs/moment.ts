@@ -7,7 +7,9 @@ import { parseWholeNumber } from '../sdk/requests/number.ts';
 
 /** A moment as the API takes it. Empty for the present. */
 export interface Moment {
+  /** An index of the log. */
   readonly at?: number;
+  /** A time in ms since 1970. */
   readonly atMs?: number;
 }
 

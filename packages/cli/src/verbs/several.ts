@@ -7,6 +7,7 @@ import { ExitWith } from '../output/exit-codes.ts';
 /** The result for one VM. */
 export interface Outcome {
   readonly name: string;
+  /** The result for JSON and YAML output. */
   readonly value: object;
   /** One line for people. */
   readonly text: string;
@@ -24,8 +25,8 @@ export function concernsOneVm(error: unknown): error is N3xError {
  * Sends all requests, then waits for one VM after the other, and reports each. JSON and YAML are the value of a single VM, or
  * `{"items": [...]}` of several. Ends with the highest exit code of the failures.
  */
-export async function forEachVm(context: Context, given: readonly string[], request: Request): Promise<void> {
-  const names = [...new Set(given)];
+export async function forEachVm(context: Context, requestedNames: readonly string[], request: Request): Promise<void> {
+  const names = [...new Set(requestedNames)];
   const [first = ''] = names;
   if (names.length <= 1) {
     const outcome = await (await request(first))();

@@ -1,4 +1,7 @@
-/** The link profile that `network shape`, `vm shape` and `host shape` take. */
+/**
+ * The argument of `network shape`, `vm shape` and `host shape`: a link profile, which sets the delay, rate and loss of
+ * a network link.
+ */
 import { SHAPES } from '@n3x/core/model/host/link-profile';
 import { Argument } from 'commander';
 

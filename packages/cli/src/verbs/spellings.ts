@@ -29,17 +29,17 @@ export function commandNamed(parent: Command, word: string): Command | undefined
 }
 
 /**
- * Adds a hidden flag as an alias of the flag named `now`, which may belong to a parent command. `value` is the argument
- * to pass on in place of the user's. Without `now`, the flag is accepted and ignored.
+ * Adds a hidden flag as an alias of the flag named `preferred`, which may belong to a parent command. `value` is the argument
+ * to pass on in place of the user's. Without `preferred`, the flag is accepted and ignored.
  */
-export function acceptFlag(command: Command, flags: string, now?: string, value?: string): Command {
+export function acceptFlag(command: Command, flags: string, preferred?: string, value?: string): Command {
   const option = new Option(flags).hideHelp();
   const event = `option:${option.name()}`;
   // Handlers must see only the preferred flag, so the hidden one stores no value.
   events(command.addOption(option)).removeAllListeners(event);
-  return command.on(event, (given?: string) => {
-    for (let at: Command | null = command; at !== null && now !== undefined; at = at.parent) {
-      if (events(at).emit(`option:${now}`, value ?? given)) return;
+  return command.on(event, (userValue?: string) => {
+    for (let owner: Command | null = command; owner !== null && preferred !== undefined; owner = owner.parent) {
+      if (events(owner).emit(`option:${preferred}`, value ?? userValue)) return;
     }
   });
 }

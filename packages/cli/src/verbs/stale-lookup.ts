@@ -12,8 +12,8 @@ export function findStale<T extends { readonly name: string }>(
 ): { readonly item: T; readonly mark: StaleMark } {
   const item = list.items.find((entry) => entry.name === name);
   if (item === undefined) {
-    const known = list.stale ? ` as of index ${list.index}, which may be stale` : '';
-    throw new N3xError(ERROR_CODES.notFound, `${kind} ${name} does not exist${known}`);
+    const staleNote = list.stale ? ` as of index ${list.index}, which may be stale` : '';
+    throw new N3xError(ERROR_CODES.notFound, `${kind} ${name} does not exist${staleNote}`);
   }
   return { item, mark: { stale: list.stale, index: list.index } };
 }

@@ -9,7 +9,7 @@ import type { Deadline } from '../sdk/client/deadline.ts';
 import { concernsOneVm } from './several.ts';
 
 /** Returns the names with predecessors first for `start`, and last for `stop`. Unrelated names keep their order. */
-export async function inOrderOf(
+export async function sortByStartOrder(
   context: Context,
   direction: 'start' | 'stop',
   names: readonly string[],
@@ -21,13 +21,15 @@ export async function inOrderOf(
     if (error instanceof N3xError && concernsOneVm(error)) return undefined;
     throw error;
   });
+  // For each name, the names whose requests must be sent before its own.
   const mustFollow = new Map<string, string[]>(names.map((name) => [name, []]));
   for (const { name, memberOf, spec } of listed?.items ?? []) {
-    const given = mustFollow.has(name) ? name : memberOf?.set;
-    if (given === undefined) continue;
+    // The command names the VM itself, or else its set.
+    const requestedName = mustFollow.has(name) ? name : memberOf?.set;
+    if (requestedName === undefined) continue;
     for (const predecessor of predecessorNames(name, spec)) {
-      if (direction === 'start') mustFollow.get(given)?.push(predecessor);
-      else mustFollow.get(predecessor)?.push(given);
+      if (direction === 'start') mustFollow.get(requestedName)?.push(predecessor);
+      else mustFollow.get(predecessor)?.push(requestedName);
     }
   }
   return inStartOrder(names, (name) => mustFollow.get(name) ?? []);

@@ -37,8 +37,8 @@ function suggestion(parent: Command, word: string): string | undefined {
   if (direct !== undefined) return direct;
   if (parent.parent === null) {
     const nouns = parent.commands.filter(({ commands }) => commands.length > 0);
-    const first = nouns.filter((noun) => noun.name() === (word === 'status' ? 'cluster' : 'vm'));
-    for (const noun of [...first, ...nouns]) {
+    const preferredNouns = nouns.filter((noun) => noun.name() === (word === 'status' ? 'cluster' : 'vm'));
+    for (const noun of [...preferredNouns, ...nouns]) {
       const verb = resolveWord(noun, word);
       if (verb !== undefined) return `${noun.name()} ${verb}`;
     }
@@ -53,7 +53,7 @@ function suggestion(parent: Command, word: string): string | undefined {
 const N3XD_VERBS: readonly string[] = ['restore', 'recover'];
 
 /** Verbs that users know from Proxmox or Incus, with their equivalents in n3xctl. */
-const ELSEWHERE: ReadonlyMap<string, string> = new Map([
+const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ['volume restore', 'snapshot restore'],
   ['volume resize', 'volume grow'],
   ['volume replicate', 'volume set VOLUME replicate=5m'],
@@ -90,8 +90,8 @@ const LISTED_MAX = 5;
 
 /** The error for `word`, which is no command of `parent`. */
 export function unknownCommand(parent: Command, word: string): UsageError {
-  const elsewhere = ELSEWHERE.get(parent.parent === null ? word : `${parent.name()} ${word}`);
-  if (elsewhere !== undefined) return new UsageError(`unknown command '${word}' (did you mean ${elsewhere}?)`);
+  const equivalent = EQUIVALENTS.get(parent.parent === null ? word : `${parent.name()} ${word}`);
+  if (equivalent !== undefined) return new UsageError(`unknown command '${word}' (did you mean ${equivalent}?)`);
   if (N3XD_VERBS.includes(word)) {
     const hint = `n3xd does this, on a host where it is stopped: n3xd ${word} --help`;
     return new UsageError(`unknown command '${word}'`, hint);
@@ -105,7 +105,7 @@ export function unknownCommand(parent: Command, word: string): UsageError {
 }
 
 /** Flags of Proxmox, Incus and virt-install, by the flag that n3xctl has for them. */
-const FLAGS: Readonly<Record<string, RegExp>> = {
+const FOREIGN_FLAGS: Readonly<Record<string, RegExp>> = {
   '--memory': /^(?:ram|mem)$/,
   '--vcpu': /^(?:cores|cpus?|sockets)$/,
   '--disk': /^(?:size|disk-size|(?:scsi|virtio|sata)\d)$/,
@@ -123,9 +123,9 @@ const FLAGS: Readonly<Record<string, RegExp>> = {
 };
 
 /** The flag of a verb that does what `flag` does in another tool. */
-export function flagMeant({ options }: Command, flag: string): string | undefined {
+export function equivalentFlagOf({ options }: Command, flag: string): string | undefined {
   const word = flag.replace(/^-+|=.*/gs, '');
-  return options.find(({ long = '' }) => FLAGS[long]?.test(word))?.long;
+  return options.find(({ long = '' }) => FOREIGN_FLAGS[long]?.test(word))?.long;
 }
 
 /** Flags of other tools that n3x does not need, by verb and flag, with what n3x does instead. */

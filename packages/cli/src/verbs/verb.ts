@@ -28,7 +28,7 @@ export interface Verb<T extends OptionValues> {
    * text "wait until ...", and `waits` makes waiting the default.
    */
   readonly work?: { readonly until: string; readonly waits?: true };
-  /** It shows or changes hosts or their pins, so it always refreshes the stored context. */
+  /** The verb shows or changes hosts or the pins of their TLS keys, so it always refreshes the stored context. */
   readonly aboutHosts?: true;
   /** One line for help, starting with a verb. */
   readonly description: string;
@@ -46,6 +46,7 @@ export interface Verb<T extends OptionValues> {
 export type AddVerb = <T extends OptionValues>(verb: Verb<T>) => Command;
 
 const DECLARED = new WeakMap<Command, Omit<Verb<OptionValues>, 'load'>>();
+/** The nouns whose hooks are already installed. */
 const NOUNS = new WeakSet<Command>();
 
 /** How a command was declared. Undefined for a noun. */
@@ -93,7 +94,7 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
     return command.action(async () => {
       const run = await load();
       const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
-      if (verb.destructive) context.nameCluster();
+      if (verb.destructive) context.announceCluster();
       try {
         await run(context, await argumentsOf(command, context), command.opts());
         context.warnOfExpiry();
@@ -117,13 +118,15 @@ function missingVm(error: unknown): string | undefined {
 /** The arguments as the API takes them: a VM or volume named without a project belongs to the selected one. */
 function argumentsOf(command: Command, context: Context): Promise<readonly string[]> {
   const declared = command.registeredArguments;
-  const isNamedFirst = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
+  // Under `vm`, the first argument names a VM or a set, unless it is a path.
+  const startsWithVmName = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
   const texts = command.args.map(async (text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
     // In `volume create [vm] [new]`, a single argument is the new volume, not a VM.
     if (declared[1]?.name() === 'new' && command.args.length === 1) return text;
     if (argument?.name() === 'volume') return (await import('./volume-reference.ts')).volumeRef(context, text);
-    return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)
+    // Secrets are named within a project, just as VMs are.
+    return ['vm', 'secret'].includes(argument?.name() ?? '') || (startsWithVmName && index === 0)
       ? vmNameIn(context.project, text)
       : text;
   });

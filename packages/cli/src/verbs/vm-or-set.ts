@@ -56,8 +56,11 @@ export function notAVmError(name: string): UsageError {
   return new UsageError(`${name} is a set: name one of its VMs, such as ${name}-0`);
 }
 
-/** The result text of each kind of change: first for when it is only requested, then for when it has taken effect. */
-const DONE = {
+/**
+ * The result text of each kind of change: first for when it is only requested, then for when it has taken effect.
+ * `putOff` is an update that stays pending.
+ */
+const RESULT_TEXTS = {
   create: ['created', 'created'],
   update: ['update requested', 'updated'],
   putOff: ['update pending', 'update pending'],
@@ -66,8 +69,8 @@ const DONE = {
   scale: ['scale requested', 'scaled'],
 } as const;
 
-function doneText(change: keyof typeof DONE, { changed }: Answer, waited: boolean): string {
-  return changed ? DONE[change][waited ? 1 : 0] : 'unchanged';
+function doneText(change: keyof typeof RESULT_TEXTS, { changed }: Answer, waited: boolean): string {
+  return changed ? RESULT_TEXTS[change][waited ? 1 : 0] : 'unchanged';
 }
 
 interface Answer extends WithNotes {
@@ -80,13 +83,14 @@ export async function showVm(
   context: Context,
   answer: Answer & { readonly vm: VmView },
   until: Deadline | undefined,
-  change: keyof typeof DONE,
+  change: keyof typeof RESULT_TEXTS,
 ): Promise<void> {
   const { changed, index, notes, noteCodes } = answer;
   const waits = until !== undefined && answer.vm.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'updated', vm: answer.vm, deadline: until }) : answer.vm;
   const lacksKeys = waits && vm.status.reason === KEYS_PENDING;
   if (lacksKeys) context.warn([vm.status.message]);
+  // If this change has made a build that is ready but has a message, show that message as a warning.
   const caveat = waits && vm.revision?.state === 'ready' && vm.revision.index === index && vm.revision.message;
   if (caveat) context.warn([printable(caveat)]);
   const text = () =>
@@ -99,7 +103,7 @@ export async function showSet(
   context: Context,
   answer: Answer & { readonly set: SetView },
   until: Deadline | undefined,
-  change: keyof typeof DONE,
+  change: keyof typeof RESULT_TEXTS,
 ): Promise<void> {
   const { changed, index, notes, noteCodes } = answer;
   const set = until === undefined ? answer.set : await waitForSet(context, answer.set, until);

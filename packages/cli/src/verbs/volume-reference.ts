@@ -1,5 +1,5 @@
 /** Resolves the volume names that users write on the command line. */
-import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
+import { ambiguousText, isVolumeUid, volumesMatching } from '@n3x/core/api/volume-ref';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
@@ -21,7 +21,7 @@ export function volumeAmong(ref: string, volumes: readonly VolumeView[]): Volume
     owner: ownerOf(view),
     isReplaced: view.replaced !== undefined,
   }));
-  const found = volumesCalled(ref, named);
+  const found = volumesMatching(ref, named);
   if (found.length > 1) throw new N3xError(ERROR_CODES.conflict, ambiguousText(ref, found));
   return found[0]?.view;
 }
@@ -36,11 +36,11 @@ export async function volumeRef(context: Context, text: string): Promise<string>
   if (project === undefined || isVolumeUid(ref)) return ref;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const { items } = await context.call('listVolumes', read);
-  const own = volumeAmong(
+  const inProject = volumeAmong(
     ref,
     items.filter((volume) => projectOfVolume(volume) === project),
   );
-  if (own !== undefined) return own.uid;
+  if (inProject !== undefined) return inProject.uid;
   // A volume of another project matches only by its own name or with the full name of its VM, so that a short form
   // never selects it by accident.
   const other = volumeAmong(

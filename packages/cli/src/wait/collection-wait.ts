@@ -17,26 +17,28 @@ import { checkGoal, type GoalState } from './vm-goal.ts';
 const PAUSE_MS = 1000;
 const REACHED: GoalState = { type: 'reached' };
 
-function ofVm(vm: VmView, index: number): GoalState {
+function vmGoalState(vm: VmView, applyIndex: number): GoalState {
   // A rollback can happen before the first check, so it is detected by its index being later than that of the apply.
-  if (vm.revision?.restores !== undefined && vm.revision.index > index) {
+  if (vm.revision?.restores !== undefined && vm.revision.index > applyIndex) {
     return { type: 'overtaken', text: `it rolled back to generation ${vm.revision.restores}` };
   }
   const isBuilt = (vm.revision?.state ?? 'ready') === 'ready';
   return checkGoal(vm.power === 'stopped' ? 'stopped' : isBuilt ? 'running' : 'updated', vm, vm);
 }
 
-function ofSet(set: SetView, { fields }: Planned): GoalState {
+function setGoalState(set: SetView, { fields }: Planned): GoalState {
   const isUpdated = fields.some(({ path }) => path.startsWith('template.'));
+  // If the apply changed the template, judge the newest revision, because the set may already have rolled back from it.
+  // Otherwise judge the current one.
   const revision = set.revisions.findLast(({ number }) => isUpdated || number === set.current);
   if (revision?.outcome === 'failed') return { type: 'overtaken', text: revision.message ?? 'a VM did not get ready' };
   return set.state === 'settled' || set.state === 'stopped' ? REACHED : { type: 'waiting', text: set.waitsFor };
 }
 
-function stateOf(planned: Planned, found: VmView | SetView | undefined, index: number): GoalState {
+function stateOf(planned: Planned, found: VmView | SetView | undefined, applyIndex: number): GoalState {
   if (planned.action === 'delete') return found?.deleting ? { type: 'waiting', text: 'is being deleted' } : REACHED;
   if (found === undefined || found.deleting) return { type: 'overtaken', text: 'someone else deleted it' };
-  return found.kind === 'vm' ? ofVm(found, index) : ofSet(found, planned);
+  return found.kind === 'vm' ? vmGoalState(found, applyIndex) : setGoalState(found, planned);
 }
 
 function listGuests(context: Context, deadline: Deadline) {
@@ -53,7 +55,7 @@ export async function waitForCollection(
   list = () => listGuests(context, deadline),
 ): Promise<void> {
   const wanted = plan.objects.filter(({ kind, action }) => (kind === 'vm' || kind === 'vmset') && action !== 'keep');
-  let pending = `collection ${plan.collection}`;
+  let pendingText = `collection ${plan.collection}`;
   const check = async (): Promise<true | undefined> => {
     const [vms, sets] = await list();
     const byName = new Map([...vms.items, ...sets.items].map((one) => [`${one.kind} ${one.name}`, one]));
@@ -67,9 +69,9 @@ export async function waitForCollection(
       throw new CommandFailure(ERROR_CODES.driver, text, { hint: `n3xctl vm ${verb} ${planned.name}` });
     });
     if (waiting.length === 0) return true;
-    pending = `${waiting.length} of ${wanted.length} (${waiting[0]})`;
+    pendingText = `${waiting.length} of ${wanted.length} (${waiting[0]})`;
     return undefined;
   };
-  const waitStatus = () => ({ what: pending, show: 'n3xctl vm list' });
+  const waitStatus = () => ({ what: pendingText, show: 'n3xctl vm list' });
   await pollWithProgress(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
 }

@@ -18,13 +18,14 @@ const STUCK_MS = 3_000;
 function failureOf(name: string, view: DrainView): CommandFailure {
   const isExpired = view.drain?.outcome === 'expired';
   const failed = view.vms.find((vm) => vm.hasLeft === true && vm.state === 'stuck');
-  const stuck = failed === undefined ? 'the other VMs cannot move' : `VM ${failed.name} has left and does not start`;
-  const what = view.vms.some((vm) => vm.hasLeft === true) ? 'drained' : 'empty';
+  const stuckReason =
+    failed === undefined ? 'the other VMs cannot move' : `VM ${failed.name} has left and does not start`;
+  const goalWord = view.vms.some((vm) => vm.hasLeft === true) ? 'drained' : 'empty';
   const nextStep = failed === undefined ? 'it continues when another host has capacity' : failedStartHint(failed);
   const hint = isExpired
     ? `n3xctl host drain ${name} continues it, n3xctl host undrain ${name} ends it`
     : `${nextStep}; n3xctl host undrain ${name} ends it`;
-  const message = `host ${name} is not ${what}: ${isExpired ? 'the deadline passed' : stuck}, ${drainLine(view)}`;
+  const message = `host ${name} is not ${goalWord}: ${isExpired ? 'the deadline passed' : stuckReason}, ${drainLine(view)}`;
   return new CommandFailure(ERROR_CODES.refused, message, {
     log: stayingText(view),
     hint,

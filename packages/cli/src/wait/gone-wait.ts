@@ -4,7 +4,7 @@ import { type Context, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
 import { pollWithProgress } from './poll.ts';
 
 /** A host that has left answers that it has no cluster. */
-const GONE: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialised];
+const GONE_CODES: readonly string[] = [ERROR_CODES.notFound, ERROR_CODES.notInitialised];
 
 /** Rejects with `CommandFailure` when time is up or the user interrupts. */
 export async function waitUntilGone(context: Context, kind: 'host' | 'volume', name: string): Promise<void> {
@@ -16,7 +16,7 @@ export async function waitUntilGone(context: Context, kind: 'host' | 'volume', n
       if (kind === 'host') await client.call('getHost', { ...read, params: { name } });
       else await client.call('getVolume', { ...read, params: { ref: name } });
     } catch (error) {
-      if (error instanceof N3xError && GONE.includes(error.code)) return true;
+      if (error instanceof N3xError && GONE_CODES.includes(error.code)) return true;
       throw error;
     }
     return undefined;

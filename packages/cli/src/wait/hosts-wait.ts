@@ -23,17 +23,17 @@ const NAMED_MAX = 8;
  */
 async function askProgress(
   context: Context,
-  whole: Deadline,
+  waitDeadline: Deadline,
   name: string,
   query: ProgressSubject,
 ): Promise<HostProgress | undefined> {
-  const deadline = whole.remainingMs() < REQUEST_TIMEOUT_MS ? whole : new Deadline(REQUEST_TIMEOUT_MS);
+  const deadline = waitDeadline.remainingMs() < REQUEST_TIMEOUT_MS ? waitDeadline : new Deadline(REQUEST_TIMEOUT_MS);
   const signal = context.terminal.interrupted;
-  if (whole.passed || signal.aborted) return undefined;
+  if (waitDeadline.passed || signal.aborted) return undefined;
   try {
     return await context.call('getHostProgress', { deadline, signal, params: { name }, query });
   } catch (error) {
-    if (isTransient(error)) return deadline === whole ? undefined : { state: 'working', message: error.message };
+    if (isTransient(error)) return deadline === waitDeadline ? undefined : { state: 'working', message: error.message };
     if (!isUnknownRoute(error)) throw error;
     const message = 'the change is accepted, but this n3xd is too old for --wait: upgrade it, or ask another host';
     throw new N3xError(ERROR_CODES.version, message);
@@ -50,9 +50,9 @@ export async function waitForHosts(
   names?: readonly string[],
 ): Promise<void> {
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
-  const all = async () => (await context.call('listHosts', { deadline })).items.map(({ name }) => name);
+  const allHostNames = async () => (await context.call('listHosts', { deadline })).items.map(({ name }) => name);
   const unfinished = new Map<string, HostProgress>(
-    (names ?? (await all())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
+    (names ?? (await allHostNames())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
   );
   const title = `${subject.kind === 'backup' ? 'job' : subject.kind} ${subject.object}`;
   const waitStatus = () => {

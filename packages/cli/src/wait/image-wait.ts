@@ -8,8 +8,8 @@ import { printable } from '../sdk/texts/printable.ts';
 import { pollWithProgress } from './poll.ts';
 
 /** Default time limits in ms: for an image, and for deleting one that has failed. */
-const IMAGE_MS = 24 * 3_600_000;
-const DISCARD_MS = 3_000;
+const IMAGE_TIMEOUT_MS = 24 * 3_600_000;
+const DISCARD_TIMEOUT_MS = 3_000;
 
 /**
  * Deletes an image that this command has added. It also works after Ctrl-C. If the deletion fails, it only prints a
@@ -17,7 +17,7 @@ const DISCARD_MS = 3_000;
  */
 export async function discardImage(context: Context, { name, id }: Pick<ImageView, 'name' | 'id'>): Promise<void> {
   await context.client
-    .call('deleteImage', { deadline: new Deadline(DISCARD_MS), params: { name }, query: { id } })
+    .call('deleteImage', { deadline: new Deadline(DISCARD_TIMEOUT_MS), params: { name }, query: { id } })
     .catch(() => context.tell(`image ${name} stays listed, see: n3xctl image show ${name}`));
 }
 
@@ -25,10 +25,10 @@ export async function discardImage(context: Context, { name, id }: Pick<ImageVie
  * Returns the image once it is ready. If the image fails, this rejects with the reason, and deletes the image unless a
  * VM waits for it.
  */
-export function waitForImage(context: Context, asked: ImageView): Promise<ImageView> {
-  const { name, id } = asked;
-  const deadline = context.deadline(IMAGE_MS);
-  let image = asked;
+export function waitForImage(context: Context, requested: ImageView): Promise<ImageView> {
+  const { name, id } = requested;
+  const deadline = context.deadline(IMAGE_TIMEOUT_MS);
+  let image = requested;
   const waitStatus = () => ({ what: `image ${name} (${printable(image.message)})`, show: `n3xctl image show ${name}` });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { name }, query: {} };

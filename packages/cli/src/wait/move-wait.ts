@@ -15,6 +15,8 @@ function moveState(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' 
   const hasLeft = vm.assignment?.epoch !== before.assignment?.epoch;
   if (!hasLeft) return vm.moving === undefined ? 'stayed' : 'moving';
   if (vm.power === 'stopped') return 'arrived';
+  // A live migration has arrived once the guest has resumed. After an offline one, or if the live one lost its process,
+  // the VM must boot.
   const { state } = arrivalOf(vm) ?? {};
   if (state !== undefined && state !== 'lost') return state === 'resumed' ? 'arrived' : 'moving';
   return vm.phase === 'running' ? 'arrived' : 'moving';
@@ -23,7 +25,7 @@ function moveState(before: VmView, vm: VmView): 'arrived' | 'moving' | 'stayed' 
 function moveLine(before: VmView, vm: VmView): string {
   const target = vm.movingTo === undefined ? '' : ` -> ${vm.movingTo}`;
   const how = moveText(vm);
-  // The caller has already printed the reason for a move that began cold.
+  // The caller has already printed the reason for a migration that began offline, so show only a changed text.
   const isNews = how !== undefined && how !== moveText(before);
   return `${before.name}: ${stateText(vm)}${target}${isNews ? `: ${how}` : ''}`;
 }

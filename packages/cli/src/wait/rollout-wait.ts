@@ -12,7 +12,7 @@ const PAUSE_MS = 1_000;
 /**
  * The default time limit in ms of a wait, which is practically unlimited. Rollouts take as long as their hosts need.
  */
-export const LONGEST_MS = 366 * 86_400_000;
+export const UNLIMITED_WAIT_MS = 366 * 86_400_000;
 
 /** What is waited for. */
 interface RolloutWait {
@@ -46,9 +46,9 @@ export async function followRollout(
   name: string,
   { until, onChange }: RolloutWait,
 ): Promise<RolloutDetail> {
-  const deadline = context.deadline(LONGEST_MS);
-  const begin = () => startProgress(context.terminal.stderr, context.hidesProgress);
-  let progress = begin();
+  const deadline = context.deadline(UNLIMITED_WAIT_MS);
+  const showProgress = () => startProgress(context.terminal.stderr, context.hidesProgress);
+  let progress = showProgress();
   let last: RolloutDetail | undefined;
   const check = async (): Promise<RolloutDetail | undefined> => {
     const {
@@ -65,7 +65,7 @@ export async function followRollout(
       // Remove the progress line while `onChange` prints.
       progress.stop();
       await onChange(now, before);
-      progress = begin();
+      progress = showProgress();
     }
     progress.update(progressText(now));
     return until(now) ? now : undefined;
@@ -87,24 +87,27 @@ export async function followRollout(
 }
 
 /**
- * Returns the error for a finished wait, or undefined if all went well. `first` is the rollout's state when the wait
+ * Returns the error for a finished wait, or undefined if all went well. `initialState` is the rollout's state when the wait
  * began. If it was already being aborted then, success means that the hosts are back on their previous systems.
  */
-export function rolloutFailure(first: RolloutDetail['state'], last: RolloutDetail): CommandFailure | undefined {
+export function rolloutFailure(initialState: RolloutDetail['state'], last: RolloutDetail): CommandFailure | undefined {
   const { name, hosts, state } = last;
-  const wasAborted = first === 'stopping' || first === 'returning' || first === 'aborted';
-  const isBad = ({ step, back, ill }: RolloutHostView) => {
+  const wasAborted = initialState === 'stopping' || initialState === 'returning' || initialState === 'aborted';
+  // Whether a host counts as a failure. `back` marks a host that an abort rolls back, and `ill` one that did not stay
+  // healthy after its update. After an abort, a host fails if it should have rolled back and has not. Otherwise it
+  // fails if its update failed, if it returned to its previous system unasked, or if it became unhealthy.
+  const hasFailed = ({ step, back, ill }: RolloutHostView) => {
     if (wasAborted) return back === true && (step === 'updated' || step === 'skipped');
     return step === 'failed' || (back !== true && (step === 'returned' || ill === true));
   };
-  const bad = hosts.filter(isBad);
-  const details = { name, state, hosts: bad.map(({ host, step, message }) => ({ host, step, message })) };
+  const failedHosts = hosts.filter(hasFailed);
+  const details = { name, state, hosts: failedHosts.map(({ host, step, message }) => ({ host, step, message })) };
   const fail = (text: string) => new CommandFailure(ERROR_CODES.driver, `rollout ${name} ${text}`, { details });
   if (state === 'paused') return fail(`is paused: ${last.message}`);
   if (state === 'aborted' && !wasAborted) return fail(`was aborted: ${last.message}`);
-  if (bad.length === 0) return undefined;
-  const count = bad.length === 1 ? '1 host' : `${bad.length} hosts`;
+  if (failedHosts.length === 0) return undefined;
+  const count = failedHosts.length === 1 ? '1 host' : `${failedHosts.length} hosts`;
   if (wasAborted) return fail(`is over, and ${count} did not roll back`);
-  const isUnhealthy = bad.some(({ ill }) => ill === true);
+  const isUnhealthy = failedHosts.some(({ ill }) => ill === true);
   return fail(`is over, and ${count} did not ${isUnhealthy ? 'stay healthy with' : 'take'} the new system`);
 }

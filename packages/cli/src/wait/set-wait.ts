@@ -20,8 +20,8 @@ function failureOf(wanted: SetView, set: SetView): string | undefined {
   if (set.generation !== wanted.generation) return 'someone else changed it';
   const revision = set.revisions.find(({ number }) => number === wanted.current);
   if (revision?.outcome !== 'failed') return undefined;
-  const then = set.current === wanted.current ? '' : `; all VMs roll back to revision ${set.current}`;
-  return `revision ${wanted.current} failed: ${revision.message ?? 'a VM did not get ready'}${then}`;
+  const rollbackNote = set.current === wanted.current ? '' : `; all VMs roll back to revision ${set.current}`;
+  return `revision ${wanted.current} failed: ${revision.message ?? 'a VM did not get ready'}${rollbackNote}`;
 }
 
 /**

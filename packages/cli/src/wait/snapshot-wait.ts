@@ -9,9 +9,9 @@ import { printable } from '../sdk/texts/printable.ts';
 import { pollWithProgress } from './poll.ts';
 
 /** Gives the snapshot once it is taken. Rejects with `CommandFailure` when its host cannot take it. */
-export function waitForSnapshot(context: Context, asked: SnapshotView, deadline: Deadline): Promise<SnapshotView> {
-  const { id } = asked;
-  const waitStatus = () => ({ what: snapshotTitle(asked), show: `n3xctl volume snapshot show ${id}` });
+export function waitForSnapshot(context: Context, requested: SnapshotView, deadline: Deadline): Promise<SnapshotView> {
+  const { id } = requested;
+  const waitStatus = () => ({ what: snapshotTitle(requested), show: `n3xctl volume snapshot show ${id}` });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: id }, query: {} };
     const snapshot = await context.call('getSnapshot', request);

@@ -1,3 +1,4 @@
+/** Waits while a host copies the data of a VM into volumes, or back out of them. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';

@@ -6,7 +6,10 @@ import { CHANGING_KEYS } from '@n3x/core/model/vm/guest-keys';
 import { reasonText } from '../output/vm-text.ts';
 import { vmWork } from '../sdk/texts/work.ts';
 
-/** The state that a wait is for. */
+/**
+ * The state that a wait is for. `updated` means that the VM runs with the change, and `restored` that the restore of a
+ * snapshot has ended.
+ */
 export type VmGoal = 'running' | 'stopped' | 'gone' | 'updated' | 'restored';
 
 /** What one state of a VM means for the goal. */
@@ -57,9 +60,10 @@ function checkBuild({ revision: wanted }: VmBaseline, vm: VmView): GoalState | u
  * has confirmed its fencing watchdog.
  */
 function checkFence({ pending }: VmBaseline, vm: VmView): GoalState | undefined {
-  const awaits = (fields: readonly string[] = []) => fields.includes('failover') || fields.includes('maxLossSeconds');
-  if (!awaits(pending?.fields) || vm.failover === 'restart') return undefined;
-  return awaits(vm.pending?.fields)
+  const changesFailover = (fields: readonly string[] = []) =>
+    fields.includes('failover') || fields.includes('maxLossSeconds');
+  if (!changesFailover(pending?.fields) || vm.failover === 'restart') return undefined;
+  return changesFailover(vm.pending?.fields)
     ? { type: 'waiting', text: 'its host has yet to confirm the fencing watchdog' }
     : { type: 'overtaken', text: 'its failover stays off: see `n3xctl events`' };
 }
@@ -73,6 +77,7 @@ export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalS
   if (conflict !== undefined) return { type: 'overtaken', text: conflict };
   const build = goal === 'updated' ? checkBuild(baseline, vm) : undefined;
   const state = build ?? checkStatus(goal, baseline, vm) ?? waiting;
+  // A goal counts as reached only once any failover that the change turned on is active too.
   return (state.type === 'reached' && checkFence(baseline, vm)) || state;
 }
 
@@ -106,6 +111,7 @@ function checkStatus(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState 
   return goal === 'updated' ? checkUpdated(vm) : checkRunning(vm);
 }
 
+/** An update is done when the VM runs, and its host has finished the changes that need no restart. */
 function checkUpdated({ phase, status }: VmView): GoalState | undefined {
   if ([CHANGING_CDROM, CHANGING_KEYS, SWITCHING].includes(status.reason))
     return { type: 'waiting', text: status.message };
@@ -118,5 +124,6 @@ function checkRunning({ phase, status }: VmView): GoalState | undefined {
   // The guest may still get ready after its time limit, but the wait fails now.
   if (phase === 'unhealthy')
     return { type: 'failed', text: reasonText(status) || 'its guest is not ready', log: 'console' };
+  // `halt` is set when n3x has given up starting the VM.
   return status.halt === undefined ? undefined : { type: 'failed', text: reasonText(status), log: 'console' };
 }

@@ -62,6 +62,7 @@ export async function waitForBootIf(context: Context, waits: boolean | undefined
   return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
 }
 
+/** Watches one VM until it reaches the goal of a wait. */
 class VmPoller {
   readonly #context: Context;
   readonly #wait: VmWait;
@@ -82,7 +83,7 @@ class VmPoller {
   async run(): Promise<VmView> {
     try {
       while (!this.#signal.aborted) {
-        if (await this.#round()) return this.#last;
+        if (await this.#watchOnce()) return this.#last;
       }
     } catch (error) {
       throw whileWaiting(error);
@@ -104,7 +105,7 @@ class VmPoller {
    * Opens a watch, and checks the VM once it is open and after every relevant change. Returns true when the goal is
    * reached, and false when the watch must be reopened.
    */
-  async #round(): Promise<boolean> {
+  async #watchOnce(): Promise<boolean> {
     const { name } = this.#wait.vm;
     const changes = watch(this.#context.client, {
       query: { kinds: 'vm,host' },
@@ -114,17 +115,18 @@ class VmPoller {
         if (!connected) this.#progress.update(`${name}: connection to n3xd lost, looking for another`);
       },
     });
-    let checked = false;
+    let hasChecked = false;
     for await (const line of changes) {
       if (line.type === 'relist') return false;
-      // Check after each bookmark: it shows that the watch is open, perhaps on another host, and so reports every
-      // change after this check.
-      const mark = line.type === 'bookmark' || !checked;
-      checked = true;
-      const own = (line.type === 'changed' || line.type === 'removed') && line.kind === 'vm' && line.name === name;
+      // Check after each bookmark, a line that only reports the index. It shows that the watch is open, perhaps on
+      // another host, so the watch will report every change after this check.
+      const isWatchOpen = line.type === 'bookmark' || !hasChecked;
+      hasChecked = true;
+      const isVmChange =
+        (line.type === 'changed' || line.type === 'removed') && line.kind === 'vm' && line.name === name;
       // A VM becomes lost through a change of its host, without a change of its own.
-      const host = line.type === 'changed' && line.kind === 'host' && line.name === this.#last.hostName;
-      if ((mark || own || host) && (await this.#check())) return true;
+      const isHostChange = line.type === 'changed' && line.kind === 'host' && line.name === this.#last.hostName;
+      if ((isWatchOpen || isVmChange || isHostChange) && (await this.#check())) return true;
     }
     return false;
   }
@@ -161,7 +163,7 @@ class VmPoller {
       case 'overtaken':
         throw new CommandFailure(ERROR_CODES.conflict, `stopped waiting for vm ${name}: ${state.text}`);
       case 'failed': {
-        const again = this.#last.phase === 'failed' ? 'n3x tries again automatically; ' : '';
+        const retryNote = this.#last.phase === 'failed' ? 'n3x tries again automatically; ' : '';
         const why = goal === 'updated' ? await this.#rollbackReason() : undefined;
         if (why !== undefined) {
           throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${state.text}: ${why}`, {
@@ -170,9 +172,9 @@ class VmPoller {
           });
         }
         throw new CommandFailure(ERROR_CODES.driver, `vm ${name} failed: ${state.text}`, {
-          ...(await this.#logEnd(state.log)),
+          ...(await this.#logTail(state.log)),
           details: { phase: this.#last.phase, reason: this.#last.status.reason },
-          hint: `${again}n3xctl vm logs ${name}${state.log === 'build' ? ' --build' : ''}`,
+          hint: `${retryNote}n3xctl vm logs ${name}${state.log === 'build' ? ' --build' : ''}`,
         });
       }
     }
@@ -180,15 +182,15 @@ class VmPoller {
 
   /** Looks up why the requested build was rolled back. Undefined if it was not, or if the reason cannot be read. */
   async #rollbackReason(): Promise<string | undefined> {
-    const asked = this.#baseline.revision?.generation;
-    if (asked === undefined || this.#last.revision?.restores === undefined) return undefined;
+    const requestedGeneration = this.#baseline.revision?.generation;
+    if (requestedGeneration === undefined || this.#last.revision?.restores === undefined) return undefined;
     try {
       const { items } = await this.#context.call('getVmHistory', {
         deadline: new Deadline(LOG_MS),
         params: { name: this.#wait.vm.name },
         query: {},
       });
-      return items.find(({ generation }) => generation === asked)?.message;
+      return items.find(({ generation }) => generation === requestedGeneration)?.message;
     } catch (error) {
       if (error instanceof N3xError || error instanceof ConnectionError) return undefined;
       throw error;
@@ -196,7 +198,7 @@ class VmPoller {
   }
 
   /** The end of the log that explains a failure. Empty if it cannot be read. */
-  async #logEnd(kind: 'build' | 'console'): Promise<{ log?: string }> {
+  async #logTail(kind: 'build' | 'console'): Promise<{ log?: string }> {
     try {
       const answer = await this.#context.client.stream('getVmLogs', {
         params: { name: this.#wait.vm.name },

@@ -16,6 +16,7 @@ export async function waitForVolumeMove(context: Context, volume: VolumeView, de
   let last = volume;
   const check = async (): Promise<VolumeView | undefined> => {
     last = await context.call('getVolume', { deadline, signal: context.terminal.interrupted, params: { ref: uid } });
+    // Keep waiting while the move to the same destination is under way. Once it has ended, check where the volume is.
     if (pool === undefined ? last.move?.to === to : last.poolMove?.to === pool) return undefined;
     if (pool === undefined ? last.host === to : last.pool === pool) return last;
     const where = pool === undefined ? `on ${last.host ?? 'no host'}` : `in the pool ${last.pool}`;
@@ -51,26 +52,26 @@ export function waitForPeer(context: Context, { uid, vm }: VolumeView, deadline:
   });
 }
 
-const DONE = { restoring: 'restored', growing: 'enlarged' } as const;
+const DONE_WORDS = { restoring: 'restored', growing: 'enlarged' } as const;
 
 /** Gives the volume once its host has done the work. Rejects with `CommandFailure` when its host reports a problem, or is gone. */
 export function waitForVolumeWork(
   context: Context,
-  work: keyof typeof DONE,
+  work: keyof typeof DONE_WORDS,
   uid: string,
   deadline: Deadline,
-  done: string = DONE[work],
+  doneWord: string = DONE_WORDS[work],
 ): Promise<VolumeView> {
   const show = `n3xctl volume show ${uid}`;
-  const waitStatus = () => ({ what: `volume ${uid} to be ${done}`, show });
+  const waitStatus = () => ({ what: `volume ${uid} to be ${doneWord}`, show });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, signal: context.terminal.interrupted, params: { ref: uid }, query: {} };
     const volume = await context.call('getVolume', request);
-    const open = volume[work];
-    if (open === undefined) return volume;
-    const problem = open.problem ?? (volume.reachable ? null : `host ${volume.host} is unreachable`);
+    const unfinished = volume[work];
+    if (unfinished === undefined) return volume;
+    const problem = unfinished.problem ?? (volume.reachable ? null : `host ${volume.host} is unreachable`);
     if (problem === null) return undefined;
-    throw new CommandFailure(ERROR_CODES.driver, `volume ${uid} is not ${done} yet: ${printable(problem)}`, {
+    throw new CommandFailure(ERROR_CODES.driver, `volume ${uid} is not ${doneWord} yet: ${printable(problem)}`, {
       hint: `n3x tries again, see: ${show}`,
       details: { uid },
     });

@@ -15,14 +15,14 @@ export const KINDS_WITH_VM: readonly SubjectKind[] = ['backup', 'snapshot', 'vm'
 /** The schema that policies must fit. */
 export function cedarSchema(): string {
   const types = new Set([...ACTIONS.values()].map(({ resource }) => entityType(resource)));
-  const withVm = KINDS_WITH_VM.map(entityType);
-  for (const type of ['Project', ...withVm]) types.delete(type);
+  const typesWithVm = KINDS_WITH_VM.map(entityType);
+  for (const type of ['Project', ...typesWithVm]) types.delete(type);
   return [
     `entity Role enum [${ROLE_NAMES.map((name) => `"${name}"`).join(', ')}];`,
     'entity User, Key in [Role];',
     'entity Project { name: String };',
     `entity ${[...types].sort().join(', ')} in [Project] { name: String };`,
-    `entity ${withVm.join(', ')} in [Project] { name: String, vm: String };`,
+    `entity ${typesWithVm.join(', ')} in [Project] { name: String, vm: String };`,
     'type Request = { via: String, ip: ipaddr };',
     `action ${ACTION_GROUPS.join(', ')};`,
     ...[...ACTIONS].map(

@@ -2,7 +2,7 @@
  * Builds the needs (required permissions) for actions on volumes and snapshots. Policies always see such an object as
  * `VM.NAME`, however the request refers to it. `VM` is its current or last VM. Restores and failovers keep that name.
  */
-import { type VolumeNames, volumesCalled } from '../api/volume-ref.ts';
+import { type VolumeNames, volumesMatching } from '../api/volume-ref.ts';
 import type { OwnedVolume } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { ownerOf, volumeOf } from '../machine/volume/volume-of.ts';
@@ -13,10 +13,10 @@ import type { Need } from './decide.ts';
 
 /** Returns the need for an action on an existing volume. */
 export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
-  const owned = volumeOf(state, uid);
-  if (owned === undefined) return { action, name: uid, isLookedUp: true };
-  const vm = ownerOf(owned);
-  const { name } = owned.volume;
+  const found = volumeOf(state, uid);
+  if (found === undefined) return { action, name: uid, isLookedUp: true };
+  const vm = ownerOf(found);
+  const { name } = found.volume;
   const aliases = [uid, `${vm}-${name}`];
   return { action, name: `${vm}.${name}`, vm, aliases, project: projectOf(vm), isLookedUp: true };
 }
@@ -40,13 +40,13 @@ export function* allVolumes(state: ClusterState): Generator<OwnedVolume> {
 }
 
 /** Whether the caller may see the volumes or snapshots of a project. */
-type CanSee = (kind: 'volume' | 'snapshot', project: string) => boolean;
+type VisibilityCheck = (kind: 'volume' | 'snapshot', project: string) => boolean;
 
 /** A volume with the names by which users find it. */
 export type NamedVolume = VolumeNames & { readonly owned: OwnedVolume; readonly vm: string | null };
 
 /** Returns the volumes that the caller may see. */
-export function visibleVolumes(state: ClusterState, sees: CanSee): NamedVolume[] {
+export function visibleVolumes(state: ClusterState, sees: VisibilityCheck): NamedVolume[] {
   return [...allVolumes(state)].flatMap((owned) => {
     const { volume, vm } = owned;
     const owner = ownerOf(owned);
@@ -56,7 +56,10 @@ export function visibleVolumes(state: ClusterState, sees: CanSee): NamedVolume[]
   });
 }
 
-/** How a request names a volume or a snapshot. `vm`, `project` and `volume` limit the snapshots that a name may mean. */
+/**
+ * How a request names a volume or a snapshot. `ref` is its id or its name. `vm`, `project` and `volume` limit the
+ * snapshots that a name may mean.
+ */
 export interface Reference {
   readonly kind: 'volume' | 'snapshot';
   readonly ref: string;
@@ -66,32 +69,36 @@ export interface Reference {
 }
 
 /** Resolves a uid or a name to a volume that the caller may see. Returns undefined unless exactly one matches. */
-function resolveVolume(state: ClusterState, ref: string, sees: CanSee): OwnedVolume | undefined {
+function resolveVolume(state: ClusterState, ref: string, sees: VisibilityCheck): OwnedVolume | undefined {
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return sees('volume', projectOf(ownerOf(byUid))) ? byUid : undefined;
-  const [only, other] = volumesCalled(ref, visibleVolumes(state, sees));
-  return other === undefined ? only?.owned : undefined;
+  const [only, secondMatch] = volumesMatching(ref, visibleVolumes(state, sees));
+  return secondMatch === undefined ? only?.owned : undefined;
 }
 
 /**
  * Resolves a reference among the objects that the caller may see, and returns the need for the action on the match.
  * Returns undefined unless exactly one object matches.
  */
-export function referredNeed(
+export function needOfReference(
   state: ClusterState,
   action: string,
   reference: Reference,
-  sees: CanSee,
+  sees: VisibilityCheck,
 ): Need | undefined {
   const { kind, ref, vm, project, volume } = reference;
   const owned = kind === 'volume' || volume !== undefined ? resolveVolume(state, volume ?? ref, sees) : undefined;
   if (kind === 'volume') return owned && volumeNeed(state, action, owned.volume.uid);
   const byId = state.table('snapshot').get(ref);
-  const named = byId === undefined ? [...state.table('snapshot').all()].filter(({ name }) => name === ref) : [byId];
-  const [only, other] = named.filter((one) => {
+  const candidates =
+    byId === undefined ? [...state.table('snapshot').all()].filter(({ name }) => name === ref) : [byId];
+  const [only, other] = candidates.filter((one) => {
+    // A snapshot has one part for each volume. `line` identifies a volume across restores and failovers, which change
+    // its uid.
     const isOfVolume = owned === undefined || one.parts.some(({ line }) => line === lineOf(owned.volume));
-    const isMeant = isOfVolume && (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm);
-    return isMeant && sees('snapshot', projectOf(one.vm));
+    const matchesFilters =
+      isOfVolume && (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm);
+    return matchesFilters && sees('snapshot', projectOf(one.vm));
   });
   return only !== undefined && other === undefined ? snapshotNeed(state, action, only.id) : undefined;
 }

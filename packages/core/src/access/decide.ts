@@ -8,7 +8,7 @@ import { roleAllows } from './actions.ts';
 /** An authenticated identity: the id of an API key, or the user whose rights an additional socket has. */
 export type Identity = { readonly key: string } | { readonly user: string };
 
-/** A holder of grants: a user or a machine key. */
+/** A holder of grants: a user, or a machine key (the API key of a program, with a grant of its own). */
 export interface Holder {
   readonly type: 'User' | 'Key';
   readonly name: string;
@@ -19,7 +19,9 @@ export interface Holder {
 export interface Principal {
   /** A user, or `key:NAME`. */
   readonly name: string;
+  /** The user, or the user whom the key belongs to. */
   readonly user?: string;
+  /** The id of the API key. */
   readonly key?: string;
   /**
    * Every holder must be allowed the action: first a machine key, then its user. An invitation has no holders, and may
@@ -45,7 +47,10 @@ export interface Need {
   readonly aliases?: readonly string[];
   /** Why the request needs it, if that is not obvious. */
   readonly because?: string;
-  /** Set if name and project come from a stored object. A refusal names only its id. */
+  /**
+   * Set if the name and the project were looked up in the state, and did not come from the request. A refusal then
+   * names only the object's id.
+   */
   readonly isLookedUp?: true;
   /** Set if the permission in any one project would be enough. */
   readonly isAnywhere?: true;
@@ -98,13 +103,13 @@ export function decide({ holders }: Principal, need: Need, evaluate: Evaluate): 
 
 /** A need as text, such as `vm.create on shop.web`. */
 export function needText(need: Need): string {
-  const { name, project } = disclosed(need);
+  const { name, project } = revealableParts(need);
   if (name !== undefined) return `${need.action} on ${name}`;
   return project === undefined ? need.action : `${need.action} in project ${project}`;
 }
 
 /** Returns the name and the project that a refusal may reveal to the caller. */
-function disclosed({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
+function revealableParts({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
   if (isLookedUp === true) return { name: aliases?.[0] ?? name };
   return isAnywhere === true ? { name } : { name, project };
 }
@@ -113,13 +118,16 @@ function disclosed({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pi
 export function forbidden(principal: Principal, need: Need, decision: ReturnType<typeof decide>): N3xError {
   const { action, because, isLookedUp } = need;
   const { policies, refused } = decision;
-  const { name, project } = disclosed(need);
-  const fits = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
-  const role = ROLE_NAMES.find((one) => fits(one) && roleAllows(one, action)) ?? 'admin';
-  const placed = isLookedUp === true ? `${role} in its project` : grantText({ role, project });
-  const grant = role === 'admin' ? role : need.isAnywhere === true ? `${role} in a project` : placed;
+  const { name, project } = revealableParts(need);
+  // Suggest the first role that allows the action. The role `owner` is suggested only together with a project.
+  const canSuggest = (one: RoleName): boolean => one !== 'owner' || project !== undefined;
+  const role = ROLE_NAMES.find((one) => canSuggest(one) && roleAllows(one, action)) ?? 'admin';
+  const grantInProject = isLookedUp === true ? `${role} in its project` : grantText({ role, project });
+  const suggestedGrant = role === 'admin' ? role : need.isAnywhere === true ? `${role} in a project` : grantInProject;
+  // Name the key's user if it is the user who lacks the role.
   const who = refused?.type === 'User' && refused.name !== principal.name ? `its user ${refused.name}` : 'that';
-  const why = policies.length > 0 ? `policy ${policies.join(', ')} forbids it` : `${who} needs the role ${grant}`;
+  const why =
+    policies.length > 0 ? `policy ${policies.join(', ')} forbids it` : `${who} needs the role ${suggestedGrant}`;
   const message = `${principal.name} may not do ${needText(need)}: ${why}${because === undefined ? '' : `. ${because}`}`;
   const details = {
     principal: principal.name,

@@ -42,10 +42,10 @@ const USER_FIELDS: ReadonlySet<string> = new Set([
 /** A copy of a JSON value without the names of VMs that the reader does not see. */
 export function hideNames(value: unknown, sees: (vm: string) => boolean, field = ''): unknown {
   if (typeof value === 'string') {
-    const shown = (name: string): string => (sees(name) ? name : HIDDEN);
-    if (NAME_FIELDS.has(field)) return shown(value);
+    const redact = (name: string): string => (sees(name) ? name : HIDDEN);
+    if (NAME_FIELDS.has(field)) return redact(value);
     if (!MAY_NAME_A_VM.test(value)) return value;
-    return value.replace(NAMES_IN_MESSAGES, (names) => names.split(', ').map(shown).join(', '));
+    return value.replace(NAMES_IN_MESSAGES, (names) => names.split(', ').map(redact).join(', '));
   }
   if (typeof value !== 'object' || value === null || USER_FIELDS.has(field)) return value;
   if (Array.isArray(value)) return value.map((one) => hideNames(one, sees, field));

@@ -14,11 +14,11 @@ import { type Command, REACH_SINCE } from '../machine/command.ts';
 import { type Deletion, deletionsOf, rollbackSpecs, rollbackTemplates } from '../machine/deletion/deletions.ts';
 import { keepsFewerBackups } from '../machine/deletion/risks.ts';
 import { inForce } from '../machine/in-force.ts';
-import { projectOfVolume, reachOf, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
+import { permissionFactsHash, projectOfVolume, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
 import { same } from '../machine/state/difference.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { policiesNaming } from '../machine/user/policy-names.ts';
+import { policiesAffectedByRename } from '../machine/user/policy-names.ts';
 import type { VmCommand } from '../machine/vm/commands.ts';
 import { withKeptFields } from '../machine/vm/rollback.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
@@ -27,7 +27,7 @@ import type { ImageSource } from '../model/image/image.ts';
 import { shownUrl, withoutLogin } from '../model/image/image-names.ts';
 import { OBJECT_KINDS, type SubjectKind } from '../model/object-kinds.ts';
 import { memberName } from '../model/set/vm-set.ts';
-import { plainUrl } from '../model/spellings.ts';
+import { normaliseUrl } from '../model/spellings.ts';
 import type { Permit } from '../model/user/actor.ts';
 import { PRIVILEGED, USER_NETWORKING } from '../model/user/role.ts';
 import { isMachineVolume } from '../model/vm/boot-limits.ts';
@@ -41,7 +41,7 @@ import type { Need, Principal } from './decide.ts';
 import { whyPortPrivileged } from './page-address.ts';
 import { whyMacPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
 
-/** For each step of an apply, the route that makes the same change. */
+/** For each step of an apply (`n3xctl apply`), the route that makes the same change. */
 const STEP_ROUTES = {
   networkCreate: 'createNetwork',
   networkSet: 'setNetwork',
@@ -91,8 +91,9 @@ export function projectOfObject(state: ClusterState | null, kind: SubjectKind, n
   return 'inProject' in OBJECT_KINDS[kind] ? projectOf(name) : undefined;
 }
 
-function stringField(part: unknown, field: string): string | undefined {
-  const value: unknown = typeof part === 'object' && part !== null ? Reflect.get(part, field) : undefined;
+function stringField(container: unknown, field: string): string | undefined {
+  const value: unknown =
+    typeof container === 'object' && container !== null ? Reflect.get(container, field) : undefined;
   return typeof value === 'string' ? value : undefined;
 }
 
@@ -109,6 +110,7 @@ export function routeNeed(access: Access, { params, query, body }: RouteInput): 
   const name =
     stringField(params, 'name') ?? stringField(params, 'ref') ?? stringField(params, 'id') ?? stringField(body, 'name');
   if (access.anywhere === true) return { action, name, project: stringField(query, 'project') };
+  // A request about a user concerns the project that its body names, if any.
   if (resource === 'user') return { action, name, project: stringField(body, 'project') };
   // The path of a new volume or snapshot names its VM.
   const kind = resource === 'volume' || resource === 'snapshot' ? 'vm' : resource;
@@ -135,12 +137,14 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
     whyPrivileged(spec, project, state.table('project').get(project)?.approved) ??
     whyMacPrivileged(state, spec) ??
     whyPortPrivileged(state, spec);
-  const hasUser = spec.source.kind === 'inline' && spec.source.interfaces.some(({ type }) => type === 'user');
-  const taken = volumesIn(spec).filter((uid) => state.indexes.volumeOwner(uid) !== name);
+  const hasUserNetworking = spec.source.kind === 'inline' && spec.source.interfaces.some(({ type }) => type === 'user');
+  const volumesToAttach = volumesIn(spec).filter((uid) => state.indexes.volumeOwner(uid) !== name);
   return [
     ...(because === undefined ? [] : [{ action: PRIVILEGED, project, name, because }]),
-    ...(hasUser ? [{ action: USER_NETWORKING, project, name, because: 'Choose another network with --net' }] : []),
-    ...taken.map((uid) => volumeNeed(state, 'volume.attach', uid)),
+    ...(hasUserNetworking
+      ? [{ action: USER_NETWORKING, project, name, because: 'Choose another network with --net' }]
+      : []),
+    ...volumesToAttach.map((uid) => volumeNeed(state, 'volume.attach', uid)),
   ];
 }
 
@@ -151,8 +155,10 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
 function rollbackNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   if (!inForce(state, 7)) return specNeeds(state, name, spec);
   const defaults = vmSpecSchema.parse({ source: { kind: 'inline' } });
-  const returning = mapVolumes(withKeptFields(spec, defaults), ({ from: _, ...volume }) => volume);
-  return specNeeds(state, name, returning);
+  // Reset the fields that a rollback keeps to their defaults, and drop each volume's `from`, so that neither causes a
+  // need.
+  const restoredSpec = mapVolumes(withKeptFields(spec, defaults), ({ from: _, ...volume }) => volume);
+  return specNeeds(state, name, restoredSpec);
 }
 
 /**
@@ -165,7 +171,7 @@ function downloadNeeds(state: ClusterState, name: string, source: ImageSource): 
   const { images = [], sources = [] } = state.table('project').get(project)?.approved ?? {};
   const url = shownUrl(source.url);
   // `project set --image` approves the URL in this normalised form, which is also the form that the host requests.
-  if (images.includes(shownUrl(plainUrl(source.url)))) return [];
+  if (images.includes(shownUrl(normaliseUrl(source.url)))) return [];
   // An approved source implies more trust than an approved image, so it counts too. Before command format 7 it was the
   // only kind of approval.
   if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
@@ -186,6 +192,7 @@ function routeOf(step: Step): OperationId {
 export function itemNeeds(state: ClusterState, collection: string, item: Item): Need[] {
   const { kind, name, steps, owns } = item;
   const existing = findDeclarable(state, item);
+  // `owns` means that the object belongs to the collection after the apply.
   const takesOver = owns && existing !== undefined && existing.collection?.name !== collection;
   const project = projectOfObject(state, kind, name);
   // `contentNeeds` has the need of a new volume, under the volume's own name.
@@ -193,11 +200,11 @@ export function itemNeeds(state: ClusterState, collection: string, item: Item): 
     ...steps.filter(({ type }) => type !== 'volumeCreate').map(routeOf),
     ...(takesOver ? [UPDATE_ROUTES[kind]] : []),
   ];
-  const ofVolumes = (item.volumes ?? []).flatMap((volume) => [
+  const volumeChangeNeeds = (item.volumes ?? []).flatMap((volume) => [
     ...(volume.sizeMib === undefined ? [] : [vmVolumeNeed('volume.grow', name, volume.name)]),
     ...(volume.settings === undefined ? [] : [vmVolumeNeed('volume.set', name, volume.name)]),
   ]);
-  return [...routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project })), ...ofVolumes];
+  return [...routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project })), ...volumeChangeNeeds];
 }
 
 /** Returns the need for an action on a VM, or on an object of that VM. */
@@ -268,11 +275,12 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
       const build = state.table('snapshot').get(command.snapshot)?.of?.build;
       const { name, withBuild } = command;
       const rollback = { type: 'vmRollback', name, ...(build === undefined ? {} : { to: build }) } as const;
-      const ofBuild = withBuild === true ? [vmNeed('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
+      const buildRollbackNeeds =
+        withBuild === true ? [vmNeed('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
       return [
         snapshotNeed(state, action, command.snapshot),
         ...allVolumesNeeds(state, action, name),
-        ...ofBuild,
+        ...buildRollbackNeeds,
         ...restartNeeds(command.restart && name),
       ];
     }
@@ -288,8 +296,8 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
 function diskNeeds(state: ClusterState, source: ImageSource): Need[] {
   if (source.type !== 'vm') return [];
   const { vm, snapshot } = source;
-  const first = state.vm(vm)?.volumes?.find((one) => !isMachineVolume(one));
-  const volume = source.volume ?? first?.name;
+  const firstDisk = state.vm(vm)?.volumes?.find((one) => !isMachineVolume(one));
+  const volume = source.volume ?? firstDisk?.name;
   return [
     vmNeed('vm.export', vm, 'The image has all data of its disk'),
     ...(volume === undefined ? [] : [vmVolumeNeed('volume.restore', vm, volume)]),
@@ -320,7 +328,7 @@ function renameNeeds(state: ClusterState, { name, to, force }: VmCommand<'vmRena
   return [
     vmNeed('vm.create', to),
     ...(state.vm(name)?.power === 'running' ? [vmNeed('vm.restart', name, 'A rename restarts it')] : []),
-    ...(force ? policiesNaming(state, name, to) : []).map((policy) => ({
+    ...(force ? policiesAffectedByRename(state, name, to) : []).map((policy) => ({
       action: 'policy.set',
       name: policy,
       because,
@@ -328,6 +336,7 @@ function renameNeeds(state: ClusterState, { name, to, force }: VmCommand<'vmRena
   ];
 }
 
+/** Returns one need for the action on each volume of a VM. */
 function allVolumesNeeds(state: ClusterState, action: string, vm: string): Need[] {
   return (state.vm(vm)?.volumes ?? []).map(({ name }) => vmVolumeNeed(action, vm, name));
 }
@@ -342,12 +351,12 @@ function memberNeeds(action: string, set: string, from: number, to: number): Nee
  * Returns the needs for scaling a set up. Two templates count, because a new member starts with the last good template
  * and then gets the current one.
  */
-function growthNeeds(state: ClusterState, name: string, replicas: number): Need[] {
+function scaleUpNeeds(state: ClusterState, name: string, replicas: number): Need[] {
   const set = state.table('vmset').get(name);
   if (set === undefined || replicas <= set.replicas) return [];
   const revisions = set.revisions.filter(({ number }) => number === set.good || number === set.current);
-  const ofTemplates = revisions.flatMap(({ template }) => specNeeds(state, name, template));
-  return [...memberNeeds('vm.create', name, set.replicas, replicas), ...ofTemplates];
+  const templateNeeds = revisions.flatMap(({ template }) => specNeeds(state, name, template));
+  return [...memberNeeds('vm.create', name, set.replicas, replicas), ...templateNeeds];
 }
 
 /**
@@ -359,9 +368,12 @@ function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleS
   const old = state.table('backupschedule').get(name)?.settings;
   const project = projectOf(name);
   const because = 'The schedule would do this on your behalf';
-  const known = old !== undefined && old.verifyDays === verifyDays ? targetsOf(old) : [];
-  const targets = verifyDays === undefined ? [] : targetsOf(settings).filter((one) => !known.includes(one));
-  const needs: Need[] = targets.map((one) => ({ action: 'backuptarget.verify', name: one, because }));
+  // `verifyDays` and `testDays` are the intervals of checks and restore tests. What the schedule already runs at the
+  // same interval causes no need.
+  const alreadyChecked = old !== undefined && old.verifyDays === verifyDays ? targetsOf(old) : [];
+  const newlyChecked =
+    verifyDays === undefined ? [] : targetsOf(settings).filter((one) => !alreadyChecked.includes(one));
+  const needs: Need[] = newlyChecked.map((one) => ({ action: 'backuptarget.verify', name: one, because }));
   if (testDays === undefined || (testDays === old?.testDays && same(select, old.select))) return needs;
   needs.push({ action: 'backup.test', project, because }, { action: 'vm.create', project, because });
   for (const vm of vmsOfProject(state, project)) {
@@ -376,9 +388,9 @@ function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleS
  * later, and the change that a volume command makes to its VM.
  */
 function indirectNeeds(state: ClusterState, command: Command): Need[] {
-  const onAll = (action: string, set: string): Need[] =>
+  const allMembersNeeds = (action: string, set: string): Need[] =>
     memberNeeds(action, set, 0, state.table('vmset').get(set)?.replicas ?? 0);
-  const ofVolumes = (vm: string | undefined): Need[] =>
+  const vmUpdateNeeds = (vm: string | undefined): Need[] =>
     vm === undefined ? [] : [vmNeed('vm.update', vm, 'A change of its volumes changes the VM')];
   switch (command.type) {
     case 'collectionApply':
@@ -386,19 +398,19 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
     case 'vmSetCreate':
       return memberNeeds('vm.create', command.name, 0, command.replicas);
     case 'vmSetScale':
-      return growthNeeds(state, command.name, command.replicas);
+      return scaleUpNeeds(state, command.name, command.replicas);
     case 'vmSetUpdate':
-      return onAll('vm.update', command.name);
+      return allMembersNeeds('vm.update', command.name);
     case 'vmSetRollback':
-      return onAll('vm.rollback', command.name);
+      return allMembersNeeds('vm.rollback', command.name);
     case 'vmSetRun':
-      return onAll(`vm.${command.action}`, command.name);
+      return allMembersNeeds(`vm.${command.action}`, command.name);
     case 'volumeAttach':
     case 'volumeCreate':
-      return ofVolumes(command.name);
+      return vmUpdateNeeds(command.name);
     case 'volumeDetach':
     case 'volumeGrow':
-      return ofVolumes(volumeOf(state, command.uid)?.vm?.name);
+      return vmUpdateNeeds(volumeOf(state, command.uid)?.vm?.name);
     case 'backupScheduleAdd':
       return maintenanceNeeds(state, command.name, command.settings);
     // The schedule may also have backups of VMs that are gone.
@@ -418,6 +430,9 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
   }
 }
 
+/**
+ * The action for each kind of deletion that is identified by a VM's name. `disks`: the VM stays, but loses its data.
+ */
 const DELETE_ACTIONS = { vm: 'vm.delete', disks: 'vm.wipe', backups: 'backup.delete' } as const;
 
 function deletionNeed(state: ClusterState, { kind, id, why: because }: Deletion): Need {
@@ -436,8 +451,10 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
 }
 
 /**
- * Builds the permit: the facts behind an authorisation, which `apply` checks again. Pass the same state that allowed
- * the command.
+ * Builds the permit, which travels with a command through the log, so that `apply` can check that the authorisation
+ * still holds. It records the caller, the index of the state that was checked, the projects of the command's volumes
+ * (`volumesOf`), and a hash of the objects that the command affects (`reach`). Pass the same state that allowed the
+ * command.
  */
 export function permitFor(state: ClusterState, { user, key }: Principal, command?: Command): Permit {
   const volumesOf = command === undefined ? [] : volumeProjects(state, command);
@@ -446,6 +463,6 @@ export function permitFor(state: ClusterState, { user, key }: Principal, command
     ...(user === undefined ? {} : { user }),
     ...(key === undefined ? {} : { key }),
     ...(volumesOf.length === 0 ? {} : { volumesOf }),
-    ...(command === undefined || !inForce(state, REACH_SINCE) ? {} : { reach: reachOf(state, command) }),
+    ...(command === undefined || !inForce(state, REACH_SINCE) ? {} : { reach: permissionFactsHash(state, command) }),
   };
 }

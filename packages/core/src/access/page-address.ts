@@ -14,7 +14,7 @@ function isLocal(url: string): boolean {
  * them may become leader. Otherwise it is the first server's URL. Returns undefined if no server listens, or before
  * command format 6, when a host may be too old to serve the web UI.
  */
-export function pageUrl(state: ClusterState, servers: readonly Host[]): string | undefined {
+export function webUiUrl(state: ClusterState, servers: readonly Host[]): string | undefined {
   if (!inForce(state, 6)) return undefined;
   const [shared, ...others] = new Set(servers.map(({ facts }) => facts?.api?.clusterUrl));
   if (shared !== undefined && others.length === 0) return shared;
@@ -29,6 +29,6 @@ export function pageUrl(state: ClusterState, servers: readonly Host[]): string |
 export function whyPortPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
   if (source.kind === 'flake' || source.forwards.length === 0) return undefined;
   const urls = [...state.hosts()].flatMap(({ facts }) => facts?.api?.urls ?? []);
-  const taken = source.forwards.find(({ hostPort }) => urls.some((url) => url.endsWith(`:${hostPort}`)));
-  return taken && `Port ${taken.hostPort} belongs to the remote API and the web UI: publish another one`;
+  const conflicting = source.forwards.find(({ hostPort }) => urls.some((url) => url.endsWith(`:${hostPort}`)));
+  return conflicting && `Port ${conflicting.hostPort} belongs to the remote API and the web UI: publish another one`;
 }

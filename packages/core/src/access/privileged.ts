@@ -1,4 +1,7 @@
-/** Finds the parts of a spec that reach beyond the VM: into its host, or into other projects. */
+/**
+ * Finds the privileged parts of a spec: those that reach beyond the VM, into its host or into other projects. They need
+ * the permission `vm.privileged`.
+ */
 import type { ClusterState } from '../machine/state/state.ts';
 import { carrierOf } from '../model/network/network.ts';
 import { wantedAddresses } from '../model/network/vm-address.ts';
@@ -14,12 +17,12 @@ const GUARDED_FIELDS = VM_FIELDS.filter(({ mayBePrivileged }) => mayBePrivileged
  */
 export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
   if (source.kind === 'flake') return undefined;
-  const mayPose = source.interfaces.some((one) => {
+  const mayImpersonate = source.interfaces.some((one) => {
     if (one.type === 'user' || one.mac === undefined) return false;
     const network = state.table('network').get(one.network);
     return network === undefined || carrierOf(network)?.kind !== 'vxlan';
   });
-  return mayPose ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;
+  return mayImpersonate ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;
 }
 
 /**
@@ -31,7 +34,10 @@ export function whyTrunkPrivileged(state: ClusterState, spec: VmSpec): string | 
   return trunk && `Its network ${trunk.network} is a trunk, which has no filters: use the network of each VLAN instead`;
 }
 
-/** One sentence that says why the spec needs `vm.privileged`; undefined when it does not. */
+/**
+ * Returns one sentence that says why the spec needs `vm.privileged`, or undefined if it does not. `approved` lists the
+ * flakes, networks and images that the project may use without that permission.
+ */
 export function whyPrivileged(spec: VmSpec, project: string, approved: Approved | undefined): string | undefined {
   for (const field of GUARDED_FIELDS) {
     const [first] = field.privilegesIn(spec, { project, approved });

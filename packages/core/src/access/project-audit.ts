@@ -10,16 +10,20 @@ import { rolesIn } from '../model/user/role.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { HIDDEN } from './hidden-names.ts';
 
-type Request = Extract<AuditLine, { type: 'change' | 'access' }>;
-type Change = Extract<AuditLine, { type: 'change' }>;
+/** The audit line of a request: a `change` for a command in the log, or an `access` for any other request. */
+type RequestLine = Extract<AuditLine, { type: 'change' | 'access' }>;
+type ChangeLine = Extract<AuditLine, { type: 'change' }>;
 
 /**
  * Commands whose audit line names a VM as its object, but records the project of the volume or backup. The two projects
  * can differ.
  */
-const INTO_A_VM: ReadonlySet<string> = new Set(['volumeAttach', 'backupRestore']);
+const CROSS_PROJECT_COMMANDS: ReadonlySet<string> = new Set(['volumeAttach', 'backupRestore']);
 
-/** The project of a step of an apply, which the log has as `COMMAND:NAME`. Objects of the cluster have none. */
+/**
+ * Returns the project of one step of `n3xctl apply`, which the audit log records as `COMMAND:NAME`. Objects of the
+ * whole cluster have no project.
+ */
 function projectOfStep(step: string): string | undefined {
   const [command = '', name = ''] = step.split(':');
   if (/^(?:vm|volume|image|backupSchedule)/.test(command)) return projectOf(name);
@@ -27,21 +31,21 @@ function projectOfStep(step: string): string | undefined {
 }
 
 /** The projects of the objects that a change names. */
-function projectsNamed({ command, object, fields = [], project }: Change): (string | undefined)[] {
+function projectsNamed({ command, object, fields = [], project }: ChangeLine): (string | undefined)[] {
   if (command === 'collectionApply') return fields.map(projectOfStep);
-  return [INTO_A_VM.has(command) && object !== undefined ? projectOf(object) : project];
+  return [CROSS_PROJECT_COMMANDS.has(command) && object !== undefined ? projectOf(object) : project];
 }
 
 /** Whether a request concerns a project. One request can concern several. */
-export function concernsProject(line: Request, project: string): boolean {
+export function concernsProject(line: RequestLine, project: string): boolean {
   return line.project === project || (line.type === 'change' && projectsNamed(line).includes(project));
 }
 
 /** Whether the sender of a request now has a role in the project. The socket always counts as having one. */
-function hasRole(state: ClusterState, { principal, user, key }: Request, project: string): boolean {
+function hasRole(state: ClusterState, { principal, user, key }: RequestLine, project: string): boolean {
   const grant = state.table('key').get(key)?.grant;
-  const ofUser = principal === user ? state.table('user').get(user)?.grants : undefined;
-  return principal === SOCKET_PRINCIPAL || rolesIn(ofUser ?? (grant ? [grant] : []), project).length > 0;
+  const userGrants = principal === user ? state.table('user').get(user)?.grants : undefined;
+  return principal === SOCKET_PRINCIPAL || rolesIn(userGrants ?? (grant ? [grant] : []), project).length > 0;
 }
 
 /**
@@ -55,17 +59,19 @@ export function lineOfProject(
   line: AuditLine,
   atMs: number,
 ): AuditLine | undefined {
+  // These lines only say that other lines are missing, so every owner may see them.
   if (line.type === 'gap' || line.type === 'lost') return line;
-  const found = findProject(state, project);
-  if (found === undefined || !concernsProject(line, project)) return undefined;
-  const isEarlier =
-    line.type === 'change' && found.createdIndex !== undefined
-      ? line.index < found.createdIndex
-      : atMs < found.createdAtMs;
-  if (isEarlier) return undefined;
+  const projectRecord = findProject(state, project);
+  if (projectRecord === undefined || !concernsProject(line, project)) return undefined;
+  // Compare log indexes if both are known, and otherwise times.
+  const predatesProject =
+    line.type === 'change' && projectRecord.createdIndex !== undefined
+      ? line.index < projectRecord.createdIndex
+      : atMs < projectRecord.createdAtMs;
+  if (predatesProject) return undefined;
   const { v, time, principal, user, key, via, action, object, code } = line;
-  const isNamed = line.outcome !== 'refused' || hasRole(state, line, project);
-  const who = isNamed ? { principal, user, key } : { principal: HIDDEN };
+  const showsCaller = line.outcome !== 'refused' || hasRole(state, line, project);
+  const who = showsCaller ? { principal, user, key } : { principal: HIDDEN };
   const common = { v, time, ...who, via, action, object, project, code };
   if (line.type === 'access') return { ...common, type: 'access', host: line.host, outcome: line.outcome };
   const { type, host, index, command, outcome, fields, grant, newKey } = line;
@@ -78,7 +84,7 @@ export function lineOfProject(
     outcome,
     grant,
     newKey,
-    // Clients choose it freely, and its prefix identifies the caller.
+    // Clients choose the request id freely, and its prefix identifies the caller.
     requestId: HIDDEN,
     object: projectsNamed(line).every((one) => one === project) ? object : HIDDEN,
     fields: command === 'collectionApply' ? fields?.filter((step) => projectOfStep(step) === project) : fields,

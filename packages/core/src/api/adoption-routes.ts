@@ -16,8 +16,8 @@ const nameParams = z.strictObject({ name: nameSchema });
 export const foundVmSchema = z.object({
   name: z.string(),
   /**
-   * `foreign`: somebody else made it, or n3x handed it back. `declarative`: it belongs to the host's own NixOS
-   * configuration and is left alone. `remains`: it has no runner, so it is no longer a microVM.
+   * `foreign`: somebody else made it, or n3x has released it (stopped managing it). `declarative`: it belongs to the
+   * host's own NixOS configuration and is left alone. `remains`: it has no runner, so it is no longer a microVM.
    */
   kind: z.enum(['foreign', 'declarative', 'remains']),
   /** Process id of its hypervisor; null when it is not running. */
@@ -36,6 +36,7 @@ export type FoundVmView = z.infer<typeof foundVmSchema>;
 
 /** An orphan: something that a deleted microVM left behind on a host. */
 export const orphanSchema = z.object({
+  /** `unit` is a systemd unit, and `root` is a Nix GC root. */
   kind: z.enum(['process', 'unit', 'unitSettings', 'interface', 'root', 'directory', 'image']),
   /** Its name: a path, a unit, an interface or a process id. */
   what: z.string(),
@@ -85,7 +86,7 @@ export const cleanedSchema = z.object({
 });
 
 /** Error codes of requests that only the host itself can answer. */
-const ON_HOST = ['N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
+const HOST_ERRORS = ['N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
 
 const oldCopySchema = z.object({
   uid: z.string(),
@@ -107,7 +108,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     access: { action: 'read', resource: 'host', verb: 'get' },
     params: nameParams,
     answer: { type: 'json', schema: z.object({ host: z.string(), items: z.array(foundVmSchema) }) },
-    errors: [...READ, ...ON_HOST],
+    errors: [...READ, ...HOST_ERRORS],
   },
   listOrphans: {
     method: 'GET',
@@ -124,7 +125,10 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
         items: z.array(orphanSchema),
         /** Volumes of another cluster or host, or that the cluster has forgotten; absent when an older n3xd answers. */
         left: z.array(leftVolumeSchema).optional(),
-        /** The newest 1,000; absent when there are none. */
+        /**
+         * Files that n3x did not make, and kept when it removed a VM or a volume. Lists the newest 1,000; absent when
+         * there are none.
+         */
         setAside: z.array(setAsideSchema).optional(),
         /** The images that moved volumes have left here. n3x deletes them by itself. Absent when there are none. */
         oldCopies: z.array(oldCopySchema).optional(),
@@ -132,7 +136,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
         failedPools: z.array(z.string()).optional(),
       }),
     },
-    errors: [...READ, ...ON_HOST],
+    errors: [...READ, ...HOST_ERRORS],
   },
   cleanOrphans: {
     method: 'POST',
@@ -143,12 +147,15 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     access: { action: 'govern', resource: 'host', verb: 'clean' },
     params: nameParams,
     body: z.strictObject({
+      /** Also removes orphans that n3x did not make. */
       all: z.boolean().default(false),
-      /** MicroVMs and set-aside data by name, volumes as `default/v5-0`. Their data is deleted with them. */
+      /**
+       * Removes only these leftovers, with their data: microVMs and set-aside files by name, volumes as `default/v5-0`.
+       */
       left: z.array(z.string().min(1).max(256)).min(1).max(64).optional(),
     }),
     answer: { type: 'json', schema: cleanedSchema.extend({ host: z.string() }) },
-    errors: [...READ, ...ON_HOST],
+    errors: [...READ, ...HOST_ERRORS],
   },
   adoptVm: {
     method: 'POST',
@@ -163,11 +170,14 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
       flake: flakeRefSchema.optional(),
       /** Its configuration, or a host that has it in `microvm.vms`. Default: its own name, or else this host's. */
       attribute: attributeSchema.optional(),
-      /** `stay` when absent, since n3x does not know what data the microVM keeps on this host. */
+      /**
+       * What happens to the VM when its host is lost. Default: `stay`, since n3x does not know what data the microVM
+       * keeps on this host.
+       */
       failover: z.enum([...failoverSchema.options, 'off']).optional(),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
-    errors: [...CHANGE, ...ON_HOST],
+    errors: [...CHANGE, ...HOST_ERRORS],
   },
   adoptVolumes: {
     method: 'POST',
@@ -187,7 +197,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
       shareMib: volumeSizeSchema.optional(),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
-    errors: [...CHANGE, ...ON_HOST, 'N3X_VERSION'],
+    errors: [...CHANGE, ...HOST_ERRORS, 'N3X_VERSION'],
   },
   releaseVm: {
     method: 'POST',
@@ -201,6 +211,6 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,
     answer: { type: 'json', schema: vmChangeResponseSchema.omit({ vm: true }) },
-    errors: [...CHANGE, ...ON_HOST],
+    errors: [...CHANGE, ...HOST_ERRORS],
   },
 });

@@ -11,7 +11,7 @@ import {
   readQuerySchema,
 } from './schemas.ts';
 
-/** The routes at `path`. `what` names the kind of object in summaries, as in `a host`. */
+/** Builds the two routes at `path`. `what` names the kind of object in summaries, as in `a host`. */
 export function annotationRoutes<Path extends Route['path'], Tag extends Route['tag'], Params extends z.ZodObject>(
   path: Path,
   tag: Tag,

@@ -19,9 +19,11 @@ const filterSchema = z.strictObject({
   project: shortString.optional(),
   /** The host that took the request. */
   host: shortString.optional(),
+  /** Selects only refused requests. */
   refused: flag,
   sinceMs: timeMs,
   untilMs: timeMs,
+  /** Maximum number of lines. */
   limit: z.coerce.number<number>().int().min(0).max(AUDIT_LINES_MAX).default(100),
 });
 /** Selects lines. */
@@ -38,7 +40,11 @@ export const auditPageSchema = z.object({
 });
 
 const problemSchema = z.object({
-  /** `differs`: the hosts disagree, and no version has a majority. */
+  /**
+   * `changed`, `removed`, `inserted`: what happened to a line. `differs`: the hosts disagree, and no version has a
+   * majority. `broken`: the log's chain of hashes is missing or does not fit. `unwritable`: the host cannot write its
+   * log.
+   */
   kind: z.enum(['changed', 'removed', 'inserted', 'differs', 'broken', 'unwritable']),
   index: z.int().optional(),
   message,
@@ -52,8 +58,10 @@ export type AuditProblem = z.infer<typeof problemSchema>;
  */
 export const auditProofSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('problem'), problem: problemSchema }),
+  // Each line is the log index of a change and the digest of its audit line.
   z.object({ type: z.literal('digests'), lines: z.array(z.tuple([z.int(), z.string().max(64)])) }),
   z.object({ type: z.literal('gap'), gap: auditGapSchema }),
+  // `through` is the last log index that the host's audit log covers.
   z.object({ type: z.literal('end'), through: z.int() }),
 ]);
 /** One message of the stream in which a host reports on its own audit log for verification. */
@@ -63,30 +71,32 @@ const verdictSchema = z.object({
   host: z.string(),
   /** Why the host was not checked to the end. */
   unreached: z.string().optional(),
+  /** Number of changes in its audit log. */
   changes: z.int(),
   /** Number of its changes that no other host could confirm or contradict. */
   alone: z.int(),
   /** SHA-256 over its changes at the indexes that all reached hosts have recorded. */
   chain: z.string(),
   gaps: z.array(auditGapSchema),
-  /** The first 20. */
+  /** Its first 20 problems. */
   problems: z.array(problemSchema),
 });
 /** The result of a verification for one host. */
 export type AuditVerdict = z.infer<typeof verdictSchema>;
 
-const common = {
+const routeDefaults = {
   method: 'GET',
   access: { action: 'govern', resource: 'cluster', verb: 'audit' },
   errors: ['N3X_NOT_INITIALISED', 'N3X_OVERLOADED', 'N3X_STORAGE'],
 } as const;
 
-const ofProjects = { ...common, access: { ...common.access, anywhere: true } } as const;
+/** Defaults of the routes for which the permission in one project is enough. */
+const projectRouteDefaults = { ...routeDefaults, access: { ...routeDefaults.access, anywhere: true } } as const;
 
 /** The routes by operation id. */
 export const AUDIT_ROUTES = routeTable('audit', {
   getAudit: {
-    ...ofProjects,
+    ...projectRouteDefaults,
     path: '/v1/audit',
     summary: 'Stream the last `limit` audit lines of all reachable hosts, oldest first',
     description:
@@ -104,17 +114,18 @@ export const AUDIT_ROUTES = routeTable('audit', {
     },
   },
   verifyAudit: {
-    ...common,
+    ...routeDefaults,
     path: '/v1/audit/verify',
     summary: 'Check the audit log of each host, and compare the hosts',
     description: '`ok` is true if all hosts were reached and none has a problem.',
     answer: { type: 'json', schema: z.object({ ok: z.boolean(), hosts: z.array(verdictSchema) }) },
   },
   getLocalAudit: {
-    ...ofProjects,
+    ...projectRouteDefaults,
     path: '/v1/local/audit',
     summary: 'List audit lines of the host that answers',
     query: filterSchema.extend({
+      /** The `cursor` of an earlier answer. */
       after: z
         .string()
         .regex(/^\d{1,12}(?:\.\d{1,12}){5}$/, 'this is not the cursor of an earlier answer')
@@ -124,7 +135,7 @@ export const AUDIT_ROUTES = routeTable('audit', {
     answer: { type: 'json', schema: auditPageSchema },
   },
   getLocalAuditProof: {
-    ...common,
+    ...routeDefaults,
     path: '/v1/local/audit/proof',
     summary: 'Check the audit log of the host that answers, and stream a digest of each change',
     answer: { type: 'lines', schema: auditProofSchema },

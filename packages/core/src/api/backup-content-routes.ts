@@ -27,6 +27,7 @@ const fileListSchema = z.object({
   file: guestFileSchema,
   /** A page of its content if it is a directory, sorted by name. */
   files: z.array(guestFileSchema),
+  /** Number of entries in the directory, across all pages. */
   total: z.int(),
   /** All file systems. `places` lists their mount points in the guest. */
   filesystems: z.array(z.object({ name: z.string(), type: z.string(), places: z.array(z.string()) })),
@@ -60,7 +61,8 @@ const locationSchema = sourceSchema.extend({
 });
 
 const access = { action: 'write', resource: 'backup', verb: 'download', anywhere: true } as const;
-const NEEDS = 'Also needs `vm.export`, and `backup.restore` for a backup or `volume.restore` for a snapshot.';
+const PERMISSIONS_NOTE =
+  'Also needs `vm.export`, and `backup.restore` for a backup or `volume.restore` for a snapshot.';
 const errors = [
   ...READ,
   'N3X_NOT_FOUND',
@@ -78,7 +80,7 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
     method: 'GET',
     path: '/v1/backups/files',
     summary: 'List a directory in a backup or a snapshot',
-    description: `The first request starts a small guest on the host, so give it a long time limit. ${NEEDS}`,
+    description: `The first request starts a small guest on the host, so give it a long time limit. ${PERMISSIONS_NOTE}`,
     access,
     query: locationSchema.extend({
       offset: z.coerce.number().int().min(0).default(0),
@@ -93,7 +95,7 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
     method: 'GET',
     path: '/v1/backups/file',
     summary: 'Get a file from a backup or a snapshot',
-    description: `A directory comes as a GNU tar archive, whose names you must not trust. After a failure the answer breaks off, and the list of the same path with \`why=broken\` has the error. ${NEEDS}`,
+    description: `A directory comes as a GNU tar archive, whose names you must not trust. After a failure the answer breaks off, and the list of the same path with \`why=broken\` has the error. ${PERMISSIONS_NOTE}`,
     access,
     query: locationSchema,
     answer: { type: 'bytes', mediaType: 'application/octet-stream' },

@@ -41,6 +41,7 @@ export const backupHeaderSchema = z.strictObject({
   term: z.int().min(1),
   /** Wall clock of the host that made it, ms since 1970. */
   madeAtMs: z.number(),
+  /** The host that made it. */
   madeOn: z.string(),
   hosts: z.int().min(0),
   vms: z.int().min(0),
@@ -48,18 +49,19 @@ export const backupHeaderSchema = z.strictObject({
 /** Describes the cluster and the moment that a backup was made from. */
 export type BackupHeader = z.infer<typeof backupHeaderSchema>;
 
+/** The totals at the end of a backup: the number of records, and their encoded size. */
 const trailerSchema = z.strictObject({ records: z.int().min(0), bytes: z.int().min(0) });
 
 type BackupRecord = readonly [key: string, value: Uint8Array];
 
 const encoder = new TextEncoder();
 
-function encodeFrame(number: number, type: number, content: Uint8Array): Uint8Array {
+function encodeFrame(frameIndex: number, type: number, content: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(FRAME_HEAD_BYTES + content.length);
   const view = new DataView(bytes.buffer);
   view.setUint8(0, type);
   view.setUint32(1, content.length);
-  view.setUint32(5, frameCrc(number, type, content));
+  view.setUint32(5, frameCrc(frameIndex, type, content));
   bytes.set(content, FRAME_HEAD_BYTES);
   return bytes;
 }
@@ -71,7 +73,7 @@ function frameCrc(number: number, type: number, content: Uint8Array): number {
   return crc32(content, crc32(head));
 }
 
-function recordBytes([key, value]: BackupRecord): Uint8Array {
+function encodeRecord([key, value]: BackupRecord): Uint8Array {
   const keyBytes = encoder.encode(key);
   const bytes = new Uint8Array(6 + keyBytes.length + value.length);
   const view = new DataView(bytes.buffer);
@@ -102,7 +104,7 @@ export function* writeBackup(header: BackupHeader, records: Iterable<BackupRecor
   let count = 0;
   let bytes = 0;
   for (const record of records) {
-    const part = recordBytes(record);
+    const part = encodeRecord(record);
     parts.push(part);
     frameBytes += part.length;
     bytes += part.length;
@@ -127,15 +129,16 @@ export interface BackupReaderOptions {
 /** Reads a backup from chunks of any size. Holds at most one frame in memory. */
 export class BackupReader {
   readonly #options: BackupReaderOptions;
-  #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
+  /** Chunks that were pushed but not yet consumed. */
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #consumedBytes = 0;
   #hasReadMagic = false;
   #frameNumber = 0;
   #header: BackupHeader | undefined;
-  #records = 0;
-  #bytes = 0;
-  #ended = false;
+  #recordCount = 0;
+  #recordBytesRead = 0;
+  #hasReadTrailer = false;
 
   constructor(options: BackupReaderOptions) {
     this.#options = options;
@@ -148,7 +151,7 @@ export class BackupReader {
 
   /** Records read so far. */
   get records(): number {
-    return this.#records;
+    return this.#recordCount;
   }
 
   /**
@@ -157,16 +160,16 @@ export class BackupReader {
    */
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#waiting.push(bytes);
-    this.#waitingBytes += bytes.length;
+    this.#buffered.push(bytes);
+    this.#bufferedBytes += bytes.length;
     while (this.#readNext());
   }
 
   /** Ends the input and returns the header. Throws `N3X_CORRUPT` when the backup is incomplete. */
   end(): BackupHeader {
     if (!this.#hasReadMagic) throw this.#notABackupError();
-    if (!this.#ended || this.#header === undefined || this.#waitingBytes > 0) {
-      throw this.#corruptError(this.#ended ? 'has extra bytes after its end' : 'is cut short');
+    if (!this.#hasReadTrailer || this.#header === undefined || this.#bufferedBytes > 0) {
+      throw this.#corruptError(this.#hasReadTrailer ? 'has extra bytes after its end' : 'is cut short');
     }
     return this.#header;
   }
@@ -183,7 +186,7 @@ export class BackupReader {
     }
     const head = this.#peek(FRAME_HEAD_BYTES);
     if (head === undefined) return false;
-    if (this.#ended) throw this.#corruptError('has extra bytes after its end');
+    if (this.#hasReadTrailer) throw this.#corruptError('has extra bytes after its end');
     const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
     const type = view.getUint8(0);
     const length = view.getUint32(1);
@@ -207,7 +210,7 @@ export class BackupReader {
   }
 
   #readHeader(content: Uint8Array): void {
-    const value = this.#json(content);
+    const value = this.#parseJson(content);
     const format = z.looseObject({ format: z.int(), n3xVersion: z.string() }).safeParse(value);
     if (format.success && format.data.format > BACKUP_FORMAT) {
       throw new N3xError(
@@ -225,26 +228,32 @@ export class BackupReader {
     const decoder = new TextDecoder();
     let at = 0;
     while (at < content.length) {
+      // If a length field is itself cut off, the fallbacks push `valueEnd` past the end, so that one check covers all
+      // cases.
       const keyEnd = at + 2 + (at + 2 <= content.length ? view.getUint16(at) : content.length);
       const valueAt = keyEnd + 4;
       const valueEnd = valueAt <= content.length ? valueAt + view.getUint32(keyEnd) : content.length + 1;
       if (valueEnd > content.length) throw this.#corruptError('has a truncated record');
-      this.#records++;
-      this.#bytes += valueEnd - at;
+      this.#recordCount++;
+      this.#recordBytesRead += valueEnd - at;
       this.#options.onRecord?.([decoder.decode(content.subarray(at + 2, keyEnd)), content.slice(valueAt, valueEnd)]);
       at = valueEnd;
     }
   }
 
   #readTrailer(content: Uint8Array): void {
-    const trailer = trailerSchema.safeParse(this.#json(content));
-    if (!trailer.success || trailer.data.records !== this.#records || trailer.data.bytes !== this.#bytes) {
+    const trailer = trailerSchema.safeParse(this.#parseJson(content));
+    if (
+      !trailer.success ||
+      trailer.data.records !== this.#recordCount ||
+      trailer.data.bytes !== this.#recordBytesRead
+    ) {
       throw this.#corruptError('does not match the totals at its end');
     }
-    this.#ended = true;
+    this.#hasReadTrailer = true;
   }
 
-  #json(content: Uint8Array): unknown {
+  #parseJson(content: Uint8Array): unknown {
     try {
       return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(content));
     } catch {
@@ -254,21 +263,22 @@ export class BackupReader {
 
   /** The next `length` bytes in one piece, or undefined until that many have arrived. */
   #peek(length: number): Uint8Array | undefined {
-    if (this.#waitingBytes < length) return undefined;
-    const [first] = this.#waiting;
+    if (this.#bufferedBytes < length) return undefined;
+    const [first] = this.#buffered;
     if (first === undefined) return length === 0 ? new Uint8Array() : undefined;
     if (first.length >= length) return first.subarray(0, length);
-    const all = concatBytes(this.#waiting, this.#waitingBytes);
-    this.#waiting = [all];
+    const all = concatBytes(this.#buffered, this.#bufferedBytes);
+    this.#buffered = [all];
     return all.subarray(0, length);
   }
 
   #consume(length: number): void {
+    // Peeking joins the chunks, so that the first chunk has at least `length` bytes.
     this.#peek(length);
-    const [first, ...rest] = this.#waiting;
+    const [first, ...rest] = this.#buffered;
     if (first === undefined) return;
-    this.#waiting = first.length === length ? rest : [first.subarray(length), ...rest];
-    this.#waitingBytes -= length;
+    this.#buffered = first.length === length ? rest : [first.subarray(length), ...rest];
+    this.#bufferedBytes -= length;
     this.#consumedBytes += length;
   }
 

@@ -10,7 +10,7 @@ export const vmBriefSchema = vmViewSchema
   .extend({
     ...vmViewSchema.pick({ hostName: true, movingTo: true }).shape,
     ...vmStatusSchema.pick({ reason: true, message: true, sinceMs: true }).shape,
-    /** The resources that count on its host. */
+    /** The vCPUs and the memory that the VM takes from its host's capacity. */
     vcpu: z.int(),
     memoryMib: z.int(),
     labels: z.record(z.string(), z.string()),

@@ -4,15 +4,22 @@ import { targetSettingsSchema } from '../model/backup/backup-target.ts';
 
 /** What to restore. */
 export const clusterRestoreRequestSchema = z.strictObject({
+  /** The backup repository that has the cluster backups. */
   from: targetSettingsSchema,
-  /** A name, or at least eight digits of an id. Needed if several clusters share the repository. */
+  /**
+   * The cluster to restore: its name, or at least eight digits of its id. Needed if several clusters share the
+   * repository.
+   */
   cluster: z.string().min(1).max(64).optional(),
-  /** Default: the newest state of that cluster. */
+  /** The id of the saved state (a cluster backup) to restore. Default: the newest state of that cluster. */
   state: z
     .string()
     .regex(/^[0-9a-f]{8,64}$/, 'the id of a state has at least 8 digits from 0-9 and a-f')
     .optional(),
-  /** Further hosts will join before the VMs are restored, so the VMs keep all their settings. */
+  /**
+   * Restores only the cluster's state for now. Further hosts will join before the VMs are restored, so the VMs keep all
+   * their settings.
+   */
   stateOnly: z.boolean().optional(),
   dryRun: z.boolean().optional(),
 });
@@ -25,8 +32,8 @@ export const clusterRestoreViewSchema = z.object({
   /** The name of the repository in the restored cluster. */
   target: z.string(),
   /**
-   * Absent if an earlier request has already restored the state. `secrets` counts the secrets that the key has
-   * decrypted.
+   * The saved state that was restored. Absent if an earlier request has already restored it. `secrets` counts the
+   * secrets that the repository key has decrypted.
    */
   state: z.object({ id: z.string(), atMs: z.number(), vms: z.int(), secrets: z.int() }).optional(),
   notes: z.array(z.string()),

@@ -18,7 +18,8 @@ import {
   readQuerySchema,
 } from './schemas.ts';
 
-const membership = { type: 'json', schema: membershipResponseSchema } as const;
+/** The answer of init and join: the cluster, and this host's id and name in it. */
+const membershipAnswer = { type: 'json', schema: membershipResponseSchema } as const;
 
 /** The routes by operation id. */
 export const CLUSTER_ROUTES = routeTable('cluster', {
@@ -37,7 +38,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
     summary: 'Create a cluster with this host as its only member',
     access: { action: 'govern', resource: 'cluster', verb: 'init' },
     body: clusterInitRequestSchema,
-    answer: membership,
+    answer: membershipAnswer,
     errors: ['N3X_ALREADY_MEMBER', 'N3X_STORAGE', 'N3X_TIMEOUT'],
   },
   joinCluster: {
@@ -46,7 +47,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
     summary: 'Join the cluster that a join token belongs to',
     access: { action: 'govern', resource: 'cluster', verb: 'join' },
     body: clusterJoinRequestSchema,
-    answer: membership,
+    answer: membershipAnswer,
     errors: [
       'N3X_ALREADY_MEMBER',
       'N3X_TOKEN_INVALID',
@@ -101,7 +102,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
       'tokens. `n3xd restore` creates a new cluster from it. A complete backup ends with a trailer, so a truncated one is detected.',
     access: { action: 'reveal', resource: 'cluster', verb: 'backup' },
     query: readQuerySchema.extend({
-      /** Set if the client does not keep it. Doctor then does not count it as a backup. */
+      /** Set if the client does not keep the backup. `n3xctl doctor` then does not count the download as a backup. */
       temporary: z.stringbool().optional(),
     }),
     answer: { type: 'bytes', mediaType: BACKUP_MEDIA_TYPE },
@@ -128,8 +129,9 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
     answer: {
       type: 'json',
       schema: changeResponseSchema.extend({
-        /** The host that looked them up. */
+        /** The host that looked up the references. */
         host: z.string(),
+        /** The cluster's revisions of nixpkgs and microvm.nix before the request. `sources` has them afterwards. */
         before: clusterSourcesSchema,
         sources: clusterSourcesSchema,
       }),

@@ -19,7 +19,7 @@ import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema, vmCreateRequestSchema } from './schemas.ts';
 import { setCreateRequestSchema } from './set-routes.ts';
 
-/** If absent, a new object is started, and an existing object keeps its power state. */
+/** Whether a VM or set should run. If absent, a new object is started, and an existing object keeps its power state. */
 const power = powerSchema.optional();
 
 /** Defers changes that need a restart to the next start. This is not a setting of the VM, so exports omit it. */
@@ -73,9 +73,13 @@ const planRequestSchema = z.strictObject({
     .array(declarationSchema)
     .max(DECLARED_MAX)
     .superRefine((objects, context) => {
-      const twins = firstDuplicate(objects);
-      if (twins === undefined) return;
-      context.addIssue({ code: 'custom', path: [twins[1], 'name'], message: `objects[${twins[0]}] has the same name` });
+      const duplicate = firstDuplicate(objects);
+      if (duplicate === undefined) return;
+      context.addIssue({
+        code: 'custom',
+        path: [duplicate[1], 'name'],
+        message: `objects[${duplicate[0]}] has the same name`,
+      });
     }),
   /** Delete the members of the collection that `objects` does not name. Their volumes are kept. */
   prune: z.boolean().default(false),
@@ -96,12 +100,15 @@ export const planIdSchema = z.string().regex(/^[0-9a-f]{14}$/, 'the id of a plan
 const plannedSchema = z.object({
   kind: z.enum(DECLARED_KINDS),
   name: z.string(),
-  /** `take` changes only the owner. `keep`: no file names the object, but it stays. `refuse` stops the whole plan. */
+  /**
+   * `take` only moves the object into this collection. `keep`: no file names the object, but it stays. `refuse` stops
+   * the whole plan.
+   */
   action: z.enum(['create', 'change', 'take', 'delete', 'keep', 'none', 'refuse']),
   fields: changedFieldsSchema,
   /** Whether something other than an apply has changed its settings. */
   drift: z.boolean(),
-  /** Whether a guest restarts, or may have to if it cannot switch. */
+  /** Whether a guest restarts, or may have to if it cannot switch to its new system while running. */
   restarts: z.boolean(),
   /** The consequences, or the reason for a refusal. */
   notes: z.array(z.string()),
@@ -128,7 +135,7 @@ const params = z.strictObject({ name: collectionNameSchema });
 const exportedSchema = z.object({
   collection: collectionNameSchema.nullable(),
   object: declarationSchema,
-  /** More fields of a VM's `object`. */
+  /** The settings of a VM outside its spec. They belong to its `object`. */
   settings: z.object(vmSettings).optional(),
 });
 

@@ -1,4 +1,7 @@
-/** Routes of devices and shared folders; `routes.ts` joins them with all others. */
+/**
+ * Routes of devices and shared folders; `routes.ts` joins them with all others. A device is a cluster-wide name, and
+ * its mapping on a host says which hardware or folder that name means there.
+ */
 import { z } from 'zod';
 import {
   deviceFields,
@@ -23,7 +26,8 @@ export const deviceViewSchema = deviceSchema.omit({ formerClaims: true }).extend
       usedBy: z.string(),
       host: z.string().nullable(),
       /**
-       * `waits`: the VM has no host. `arrives`: it is moving to `host`. `leaves`: its process on `host` may still run.
+       * `holds`: the VM has the device on `host`. `waits`: the VM has no host. `arrives`: it is moving to `host`.
+       * `leaves`: it has given up the device, but its process on `host` may still run.
        */
       state: z.enum(['holds', 'waits', 'arrives', 'leaves']),
     }),
@@ -46,7 +50,7 @@ const hardwareSchema = z.object({
   driver: z.string().nullable(),
   /** Why it cannot be passed through to a VM. */
   refusal: z.string().nullable(),
-  /** The device that maps it. */
+  /** The name of the cluster's device that is mapped to this hardware. */
   device: z.string().nullable(),
 });
 /** A PCI function or a USB device of a host. */
@@ -56,7 +60,7 @@ export type HardwareView = z.infer<typeof hardwareSchema>;
 export const hostDevicesSchema = z.object({
   host: z.string(),
   items: z.array(hardwareSchema),
-  /** Shared folders must lie in one of these. */
+  /** Shared folders must lie in one of these directories. */
   shareRoots: z.array(z.string()),
   /** The devices mapped on this host that no VM could start with now. */
   problems: z.array(z.object({ device: z.string(), message: z.string() })),
@@ -81,10 +85,12 @@ export const mapRequestSchema = z
         'name an id like 10c4:ea60, or a port like 1-2, from `n3xctl host devices`',
       )
       .optional(),
+    /** The serial number of the USB device. */
     serial: serialSchema.optional(),
+    /** The path on the host of an option ROM for the PCI device. */
     rom: romSchema.optional(),
     folder: folderSchema.optional(),
-    /** Projects to add. Default for a new device: `default`. */
+    /** Projects to grant the device to, in addition to those that have it. Default for a new device: `default`. */
     projects: deviceFields.projects.optional(),
     /** Allows replacing the host's existing mapping. */
     replace: z.boolean().optional(),
@@ -102,7 +108,7 @@ export const mapRequestSchema = z
 export type MapRequest = z.infer<typeof mapRequestSchema>;
 
 const params = z.strictObject({ name: deviceNameSchema });
-const changed = { type: 'json', schema: changeResponseSchema } as const;
+const changeAnswer = { type: 'json', schema: changeResponseSchema } as const;
 const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of devices, by operation id. */
@@ -155,7 +161,7 @@ export const DEVICE_ROUTES = routeTable('devices', {
     access: { action: 'govern', resource: 'device', verb: 'set' },
     params,
     body: z.strictObject({ grant: deviceFields.projects.default([]), revoke: deviceFields.projects.default([]) }),
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
   deleteDevice: {
@@ -166,7 +172,7 @@ export const DEVICE_ROUTES = routeTable('devices', {
     access: { action: 'govern', resource: 'device', verb: 'delete' },
     params,
     query: z.strictObject({ host: nameSchema.optional() }),
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
 });

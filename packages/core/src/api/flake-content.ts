@@ -33,7 +33,7 @@ export const flakeQuestionSchema = z.strictObject({
   timeoutMs: z.number().positive(),
   /** The cluster's VMs and sets. */
   existing: z.array(declarationSchema),
-  /** What guests are built from, if the flake has no such inputs. */
+  /** The nixpkgs and microvm.nix that guests are built from, if the flake has no such inputs. */
   sources: sourceRefsSchema.partial(),
   /** The size of each image of the cluster, by name. */
   imageBytes: z.record(z.string(), z.number()),

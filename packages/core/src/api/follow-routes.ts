@@ -1,4 +1,7 @@
-/** Routes of follows; `routes.ts` joins them with all others. */
+/**
+ * Routes of follows; `routes.ts` joins them with all others. A follow deploys the head (the newest commit) of a Git
+ * branch to hosts and collections.
+ */
 import { z } from 'zod';
 import { collectionNameSchema, DECLARED_KINDS } from '../model/collection/collection.ts';
 import {
@@ -28,8 +31,12 @@ export const followViewSchema = z.object({
   /** The name of the API key whose rights the follow uses; null if that key no longer exists. */
   key: z.string().nullable(),
   /**
-   * `fetching`: it has not dealt with the head of the branch yet. `current`: that head is deployed. `waiting`: a commit is
-   * planned. `failed`: the head was refused or rolled back. `blocked`: its key or the Git server does not work.
+   * - `fetching`: the follow has not dealt with the head of the branch yet.
+   * - `current`: that head is deployed.
+   * - `waiting`: a commit is planned.
+   * - `returning`: a commit is being rolled back.
+   * - `failed`: the head was refused or rolled back.
+   * - `blocked`: the follow's key or the Git server does not work.
    */
   state: z.enum(['fetching', 'current', 'waiting', 'deploying', 'returning', 'failed', 'blocked', 'paused']),
   /** What it does, what it waits for, or what has failed, in one line. Empty when all is well. */
@@ -45,9 +52,12 @@ export const followViewSchema = z.object({
   change: namedCommitSchema
     .extend({ sinceMs: z.number(), hasBegun: z.boolean(), rollout: nameSchema.nullable() })
     .nullable(),
-  /** The commit that a user can approve now: for its deletions or empty volumes, or because it has rewritten the history. */
+  /**
+   * The commit that a user can approve now. `deletes`: it deletes objects. `rewritten`: it has rewritten the Git
+   * history. `startsEmpty`: it gives an object an empty volume, although a former guest has left a volume behind.
+   */
   approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty']) }).nullable(),
-  /** The current opening of its deployment window, or else the next opening. */
+  /** The current period in which its deployment window is open, or else the next such period. */
   opening: openingSchema.nullable(),
   /** The outcomes of its latest commits, oldest first. */
   outcomes: z.array(outcomeSchema),
@@ -60,7 +70,7 @@ const deployedItemSchema = z.object({
   name: z.string(),
   /** The commit whose configuration it has received; null if it has received none. */
   commit: commitSchema.nullable(),
-  /** How it differs from that commit, in one line; null without drift. */
+  /** Its drift: how it now differs from that commit, in one line. Null if it does not differ. */
   drift: z.string().nullable(),
   /** Set while it lags behind a commit. `message` says why, and how it catches up. */
   behind: z.object({ sinceMs: z.number(), message: z.string() }).optional(),
@@ -70,7 +80,10 @@ const deployedItemSchema = z.object({
 export const followDetailSchema = followViewSchema.extend({
   hosts: z.array(
     deployedItemSchema.extend({
-      /** Its step in the rollout of the pending commit. */
+      /**
+       * Its step in the rollout of the pending commit. `way` says whether it activates the new system live or by a
+       * reboot.
+       */
       pending: z.object({ step: rolloutStepSchema, way: rolloutModeSchema.nullable() }).nullable(),
     }),
   ),
@@ -79,8 +92,8 @@ export const followDetailSchema = followViewSchema.extend({
       kind: z.enum(DECLARED_KINDS),
       collection: collectionNameSchema,
       /**
-       * What the pending commit has yet to do to the object. `interrupts` waits for the window. `deletes` and
-       * `startsEmpty` wait for an approval.
+       * What the pending commit has yet to do to the object. `interrupts` means that a guest restarts or stops, which
+       * waits for the deployment window. `deletes` and `startsEmpty` wait for an approval.
        */
       pending: followItemSchema
         .pick({ action: true, fields: true, startsEmpty: true })
@@ -98,13 +111,14 @@ const { shape } = followSettingsSchema;
 /** The machine key whose rights the follow uses. */
 const key = keyReferenceSchema.optional();
 const params = z.strictObject({ name: nameSchema });
-const change = {
+const changeRouteDefaults = {
   method: 'POST',
   params,
   answer: { type: 'json', schema: changeResponseSchema },
   errors: [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'],
 } as const;
-const steer = { action: 'govern', resource: 'follow', verb: 'steer' } as const;
+/** The permission to pause and resume a follow. */
+const steerAccess = { action: 'govern', resource: 'follow', verb: 'steer' } as const;
 
 /** The routes by operation id. */
 export const FOLLOW_ROUTES = routeTable('follows', {
@@ -128,7 +142,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     errors: [...READ, 'N3X_NOT_FOUND'],
   },
   createFollow: {
-    ...change,
+    ...changeRouteDefaults,
     method: 'PUT',
     path: '/v1/follows/:name',
     summary: 'Keep hosts and collections at the newest commit of a branch',
@@ -143,7 +157,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     }),
   },
   setFollow: {
-    ...change,
+    ...changeRouteDefaults,
     path: '/v1/follows/:name/settings',
     summary: 'Change some settings of a follow',
     description: 'A commit that was refused, or has not begun, is checked again with the new settings.',
@@ -151,7 +165,7 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     body: followChangesSchema.extend({ key }),
   },
   deleteFollow: {
-    ...change,
+    ...changeRouteDefaults,
     method: 'DELETE',
     path: '/v1/follows/:name',
     summary: 'Stop following a branch',
@@ -159,22 +173,22 @@ export const FOLLOW_ROUTES = routeTable('follows', {
     access: { action: 'govern', resource: 'follow', verb: 'delete' },
   },
   pauseFollow: {
-    ...change,
+    ...changeRouteDefaults,
     path: '/v1/follows/:name/pause',
     summary: 'Pause a follow',
     description: 'No further commit is deployed, and no further host or guest is updated. Updates in progress finish.',
-    access: steer,
+    access: steerAccess,
   },
   resumeFollow: {
-    ...change,
+    ...changeRouteDefaults,
     path: '/v1/follows/:name/resume',
     summary: 'Resume a follow',
     description:
       'Unless a commit has begun, this plans and deploys the head of the branch again, which also ends drift.',
-    access: steer,
+    access: steerAccess,
   },
   approveFollow: {
-    ...change,
+    ...changeRouteDefaults,
     path: '/v1/follows/:name/approve',
     summary: 'Allow the deletions and empty volumes of a commit, or accept that it has rewritten the history',
     access: { action: 'govern', resource: 'follow', verb: 'approve' },

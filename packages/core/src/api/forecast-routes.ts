@@ -16,13 +16,19 @@ export const vmFateSchema = z.object({
   /** `moves`: it runs again on `to`. `down`: it does not run. `stays`: it cannot leave, and the drain is stuck. */
   outcome: z.enum(['moves', 'down', 'stays']),
   to: z.string().nullable(),
-  /** Empty for a VM that just moves. */
+  /**
+   * Why the VM does not simply move; empty if it does. `Stays`: it must stay on its host, for example by `failover:
+   * stay`. `Pinned`: its spec allows only this host. `Manual`: a user must choose its host.
+   */
   reason: z.enum(['', 'HasData', 'Stays', 'Pinned', 'Manual', 'NoRoom', 'Preempted', 'NoQuorum']),
   /** One line for people. It follows the name of the VM. */
   message: z.string(),
   /** What would change the outcome. Empty for a VM that moves. */
   remedy: z.string(),
-  /** For a VM that leaves a dead host: `to` is `ready`, `copies` the runner from a ready host, or `builds` it. */
+  /**
+   * For a VM that leaves a dead host: how the new host gets the VM's runner. `ready`: it has the runner already.
+   * `copies`: it copies the runner from a standby host that has it. `builds`: it builds the runner.
+   */
   runner: z.enum(['ready', 'copies', 'builds']).optional(),
   /** Set when it moves without a restart. */
   isLive: z.literal(true).optional(),
@@ -49,14 +55,14 @@ const hostCoverageSchema = z.object({
 export type HostCoverage = z.infer<typeof hostCoverageSchema>;
 
 /** The state that a forecast is about: its index, and the wall clock at which it was read. */
-const basis = { index: z.int(), atMs: z.number(), stale: z.boolean() };
+const stateFields = { index: z.int(), atMs: z.number(), stale: z.boolean() };
 
 /** Maximum number of VMs that a forecast lists. */
 export const FORECAST_VMS_MAX = 1_000;
 
 const hostForecastSchema = hostCoverageSchema.extend({
   event: hostEventSchema,
-  /** The voters afterwards. */
+  /** The quorum afterwards. `holds` says whether the cluster still has one. */
   quorum: z.object({ holds: z.boolean(), voters: z.int(), needed: z.int(), reachable: z.int() }),
   /** VMs that do not move come first. At most 1,000. */
   vms: z.array(vmFateSchema),
@@ -66,7 +72,7 @@ const hostForecastSchema = hostCoverageSchema.extend({
   tight: z.array(z.string()),
   /** The assumptions of the forecast, one sentence each. */
   assumed: z.array(z.string()),
-  ...basis,
+  ...stateFields,
 });
 /** What would happen if a host died or were drained now. */
 export type HostForecast = z.infer<typeof hostForecastSchema>;
@@ -78,7 +84,7 @@ const coverageSchema = z.object({
   uncovered: z.array(z.string()),
   /** Every reachable host, by id. */
   hosts: z.array(hostCoverageSchema),
-  ...basis,
+  ...stateFields,
 });
 /** The consequences of each single host's failure. */
 export type Coverage = z.infer<typeof coverageSchema>;

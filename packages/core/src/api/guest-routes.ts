@@ -12,38 +12,40 @@ export const GUEST_LIST_MAX = 64;
 /** Maximum length of a string in a report. */
 export const GUEST_TEXT_MAX = 256;
 
-const text = z
+/** A short string without control characters. */
+const printableText = z
   .string()
   .max(GUEST_TEXT_MAX)
   .refine((one) => !/\p{C}/u.test(one));
-const space = z.object({ totalBytes: z.number().min(0), freeBytes: z.number().min(0) });
-const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(GUEST_LIST_MAX).optional();
+const capacitySchema = z.object({ totalBytes: z.number().min(0), freeBytes: z.number().min(0) });
+const optionalList = <Item extends z.ZodType>(item: Item) => z.array(item).max(GUEST_LIST_MAX).optional();
 
-/** A field is absent if the guest does not report it. */
+/** What a guest says about itself. A field is absent if the guest does not report it. */
 const guestReportSchema = z.object({
   /** Why the guest agent's report is missing or incomplete. `NotAsked`: the VM's host did not answer. */
   problem: z
     .object({
       code: z.enum(['NoPort', 'NoAgent', 'Busy', 'Paused', 'NoAnswer', 'BadAnswer', 'NotAsked']),
-      message: text,
+      message: printableText,
     })
     .optional(),
-  agentVersion: text.optional(),
-  system: text.optional(),
-  kernel: text.optional(),
-  hostName: text.optional(),
+  agentVersion: printableText.optional(),
+  system: printableText.optional(),
+  kernel: printableText.optional(),
+  hostName: printableText.optional(),
   /** Without loopback and link-local addresses. */
-  addresses: list(z.object({ link: text, address: text, prefix: z.int() })),
-  fileSystems: list(space.extend({ mountPoint: text, type: text })),
+  addresses: optionalList(z.object({ link: printableText, address: printableText, prefix: z.int() })),
+  fileSystems: optionalList(capacitySchema.extend({ mountPoint: printableText, type: printableText })),
   /** Caches that the guest can drop count as free. */
-  memory: space.optional(),
+  memory: capacitySchema.optional(),
   /** The guest's clock minus the host's clock. */
   clockOffsetMs: z.number().optional(),
-  rootKeys: list(z.object({ fingerprint: text, comment: text, isInSpec: z.boolean() })),
+  /** The ssh keys of the user root. */
+  rootKeys: optionalList(z.object({ fingerprint: printableText, comment: printableText, isInSpec: z.boolean() })),
   /**
    * For an image-based VM: whether the guest has all ssh keys of its spec, and none that were removed from the spec.
    */
-  login: z.object({ isConfirmed: z.boolean(), message: text }).optional(),
+  login: z.object({ isConfirmed: z.boolean(), message: printableText }).optional(),
 });
 /** What a guest says about itself. */
 export type GuestReport = z.infer<typeof guestReportSchema>;

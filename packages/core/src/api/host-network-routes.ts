@@ -5,7 +5,7 @@ import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
 /** The result of probing the path to one other host. */
-const reachSchema = z.object({
+const pathProbeSchema = z.object({
   /** The other host. */
   to: z.string(),
   /** Size in bytes of the largest packet that arrives there, up to the network's maximum; 0 if no packet arrives. */
@@ -17,10 +17,11 @@ const reachSchema = z.object({
 /** What a host found about a network. */
 export const networkCheckSchema = z.object({
   host: z.string(),
-  items: z.array(reachSchema),
+  /** One result for each other host that was probed. */
+  items: z.array(pathProbeSchema),
   /** Other problems, one line each: the host's own links, the router, duplicate addresses, other DHCP servers. */
   problems: z.array(z.string()),
-  /** What does no harm, but is worth knowing. */
+  /** Findings that do no harm, but are worth knowing. */
   notes: z.array(z.string()),
 });
 /** What a host found about a network. */

@@ -1,4 +1,8 @@
-/** Routes about the NixOS systems of hosts. Only the host itself can answer them. `routes.ts` joins them with all others. */
+/**
+ * Routes about the NixOS systems of hosts; `routes.ts` joins them with all others. Only the host itself can answer
+ * them. Here a generation is a numbered version in a host's NixOS system profile, and has nothing to do with a VM's
+ * spec.
+ */
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { flakeRefSchema, nameSchema } from '../model/names.ts';
@@ -48,7 +52,7 @@ export const systemDifferencesSchema = z.object({
   to: systemSchema,
   /** The flake that describes `to`, with its revision; absent between generations. */
   flake: z.string().optional(),
-  /** What only a reboot can replace. Empty when the host can switch live. */
+  /** The parts of the system that only a reboot can replace. Empty when the host can switch live. */
   reboot: z.array(z.string()),
   /** Units and packages as lines for people, such as `nginx 1.28 → 1.29`. */
   units: z.array(z.string()),
@@ -78,7 +82,7 @@ export const hostDriftSchema = z.object({
   flake: z.string().nullable(),
   /** The system that the flake describes; null when that is unknown. */
   wanted: z.string().nullable(),
-  /** Why that is unknown, in one line. Empty when it is known. */
+  /** Why `wanted` is unknown, in one line. Empty when it is known. */
   problem: z.string(),
   items: z.array(driftSchema),
 });

@@ -26,16 +26,23 @@ export const imageViewSchema = z.object({
   state: z.enum(IMAGE_STATES),
   /** What it waits for, or why it has failed or is lost. Empty when it is ready. */
   message: z.string(),
-  /** A URL without credentials and query, an entry of the catalogue, `upload`, or a text that names a VM. */
+  /**
+   * Where it came from: a URL without credentials and query, an entry of n3x's catalogue of images, `upload`, or a text
+   * that names a VM.
+   */
   source: z.string(),
-  /** Null until it is ready for the first time. */
+  /** Describes its data. Null until the image is ready for the first time. */
   content: z.object(imageContentSchema.shape).nullable(),
   /** For an image from a VM: when its data was captured. */
   moment: z.object(momentSchema.shape).optional(),
-  /** For an image from the first disk of a VM: the machine that it ran on. `n3xctl vm create` takes its defaults from it. */
+  /**
+   * For an image from the first disk of a VM: the virtual hardware that it ran on. `n3xctl vm create` takes its
+   * defaults from that.
+   */
   machine: z.object(imageMachineSchema.shape).optional(),
   /** For an image from a VM: the backup targets that have it. */
   backups: z.array(z.string()).optional(),
+  /** The hosts that have a copy or are getting one. `isWhole` means that the copy is complete. */
   hosts: z.array(
     z.object({
       host: z.string(),

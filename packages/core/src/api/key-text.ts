@@ -16,8 +16,8 @@ export interface KeyParts {
 /** The text that clients send as `authorization: Bearer TEXT`. */
 export function keyText({ id, secret }: KeyParts): string {
   const text = `n3xk_${id}_${secret}`;
-  const sum = crc32(Uint8Array.from(text, (one) => one.charCodeAt(0)));
-  return text + sum.toString(16).padStart(8, '0');
+  const checksum = crc32(Uint8Array.from(text, (one) => one.charCodeAt(0)));
+  return text + checksum.toString(16).padStart(8, '0');
 }
 
 /** Splits a key into its parts. Returns undefined if the string is not a key, or its checksum is wrong. */

@@ -1,4 +1,7 @@
-/** Routes of locks; `routes.ts` joins them with all others. */
+/**
+ * Routes of locks; `routes.ts` joins them with all others. A claim is one client's request for a lock: it either holds
+ * a slot or waits in the queue.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import {

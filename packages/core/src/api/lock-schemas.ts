@@ -1,4 +1,7 @@
-/** Requests and responses of the lock routes. */
+/**
+ * Requests and responses of the lock routes. A claim is one client's request for a lock: it either holds a slot or
+ * waits in the queue.
+ */
 import { z } from 'zod';
 import { lockHolderSchema, lockReasonSchema, lockSchema, lockSlotsSchema, lockTtlSchema } from '../model/lock/lock.ts';
 import { LOCK_DEFAULT_TTL_MS } from '../model/lock/lock-timing.ts';
@@ -37,8 +40,8 @@ export const lockClaimSchema = z.object({
   /** Place in the queue, from 1; null when the claim holds the lock. */
   position: z.int().nullable(),
   /**
-   * Time in ms after which the holder must have stopped. Count it on the holder's own monotonic clock, from the moment
-   * the request was sent.
+   * Time in ms after which the holder must have stopped the work that the lock protects, unless it has renewed the
+   * claim. Count it on the holder's own monotonic clock, from the moment the request was sent.
    */
   holdMs: z.number(),
 });
@@ -55,7 +58,10 @@ export const lockClaimResponseSchema = z.object({
 /** Body of a renewal or release: `token` is the fencing token, or the ticket of the claim. */
 export const lockTokenRequestSchema = z.strictObject({ holder: lockHolderSchema, token });
 
-/** Body of a break. Names the claim by holder or token; neither is needed when the lock has one holder. */
+/**
+ * Body of a break, which ends another holder's claim. Names the claim by holder or token; neither is needed when the
+ * lock has one holder.
+ */
 export const lockBreakRequestSchema = z.strictObject({
   holder: lockHolderSchema.optional(),
   token: token.optional(),

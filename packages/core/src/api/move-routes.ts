@@ -1,7 +1,7 @@
 /** Routes that move VMs: drains, migrations and rebalancing. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { DRAIN_DEADLINE_MAX_SECONDS, drainModeSchema, drainParallelSchema, drainSchema } from '../model/host/drain.ts';
-import { MOVE_WISHES } from '../model/move/live.ts';
+import { MOVE_OPTIONS } from '../model/move/live.ts';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
@@ -16,6 +16,7 @@ const PLAN_MAX = 64;
 
 /** Body of `POST /v1/hosts/:name/drain`. */
 export const drainRequestSchema = z.strictObject({
+  /** `drain` moves a few VMs at a time. `evacuate` moves all at once, and ignores placement preferences. */
   mode: drainModeSchema.default('drain'),
   /** How many VMs move at the same time. Default: 4 for a drain, 256 for an evacuation. */
   parallel: drainParallelSchema.optional(),
@@ -33,7 +34,7 @@ export const drainViewSchema = z.object({
   host: z.string(),
   /** Null when the host is not being drained. */
   drain: drainSchema.nullable(),
-  /** VMs that have left since the drain began, and have started if they ran before. */
+  /** Number of VMs that have left since the drain began, and have started again if they ran before. */
   moved: z.int(),
   moving: z.int(),
   waiting: z.int(),
@@ -65,6 +66,7 @@ const plannedMoveFields = {
   uid: z.string().min(1).max(64),
   /** Epoch of the assignment that the plan was based on. */
   epoch: z.int().min(1),
+  /** The id of the new host. */
   targetId: z.int().min(1),
 };
 
@@ -75,7 +77,10 @@ export const rebalancePlanSchema = z.object({
       ...plannedMoveFields,
       from: z.string(),
       to: z.string(),
-      /** How many points the new host scores higher. The strategy alone gives up to 100. */
+      /**
+       * How many points the new host scores higher than the present one in placement. The placement strategy alone
+       * gives up to 100 points.
+       */
       gain: z.number(),
     }),
   ),
@@ -143,7 +148,7 @@ export const MOVE_ROUTES = routeTable('hosts', {
       host: nameSchema.optional(),
       /** Also move the VMs on its host that it has an affinity to. */
       together: z.boolean().default(false),
-      ...MOVE_WISHES,
+      ...MOVE_OPTIONS,
     }),
     answer: {
       type: 'json',

@@ -12,7 +12,10 @@ import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, readQuerySchema } from './schemas.ts';
 
-/** A machine that runs the installer. Only its key is authenticated. */
+/**
+ * A machine that runs the installer. Only its public key (`peerId`) is authenticated: it reports everything else
+ * itself.
+ */
 export const discoveredSchema = bareMachineSchema.extend({
   /** The short form of its key, which its screen shows. */
   code: z.string(),
@@ -28,7 +31,9 @@ const discoverySchema = z.object({
   index: z.int(),
   stale: z.boolean(),
   machines: z.array(discoveredSchema),
+  /** The machines that were accepted. `waitsFor` says what holds an install up, and is empty if nothing does. */
   installs: z.array(installSchema.extend({ waitsFor: z.string() })),
+  /** `isOpen` says whether unknown machines may boot this installer now. */
   installers: z.array(bootImageSchema.extend({ isOpen: z.boolean() })),
   /** `addresses` is what an installer needs to find the server and to recognise it. */
   servers: z.array(z.object({ id: z.int(), name: z.string(), reachable: z.boolean(), addresses: z.array(z.string()) })),
@@ -36,7 +41,7 @@ const discoverySchema = z.object({
 /** The discovered machines, their installs, the installers and the boot servers. */
 export type Discovery = z.infer<typeof discoverySchema>;
 
-/** Accepts a machine. */
+/** Body of the request that accepts a discovered machine, so that it is installed as a host. */
 export const acceptRequestSchema = z.strictObject({
   /** Its code, its key, or a MAC that only one key claims. */
   machine: z.string().min(1).max(128),
@@ -44,12 +49,17 @@ export const acceptRequestSchema = z.strictObject({
   /** Default: the flake of the last discovery, as it is now. */
   flake: flakeRefSchema.optional(),
   role: installFields.role.default('agent'),
+  /**
+   * The serial numbers of the disks to erase, by their names in the disk layout. Without any, the layout is only
+   * mounted.
+   */
   wipe: installFields.wipe.default({}),
+  /** The names of secrets to put on the new host, by their paths there. */
   files: installFields.files.default({}),
 });
 
 const params = z.strictObject({ name: nameSchema });
-const changed = { type: 'json', schema: changeResponseSchema } as const;
+const changeAnswer = { type: 'json', schema: changeResponseSchema } as const;
 const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 const NIX_ERRORS = [...EDIT_ERRORS, 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
 
@@ -73,9 +83,10 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
       flake: flakeRefSchema.optional(),
       /** Its name in `nixosConfigurations`. */
       installer: nameSchema.default('installer'),
+      /** How long unknown machines may boot the installer. Default: 30 minutes. */
       forMs: z.int().min(1_000).max(DISCOVERY_MS_MAX).default(1_800_000),
     }),
-    answer: changed,
+    answer: changeAnswer,
     errors: NIX_ERRORS,
   },
   stopDiscovery: {
@@ -83,7 +94,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
     path: '/v1/discovery',
     summary: 'Stop sending installers to unknown machines',
     access: { action: 'govern', resource: 'bootimage', verb: 'discover' },
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
   acceptMachine: {

@@ -1,4 +1,7 @@
-/** Routes of networks; `routes.ts` joins them with all others. */
+/**
+ * Routes of networks and link profiles; `routes.ts` joins them with all others. A link profile describes delay, loss
+ * and bandwidth. To shape a host or a VM means to apply such a profile to its traffic.
+ */
 
 import { z } from 'zod';
 import { linkProfileSchema, shapeSecondsSchema } from '../model/host/shaping.ts';

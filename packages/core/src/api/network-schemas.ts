@@ -12,7 +12,7 @@ const countSchema = z.int().min(0);
 export const networkViewSchema = networkSchema.extend({
   /** Number of VM interfaces on the network. */
   uses: countSchema,
-  /** Released addresses that are held back for a while before they are given out again. */
+  /** Number of released addresses that are held back for a while before they are given out again. */
   held: countSchema,
   /** Free addresses by IP version, capped at 2^53 - 1. */
   free: z.object({ ipv4: countSchema.optional(), ipv6: countSchema.optional() }),
@@ -25,9 +25,9 @@ export const NETWORK_LIST_MAX = 1000;
 
 /** One network with its VMs. */
 export const networkDetailSchema = networkViewSchema.extend({
-  /** By name; at most 1000. */
+  /** The VMs on the network, sorted by name; at most 1000. */
   users: z.array(z.object({ vm: vmNameSchema, addresses: z.array(addressSchema) })),
-  /** Positions of the rules whose source or destination matches no VM. Absent without rules. */
+  /** Positions of the network's firewall rules whose source or destination matches no VM. Absent without rules. */
   unmatchedRules: z.array(countSchema).optional(),
   /** Released addresses that no VM has taken since, oldest first; at most 1000. */
   releasedAddresses: z.array(

@@ -6,13 +6,14 @@
 import type { z } from 'zod';
 import { imageUrlSchema } from '../model/image/image.ts';
 import { shownUrl } from '../model/image/image-names.ts';
-import { plainMac } from '../model/network/mac.ts';
+import { normaliseMac } from '../model/network/mac.ts';
 import { approvedImageSchema } from '../model/project/project.ts';
-import { plainDigest, plainFolder, plainTime, plainUrl } from '../model/spellings.ts';
+import { normaliseDigest, normaliseFolder, normaliseTime, normaliseUrl } from '../model/spellings.ts';
 import { sshKeySchema } from '../model/user/ssh-key-schema.ts';
-import { SYSTEM_TIMEOUTS } from '../model/vm/boot-limits.ts';
+import { IMAGE_VM_TIMEOUTS } from '../model/vm/boot-limits.ts';
 import { type VmSpec, vmSpecSchema } from '../model/vm/vm.ts';
 
+/** Converts a string to its stored spelling. */
 type Respell = (text: string) => string;
 /** Maps each field that has alternative spellings to its conversion. A rule for a list applies to each item. */
 interface Rules {
@@ -26,31 +27,32 @@ interface Rules {
 function unlessValid(schema: z.ZodType, respell: Respell): Respell {
   return (text) => {
     if (schema.safeParse(text).success) return text;
-    const other = respell(text);
-    return schema.safeParse(other).success ? other : text;
+    const converted = respell(text);
+    return schema.safeParse(converted).success ? converted : text;
   };
 }
 
 const lowerCase: Respell = (text) => text.toLowerCase();
-const APPROVALS: Rules = { images: unlessValid(approvedImageSchema, (url) => shownUrl(plainUrl(url))) };
+const APPROVAL_RULES: Rules = { images: unlessValid(approvedImageSchema, (url) => shownUrl(normaliseUrl(url))) };
 
 const SPEC_RULES: Rules = {
   source: {
     sshKeys: unlessValid(sshKeySchema, (key) => key.trim().replace(/[ \t]+/g, ' ')),
-    interfaces: { mac: plainMac },
+    interfaces: { mac: normaliseMac },
   },
 };
 
+/** The rules for all objects and request bodies that have no VM spec. */
 const OTHER_KIND_RULES: Rules = {
-  source: { url: unlessValid(imageUrlSchema, plainUrl), sha256: plainDigest },
-  approved: APPROVALS,
-  approve: APPROVALS,
-  withdraw: APPROVALS,
-  mappings: { path: plainFolder, id: lowerCase, functions: { address: lowerCase, id: lowerCase } },
-  folder: plainFolder,
+  source: { url: unlessValid(imageUrlSchema, normaliseUrl), sha256: normaliseDigest },
+  approved: APPROVAL_RULES,
+  approve: APPROVAL_RULES,
+  withdraw: APPROVAL_RULES,
+  mappings: { path: normaliseFolder, id: lowerCase, functions: { address: lowerCase, id: lowerCase } },
+  folder: normaliseFolder,
   pci: lowerCase,
   usb: lowerCase,
-  at: plainTime,
+  at: normaliseTime,
 };
 
 function isRecord(value: unknown): value is Record<string, unknown> {
@@ -63,11 +65,11 @@ function applyRules(value: unknown, rules: Rules | Respell): unknown {
   if (!isRecord(value)) return value;
   let result = value;
   for (const field in rules) {
-    const part = value[field];
+    const original = value[field];
     const rule = rules[field];
-    if (part === undefined || rule === undefined) continue;
-    const next = Array.isArray(part) ? part.map((item) => applyRules(item, rule)) : applyRules(part, rule);
-    if (next !== part) result = { ...result, [field]: next };
+    if (original === undefined || rule === undefined) continue;
+    const next = Array.isArray(original) ? original.map((item) => applyRules(item, rule)) : applyRules(original, rule);
+    if (next !== original) result = { ...result, [field]: next };
   }
   return result;
 }
@@ -79,16 +81,20 @@ function applyRules(value: unknown, rules: Rules | Respell): unknown {
  */
 export function normalizedSpec(written: unknown, stored?: VmSpec): unknown {
   const spec = applyRules(written, SPEC_RULES);
+  // Only the spec of an image-based VM has `source.boot`.
   if (!isRecord(spec) || !isRecord(spec['source']) || spec['source']['boot'] === undefined) return spec;
   const result = { ...spec };
   for (const name of ['readyTimeoutSeconds', 'stopTimeoutSeconds'] as const) {
-    const keepsShort = stored?.[name] === vmSpecSchema.shape[name].def.defaultValue;
-    if (result[name] === undefined && !keepsShort) result[name] = SYSTEM_TIMEOUTS[name];
+    const hasSchemaDefault = stored?.[name] === vmSpecSchema.shape[name].def.defaultValue;
+    if (result[name] === undefined && !hasSchemaDefault) result[name] = IMAGE_VM_TIMEOUTS[name];
   }
   return result;
 }
 
-/** Normalises an unvalidated declaration of any kind, or the body of a request about one object. */
+/**
+ * Normalises an unvalidated declaration of any kind, or the body of a request about one object. `stored` is the
+ * object's present spec, if it has one.
+ */
 export function normalized(written: unknown, stored?: VmSpec): unknown {
   if (!isRecord(written)) return written;
   const field = written['template'] === undefined ? 'spec' : 'template';

@@ -7,7 +7,10 @@ import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
 
-/** A channel as clients see it. Its notices may name any VM, so they are only counted. */
+/**
+ * A channel as clients see it. Its notices (queued messages about a warning's beginning or end, or a test) may name any
+ * VM, so they are only counted.
+ */
 export const channelViewSchema = channelSchema.omit({ open: true, queue: true, sending: true }).extend({
   /** Number of warnings whose end the channel has yet to send. */
   open: z.int(),
@@ -20,7 +23,7 @@ export const channelViewSchema = channelSchema.omit({ open: true, queue: true, s
 export type ChannelView = z.infer<typeof channelViewSchema>;
 
 const params = z.strictObject({ name: nameSchema });
-const changed = { type: 'json', schema: changeResponseSchema } as const;
+const changeAnswer = { type: 'json', schema: changeResponseSchema } as const;
 const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of warnings and channels, by operation id. */
@@ -54,7 +57,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     body: z.strictObject({ settings: channelSettingsSchema }),
     privateBody:
       'the body must be {"settings": ...}, with the "type" webhook or ntfy and a "urlFile", or with the "type" mail and "to"',
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
   deleteChannel: {
@@ -63,7 +66,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     summary: 'Delete a channel, with the notices that it has not sent',
     access: { action: 'govern', resource: 'channel', verb: 'delete' },
     params,
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
   testChannel: {
@@ -73,7 +76,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     description: 'The result is in `last` of the channel, once `last.index` is above the `index` of the answer.',
     access: { action: 'govern', resource: 'channel', verb: 'test' },
     params,
-    answer: changed,
+    answer: changeAnswer,
     errors: EDIT_ERRORS,
   },
 });

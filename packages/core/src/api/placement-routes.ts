@@ -41,6 +41,7 @@ export const placementViewSchema = z.object({
       rules: z.array(z.object({ rule: z.string(), text: z.string(), remedy: z.string() })),
       /** Sum of `parts`; the highest score wins. Null where the VM does not fit. */
       score: z.number().nullable(),
+      /** The criteria that make up the score, with the points of each. */
       parts: z.array(z.object({ part: z.string(), points: z.number() })),
     }),
   ),
@@ -51,8 +52,9 @@ export const placementViewSchema = z.object({
       index: z.int(),
       /** Time of the decision in ms since 1970, by the clock of the host that made it. */
       atMs: z.number(),
+      /** Who or what placed the VM, or found that it must wait. */
       maker: decisionMakerSchema,
-      /** Name of the host that compared the others; null when none were compared. */
+      /** Name of the host that compared the candidate hosts; null when none were compared. */
       by: z.string().nullable(),
       /** Index of the state that the decision was based on. */
       from: z.int().nullable(),

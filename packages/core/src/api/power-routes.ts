@@ -1,4 +1,7 @@
-/** Routes that reboot hosts, power them off, and let one run alone. `routes.ts` joins them with all others. */
+/**
+ * Routes that reboot hosts, power them off, and let one host run its VMs without a quorum. `routes.ts` joins them with
+ * all others.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
@@ -10,7 +13,7 @@ const HOST_ERRORS = ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 
 /** Whether a host can reboot or power off now. */
 export const hostPowerSchema = z.object({
   host: z.string(),
-  /** It differs after each boot. */
+  /** Identifies the host's present boot. It differs after each boot. */
   bootId: z.string(),
   /** Why n3xd can neither reboot nor power off this host; null when it can. */
   problem: z.string().nullable(),

@@ -13,7 +13,7 @@ const errors = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3
 /** Boot from the network once, with this kind of firmware. */
 const pxe = z.enum(['uefi', 'bios']).optional();
 const force = z.boolean().default(false);
-/** `from` is the host that has sent the packets. */
+/** `method`: Wake-on-LAN or IPMI. `from`: the host that has sent the packets of that protocol. */
 const answerFields = { host: z.string(), method: z.enum(['wol', 'ipmi']), from: z.string() };
 const answer = { type: 'json', schema: z.object({ ...answerFields, changed: z.boolean() }) } as const;
 const POWER_CUT_DESCRIPTION =

@@ -22,11 +22,14 @@ const amountsSchema = z.object({
 
 /** A project as clients see it. */
 export const projectViewSchema = projectSchema.extend({
-  /** Resources of all its VMs, running or not, and of its volumes and snapshots. Maxima are compared with this. */
+  /**
+   * Resources of all its VMs, running or not, and of its volumes and snapshots. The maxima of its quotas apply to
+   * these.
+   */
   used: amountsSchema,
   /** The part of `used.diskMib` that is in volumes without a VM. */
   detachedMib: z.int().optional(),
-  /** Resources of its VMs that have a host. Guarantees are compared with this. */
+  /** Resources of its VMs that have a host. The guaranteed amounts of its quotas are compared with these. */
   standing: amountsSchema,
 });
 /** A project as clients see it. */
@@ -45,8 +48,12 @@ export const projectSetRequestSchema = z
   .strictObject({
     quotas: quotaChangesSchema.optional(),
     strategy: strategySchema.nullable().optional(),
-    /** Adds flakes and networks that its members may use. Whoever can change such a flake can become root on the hosts. */
+    /**
+     * Adds flakes, networks and images that its members may use. Whoever can change such a flake can become root on the
+     * hosts.
+     */
     approve: approvedSchema.optional(),
+    /** Removes approvals. */
     withdraw: approvedSchema.optional(),
   })
   .refine((settings) => Object.keys(settings).length > 0, 'name a quota or a strategy');

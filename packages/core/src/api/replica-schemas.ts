@@ -15,13 +15,15 @@ export const replicasViewSchema = z.object({
       snapshot: z.string(),
       atMs: z.number(),
       hosts: z.array(z.string()),
-      /** At most the writes of this time span would be lost now. 0 when the VM has not run since. */
+      /**
+       * Length of the time span whose writes a failover could lose now. 0 when the VM has not run since the replica.
+       */
       lossMs: z.number(),
     })
     .nullable(),
   /**
-   * Set while the VM waits for its lost host before an automatic failover. `heard`: that host is slow, but alive.
-   * `outage`: the whole cluster was down. Both extend the wait.
+   * Set while the VM waits for its lost host before an automatic failover. Two causes extend the wait: `heard` (that
+   * host is slow, but alive) and `outage` (the whole cluster was down).
    */
   wait: z.object({ leftMs: z.number(), cause: z.enum(['lost', 'heard', 'outage']) }).optional(),
   /** Each host that holds a replica or should hold one, with the time of its newest replica. */
@@ -54,12 +56,13 @@ export const replacedViewSchema = z.object({
   untilMs: z.number().optional(),
   /** The volume that replaced this one in the VM, and its location. Absent if the VM cannot swap the two. */
   successor: z.object({ uid: z.string(), host: z.string().nullable(), mountPoint: z.string().nullable() }).optional(),
-  /** Set if it holds a share, which cannot be the disk of a guest. */
+  /** Set if it holds a share (a folder that the guest mounts), which cannot be the disk of a guest. */
   isShare: z.literal(true).optional(),
 });
 /** A volume that a failover or a restore has replaced. */
 export type ReplacedView = z.infer<typeof replacedViewSchema>;
 
+/** The state of a VM's newest backup, replica or snapshot. */
 const copyViewSchema = z.object({
   /**
    * `late`: older than requested, or of unknown age. `failing`: attempts fail. `unplanned`: no regular copies are
@@ -68,7 +71,7 @@ const copyViewSchema = z.object({
   state: z.enum(['ok', 'failing', 'late', 'unplanned']),
   /** The time of its data, in ms since 1970; null while there is none. */
   atMs: z.number().nullable(),
-  /** Whether the VM has not run since. */
+  /** Whether the VM has not run since this copy was made. */
   isCurrent: z.boolean(),
   /** The warning about it; null without one. */
   problem: z.object({ code: z.string(), message: z.string() }).nullable(),
@@ -83,12 +86,14 @@ export type CopiesView = z.infer<typeof copiesViewSchema>;
 
 /** The fields about the data of a VM. Each is absent when there is nothing to report, and in watches. */
 export const vmDataFields = {
-  /** Of these fields, a list of the current state includes only `copies` and `mirrorProblem`. */
+  /**
+   * The newest backup, replica and snapshot. Lists of the current state include only this field and `mirrorProblem`.
+   */
   copies: copiesViewSchema.optional(),
   /** Why a mirrored volume would not survive the loss of a host. */
   mirrorProblem: z.string().optional(),
   replicas: replicasViewSchema.optional(),
-  /** Its former volumes. */
+  /** Its volumes that a failover or a restore has replaced. */
   replaced: z.array(replacedViewSchema).optional(),
 };
 

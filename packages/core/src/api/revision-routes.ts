@@ -22,7 +22,7 @@ export const vmUpdateRequestSchema = z.strictObject({
    * pending changes keep waiting, unless this update restarts the guest.
    */
   when: z.enum(['nextStart', 'now']).optional(),
-  /** Refuse with a conflict unless the VM is at this generation. Host reports do not change it. */
+  /** Refuse with a conflict unless the VM is at this generation. Reports from hosts do not change the generation. */
   ifGeneration: z.int().min(1).optional(),
 });
 
@@ -31,11 +31,13 @@ export const revisionViewSchema = z.object({
   /** Generation of the VM that requested this build. */
   generation: z.int(),
   atMs: z.number(),
-  /** `pending`: the guest has not been ready yet. `replaced`: a newer build was requested before it was. */
+  /**
+   * `pending`: the guest has not been ready yet. `replaced`: a newer build was requested before the guest was ready.
+   */
   outcome: z.enum(['pending', 'ready', 'failed', 'replaced']),
   /** Whether this is the build that the VM should run. */
   current: z.boolean(),
-  /** Generation of the build that this one restores. */
+  /** For a rollback: the generation of the earlier build that it returns to. */
   restores: z.int().optional(),
   /** Store path of its runner, if known. */
   runner: z.string().optional(),
@@ -83,6 +85,7 @@ export const REVISION_ROUTES = routeTable('vms', {
     access: { action: 'write', resource: 'vm', verb: 'rollback' },
     params: nameParams,
     query: changeQuerySchema,
+    /** `to` is the generation of the build to return to. */
     body: z.strictObject({ to: z.int().min(1).optional() }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],

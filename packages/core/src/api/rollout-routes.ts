@@ -23,7 +23,14 @@ export const rolloutViewSchema = rolloutSchema.omit({ hosts: true }).extend({
 /** A rollout as clients see it. */
 export type RolloutView = z.infer<typeof rolloutViewSchema>;
 
-/** One host of a rollout as clients see it. */
+/**
+ * One host of a rollout as clients see it.
+ *
+ * - `from`, `to`: its previous and its new system.
+ * - `way`: whether it switches live or reboots.
+ * - `back`: the rollout was aborted, and rolls this host back.
+ * - `ill`: the host did not stay healthy after its update.
+ */
 export const rolloutHostViewSchema = rolloutHostSchema
   .pick({ host: true, hostId: true, step: true, sinceMs: true, message: true, from: true, to: true, way: true })
   .extend({
@@ -50,22 +57,25 @@ export const rolloutCreateRequestSchema = z.strictObject({
   name: nameSchema.optional(),
   flake: shape.flake,
   action: shape.action.default('switch'),
-  /** Default: 1 if the rollout has more than 2 hosts, otherwise 0. */
+  /** Number of hosts that go first. Default: 1 if the rollout has more than 2 hosts, otherwise 0. */
   canary: shape.canary.optional(),
   maxUnavailable: shape.maxUnavailable.default(1),
   soakSeconds: shape.soakSeconds.default(30),
   timeoutSeconds: shape.timeoutSeconds.default(600),
   checks: shape.checks.default([]),
   drainSeconds: shape.drainSeconds.default(600),
+  /** `skip`: the rollout ends without updating unreachable hosts. `wait`: it continues until they are back. */
   offline: shape.offline.default('skip'),
+  /** Also switches hosts to a system that they have rolled back from before. */
   retry: shape.retry,
+  /** Each host holds a slot of this lock while it is out of service. */
   lock: shape.lock,
   lockSlots: shape.lockSlots,
   /** Names of its hosts. Default: all hosts. */
   hosts: z.array(nameSchema).min(1).max(ROLLOUT_HOSTS_MAX).optional(),
   /** Only hosts that have all of these labels. */
   select: labelsSchema.optional(),
-  /** Hosts build their new systems, and nothing switches until the rollout is started. */
+  /** Only plans the rollout: hosts build their new systems, and nothing switches until the rollout is started. */
   plan: z.boolean().default(false),
 });
 
@@ -77,7 +87,8 @@ export const rolloutChangeResponseSchema = z.object({
 
 /** Includes `N3X_VERSION`, because rollouts need a command format that a cluster with older hosts lacks. */
 const errors: readonly ErrorCode[] = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'];
-const change = {
+/** The common part of the routes that start, pause, resume and abort a rollout. */
+const steerRouteDefaults = {
   method: 'POST',
   params: nameParams,
   errors,
@@ -130,21 +141,21 @@ export const ROLLOUT_ROUTES = routeTable('rollouts', {
     answer: { type: 'text' },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE'],
   },
-  startRollout: { ...change, path: '/v1/rollouts/:name/start', summary: 'Start a planned rollout' },
+  startRollout: { ...steerRouteDefaults, path: '/v1/rollouts/:name/start', summary: 'Start a planned rollout' },
   pauseRollout: {
-    ...change,
+    ...steerRouteDefaults,
     path: '/v1/rollouts/:name/pause',
     summary: 'Pause a rollout',
     description: 'No further host is updated. Hosts that are switching finish.',
   },
   resumeRollout: {
-    ...change,
+    ...steerRouteDefaults,
     path: '/v1/rollouts/:name/resume',
     summary: 'Resume a paused rollout',
     description: 'This accepts the failures so far. The next one pauses the rollout again.',
   },
   abortRollout: {
-    ...change,
+    ...steerRouteDefaults,
     path: '/v1/rollouts/:name/abort',
     summary: 'Abort a rollout',
     description:

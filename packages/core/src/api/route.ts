@@ -17,7 +17,10 @@ export type RouteAnswer =
   /** The connection switches to raw bytes in both directions (HTTP `Upgrade`). */
   | { readonly type: 'upgrade'; readonly protocol: string };
 
-/** The permission that a caller needs. Its action is called `RESOURCE.VERB`. Users of the socket itself need none. */
+/**
+ * The permission that a caller needs. Its action is called `RESOURCE.VERB`. Callers on n3xd's own Unix socket need
+ * none.
+ */
 export interface Access {
   /** The group of the action. `self` needs a key but no role, and `open` needs nothing. */
   readonly action: ActionGroup | 'self' | 'open';
@@ -34,6 +37,7 @@ export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** Parameters are written `:name`. */
   readonly path: `/${string}`;
+  /** The group of the route in the OpenAPI document. */
   readonly tag: string;
   readonly summary: string;
   readonly description?: string;

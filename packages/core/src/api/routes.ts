@@ -91,24 +91,25 @@ export const ROUTES = {
 /** Name of a route. */
 export type OperationId = keyof typeof ROUTES;
 
-type Part<Id extends OperationId, Key extends 'params' | 'query' | 'body'> = (typeof ROUTES)[Id] extends {
+/** The schema of a route's parameters, query or body; `undefined` if the route has none. */
+type SchemaOf<Id extends OperationId, Key extends 'params' | 'query' | 'body'> = (typeof ROUTES)[Id] extends {
   readonly [K in Key]: infer Schema extends z.ZodType;
 }
   ? Schema
   : undefined;
-type Out<Schema> = Schema extends z.ZodType ? z.output<Schema> : undefined;
-type In<Schema> = Schema extends z.ZodType ? z.input<Schema> : undefined;
+type OutputOf<Schema> = Schema extends z.ZodType ? z.output<Schema> : undefined;
+type InputOf<Schema> = Schema extends z.ZodType ? z.input<Schema> : undefined;
 
 /** Path parameters of a route; `undefined` if it has none. */
-export type RouteParams<Id extends OperationId> = Out<Part<Id, 'params'>>;
+export type RouteParams<Id extends OperationId> = OutputOf<SchemaOf<Id, 'params'>>;
 /** Query of a route as the server sees it, with defaults filled in. */
-export type RouteQuery<Id extends OperationId> = Out<Part<Id, 'query'>>;
+export type RouteQuery<Id extends OperationId> = OutputOf<SchemaOf<Id, 'query'>>;
 /** Query of a route as a client may write it. */
-export type RouteQueryInput<Id extends OperationId> = In<Part<Id, 'query'>>;
+export type RouteQueryInput<Id extends OperationId> = InputOf<SchemaOf<Id, 'query'>>;
 /** Body of a route as the server sees it, with defaults filled in. */
-export type RouteBody<Id extends OperationId> = Out<Part<Id, 'body'>>;
+export type RouteBody<Id extends OperationId> = OutputOf<SchemaOf<Id, 'body'>>;
 /** Body of a route as a client may write it. */
-export type RouteBodyInput<Id extends OperationId> = In<Part<Id, 'body'>>;
+export type RouteBodyInput<Id extends OperationId> = InputOf<SchemaOf<Id, 'body'>>;
 /** The JSON document that a route answers, or the type of one line. */
 export type RouteResult<Id extends OperationId> = (typeof ROUTES)[Id]['answer'] extends {
   readonly schema: infer Schema extends z.ZodType;

@@ -34,7 +34,7 @@ export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
 export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';
 /** Protocol name of the `Upgrade` that opens a tunnel to a port of a guest. */
 export const TUNNEL_UPGRADE = 'n3x-tunnel';
-/** Protocol name of the `Upgrade` that opens a screen. */
+/** Protocol name of the `Upgrade` that opens a VNC console. */
 export const SCREEN_UPGRADE = 'n3x-screen';
 /** Header of the response that opens a tunnel: start time of the guest's process, ms since 1970 by its host's clock. */
 export const GUEST_STARTED_HEADER = 'n3x-guest-started';
@@ -89,7 +89,12 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
   /** Name of the host that it is moving to; absent when it is not moving. */
   movingTo: z.string().optional(),
   /**
-   * Each data location in `dataPlaces`, and what protects it. A location with `keeping: host` binds the VM to its host.
+   * Each location where the VM's own Nix code keeps data. `keeping` says what happens to it when the VM changes hosts:
+   *
+   * - `volume`: it moves with the VM.
+   * - `host`: only this host has it, which binds the VM to the host.
+   * - `shared`: the user says that other hosts have it too.
+   * - `none`: it holds no data of the guest.
    */
   data: z
     .array(
@@ -103,7 +108,10 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
     .optional(),
   /** Why it cannot migrate live. Empty when it can. */
   liveObstacle: z.string().optional(),
-  /** The hosts that cannot take it live although others can, and why. Only in the answer for a single VM. */
+  /**
+   * Names the hosts to which it cannot migrate live although it can to others, and says why. Only in the answer for a
+   * single VM.
+   */
   notLiveTo: z.string().optional(),
   /** What happens to it when its host is lost, with the default filled in. */
   failover: failoverSchema,
@@ -154,8 +162,8 @@ export type PoolView = z.infer<typeof poolViewSchema>;
 /** A host as clients see it. */
 export const hostViewSchema = hostSchema.extend({
   /**
-   * Set if the host lags because its n3xd gets too little processor time. `trouble` is then `link`, the value that
-   * earlier builds report.
+   * Set if the host lags because its n3xd gets too little processor time. The field `trouble`, which says why a host
+   * counts as unreachable, is then `link`, the value that earlier builds report.
    */
   overloaded: z.literal(true).optional(),
   leader: z.boolean(),
@@ -229,11 +237,14 @@ export const localStatusSchema = z.object({
   hostId: z.int().nullable(),
   peerId: z.string(),
   addresses: z.array(z.string()),
+  /** Its role in Raft. */
   role: z.enum(['follower', 'preCandidate', 'candidate', 'leader', 'none']),
+  /** The host id of the leader; 0 if it knows none. */
   leaderId: z.int(),
   term: z.int(),
   commitIndex: z.int(),
   appliedIndex: z.int(),
+  /** How it runs the processes of VMs: as systemd units, or directly. */
   supervisor: z.enum(['systemd', 'direct']),
   /** How it confirms linearizable reads: `raft.reads` in its configuration. */
   reads: z.enum(['quorum', 'lease']),

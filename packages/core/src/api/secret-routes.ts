@@ -1,6 +1,6 @@
 /** Routes of secrets; `routes.ts` joins them with all others. */
 import { z } from 'zod';
-import { followSchema, recipientSchema, secretHostsSchema } from '../model/secret/secret.ts';
+import { onNewVersionSchema, recipientSchema, secretHostsSchema } from '../model/secret/secret.ts';
 import { projectNameSchema, vmNameSchema } from '../model/vm/vm-name.ts';
 import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
@@ -16,16 +16,19 @@ export const secretViewSchema = z.object({
   createdAtMs: z.number(),
   setAtMs: z.number(),
   modifiedIndex: z.int(),
-  /** `locked`: no server can read it. `exposed`: a former member could read this version. */
+  /** `locked`: no server can read it. `exposed`: a former host of the cluster could read this version. */
   state: z.enum(['ready', 'exposed', 'locked']),
-  follow: followSchema,
+  /** What running VMs do about a new version: `restart`, or `none` to get it at their next start. */
+  follow: onNewVersionSchema,
   /** Hosts that get it as a file. */
   hosts: secretHostsSchema,
+  /** The VMs that use it. */
   vms: z.array(z.string()),
   /** Hosts that can read it now. */
   readers: z.array(z.string()),
+  /** The former hosts that could read this version. */
   exposedBy: z.array(z.string()),
-  /** Whether the recovery key opens it. */
+  /** Whether the recovery key opens it. That is an age key which decrypts the secrets in backups. */
   recoverable: z.boolean(),
   /** The backup targets whose keys open it too. Earlier releases do not send it. */
   backupTargets: z.array(z.string()).optional(),
@@ -38,7 +41,7 @@ const privateText = z.string();
 const setRequestSchema = z.strictObject({
   value: privateText,
   encoding: z.enum(['utf8', 'base64']).default('utf8'),
-  follow: followSchema.optional(),
+  follow: onNewVersionSchema.optional(),
   /** Refuse the request unless it replaces a different, existing value. */
   rotate: z.boolean().default(false),
 });

@@ -20,7 +20,8 @@ export const healthResponseSchema = z.object({
   status: z.enum(['ok', 'noLeader', 'notInitialised']),
 });
 
-const momentSchema = z.object({ index: z.int(), atMs: z.number() });
+/** A point in the history of the state: a log index and its time. */
+const historyPointSchema = z.object({ index: z.int(), atMs: z.number() });
 
 /** The text format of Prometheus. */
 export const METRICS_MEDIA_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
@@ -80,7 +81,7 @@ export const SERVICE_ROUTES = routeTable('service', {
     summary: 'Show how far back lists can go with `at` or `atMs`',
     description: 'Each host keeps its own history in memory. It begins again when n3xd starts or receives a snapshot.',
     access: { action: 'read', resource: 'cluster', verb: 'watch', anywhere: true },
-    answer: { type: 'json', schema: z.object({ oldest: momentSchema, newest: momentSchema }) },
+    answer: { type: 'json', schema: z.object({ oldest: historyPointSchema, newest: historyPointSchema }) },
     errors: ['N3X_NOT_INITIALISED'],
   },
   watch: {

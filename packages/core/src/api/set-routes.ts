@@ -15,19 +15,22 @@ import { CHANGE, LIST, READ } from './route-errors.ts';
 import { changeResponseSchema, listQuerySchema, listSchema, readQuerySchema } from './schemas.ts';
 
 const nameParams = z.strictObject({ name: vmNameSchema });
+/** Refuse with a conflict unless the set is at this generation. */
 const ifGeneration = z.int().min(1).optional();
 
 /** A set as clients see it. */
 export const setViewSchema = vmSetSchema.omit({ span: true }).extend({
   /** The template that members should have. */
   template: vmSpecSchema,
-  /** Members whose guest is ready; members with the current revision; members missing or not ready. */
+  /** Number of members whose guest is ready. */
   ready: z.int(),
+  /** Number of members with the current revision of the template. */
   updated: z.int(),
+  /** Number of members that are missing or not ready. */
   unavailable: z.int(),
   /**
-   * `stopped`: the set is stopped, as asked. `failed`: the current revision failed on a member, and no other member
-   * gets it.
+   * `settled`: the set has nothing left to do. `stopped`: the set is stopped, as asked. `failed`: the current revision
+   * failed on a member, and no other member gets it.
    */
   state: z.enum(['settled', 'stopped', 'working', 'failed', 'deleting']),
   /** What the set is waiting for, in one line; empty when it is settled. */
@@ -37,6 +40,7 @@ export const setViewSchema = vmSetSchema.omit({ span: true }).extend({
   members: z.array(
     z.object({
       name: z.string(),
+      /** The number at the end of its name. */
       ordinal: z.int(),
       phase: vmPhaseSchema,
       hostName: z.string().nullable(),
@@ -67,6 +71,7 @@ export const setCreateRequestSchema = z.strictObject({
 export const setUpdateRequestSchema = z.strictObject({
   /** The complete new template. */
   template: templateSchema,
+  /** Build again even if the template is unchanged, since the flake's inputs may have moved. */
   rebuild: z.boolean().default(false),
   maxUnavailable: maxUnavailableSchema.optional(),
   onFailure: onFailureSchema.optional(),
@@ -104,11 +109,15 @@ export const setChangeResponseSchema = z.object({
   ...noteShape,
 });
 
-const setChange = { type: 'json', schema: setChangeResponseSchema } as const;
-const change = { params: nameParams, answer: setChange, errors: [...CHANGE, 'N3X_NOT_FOUND'] } as const;
+const setChangeAnswer = { type: 'json', schema: setChangeResponseSchema } as const;
+const changeRouteDefaults = {
+  params: nameParams,
+  answer: setChangeAnswer,
+  errors: [...CHANGE, 'N3X_NOT_FOUND'],
+} as const;
 
 /** Body of a change whose only parameter is an optional generation check. */
-const conditional = z.strictObject({ ifGeneration });
+const conditionalBody = z.strictObject({ ifGeneration });
 
 /** The routes by operation id. */
 export const SET_ROUTES = routeTable('vms', {
@@ -178,8 +187,8 @@ export const SET_ROUTES = routeTable('vms', {
     method: 'POST',
     path: '/v1/sets/:name/start',
     summary: 'Start all VMs of a set at the same time',
-    ...change,
-    body: conditional,
+    ...changeRouteDefaults,
+    body: conditionalBody,
   },
   stopSet: {
     access: { action: 'operate', resource: 'vmset', verb: 'stop' },
@@ -187,8 +196,8 @@ export const SET_ROUTES = routeTable('vms', {
     path: '/v1/sets/:name/stop',
     summary: 'Shut down all VMs of a set at the same time and keep them stopped',
     description: 'VMs added later are created but not started until the set is started.',
-    ...change,
-    body: conditional,
+    ...changeRouteDefaults,
+    body: conditionalBody,
   },
   restartSet: {
     access: { action: 'operate', resource: 'vmset', verb: 'restart' },
@@ -197,8 +206,8 @@ export const SET_ROUTES = routeTable('vms', {
     summary: 'Restart the VMs of a set, a few at a time',
     description:
       'Like an update, it takes down at most `maxUnavailable` VMs at a time. Refused when the set is stopped.',
-    ...change,
-    body: conditional,
+    ...changeRouteDefaults,
+    body: conditionalBody,
   },
   scaleSet: {
     access: { action: 'write', resource: 'vmset', verb: 'scale' },
@@ -208,7 +217,7 @@ export const SET_ROUTES = routeTable('vms', {
     description:
       'Scaling down deletes the VMs with the highest numbers and their volumes, and needs the rights for that. Scaling up ' +
       'needs the rights to create such VMs.',
-    ...change,
+    ...changeRouteDefaults,
     body: z.strictObject({ replicas: replicasSchema, ifGeneration }),
   },
   updateSet: {
@@ -219,7 +228,7 @@ export const SET_ROUTES = routeTable('vms', {
     description:
       'Updates a few VMs at a time, with at most `maxUnavailable` down for it. A VM that does not get ready returns to its ' +
       'previous build and the update stops. With `rollback`, the VMs that were already updated roll back too.',
-    ...change,
+    ...changeRouteDefaults,
     dryRun: true,
     body: setUpdateRequestSchema,
     /** Only a dry run has `fields`. */
@@ -231,7 +240,7 @@ export const SET_ROUTES = routeTable('vms', {
     path: '/v1/sets/:name/rollback',
     summary: 'Roll a set back to an earlier template',
     description: 'Without `to`, returns to the last revision that all VMs were ready with. VMs follow as in an update.',
-    ...change,
+    ...changeRouteDefaults,
     body: z.strictObject({ to: z.int().min(1).optional(), ifGeneration }),
   },
 });

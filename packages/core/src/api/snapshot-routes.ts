@@ -25,8 +25,9 @@ export const snapshotViewSchema = z.object({
   name: z.string(),
   purpose: snapshotPurposeSchema,
   /**
-   * `pending`: its host has yet to take it. `unreachable`: no host that has it is up. `lost`: no host has it.
-   * `ended`: it was a view for a backup or a replica, and now only marks the moment since which changes are recorded.
+   * `pending`: its host has yet to take it. `unreachable`: no host that has it is up. `lost`: no host has it. `ended`:
+   * it was temporary and stored no copy, for a backup or a replica. It now only marks the moment since which changes
+   * are recorded.
    */
   state: z.enum(['pending', 'ready', 'failed', 'unreachable', 'lost', 'ended']),
   /** The VM of its volumes, or their last VM. */
@@ -39,7 +40,10 @@ export const snapshotViewSchema = z.object({
   volumes: z.array(z.object({ uid: z.string(), line: z.string(), name: z.string(), sizeMib: z.int() })),
   /** It has everything that was written before this time, in ms since 1970. */
   atMs: z.number(),
-  /** The state of the guest; null until the snapshot is taken. */
+  /**
+   * Whether the guest was stopped, running or quiesced (with its file systems flushed and frozen); null until the
+   * snapshot is taken.
+   */
   consistency: consistencySchema.nullable(),
   /** How long the guest was paused or frozen; null when it was not. */
   pausedMs: z.int().nullable(),
@@ -51,6 +55,7 @@ export const snapshotViewSchema = z.object({
   hosts: z.array(
     z.object({
       host: z.string(),
+      /** `whole`: the host has a complete copy. */
       state: z.enum(['taking', 'copying', 'whole', 'missing', 'removed']),
       reachable: z.boolean(),
       /** Why the host's attempts to copy it fail. The host retries. */
@@ -74,8 +79,8 @@ const volumeParams = z.strictObject({ ref: volumeRefSchema });
 const vmParams = z.strictObject({ name: vmNameSchema });
 
 /**
- * Shuts a running VM down for the restore, and starts it again. The response then arrives before the restore, which
- * clears the VM's `stoppedForRestore`.
+ * Shuts a running VM down for the restore, and starts it again. The response then arrives before the restore happens.
+ * The restore is done once the VM's `stoppedForRestore` is gone.
  */
 const restart = z.boolean().optional();
 const createBody = z.strictObject({
@@ -84,7 +89,7 @@ const createBody = z.strictObject({
   /** Asks the guest to flush and freeze its file systems first. */
   quiesce: z.boolean().default(false),
 });
-const created = {
+const createdAnswer = {
   type: 'json',
   schema: vmChangeResponseSchema.omit({ vm: true }).extend({ snapshot: snapshotViewSchema }),
 } as const;
@@ -131,7 +136,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     access: { action: 'write', resource: 'snapshot', verb: 'create', anywhere: true },
     params: volumeParams,
     body: createBody,
-    answer: created,
+    answer: createdAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   snapshotVm: {
@@ -143,7 +148,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     dryRun: true,
     params: vmParams,
     body: createBody,
-    answer: created,
+    answer: createdAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   restoreVolume: {
@@ -156,6 +161,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     access: { action: 'write', resource: 'volume', verb: 'restore', anywhere: true },
     params: volumeParams,
     body: z.strictObject({ snapshot: snapshotRefSchema, as: nameSchema.optional(), restart }),
+    /** `stopping` is the VM, if it must first shut down for the restore. */
     answer: {
       type: 'json',
       schema: volumeChangeResponseSchema.extend({ replaced, stopping: vmViewSchema.optional() }),
@@ -197,7 +203,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
       schema: vmChangeResponseSchema.extend({
         /** The replica that it continues with. */
         snapshot: snapshotViewSchema,
-        /** The VM lacks at most the writes of this time span. */
+        /** Length of the time span whose writes the VM may have lost. */
         lossMs: z.number(),
         replaced,
       }),

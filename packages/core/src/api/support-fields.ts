@@ -1,6 +1,6 @@
 /**
- * Filters the data of a support bundle through an allow-list of fields. The string value of a new field is omitted
- * until the field is listed here.
+ * Filters the data of a support bundle (diagnostic data that a user hands to others) through an allow-list of fields.
+ * The string value of a new field is omitted until the field is listed here.
  */
 import type { Redactor } from '../base/redaction.ts';
 import { VM_FIELDS } from '../model/vm/fields/table.ts';
@@ -54,12 +54,14 @@ export function mapStrings(value: unknown, change: (text: string) => string): un
 
 /**
  * Returns a copy of a JSON value with only the allowed fields. It also registers the value's private strings and
- * credentials with `redactor`.
+ * credentials with `redactor`, which removes them from logs and messages. In the recursion, `name` is the field that
+ * holds `value`, and `parent` is the field above that.
  */
 export function allowedFields(value: unknown, redactor?: Redactor, name = '', parent = ''): unknown {
-  const isIn = (fields: ReadonlySet<string>) =>
+  const isListedIn = (fields: ReadonlySet<string>) =>
     fields.has(name) || fields.has(`${parent}.${name}`) || fields.has(`${parent}.*`);
-  if (isIn(PRIVATE)) {
+  if (isListedIn(PRIVATE)) {
+    // Only visits the strings. The copy is not used.
     mapStrings(value, (text) => {
       redactor?.addPrivate(text);
       return text;
@@ -68,7 +70,7 @@ export function allowedFields(value: unknown, redactor?: Redactor, name = '', pa
   }
   if (typeof value === 'string') {
     redactor?.addCredentials(value);
-    return value === '' || isIn(ALLOWED) ? value : LEFT_OUT;
+    return value === '' || isListedIn(ALLOWED) ? value : LEFT_OUT;
   }
   if (Array.isArray(value)) return value.map((item) => allowedFields(item, redactor, name, parent));
   if (typeof value === 'bigint' || value instanceof Uint8Array) return LEFT_OUT;
@@ -81,6 +83,7 @@ export function allowedFields(value: unknown, redactor?: Redactor, name = '', pa
 /** Registers the secrets in a process's environment variables with `redactor`. */
 export function addEnvironment(redactor: Redactor, environment: Readonly<Record<string, string | undefined>>): void {
   for (const [name, value = ''] of Object.entries(environment)) {
+    // Variables such as `KEY_FILE` hold a path, and not the secret itself.
     const isSecret =
       /TOKEN|SECRET|PASS|KEY|AUTH|CREDENTIAL|HEADERS/i.test(name) && !/(?:FILE|DIRECTORY|SOCK|PATH)$/.test(name);
     if (isSecret && value.length >= 6) redactor.addSecret(value);

@@ -1,4 +1,7 @@
-/** The route for a host's part of a support bundle. It needs no quorum. `routes.ts` joins it with all others. */
+/**
+ * The route for a host's part of a support bundle (diagnostic data that a user hands to others). It needs no quorum.
+ * `routes.ts` joins it with all others.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
@@ -21,8 +24,12 @@ export const supportPartSchema = z.object({
       }),
     )
     .max(64),
+  /** What the host could not collect, and why. */
   missing: z.array(z.object({ what: z.string(), why: z.string() })).max(64),
-  /** Secrets that are readable in the cluster's objects and events. The client must remove them from its own lists. */
+  /**
+   * Secrets that are readable in the cluster's objects and events. The client must redact them in the lists that it
+   * adds to the bundle itself.
+   */
   exposed: z.array(z.string()),
   /** Names that its files may contain, by kind. */
   names: z.record(z.string().regex(/^[a-z]{1,16}$/), z.array(z.string().max(256))),

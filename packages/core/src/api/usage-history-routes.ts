@@ -11,11 +11,12 @@ import { POOLS_MAX } from '../model/volume/pool.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
+/** Maximum number of points in one series. */
 const POINTS_MAX = 512;
 const amount = z.number().min(0);
 
 function seriesSchema(metrics: readonly string[]) {
-  // A later version may have more metrics.
+  // The keys are not limited to `metrics`, because a later version may have more of them.
   const values = z.record(z.string().max(64), amount).describe(`By metric, if measured: ${metrics.join(', ')}`);
   const point = z.object({
     /** The start of the step, in ms since 1970. */

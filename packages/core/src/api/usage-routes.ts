@@ -9,15 +9,18 @@ import { READ } from './route-errors.ts';
 
 const amount = z.number().min(0);
 /** Null when the host cannot measure it. */
-const measured = amount.nullable();
+const amountOrNull = amount.nullable();
 
-/** Counters since the start of a VM's process. Directions are the guest's. User networking has no counters. */
+/**
+ * Counters since the start of a VM's process. Read, written, received and sent are from the guest's point of view. User
+ * networking has no counters.
+ */
 const vmCountersSchema = z.object({
-  cpuSeconds: measured,
-  diskReadBytes: measured,
-  diskWrittenBytes: measured,
-  networkReceivedBytes: measured,
-  networkSentBytes: measured,
+  cpuSeconds: amountOrNull,
+  diskReadBytes: amountOrNull,
+  diskWrittenBytes: amountOrNull,
+  networkReceivedBytes: amountOrNull,
+  networkSentBytes: amountOrNull,
 });
 /** Counters of a VM, or their growth per second. */
 export type VmCounters = z.infer<typeof vmCountersSchema>;
@@ -34,7 +37,10 @@ export const vmUsageSchema = z.object({
   /** Memory in use without caches, as the guest last reported it. Absent without a balloon device. */
   guestMemoryBytes: amount.optional(),
   total: vmCountersSchema,
-  /** Growth over the last seconds, so `cpuSeconds` is the number of busy cores. All null for a VM that has just started. */
+  /**
+   * Growth of the counters per second, over the last seconds, so `cpuSeconds` is the number of busy cores. All null for
+   * a VM that has just started.
+   */
   perSecond: vmCountersSchema,
 });
 /** The usage of a running VM. */

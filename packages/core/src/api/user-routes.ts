@@ -48,6 +48,7 @@ export const USER_ROUTES = routeTable('access', {
     description:
       'The bearer is the key in the invitation. The client creates the new secret and sends its hash. It may repeat the request with the same hash.',
     access: { action: 'self', resource: 'user', verb: 'login' },
+    /** `device` is a label that tells a user's logins apart, such as the name of a laptop. */
     body: z.strictObject({ secretHash: secretHashSchema, device: deviceSchema.optional() }),
     answer: { type: 'json', schema: whoamiSchema },
     errors: [...CHANGE, 'N3X_TOKEN_INVALID', 'N3X_TOKEN_USED', 'N3X_TOKEN_EXPIRED'],

@@ -10,17 +10,20 @@ import { changeResponseSchema } from './schemas.ts';
 
 const DAY_SECONDS = 86_400;
 
-/** A key as clients see it. A field is only shown if it is listed here. */
+/**
+ * An API key as clients see it. A field is only shown if it is listed here. `maker` is the principal that created it.
+ */
 export const keyViewSchema = z.object({
   ...keySchema.pick({ kind: true, id: true, type: true, user: true, name: true, grant: true, maker: true }).shape,
   ...keySchema.pick({ modifiedIndex: true, createdAtMs: true, expiresAtMs: true, usedAtMs: true }).shape,
+  /** `used`: an invitation that was exchanged for a login. `disabled`: the key's user is disabled. */
   state: z.enum(['valid', 'used', 'expired', 'disabled']),
 });
 /** A key as clients see it. */
 export type KeyView = z.infer<typeof keyViewSchema>;
 
 /** How clients reach a cluster: its identity, and the hosts that answer over TLS. The answering host comes first. */
-export const reachSchema = z.object({
+export const clusterContactSchema = z.object({
   id: z.string(),
   name: z.string(),
   endpoints: z.array(endpointSchema.extend({ host: z.string() })),
@@ -28,16 +31,17 @@ export const reachSchema = z.object({
   pageUrl: z.string().optional(),
 });
 /** How clients reach a cluster: its identity, and the hosts that answer over TLS. */
-export type Reach = z.infer<typeof reachSchema>;
+export type ClusterContact = z.infer<typeof clusterContactSchema>;
 
 /** The caller. */
 export const whoamiSchema = z.object({
   /** A user, `key:NAME`, or `socket`. */
   principal: z.string(),
+  /** How the request arrived: on a Unix socket, or over TLS. */
   via: viaSchema,
   key: keyViewSchema.nullable(),
   grants: z.array(grantSchema),
-  cluster: reachSchema,
+  cluster: clusterContactSchema,
 });
 /** The caller. */
 export type Whoami = z.infer<typeof whoamiSchema>;
@@ -48,7 +52,7 @@ export const canQuerySchema = z.strictObject({
   principal: z.string().max(128).optional(),
   action: z.string().max(64),
   project: projectNameSchema.optional(),
-  /** The object. Only policies tell the objects of a project apart. */
+  /** The name of the object. It matters only to policies, because roles treat all objects of a project alike. */
   name: z.string().max(128).optional(),
   /** The address that the request would come from. Default: the caller's. */
   ip: z.union([z.ipv4(), z.ipv6()], 'not an IP address').optional(),
@@ -92,7 +96,7 @@ export const keyCreateRequestSchema = z.strictObject({
 /** Response with a new key or invitation. `notes` are warnings, one per line. */
 export const keyChangeSchema = changeResponseSchema.extend({
   key: keyViewSchema,
-  cluster: reachSchema,
+  cluster: clusterContactSchema,
   notes: z.array(z.string()),
 });
 

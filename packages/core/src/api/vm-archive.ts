@@ -19,7 +19,7 @@
 export const ARCHIVE_MEDIA_TYPE = 'application/x-tar';
 /** Protocol name of the `Upgrade` that carries an import. */
 export const IMPORT_UPGRADE = 'n3x-import';
-/** Names of the first and the last file. */
+/** Names of the first and the last file in format 1. */
 export const MANIFEST_FILE = 'vm.json';
 export const INDEX_FILE = 'whole.json';
 /** Largest `vm.json`, in bytes. */

@@ -1,4 +1,7 @@
-/** Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. */
+/**
+ * Routes of backups, exports and imports of VMs; `routes.ts` joins them with all others. A target is a restic
+ * repository that the cluster knows by a name. A job is one background task, such as a backup, a restore or a check.
+ */
 import { z } from 'zod';
 import { backupJobSchema, manifestSchema } from '../model/backup/backup-job.ts';
 import { standingSchema } from '../model/backup/backup-maintenance.ts';
@@ -34,6 +37,7 @@ export const backupViewSchema = z.object({
   order: z.int().optional(),
   /** Null for a backup that a user asked for. No retention deletes those. */
   schedule: z.string().nullable(),
+  /** Whether the guest was stopped, running or quiesced at that time. */
   consistency: z.string(),
   /** The size of all its volumes. */
   sizeMib: z.int(),
@@ -52,7 +56,10 @@ export type TargetView = z.infer<typeof targetViewSchema>;
 export const scheduleViewSchema = backupScheduleSchema.omit({ agingIndex: true }).extend({
   nextAtMs: z.number(),
   vms: z.array(z.string()),
-  /** Its copy, checks and tests. Earlier releases do not send it. */
+  /**
+   * The state of its maintenance tasks: the copy to a second target, checks, and restore tests. Earlier releases do not
+   * send it.
+   */
   followUps: z.array(standingSchema).optional(),
 });
 /** A schedule as clients see it. */
@@ -70,8 +77,9 @@ const target = nameSchema.optional();
 const nameParams = z.strictObject({ name: vmNameSchema });
 const targetParams = z.strictObject({ name: nameSchema });
 const projectQuery = readQuerySchema.extend({ project: projectNameSchema.optional() });
-/** Whether the key of a target also opens the secrets. A new target's key does by default. */
+/** Whether the repository key of a target also decrypts the cluster's secrets. A new target's key does by default. */
 const secrets = z.boolean().optional();
+/** Asks the guest to flush and freeze its file systems first. */
 const quiesce = z.boolean().default(false);
 /** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
 const backupRefSchema = z.strictObject({
@@ -81,7 +89,7 @@ const backupRefSchema = z.strictObject({
 });
 /**
  * The host and the pool of the new VM, and whether it starts. `strict` refuses the request instead of dropping a
- * setting.
+ * setting that the cluster cannot keep.
  */
 const newVmFields = {
   host: nameSchema.optional(),
@@ -216,6 +224,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     access: { action: 'operate', resource: 'backup', verb: 'create' },
     dryRun: true,
     params: nameParams,
+    /** `full` reads all data, including what has not changed since the last backup. */
     body: z.strictObject({ target, quiesce, full: z.boolean().default(false) }),
     answer: jobAnswer,
     errors: EDIT_ERRORS,

@@ -26,7 +26,7 @@ import {
 const forceQuerySchema = changeQuerySchema.extend({ force: z.enum(['true', 'false']).optional() });
 
 /** Error codes of requests that only the VM's host can answer. */
-const ON_HOST: readonly ErrorCode[] = [
+const HOST_ERRORS: readonly ErrorCode[] = [
   'N3X_NOT_INITIALISED',
   'N3X_NOT_FOUND',
   'N3X_REFUSED',
@@ -39,7 +39,7 @@ const ON_HOST: readonly ErrorCode[] = [
 ];
 
 const vmParams = z.strictObject({ name: vmNameSchema });
-const vmChange = { type: 'json', schema: vmChangeResponseSchema } as const;
+const vmChangeAnswer = { type: 'json', schema: vmChangeResponseSchema } as const;
 
 const annotations = annotationRoutes('/v1/vms/:name/annotations', 'vms', 'a VM', 'vm', vmParams);
 
@@ -64,7 +64,9 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'write', resource: 'vm', verb: 'create' },
     dryRun: true,
     body: vmCreateRequestSchema,
-    /** `neverLive`: why it will restart whenever it moves. Absent in a cluster of one host. */
+    /**
+     * `neverLive`: why the VM cannot migrate live, and so restarts whenever it moves. Absent in a cluster of one host.
+     */
     answer: {
       type: 'json',
       schema: vmChangeResponseSchema.extend({ neverLive: z.string().optional() }),
@@ -102,7 +104,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'operate', resource: 'vm', verb: 'start' },
     params: vmParams,
     query: changeQuerySchema,
-    answer: vmChange,
+    answer: vmChangeAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   stopVm: {
@@ -114,7 +116,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'operate', resource: 'vm', verb: 'stop' },
     params: vmParams,
     query: forceQuerySchema,
-    answer: vmChange,
+    answer: vmChangeAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   restartVm: {
@@ -125,7 +127,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'operate', resource: 'vm', verb: 'restart' },
     params: vmParams,
     query: forceQuerySchema,
-    answer: vmChange,
+    answer: vmChangeAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   protectVm: {
@@ -138,7 +140,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'write', resource: 'vm', verb: 'protect' },
     params: vmParams,
     query: changeQuerySchema,
-    answer: vmChange,
+    answer: vmChangeAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   unprotectVm: {
@@ -148,7 +150,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'write', resource: 'vm', verb: 'unprotect' },
     params: vmParams,
     query: changeQuerySchema,
-    answer: vmChange,
+    answer: vmChangeAnswer,
     errors: [...CHANGE, 'N3X_NOT_FOUND'],
   },
   getVmAnnotations: annotations.read,
@@ -162,7 +164,7 @@ export const VM_ROUTES = routeTable('vms', {
     params: vmParams,
     query: logsQuerySchema,
     answer: { type: 'text' },
-    errors: ON_HOST,
+    errors: HOST_ERRORS,
   },
   openVmConsole: {
     method: 'GET',
@@ -174,7 +176,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },
-    errors: [...ON_HOST, 'N3X_STORAGE'],
+    errors: [...HOST_ERRORS, 'N3X_STORAGE'],
   },
   openVmScreen: {
     method: 'GET',
@@ -186,7 +188,7 @@ export const VM_ROUTES = routeTable('vms', {
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: SCREEN_UPGRADE },
-    errors: [...ON_HOST, 'N3X_REFUSED', 'N3X_STORAGE'],
+    errors: [...HOST_ERRORS, 'N3X_REFUSED', 'N3X_STORAGE'],
   },
   openVmTunnel: {
     method: 'GET',
@@ -199,6 +201,6 @@ export const VM_ROUTES = routeTable('vms', {
     params: vmParams,
     query: tunnelQuerySchema,
     answer: { type: 'upgrade', protocol: TUNNEL_UPGRADE },
-    errors: [...ON_HOST, 'N3X_STORAGE'],
+    errors: [...HOST_ERRORS, 'N3X_STORAGE'],
   },
 });

@@ -17,21 +17,23 @@ export function isVolumeUid(ref: string): boolean {
 }
 
 /**
- * Returns the volumes that match `ref`: by uid, by name, by `VM.NAME` or by `VM-NAME`, where the VM's project may be
- * omitted. The first of these forms that matches wins. Replaced volumes are tried last, because they share their names
- * with their successors.
+ * Returns the volumes that match `ref`. It tries three steps, and the first with a match wins: the uid; the name or
+ * `VM.NAME`; `VM-NAME`, or either form without the VM's project. Replaced volumes are tried last, because they share
+ * their names with their successors.
  */
-export function volumesCalled<T extends VolumeNames>(ref: string, volumes: readonly T[]): T[] {
-  const short = (owner: string): string => owner.slice(owner.indexOf('.') + 1);
+export function volumesMatching<T extends VolumeNames>(ref: string, volumes: readonly T[]): T[] {
+  const withoutProject = (owner: string): string => owner.slice(owner.indexOf('.') + 1);
   const matchers: readonly ((volume: T) => boolean)[] = [
     ({ uid }) => ref === uid,
     ({ owner, name }) => ref === name || ref === `${owner}.${name}`,
-    ({ owner, name }) => [`${owner}-${name}`, `${short(owner)}-${name}`, `${short(owner)}.${name}`].includes(ref),
+    ({ owner, name }) =>
+      [`${owner}-${name}`, `${withoutProject(owner)}-${name}`, `${withoutProject(owner)}.${name}`].includes(ref),
   ];
   for (const isReplaced of [false, true]) {
-    for (const fits of matchers) {
-      const found = volumes.filter((volume) => volume.isReplaced === isReplaced && fits(volume));
-      // Prefer the attached volume: a detached one may have the same names as a current volume of its former VM.
+    for (const matches of matchers) {
+      const found = volumes.filter((volume) => volume.isReplaced === isReplaced && matches(volume));
+      // If `ref` names a VM, prefer the volume that is attached to it: a detached one may have the same names as a
+      // current volume of its former VM.
       const attached = found.filter(({ vm, name }) => vm !== null && ref !== name);
       if (found.length > 0) return attached.length === 1 ? attached : found;
     }

@@ -53,11 +53,14 @@ export const volumeViewSchema = z.object({
   pool: z.string(),
   sizeMib: z.int(),
   fsType: fileSystemSchema,
-  /** The image or share of its guest's own configuration that it serves, or has served. */
+  /**
+   * Set if the guest's own Nix configuration declares an image or a share, and this volume provides it or did so
+   * before.
+   */
   declared: declarationSchema.optional(),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().nullable(),
-  /** Epoch of its last writer; 0 until a VM has started with it. A restored volume has data before that. */
+  /** Epoch of the last VM that wrote to it; 0 until a VM has started with it. A restored volume has data even at 0. */
   writer: z.int(),
   /** The snapshot, replica, backup or file that it was restored from. Absent when none is known. */
   madeFrom: volumeSourceSchema.optional(),
@@ -83,8 +86,8 @@ export const volumeViewSchema = z.object({
   /** Whether it outlives its VM. */
   keep: z.boolean(),
   /**
-   * The id of the history that it continues: the uid of the volume whose snapshots it has taken over. Absent if it
-   * replaced no volume.
+   * The id of its line: a volume and the volumes that replace it in restores or failovers share one line, and so their
+   * snapshots. It is the uid of the first of them. Absent if this volume replaced none.
    */
   line: z.string().optional(),
   /** Set until its host has made it from a snapshot, a backup or a file. */
@@ -95,7 +98,7 @@ export const volumeViewSchema = z.object({
   replaced: replacedViewSchema.optional(),
   /** The line of the empty volume that `vm recreate-volumes` has put in its place. */
   recreatedAs: z.string().optional(),
-  /** Its own settings. Absent when all have their default. */
+  /** Its own settings for replicas, scheduled snapshots and backups. Absent when all have their default. */
   protection: protectionSchema.optional(),
   /** Its scheduled snapshots, and which are kept, as in `24h,7d`. Absent when it has no schedule. */
   schedule: z.object({ everySeconds: z.int(), keep: z.string(), problem: z.string().nullable() }).optional(),
@@ -129,11 +132,11 @@ export type VolumeView = z.infer<typeof volumeViewSchema>;
 /**
  * A pool as all users of volumes see it. It omits size and usage, which would reveal information about other projects.
  */
-export const poolOfferSchema = poolViewSchema
+export const publicPoolSchema = poolViewSchema
   .pick({ name: true, can: true, failure: true, replicateSeconds: true, replicas: true })
   .extend({ host: z.string() });
 /** A pool as all users of volumes see it. */
-export type PoolOffer = z.infer<typeof poolOfferSchema>;
+export type PublicPool = z.infer<typeof publicPoolSchema>;
 
 const refParams = z.strictObject({ ref: volumeRefSchema });
 
@@ -148,8 +151,8 @@ export const volumeChangeResponseSchema = z.object({
 
 const volumeCreateResponseSchema = volumeChangeResponseSchema.extend({
   /**
-   * Notes on the data protections that the new volume ends. They are separate from `notes`, because n3xctl infers from
-   * `notes` that the VM runs.
+   * Notes that say which protections of the VM's data end because of the new volume. They are separate from `notes`,
+   * because n3xctl infers from `notes` that the VM runs.
    */
   ended: z.object(noteShape).optional(),
 });
@@ -171,7 +174,7 @@ export const VOLUME_ROUTES = routeTable('volumes', {
     summary: 'List the pools of all hosts, and what they can do',
     access: { action: 'read', resource: 'volume', verb: 'list', anywhere: true },
     query: listQuerySchema,
-    answer: { type: 'json', schema: listSchema(poolOfferSchema) },
+    answer: { type: 'json', schema: listSchema(publicPoolSchema) },
     errors: LIST,
   },
   getVolume: {

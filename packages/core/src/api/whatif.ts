@@ -1,6 +1,6 @@
 /**
- * The protocol between `n3xctl whatif` and `n3x-sim whatif`. The simulator reads the request as one line of JSON,
- * followed by a cluster backup. It writes one line of JSON.
+ * The protocol between `n3xctl whatif` and `n3x-sim whatif`, which simulates an event on a copy of the cluster. The
+ * simulator reads the request as one line of JSON, followed by a cluster backup. It writes one line of JSON.
  */
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
@@ -11,12 +11,12 @@ import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { vmFateSchema } from './forecast-routes.ts';
 import { rolloutCreateRequestSchema } from './rollout-routes.ts';
 
-const shapedSchema = z.strictObject({ host: nameSchema, profile: nameSchema });
-/** A host with a link profile. */
-export type Shaped = z.infer<typeof shapedSchema>;
+const shapedHostSchema = z.strictObject({ host: nameSchema, profile: nameSchema });
+/** A host whose traffic gets the delay, loss and bandwidth of a link profile. */
+export type ShapedHost = z.infer<typeof shapedHostSchema>;
 
 const questionSchema = z.discriminatedUnion('type', [
-  shapedSchema.extend({ type: z.literal('shaped') }),
+  shapedHostSchema.extend({ type: z.literal('shaped') }),
   z.strictObject({ type: z.enum(['dies', 'drains']), host: nameSchema }),
   /** `name` is a VM or a set. */
   z.strictObject({
@@ -28,7 +28,7 @@ const questionSchema = z.discriminatedUnion('type', [
   }),
   z.strictObject({
     type: z.literal('rollout'),
-    /** Absent for the rest of the unfinished rollout. */
+    /** The new rollout to simulate. If absent, the rest of the cluster's unfinished rollout is simulated. */
     request: rolloutCreateRequestSchema.optional(),
     /** Hosts switch without a reboot, unless a plan says otherwise. */
     live: z.boolean(),
@@ -42,7 +42,7 @@ export type Question = z.infer<typeof questionSchema>;
 /** Maximum number of runs of one simulation. */
 export const RUNS_MAX = 1_000;
 /** The first run may take this many times the time limit. */
-export const FIRST_RUN_PATIENCE = 3;
+export const FIRST_RUN_TIME_FACTOR = 3;
 
 /** A request to the simulator. */
 export const whatifRequestSchema = z.strictObject({
@@ -50,9 +50,10 @@ export const whatifRequestSchema = z.strictObject({
   /** The present leader. A backup does not name it. */
   leader: nameSchema,
   runs: z.int().min(1).max(RUNS_MAX),
+  /** The time limit for all runs together. */
   timeMs: z.number().positive(),
   /** Link profiles that apply to hosts throughout each run. */
-  shapes: z.array(shapedSchema).optional(),
+  shapes: z.array(shapedHostSchema).optional(),
 });
 /** A request to the simulator. */
 export type WhatifRequest = z.infer<typeof whatifRequestSchema>;
@@ -68,7 +69,7 @@ const vmAnswerSchema = vmFateSchema.omit({ to: true }).extend({
   runs: z.int(),
   /** The hosts on which it ran again, the most frequent first. */
   hosts: z.array(z.string()),
-  /** How long it was not ready. Null if it never ran again, and without the simulator. */
+  /** How long it was not ready. Null if it never ran again, or if the answer does not come from the simulator. */
   downMs: rangeSchema.nullable(),
   /** Steps of unknown duration. They add to `downMs`. */
   unknown: z.array(z.enum(['build', 'boot', 'copy'])),
@@ -84,10 +85,14 @@ const answerSchema = z.object({
   endings: z.array(z.object({ text: z.string(), runs: z.int() })),
   /** VMs that do not run again come first. At most 1,000. */
   vms: z.array(vmAnswerSchema),
+  /** The shortages that would remain afterwards, one sentence each. */
   tight: z.array(z.string()),
+  /** The assumptions of the answer, one sentence each. */
   assumed: z.array(z.string()),
+  /** `scheduler`: nothing was simulated, and the answer is the cluster's own forecast. */
   method: z.enum(['simulator', 'scheduler']),
   runs: z.int(),
+  /** The invariants that the runs broke, each with the seed of its run. */
   violations: z.array(z.object({ seed: z.int(), rule: z.string(), message: z.string() })),
   /** The state that the answer is about: its index, and the wall clock at which it was read. */
   index: z.int(),

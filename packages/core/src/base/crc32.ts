@@ -10,9 +10,9 @@ const TABLE = (() => {
   return table;
 })();
 
-/** The CRC-32 of `bytes`. Pass the result for the preceding bytes as `before` to continue it. */
-export function crc32(bytes: Uint8Array, before = 0): number {
-  let crc = ~before >>> 0;
+/** The CRC-32 of `bytes`. Pass the result for the preceding bytes as `previousCrc` to continue it. */
+export function crc32(bytes: Uint8Array, previousCrc = 0): number {
+  let crc = ~previousCrc >>> 0;
   for (let i = 0; i < bytes.length; i++) crc = ((crc >>> 8) ^ (TABLE[(crc ^ (bytes[i] ?? 0)) & 0xff] ?? 0)) >>> 0;
   return ~crc >>> 0;
 }

@@ -10,7 +10,7 @@ export function rotated<T>(items: readonly T[], first: number): T[] {
  * Rotates the items by a hash of `seed`. The hash lets evenly spaced seeds, such as times, bring every item to the
  * front.
  */
-export function inTurn<T>(items: readonly T[], seed: number): T[] {
+export function rotatedBySeed<T>(items: readonly T[], seed: number): T[] {
   const mixed = Math.imul(seed ^ (seed >>> 15), 0x9e3779b1);
   return rotated(items, Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b) >>> 8);
 }

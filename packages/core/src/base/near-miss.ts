@@ -13,7 +13,7 @@ export function editDistance(a: string, b: string, limit: number): number {
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column);
   for (let row = 1; row <= a.length; row++) {
     const current = [row];
-    let best = row;
+    let rowMinimum = row;
     for (let column = 1; column <= b.length; column++) {
       const same = a[row - 1] === b[column - 1];
       let cost = Math.min(
@@ -21,13 +21,14 @@ export function editDistance(a: string, b: string, limit: number): number {
         (current[column - 1] ?? 0) + 1,
         (previous[column - 1] ?? 0) + (same ? 0 : 1),
       );
+      // Two neighbouring characters are swapped.
       if (row > 1 && column > 1 && a[row - 1] === b[column - 2] && a[row - 2] === b[column - 1]) {
         cost = Math.min(cost, (beforePrevious[column - 2] ?? 0) + 1);
       }
       current.push(cost);
-      best = Math.min(best, cost);
+      rowMinimum = Math.min(rowMinimum, cost);
     }
-    if (best > limit) return limit + 1;
+    if (rowMinimum > limit) return limit + 1;
     beforePrevious = previous;
     previous = current;
   }
@@ -37,12 +38,12 @@ export function editDistance(a: string, b: string, limit: number): number {
 /**
  * Returns the candidate closest to `name`, if it is close enough to be a typo: at most one edit per three characters,
  * and never more than three. Case is ignored. Returns undefined if several are equally close. If n3x has added
- * characters to `name`, `typed` is the number that the user typed, and sets the limit.
+ * characters to `name`, `typedLength` is the number that the user typed, and sets the limit.
  */
-export function nearest(name: string, candidates: Iterable<string>, typed = name.length): string | undefined {
+export function nearest(name: string, candidates: Iterable<string>, typedLength = name.length): string | undefined {
   if (name.length === 0 || name.length > MAX_LENGTH) return undefined;
   const wanted = name.toLowerCase();
-  let limit = Math.min(3, Math.max(1, Math.floor(typed / 3)));
+  let limit = Math.min(3, Math.max(1, Math.floor(typedLength / 3)));
   const found = new Set<string>();
   for (const candidate of candidates) {
     if (candidate.length > MAX_LENGTH) continue;

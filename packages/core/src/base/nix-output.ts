@@ -7,14 +7,15 @@
 const LOG_LINES = 5;
 const ERROR_LINES = 3;
 
-const NETWORK =
+const NETWORK_ERROR =
   /unable to download|(?:Couldn't|Could not) (?:resolve host|connect to server)|timed out|Connection (?:refused|reset)/i;
 /** Matches Nix's message for a failed `git fetch`. Git prints the cause on a separate line. */
 const GIT_FETCH = /program ['"]git['"] failed|failed to fetch git repository/i;
 /** After a failed fetch, Nix before 2.31 continues with its cache, and then reports only the missing commit. */
 const NO_REVISION = /Cannot find Git revision/;
+/** Matches the line in which Git or ssh says why it failed. */
 const GIT_ERROR = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
-/** `--print-build-logs` prefixes each line with the name of its derivation. */
+/** Matches a line of a builder's log: `--print-build-logs` prefixes each with the name of its derivation. */
 const BUILDER = /^([\w.+?=-]+)> /;
 /** Matches the lines around an error that are dropped: source excerpts, traces and advice. */
 const NOISE = /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
@@ -54,12 +55,16 @@ function logOf(error: string, lines: readonly string[]): string[] {
 /** Why Nix could not reach a server. Undefined if it has failed for another reason. */
 export function fetchProblem(output: string): string | undefined {
   const { first } = errorOf(output);
-  if (NETWORK.test(first)) return first;
+  if (NETWORK_ERROR.test(first)) return first;
   const gitError = linesOf(output).find((line) => GIT_ERROR.test(line));
   if (GIT_FETCH.test(first)) return gitError ?? first;
   return NO_REVISION.test(first) ? gitError : undefined;
 }
 
+/**
+ * Splits Nix's output into trimmed lines, without colour codes, empty lines and {@link NOISE}. It joins "Failed
+ * assertions:" to the `error:` before it.
+ */
 function linesOf(output: string): string[] {
   return output
     .replace(/\p{Cc}\[[\d;?]*[A-Za-z]/gu, '')

@@ -41,8 +41,8 @@ const SECRET_PATTERNS: readonly RegExp[] = [
 function encodings(bytes: Uint8Array): string[] {
   const binary = String.fromCharCode(...bytes.subarray(0, MAX_FORM_LENGTH));
   const hex = Array.from(bytes.subarray(0, MAX_FORM_LENGTH), (byte) => byte.toString(16).padStart(2, '0')).join('');
-  const inner = [0, 1, 2].map((skip) => btoa(binary.slice(skip)).replace(/.=+$/, ''));
-  const base64 = [btoa(binary), ...inner].flatMap((text) => [text, text.replaceAll('+', '-').replaceAll('/', '_')]);
+  const shifted = [0, 1, 2].map((skip) => btoa(binary.slice(skip)).replace(/.=+$/, ''));
+  const base64 = [btoa(binary), ...shifted].flatMap((text) => [text, text.replaceAll('+', '-').replaceAll('/', '_')]);
   return [hex, hex.toUpperCase(), ...base64].filter((text) => text.length >= 8);
 }
 
@@ -59,14 +59,17 @@ export class Redactor {
   readonly #forms = new Map<string, Set<string>>();
   /** A hash table that flags the first characters of every form, so that a search skips most positions quickly. */
   readonly #starts = new Uint8Array(0x40000);
-  readonly #names: ReadonlySet<string>;
+  readonly #publicNames: ReadonlySet<string>;
 
-  /** `names` are never redacted merely because a private string contains them. */
+  /**
+   * `names` are known to be harmless. They are not redacted merely because a text given to {@link addPrivate} contains
+   * them.
+   */
   constructor(names: Iterable<string> = []) {
-    this.#names = new Set(names);
+    this.#publicNames = new Set(names);
   }
 
-  #add(whole: string): void {
+  #addForm(whole: string): void {
     const form = whole.slice(0, MAX_FORM_LENGTH);
     if (form.length < MIN_LENGTH) return;
     this.#starts[startHash(form, 0)] = 1;
@@ -74,14 +77,15 @@ export class Redactor {
     this.#forms.set(beginning, (this.#forms.get(beginning) ?? new Set<string>()).add(form));
   }
 
+  /** Registers a text in all its forms: plain, JSON-escaped, URL-encoded, hex and base64. */
   #addEncoded(text: string): void {
     const forms = [text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text.toWellFormed())];
-    for (const form of [...forms, ...encodings(new TextEncoder().encode(text))]) this.#add(form);
+    for (const form of [...forms, ...encodings(new TextEncoder().encode(text))]) this.#addForm(form);
   }
 
   /** Adds a secret, with its lines and the values in it. */
   addSecret(secret: string | Uint8Array): void {
-    if (typeof secret !== 'string') for (const form of encodings(secret)) this.#add(form);
+    if (typeof secret !== 'string') for (const form of encodings(secret)) this.#addForm(form);
     const text = (typeof secret === 'string' ? secret : new TextDecoder().decode(secret)).trim();
     this.#addEncoded(text);
     this.addPrivate(text);
@@ -93,23 +97,28 @@ export class Redactor {
    */
   addPrivate(text: string): void {
     const lines = text.split('\n').map((line) => line.trim());
+    // Values in double quotes, in single quotes, or after `=` or `:`.
     const values = [...text.matchAll(/"([^"\n]*)"|'([^'\n]*)'|(?:=|: ?)([^\s"'=/][^\s"']*)/g)].map(
       ([, a, b, c]) => a ?? b ?? c ?? '',
     );
+    // Nix system names such as `x86_64-linux` have digits too, but are no secrets.
     const words = (text.match(/[\w+-]{8,}/g) ?? []).filter((word) => /\d/.test(word) && !word.endsWith('-linux'));
     for (const piece of new Set([...lines, ...values, ...words])) {
-      if (piece.length >= (/^[a-z]*$/.test(piece) ? 12 : 8) && !this.#names.has(piece)) this.#addEncoded(piece);
+      // A piece of only lower-case letters is likely an ordinary word, so it must be longer to count.
+      if (piece.length >= (/^[a-z]*$/.test(piece) ? 12 : 8) && !this.#publicNames.has(piece)) this.#addEncoded(piece);
     }
     this.addCredentials(text);
   }
 
   /** Adds the credentials of the URLs in a text. */
   addCredentials(text: string): void {
+    // Matches the password in `://USER:PASSWORD@`, or a long token in `://TOKEN@`.
     const passwords = text.matchAll(/:\/\/(?:[^\s/:@]{0,256}:([^\s/]{1,1024})|([^\s/:@]{12,1024}))@/g);
     const parameters = text.matchAll(/[?&][\w-]{0,32}(?:token|key|secret|pass|sig|auth)[\w-]{0,32}=([^\s&#"']+)/gi);
     for (const [, a, b] of [...passwords, ...parameters]) {
       const value = a ?? b ?? '';
       this.#addEncoded(value);
+      // Also register the value with its percent escapes decoded.
       this.#addEncoded(
         value.replaceAll(/%([2-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16))),
       );
@@ -121,10 +130,11 @@ export class Redactor {
     for (let length = PREFIX_LENGTH; length >= MIN_LENGTH; length--) {
       let longest = 0;
       for (const form of this.#forms.get(text.slice(at, at + length)) ?? []) {
-        let same = 0;
-        while (same < form.length && form[same] === text[at + same]) same++;
-        longest = Math.max(longest, same);
+        let matched = 0;
+        while (matched < form.length && form[matched] === text[at + matched]) matched++;
+        longest = Math.max(longest, matched);
       }
+      // Only the beginning of such a long secret is stored, so assume that it extends to the end of the line.
       if (longest === MAX_FORM_LENGTH)
         return text.indexOf('\n', at + MAX_FORM_LENGTH) < 0 ? text.length : text.indexOf('\n', at + MAX_FORM_LENGTH);
       if (longest > 0) return at + longest;
@@ -141,6 +151,7 @@ export class Redactor {
       const last = found.at(-1);
       if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end);
       else found.push({ start, end });
+      // Skip most of a long match, instead of searching at each of its positions.
       if (end - start >= MAX_FORM_LENGTH) start = end - PREFIX_LENGTH;
     }
     return found;
@@ -149,14 +160,14 @@ export class Redactor {
   /** The text without secrets. */
   clean(text: string): string {
     // Search the original for both registered secrets and patterns, because removing one match could hide another.
-    const places = this.places(text);
-    for (const form of SECRET_PATTERNS) {
-      for (const { 0: all, 1: kept = '', index } of text.matchAll(form))
-        places.push({ start: index + kept.length, end: index + all.length });
+    const ranges = this.places(text);
+    for (const pattern of SECRET_PATTERNS) {
+      for (const { 0: all, 1: kept = '', index } of text.matchAll(pattern))
+        ranges.push({ start: index + kept.length, end: index + all.length });
     }
     let result = '';
     let at = 0;
-    for (const { start, end } of places.sort((a, b) => a.start - b.start)) {
+    for (const { start, end } of ranges.sort((a, b) => a.start - b.start)) {
       if (start >= at) result += text.slice(at, start) + REMOVED;
       at = Math.max(at, end);
     }

@@ -4,7 +4,7 @@
 export type Steps<T> = Generator<void, T, void>;
 
 /** Runs all steps without a pause, and returns the result. */
-export function complete<T>(steps: Steps<T>): T {
+export function runToEnd<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;

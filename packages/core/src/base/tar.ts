@@ -3,8 +3,8 @@
 /** Size of a tar header in bytes. Contents are padded to a multiple of it. */
 export const TAR_BLOCK = 512;
 
-/** Offsets of the fields of a header. */
-const AT = { mode: 100, owner: 108, size: 124, time: 136, sum: 148, type: 156, target: 157, magic: 257 } as const;
+/** Offsets of the fields of a header. The name comes first. Most fields end where the next one here begins. */
+const OFFSET = { mode: 100, owner: 108, size: 124, time: 136, sum: 148, type: 156, target: 157, magic: 257 } as const;
 
 /** The types of entries. */
 export const TAR_TYPE = {
@@ -21,7 +21,7 @@ export const TAR_TYPE = {
 
 /** Computes a header's checksum: the sum of its bytes, with spaces in place of the checksum field. */
 function checksumOf(header: Uint8Array): number {
-  return header.reduce((sum, byte, at) => sum + (at >= AT.sum && at < AT.type ? 32 : byte), 0);
+  return header.reduce((sum, byte, at) => sum + (at >= OFFSET.sum && at < OFFSET.type ? 32 : byte), 0);
 }
 
 /**
@@ -36,13 +36,14 @@ export function tarHeader(name: string, bytes: number, atMs: number, { mode = 0o
       at,
     );
   const octal = (number: number, digits: number): string => number.toString(8).padStart(digits, '0');
-  put(0, name.slice(0, AT.mode));
-  put(AT.mode, [octal(mode, 7), '0000000', '0000000'].join('\0'));
-  put(AT.size, octal(bytes, 11));
-  put(AT.time, octal(Math.floor(atMs / 1000), 11));
-  put(AT.type, type);
-  put(AT.magic, ['ustar', '00'].join('\0'));
-  put(AT.sum, `${octal(checksumOf(header), 6)}\0 `);
+  put(0, name.slice(0, OFFSET.mode));
+  // The mode, followed by the uid and the gid.
+  put(OFFSET.mode, [octal(mode, 7), '0000000', '0000000'].join('\0'));
+  put(OFFSET.size, octal(bytes, 11));
+  put(OFFSET.time, octal(Math.floor(atMs / 1000), 11));
+  put(OFFSET.type, type);
+  put(OFFSET.magic, ['ustar', '00'].join('\0'));
+  put(OFFSET.sum, `${octal(checksumOf(header), 6)}\0 `);
   return header;
 }
 
@@ -63,7 +64,7 @@ export interface TarEntry {
 
 /** What extended headers say about the entry that follows them. */
 export interface TarExtension extends Partial<Pick<TarEntry, 'path' | 'target' | 'bytes'>> {
-  /** Its content is a map and the parts of a sparse file. */
+  /** Set for a sparse file. Its content is then a map of the ranges that have data, followed by those ranges. */
   readonly isSparse?: true;
 }
 
@@ -81,12 +82,13 @@ export function readTarHeader(header: Uint8Array, extension: TarExtension = {}):
   const octal = (from: number, to: number): number => Number.parseInt(text(from, to), 8);
   // From 8 GiB on, GNU tar writes a binary number.
   const size =
-    header[AT.size] === 0x80
-      ? header.subarray(AT.size + 1, AT.time).reduce((sum, byte) => sum * 256 + byte, 0)
-      : octal(AT.size, AT.time);
-  const { path = text(0, AT.mode), target = text(AT.target, AT.magic), bytes = size } = extension;
-  if (header.length < TAR_BLOCK || octal(AT.sum, AT.type) !== checksumOf(header) || !(bytes >= 0)) return undefined;
-  const type = text(AT.type, AT.target) || TAR_TYPE.file;
+    header[OFFSET.size] === 0x80
+      ? header.subarray(OFFSET.size + 1, OFFSET.time).reduce((sum, byte) => sum * 256 + byte, 0)
+      : octal(OFFSET.size, OFFSET.time);
+  const { path = text(0, OFFSET.mode), target = text(OFFSET.target, OFFSET.magic), bytes = size } = extension;
+  if (header.length < TAR_BLOCK || octal(OFFSET.sum, OFFSET.type) !== checksumOf(header) || !(bytes >= 0))
+    return undefined;
+  const type = text(OFFSET.type, OFFSET.target) || TAR_TYPE.file;
   return {
     path,
     name: path.replace(/^\.?\//, ''),
@@ -94,8 +96,8 @@ export function readTarHeader(header: Uint8Array, extension: TarExtension = {}):
     isFile: type === TAR_TYPE.file,
     target,
     bytes,
-    mode: octal(AT.mode, AT.owner),
-    modifiedAtMs: (octal(AT.time, AT.sum) || 0) * 1000,
+    mode: octal(OFFSET.mode, OFFSET.owner),
+    modifiedAtMs: (octal(OFFSET.time, OFFSET.sum) || 0) * 1000,
   };
 }
 

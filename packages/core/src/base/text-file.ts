@@ -18,16 +18,18 @@ export function decodeLoosely(bytes: Uint8Array): string {
 export function decodeText(bytes: Uint8Array, parse: (text: string) => unknown = String): string {
   const text = decodeLoosely(bytes);
   const at = text.indexOf(REPLACEMENT);
-  if (at < 0 || holds(() => new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes) !== '')) return text;
-  if (holds(() => !JSON.stringify(parse(text)).includes(REPLACEMENT))) return text;
+  // A U+FFFD is harmless if the bytes are valid, because the file then really contains that character.
+  if (at < 0 || isTrueWithoutThrowing(() => new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes) !== ''))
+    return text;
+  if (isTrueWithoutThrowing(() => !JSON.stringify(parse(text)).includes(REPLACEMENT))) return text;
   const line = text.slice(0, at).split('\n').length;
   throw new N3xError(ERROR_CODES.invalid, `line ${line} is not UTF-8: save the file with that encoding`, {
     details: { line },
   });
 }
 
-/** False if the check throws. */
-function holds(check: () => boolean): boolean {
+/** Returns the result of the check, or false if it throws. */
+function isTrueWithoutThrowing(check: () => boolean): boolean {
   try {
     return check();
   } catch {
@@ -47,6 +49,7 @@ export function pasteHint(line: string): string | undefined {
   return /[\u00a0\u2007\u202f]/.test(line) ? 'the line has a no-break space, write an ordinary one' : undefined;
 }
 
+/** Detects the encoding from the first two bytes of a file. */
 function encodingOf([first, second]: Uint8Array): string {
   if (first === undefined || second === undefined) return 'utf-8';
   // Without a byte order mark, the zero byte of an ASCII character shows the byte order.

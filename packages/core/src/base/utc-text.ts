@@ -13,12 +13,13 @@ export function utcText(atMs: number): string {
   let year = 1970;
   while (day >= daysOfYear(year)) day -= daysOfYear(year++);
   let month = 1;
+  // January to November. February has what the other months, with 337 days together, leave of the year.
   for (const days of [31, daysOfYear(year) - 337, 31, 30, 31, 30, 31, 31, 30, 31, 30]) {
     if (day < days) break;
     day -= days;
     month += 1;
   }
-  const two = (value: number): string => String(Math.floor(value)).padStart(2, '0');
-  const time = [(seconds % DAY_SECONDS) / 3600, (seconds % 3600) / 60, seconds % 60].map(two).join(':');
-  return `${year}-${two(month)}-${two(day + 1)} ${time}`;
+  const twoDigits = (value: number): string => String(Math.floor(value)).padStart(2, '0');
+  const time = [(seconds % DAY_SECONDS) / 3600, (seconds % 3600) / 60, seconds % 60].map(twoDigits).join(':');
+  return `${year}-${twoDigits(month)}-${twoDigits(day + 1)} ${time}`;
 }

@@ -16,7 +16,7 @@ import { specOf } from '../notes/vm-change.ts';
  * Returns the members that a set will have under its current template, both updated and new. Members that would be
  * refused are omitted.
  */
-function comingMembers(after: ClusterState, set: VmSet, { placements }: Planned): Vm[] {
+function futureMembers(after: ClusterState, set: VmSet, { placements }: Planned): Vm[] {
   const { cluster, index } = after;
   const spec = memberSpec(set.name, specOf(set));
   const present = vmsOf(after, set);
@@ -39,10 +39,10 @@ function comingMembers(after: ClusterState, set: VmSet, { placements }: Planned)
 export function buildsOf(after: ClusterState, planned: Planned): NonNullable<CommitPlan['builds']> {
   const guest = findDeclarable(after, planned);
   if (!isGuest(guest) || guest.power === 'stopped' || bootOf(specOf(guest).source) !== undefined) return [];
-  const vms = guest.kind === 'vm' ? [guest] : comingMembers(after, guest, planned);
+  const vms = guest.kind === 'vm' ? [guest] : futureMembers(after, guest, planned);
   return vms.flatMap(({ name, uid, spec, allocation, hardware, assignment }) => {
-    const likely = planned.placements.find((one) => one.name === name)?.host ?? '';
-    const hostId = assignment?.hostId ?? after.hostByName(likely)?.id;
+    const likelyHost = planned.placements.find((one) => one.name === name)?.host ?? '';
+    const hostId = assignment?.hostId ?? after.hostByName(likelyHost)?.id;
     const build = { name, guest: { kind: guest.kind, name: guest.name }, uid, spec, allocation };
     return hostId === undefined ? [] : { ...build, hostId, ...(hardware !== undefined && { hardware }) };
   });

@@ -5,7 +5,7 @@
 import type { Declaration, Planned } from '../api/collection-routes.ts';
 import { firstFew } from '../base/first-few.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
-import { hasDrift, isGuest, leftBuild } from '../machine/follow/guests.ts';
+import { hasDrift, isGuest, rolledBackBuild } from '../machine/follow/guests.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
@@ -36,13 +36,14 @@ const ROLLBACK_UNDONE: NoteCode = 'RollbackUndone';
 /** Returns the notes to store for one object of a plan. `state` is the state before the plan. */
 export function notesOf(state: ClusterState, planned: Planned, isRebuilt: boolean): FollowNote[] {
   const { kind, name, notes, noteCodes = [] } = planned;
-  const own = notes.map((message, at) => ({ kind, name, code: noteCodes[at] ?? '', message }));
+  const planNotes = notes.map((message, at) => ({ kind, name, code: noteCodes[at] ?? '', message }));
   const guest = findDeclarable(state, planned);
-  const isUndone = isRebuilt && isGuest(guest) && hasDrift(guest) && leftBuild(guest)?.hasFailed === false;
+  // The commit undoes a rollback that a user made by hand, rather than one that n3x made after a failure.
+  const undoesRollback = isRebuilt && isGuest(guest) && hasDrift(guest) && rolledBackBuild(guest)?.hasFailed === false;
   const message = 'a user has rolled it back, and this commit gives it another build';
   return [
-    ...own.filter(({ code }) => !DROPPED_CODES.has(code)),
-    ...(isUndone ? [{ kind, name, code: ROLLBACK_UNDONE, message }] : []),
+    ...planNotes.filter(({ code }) => !DROPPED_CODES.has(code)),
+    ...(undoesRollback ? [{ kind, name, code: ROLLBACK_UNDONE, message }] : []),
   ];
 }
 
@@ -61,18 +62,18 @@ export function renameNotes(
   const created = deleted.length === 0 ? [] : items.filter(({ action }) => action === 'create');
   return objects.flatMap((declared) => {
     if (declared.kind !== 'vm' || !isAmong(created, declared)) return [];
-    const fresh = volumeSpecs(declared.spec).flatMap(({ name, from }) => (from === undefined ? name : []));
-    const former = deleted.find((vm) => vmVolumes(vm).some(({ name }) => fresh.includes(name)));
+    const emptyVolumes = volumeSpecs(declared.spec).flatMap(({ name, from }) => (from === undefined ? name : []));
+    const former = deleted.find((vm) => vmVolumes(vm).some(({ name }) => emptyVolumes.includes(name)));
     if (former === undefined) return [];
     const { kind, name } = declared;
     const remedy = `run \`n3xctl vm rename ${former.name} ${name} --force\` and \`n3xctl follow resume ${follow.name}\``;
-    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} stays in detached volumes: to rename that VM, do not approve, but ${remedy}`;
+    const message = `volume ${firstFew(emptyVolumes, 3)} starts empty, and the data of ${former.name} stays in detached volumes: to rename that VM, do not approve, but ${remedy}`;
     return { kind, name, code: STARTS_EMPTY, message };
   });
 }
 
 /** Limits the notes to the number and length that a follow stores, the most serious first. */
-export function keptNotes(notes: readonly FollowNote[]): FollowNote[] {
+export function limitedNotes(notes: readonly FollowNote[]): FollowNote[] {
   const rank = ({ code }: FollowNote) => (code === STARTS_EMPTY ? 0 : levelOf(code) === 'warning' ? 1 : 2);
   return notes
     .toSorted((a, b) => rank(a) - rank(b))

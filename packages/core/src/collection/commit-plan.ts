@@ -1,6 +1,6 @@
 /**
- * Plans a commit of a follow. It splits the applies of the commit's collections into steps. A guest that restarts has a
- * step of its own, and deletions come last, because they cannot be undone.
+ * Plans a commit of a follow. It splits the applies of the commit's collections into steps. A guest (here: a VM or a
+ * set) that restarts has a step of its own, and deletions come last, because they cannot be undone.
  */
 import type { Declaration, Planned } from '../api/collection-routes.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
@@ -8,8 +8,8 @@ import type { Steps } from '../base/steps.ts';
 import type { Item } from '../machine/collection/commands.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { declarables, findDeclarable, membersOf, referenceText } from '../machine/collection/members.ts';
-import { heldFrom, selects } from '../machine/follow/behind.ts';
-import { hasDrift, isGuest as isGuestObject, leftBuild } from '../machine/follow/guests.ts';
+import { blockedSpec, selects } from '../machine/follow/behind.ts';
+import { hasDrift, isGuest as isGuestObject, rolledBackBuild } from '../machine/follow/guests.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -33,8 +33,8 @@ import { configurationsOf } from '../model/netboot/install.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 import { specOf } from '../notes/vm-change.ts';
 import { buildsOf } from './commit-builds.ts';
-import { keptNotes, notesOf, renameNotes } from './commit-notes.ts';
-import { described, specToStore } from './described.ts';
+import { limitedNotes, notesOf, renameNotes } from './commit-notes.ts';
+import { presentDeclaration, specToStore } from './described.ts';
 import { type PlanContext, planCollection } from './plan.ts';
 
 /** What a commit declares. `hosts` are the names of its NixOS configurations. */
@@ -45,14 +45,16 @@ export interface CommitContent {
 
 /** What planning a commit's collections yields in addition to the steps. */
 interface Findings {
+  /** The builds that hosts can run in advance. */
   readonly builds: NonNullable<CommitPlan['builds']>;
   readonly notes: FollowNote[];
+  /** The guests that stay rolled back, because the commit still has the build that they were rolled back from. */
   readonly held: NonNullable<CommitPlan['held']>;
 }
 
 /**
- * Limit on a change's length in characters, multiplied by the number of hosts. The servers can relay this much in time;
- * see `loop/relay/entry-size.ts`.
+ * Limit on the length of a commit's changed declarations in characters, multiplied by the number of hosts. The servers
+ * can relay this much in time; see `loop/relay/entry-size.ts`.
  */
 const FLEET_LENGTH_MAX = 80 * 1024 * 1024;
 
@@ -64,7 +66,10 @@ function isGuest({ kind }: Pick<Item, 'kind'>): boolean {
   return kind === 'vm' || kind === 'vmset';
 }
 
-/** Returns the names of the NixOS hosts that the follow selects and that the commit has a configuration for. */
+/**
+ * Returns the names of the NixOS hosts that the follow selects and that the commit has a configuration for. Hosts that
+ * are leaving the cluster, or that it was recovered without, are skipped.
+ */
 function hostsFor(state: ClusterState, follow: Follow, configured: readonly string[]): string[] {
   const names = new Set(configured);
   return [...state.hosts()]
@@ -77,23 +82,23 @@ function hostsFor(state: ClusterState, follow: Follow, configured: readonly stri
 }
 
 /** Throws if another follow manages one of these hosts or collections. Two follows would undo each other's work. */
-function refuseShared(
+function assertNotShared(
   state: ClusterState,
-  own: Follow,
+  thisFollow: Follow,
   hosts: readonly string[],
   collections: readonly string[],
 ): void {
   for (const other of state.table('follow').all()) {
-    if (other.name === own.name) continue;
-    const theirs = [...other.collections, ...(other.change?.collections ?? []).map(({ name }) => name)];
-    const collection = collections.find((name) => theirs.includes(name));
+    if (other.name === thisFollow.name) continue;
+    const otherCollections = [...other.collections, ...(other.change?.collections ?? []).map(({ name }) => name)];
+    const collection = collections.find((name) => otherCollections.includes(name));
     if (collection !== undefined)
       throw refused(`follow ${other.name} has the collection ${collection}: rename it, or delete that follow`);
-    const rolled = new Set([
+    const otherHosts = new Set([
       ...other.hosts.map(({ hostId }) => state.host(hostId)?.name),
       ...(other.change?.hosts ?? []),
     ]);
-    const host = hosts.find((name) => rolled.has(name) && selects(other, state.hostByName(name)));
+    const host = hosts.find((name) => otherHosts.has(name) && selects(other, state.hostByName(name)));
     if (host !== undefined)
       throw refused(`follow ${other.name} updates host ${host}: give one of the follows --select or --no-hosts`);
   }
@@ -101,7 +106,8 @@ function refuseShared(
 
 /**
  * Defaults `power` to `running` for a guest that a failed commit created and then stopped. A file without `power` would
- * otherwise leave it stopped.
+ * otherwise leave it stopped. `strays` are the objects that still have their declaration from a failed or replaced
+ * commit.
  */
 function withDefaultPower({ strays }: Follow, declared: Declaration): Declaration {
   const wasStopped = strays.some((one) => one.isStopped && referenceText(one) === referenceText(declared));
@@ -115,11 +121,14 @@ function withDefaultPower({ strays }: Follow, declared: Declaration): Declaratio
  */
 export function guestsBefore(state: ClusterState, follow: Follow): Declaration[] {
   return declarables(state).flatMap((one) => {
+    // Only VMs and sets have a uid.
     if (!('uid' in one)) return [];
-    const present = described(one);
-    const left = inForce(state, UNATTENDED_SINCE) ? heldFrom(follow, one) : undefined;
-    if (left !== undefined && present.kind === 'vm') return { ...present, spec: left };
-    return left !== undefined && present.kind === 'vmset' ? { ...present, template: left } : present;
+    const present = presentDeclaration(one);
+    const rolledBackFrom = inForce(state, UNATTENDED_SINCE) ? blockedSpec(follow, one) : undefined;
+    if (rolledBackFrom !== undefined && present.kind === 'vm') return { ...present, spec: rolledBackFrom };
+    return rolledBackFrom !== undefined && present.kind === 'vmset'
+      ? { ...present, template: rolledBackFrom }
+      : present;
   });
 }
 
@@ -129,14 +138,15 @@ export function guestsBefore(state: ClusterState, follow: Follow): Declaration[]
  */
 function keepingRollback(state: ClusterState, follow: Follow, declared: Declaration): Declaration | undefined {
   const guest = inForce(state, UNATTENDED_SINCE) ? findDeclarable(state, declared) : undefined;
-  const left = guest !== undefined && 'uid' in guest ? heldFrom(follow, guest) : undefined;
-  if (left === undefined || !isGuestObject(guest)) return undefined;
+  const rolledBackFrom = guest !== undefined && 'uid' in guest ? blockedSpec(follow, guest) : undefined;
+  if (rolledBackFrom === undefined || !isGuestObject(guest)) return undefined;
   // After a failure, any changed setting counts, because it may be the fix, such as a longer ready timeout.
-  const isNew = (spec: VmSpec) => (leftBuild(guest)?.hasFailed ? !same(left, spec) : needsBuild(left, spec));
+  const isDifferentBuild = (spec: VmSpec) =>
+    rolledBackBuild(guest)?.hasFailed ? !same(rolledBackFrom, spec) : needsBuild(rolledBackFrom, spec);
   if (guest.kind === 'vmset' && declared.kind === 'vmset')
-    return isNew(declared.template) ? undefined : { ...declared, template: specOf(guest) };
+    return isDifferentBuild(declared.template) ? undefined : { ...declared, template: specOf(guest) };
   if (guest.kind !== 'vm' || declared.kind !== 'vm') return undefined;
-  if (isNew(specToStore(state, { ...guest, spec: left }, declared.spec))) return undefined;
+  if (isDifferentBuild(specToStore(state, { ...guest, spec: rolledBackFrom }, declared.spec))) return undefined;
   return { ...declared, spec: withKeptFields(guest.spec, declared.spec) };
 }
 
@@ -150,10 +160,11 @@ function itemOf(
   const { kind, name, action } = planned;
   const fields = planned.fields.slice(0, 4).map(({ path }) => path.slice(0, 128));
   const text = JSON.stringify(declared);
-  const isEmpty = inForce(state, UNATTENDED_SINCE) && planned.noteCodes?.includes('VolumeStartsEmpty') === true;
+  const getsEmptyVolume = inForce(state, UNATTENDED_SINCE) && planned.noteCodes?.includes('VolumeStartsEmpty') === true;
   if (action === 'create' || action === 'change' || action === 'take')
-    return { kind, name, action, fields, text, ...(isEmpty && { startsEmpty: true }) };
-  // Somebody has made the same change by hand. Only an apply ends that drift.
+    return { kind, name, action, fields, text, ...(getsEmptyVolume && { startsEmpty: true }) };
+  // The object already matches the commit. If it has drifted from its last apply, somebody has made the same change by
+  // hand. Only an apply ends that drift, so plan a `take`, which changes no setting.
   const object = findDeclarable(state, planned);
   const hasDrifted = object?.collection?.name === collection && hasDrift(object);
   return hasDrifted ? { kind, name, action: 'take', fields, text } : undefined;
@@ -170,20 +181,28 @@ function* planDeclareSteps(
   context: PlanContext,
   found: Findings,
 ): Steps<FollowStep[]> {
-  const kept = objects.map((one) => keepingRollback(state, follow, one));
-  found.held.push(...kept.flatMap((one) => (one === undefined ? [] : { kind: one.kind, name: one.name })));
+  const rollbackDeclarations = objects.map((one) => keepingRollback(state, follow, one));
+  found.held.push(
+    ...rollbackDeclarations.flatMap((one) => (one === undefined ? [] : { kind: one.kind, name: one.name })),
+  );
   const request = {
-    objects: objects.map((one, at) => withDefaultPower(follow, kept[at] ?? one)),
+    objects: objects.map((one, at) => withDefaultPower(follow, rollbackDeclarations[at] ?? one)),
     prune: false,
     take: follow.settings.take === true,
   };
   const { view, command, after } = yield* planCollection(state, collection, request, context);
   const refusal = view.objects.find(({ action }) => action === 'refuse');
-  const known = refusal && findDeclarable(state, refusal);
-  // The project `default` exists before anybody has made it.
-  if (known !== undefined && known.modifiedIndex > 0 && known.collection?.name !== collection && !request.take) {
+  const refusedObject = refusal && findDeclarable(state, refusal);
+  // Suggest `--take` if the refused object exists outside this collection. Index 0 means the project `default`, which
+  // exists before anybody has made it.
+  if (
+    refusedObject !== undefined &&
+    refusedObject.modifiedIndex > 0 &&
+    refusedObject.collection?.name !== collection &&
+    !request.take
+  ) {
     const remedy = `take it over with \`n3xctl follow set ${follow.name} --take\``;
-    throw refused(`${referenceText(known)} is not in collection ${collection}: ${remedy}`);
+    throw refused(`${referenceText(refusedObject)} is not in collection ${collection}: ${remedy}`);
   }
   if (refusal !== undefined) throw refused(`${referenceText(refusal)}: ${refusal.notes[0]}`, refusal.errorCode);
   const declared = new Map(request.objects.map((one) => [referenceText(one), one]));
@@ -198,10 +217,14 @@ function* planDeclareSteps(
     if (isRebuilt || item.action === 'create') found.builds.push(...buildsOf(after, planned));
     found.notes.push(...notesOf(state, planned, isRebuilt));
     const last = steps.at(-1);
-    const isAlone = interrupts || deletes || failureRank(follow, item) > 0;
-    const joins =
-      last !== undefined && !isAlone && !(last.interrupts || last.deletes || failureRank(follow, last.items[0]) > 0);
-    if (joins) last.items.push(item);
+    // An item gets a step of its own if it interrupts a guest, deletes something, or has failed before. Consecutive
+    // other items share a step.
+    const needsOwnStep = interrupts || deletes || failureRank(follow, item) > 0;
+    const joinsLastStep =
+      last !== undefined &&
+      !needsOwnStep &&
+      !(last.interrupts || last.deletes || failureRank(follow, last.items[0]) > 0);
+    if (joinsLastStep) last.items.push(item);
     else steps.push({ collection, items: [item], interrupts, deletes });
     yield;
   }
@@ -215,13 +238,13 @@ function* planDeclareSteps(
 function* planDeleteSteps(
   state: ClusterState,
   { name: collection, objects }: CommitContent['collections'][number],
-  named: ReadonlySet<string>,
+  declaredAnywhere: ReadonlySet<string>,
   context: PlanContext,
   found: Findings,
 ): Steps<FollowStep[]> {
-  const left = membersOf(state, collection).filter((one) => !named.has(referenceText(one)));
-  if (left.length === 0) return [];
-  const remove = left.map(({ kind, name }) => ({ kind, name }));
+  const undeclared = membersOf(state, collection).filter((one) => !declaredAnywhere.has(referenceText(one)));
+  if (undeclared.length === 0) return [];
+  const remove = undeclared.map(({ kind, name }) => ({ kind, name }));
   const { view } = yield* planCollection(
     state,
     collection,
@@ -231,9 +254,10 @@ function* planDeleteSteps(
   const deleted = new Set(view.objects.filter(({ action }) => action === 'delete').map(referenceText));
   const removed = view.objects.filter((one) => isAmong(remove, one));
   // Skip the notes of other objects that cannot be deleted yet, because deleting the guests may free them.
-  const isSure = (one: Planned) => one.action === 'delete' || isGuest(one) || !remove.some(isGuest);
-  found.notes.push(...removed.filter(isSure).flatMap((one) => notesOf(state, one, false)));
+  const hasFinalPlan = (one: Planned) => one.action === 'delete' || isGuest(one) || !remove.some(isGuest);
+  found.notes.push(...removed.filter(hasFinalPlan).flatMap((one) => notesOf(state, one, false)));
   const guests = remove.filter((one) => isGuest(one) && deleted.has(referenceText(one)));
+  // If guests are deleted, include all other objects, even those that are still in use now.
   const others = remove.filter((one) => !isGuest(one) && (guests.length > 0 || deleted.has(referenceText(one))));
   return [guests, others]
     .filter((group) => group.length > 0)
@@ -248,7 +272,7 @@ function* planDeleteSteps(
 /**
  * Throws if the plan exceeds a follow's size limits. Otherwise returns the number of characters left under the limit.
  */
-function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): number {
+function checkSizeLimits(state: ClusterState, { collections, steps }: CommitPlan): number {
   const items = steps.flatMap((step) => step.items);
   const declared = collections.reduce((sum, { objects }) => sum + objects.length, 0);
   if (collections.length > FOLLOWED_COLLECTIONS_MAX || Math.max(declared, items.length) > FOLLOWED_OBJECTS_MAX) {
@@ -301,12 +325,12 @@ export function* planCommit(
   const context: PlanContext = { uid, sees: () => true, refusal: () => undefined };
   const hosts = hostsFor(state, follow, content.hosts);
   const names = content.collections.map(({ name }) => name);
-  refuseShared(state, follow, hosts, names);
+  assertNotShared(state, follow, hosts, names);
   const collections = content.collections.map(({ name, objects }) => ({
     name,
     objects: objects.map(({ kind, name }) => ({ kind, name })),
   }));
-  refuseLarge(state, { hosts, collections, steps: [] });
+  checkSizeLimits(state, { hosts, collections, steps: [] });
   const found: Findings = { builds: [], notes: [], held: [] };
   const declared: FollowStep[] = [];
   for (const one of content.collections)
@@ -317,11 +341,11 @@ export function* planCommit(
   for (const one of [...content.collections, ...dropped])
     steps.push(...(yield* planDeleteSteps(state, one, named, context, found)));
   const plan = { hosts, collections, steps };
-  const spareLength = refuseLarge(state, plan);
+  const spareLength = checkSizeLimits(state, plan);
   if (!inForce(state, UNATTENDED_SINCE)) return plan;
   const builds = buildsWithin(found.builds, spareLength);
   const objects = content.collections.flatMap((one) => one.objects);
-  const notes = keptNotes([...renameNotes(state, follow, steps, objects), ...found.notes]);
+  const notes = limitedNotes([...renameNotes(state, follow, steps, objects), ...found.notes]);
   const { held } = found;
   return {
     ...plan,

@@ -2,7 +2,7 @@
 import type { Planned } from '../api/collection-routes.ts';
 import type { Steps } from '../base/steps.ts';
 import { type Declarable, findDeclarable } from '../machine/collection/members.ts';
-import { setQuotaExcess } from '../machine/project/quota.ts';
+import { vmSetQuotaExcess } from '../machine/project/quota.ts';
 import { waitsForHost } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { draftVm } from '../machine/vm/vm.ts';
@@ -21,6 +21,7 @@ export function deletionNotes(object: Declarable): Note[] {
   if (object.kind === 'backuptarget' || object.kind === 'backupschedule')
     return [{ code: 'DataKept', message: 'its backups are kept' }];
   if (object.kind === 'project') return [{ code: 'RolesLost', message: 'users and keys lose their roles in it' }];
+  // Only VMs and sets have a uid.
   const hasVolumes = 'uid' in object && volumeSpecs(specOf(object)).length > 0;
   return hasVolumes ? [{ code: 'DataKept', message: 'its volumes are kept' }] : [];
 }
@@ -39,6 +40,7 @@ export function addNotes(planned: Planned, notes: readonly Note[]): void {
  */
 function effectsOn(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const revision = after.kind === 'vm' && after.power === 'running' ? after.revision : undefined;
+  // A build that is `live` and has the state's index means that this plan hot-plugs disks.
   if (revision?.live === undefined || revision.index !== state.index) return effectNotes(before, after);
   return [{ code: 'NoRestart', message: 'the running guest gets its new disks without a restart' }];
 }
@@ -55,26 +57,26 @@ export function addConsequences(state: ClusterState, planned: Planned, before: D
 
 /**
  * Returns the members of a set that will need a host, and records in `planned.placements` why others cannot be created.
- * `earlier` is the number of VMs that the plan places before them.
+ * The last parameter is the number of VMs that the plan places before them.
  */
-function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlier: number): Vm[] {
+function membersToPlace(state: ClusterState, set: VmSet, planned: Planned, placedBefore: number): Vm[] {
   const { cluster } = state;
   const template = specOf(set);
   if (cluster === undefined || set.power === 'stopped') return [];
   const spec = memberSpec(set.name, template);
   const names = Array.from({ length: set.replicas }, (_, ordinal) => memberName(set.name, ordinal));
   const missing = names.filter((name) => !isMember(set, state.vm(name)));
-  const over = setQuotaExcess(state, set.name, template, missing.length);
+  const quotaExcess = vmSetQuotaExcess(state, set.name, template, missing.length);
   const drafts = missing.flatMap((name, at): Vm[] => {
-    const counters = { ...cluster, nextVmOrdinal: cluster.nextVmOrdinal + earlier + at };
+    const clusterWithOrdinal = { ...cluster, nextVmOrdinal: cluster.nextVmOrdinal + placedBefore + at };
     const draft = draftVm(
       state,
-      counters,
+      clusterWithOrdinal,
       { name, uid: name, spec, power: 'running', set: set.name },
       { index: state.index, atMs: 0 },
     );
     const refusal = draft.type === 'refused' && !draft.verdict.ok ? draft.verdict.error.message : undefined;
-    const summary = over !== undefined && at >= over.allowed ? over.message : refusal;
+    const summary = quotaExcess !== undefined && at >= quotaExcess.allowed ? quotaExcess.message : refusal;
     if (summary !== undefined) planned.placements.push({ name, host: null, summary });
     return summary === undefined && draft.type === 'new' ? [draft.vm] : [];
   });
@@ -84,7 +86,10 @@ function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlie
   ];
 }
 
-/** Adds the likely hosts of about the first {@link DECLARED_MAX} VMs. `state` is the state after the plan. */
+/**
+ * Adds the likely host of each new or changed VM that needs one. It stops after about {@link DECLARED_MAX} VMs. `state`
+ * is the state after the plan.
+ */
 export function* addPlacements(state: ClusterState, plan: readonly Planned[]): Steps<void> {
   let unplaced = 0;
   const waiting: { vm: Vm; planned: Planned }[] = [];
@@ -93,7 +98,7 @@ export function* addPlacements(state: ClusterState, plan: readonly Planned[]): S
     const object = findDeclarable(state, planned);
     if (object?.kind === 'vm' && waitsForHost(object)) waiting.push({ vm: object, planned });
     if (object?.kind !== 'vmset') continue;
-    for (const vm of comingMembers(state, object, planned, waiting.length)) waiting.push({ vm, planned });
+    for (const vm of membersToPlace(state, object, planned, waiting.length)) waiting.push({ vm, planned });
     unplaced += planned.placements.length;
     yield;
   }

@@ -31,14 +31,15 @@ import { DEFAULT_POOL } from '../model/volume/volume.ts';
 
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 
-const UNSET = { replicateSeconds: null, replicas: null, snapshotSeconds: null, retention: null };
+/** Resets all protection settings of a volume to their defaults. */
+const RESET_PROTECTION = { replicateSeconds: null, replicas: null, snapshotSeconds: null, retention: null };
 
 /** Returns a spec's volume entry with the volume's current size, file system and pool, and without `from`. */
 function withCurrentValues(vm: Vm, volume: Volume): Volume {
-  const real = vmVolumes(vm).find(({ name }) => name === volume.name);
-  if (real === undefined || real.fsType === 'share') return volume;
+  const actual = vmVolumes(vm).find(({ name }) => name === volume.name);
+  if (actual === undefined || actual.fsType === 'share') return volume;
   const { from: _from, ...rest } = volume;
-  const { sizeMib, fsType, pool } = real;
+  const { sizeMib, fsType, pool } = actual;
   return { ...rest, sizeMib, fsType, ...(pool !== (volume.pool ?? DEFAULT_POOL) && { pool }) };
 }
 
@@ -52,15 +53,15 @@ export function settingsOf(vm: Vm): Pick<DeclaredVm, 'protected' | 'volumes'> {
 }
 
 /** The declaration of an object with its present volumes, and without {@link settingsOf}. */
-export function described(object: Declarable): Declaration {
+export function presentDeclaration(object: Declarable): Declaration {
   if (object.kind !== 'vm') return declarationOf(object);
   const { kind, name, power } = object;
   return { kind, name, power, spec: mapVolumes(wantedSpec(object), (volume) => withCurrentValues(object, volume)) };
 }
 
 /** Returns the complete declaration of an object, including {@link settingsOf}. */
-export function describedWhole(object: Declarable): Declaration {
-  return { ...described(object), ...(object.kind === 'vm' && settingsOf(object)) };
+export function fullDeclaration(object: Declarable): Declaration {
+  return { ...presentDeclaration(object), ...(object.kind === 'vm' && settingsOf(object)) };
 }
 
 /**
@@ -68,6 +69,7 @@ export function describedWhole(object: Declarable): Declaration {
  * changes the default of `failover`, but a process keeps the rule that it was started under.
  */
 function withRunningFailover(state: ClusterState, vm: Vm, declared: VmSpec): VmSpec {
+  // Whether only its volumes turn failover off for the declared VM.
   const isOffByVolumes = !isFenced(declared) && isFenced(withVolumeSpecs(declared, []));
   // With replicas or mirrors a failover could really happen, so a file that turns it off must count as a change.
   const hasCopies = vm.spec.maxLossSeconds !== undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
@@ -84,14 +86,17 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
   return mapVolumes(withRunningFailover(state, vm, declared), (volume) => {
     const stored = volumeSpecs(vm.spec).find(({ name }) => name === volume.name);
     if (stored === undefined) return volume;
-    const now = withCurrentValues(vm, stored);
+    const current = withCurrentValues(vm, stored);
+    // For each field: if the file has the volume's current value, keep the stored value, so that the spec does not
+    // change.
     const { pool: asked, from = stored.from, ...rest } = volume;
-    const pool = (asked ?? DEFAULT_POOL) === (now.pool ?? DEFAULT_POOL) ? stored.pool : asked;
-    const fits = volume.sizeMib === now.sizeMib || (volume.sizeMib > now.sizeMib && inForce(state, 6));
+    const pool = (asked ?? DEFAULT_POOL) === (current.pool ?? DEFAULT_POOL) ? stored.pool : asked;
+    const keepsStoredSize =
+      volume.sizeMib === current.sizeMib || (volume.sizeMib > current.sizeMib && inForce(state, 6));
     return {
       ...rest,
-      sizeMib: fits ? stored.sizeMib : volume.sizeMib,
-      fsType: volume.fsType === now.fsType ? stored.fsType : volume.fsType,
+      sizeMib: keepsStoredSize ? stored.sizeMib : volume.sizeMib,
+      fsType: volume.fsType === current.fsType ? stored.fsType : volume.fsType,
       ...(pool && { pool }),
       ...(from && { from }),
     };
@@ -102,19 +107,20 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
 export function volumeChanges(state: ClusterState, declared: DeclaredVm): VolumeChange[] {
   const vm = state.vm(declared.name);
   const settings = new Map(Object.entries(declared.volumes ?? {}));
-  // The guest's own configuration declares these, so a file gives them only their settings.
-  const ofGuest = declaredVolumes(vm ?? {});
-  return [...volumeSpecs(declared.spec), ...ofGuest].flatMap(({ name, sizeMib }) => {
-    const real = volumeCalled(state, declared, name);
+  // The guest's own Nix configuration declares these volumes, so a file gives them only their settings.
+  const guestVolumes = declaredVolumes(vm ?? {});
+  return [...volumeSpecs(declared.spec), ...guestVolumes].flatMap(({ name, sizeMib }) => {
+    const existing = volumeCalled(state, declared, name);
     const stored = vm && volumeSpecs(vm.spec).find((one) => one.name === name);
-    const isLarger = stored !== undefined && real !== undefined && sizeMib > real.sizeMib;
-    // A volume from `from` or from an older snapshot may be smaller than its entry. An unchanged file must not grow it.
+    const isLarger = stored !== undefined && existing !== undefined && sizeMib > existing.sizeMib;
+    // A volume that was attached with `from`, or restored from an older snapshot, may be smaller than its entry in the
+    // spec. An unchanged file must not grow it.
     const grows = isLarger && sizeMib !== stored.sizeMib && inForce(state, 6);
     const wanted = settings.get(name);
-    const differs = wanted !== undefined && !same(wanted, real?.protection ?? {});
+    const differs = wanted !== undefined && !same(wanted, existing?.protection ?? {});
     if (!grows && !differs) return [];
     // Reset `backup` only if it is set, because older command formats lack this setting.
-    const unset = { ...UNSET, ...(real?.protection?.backup !== undefined && { backup: null }) };
+    const unset = { ...RESET_PROTECTION, ...(existing?.protection?.backup !== undefined && { backup: null }) };
     return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...unset, ...wanted } }) };
   });
 }
@@ -128,26 +134,28 @@ export function exportGaps(
   sees: (kind: 'cluster' | 'vm' | 'volume', name: string) => boolean,
 ): string[] {
   const { name = '', settings = {} } = state.cluster ?? {};
-  const usual = new Map<string, unknown>(Object.entries(NEW_CLUSTER_SETTINGS));
-  const isSet = Object.entries(settings).some(([key, value]) => !same(value, usual.get(key)));
+  const defaultSettings = new Map<string, unknown>(Object.entries(NEW_CLUSTER_SETTINGS));
+  const hasCustomSettings = Object.entries(settings).some(([key, value]) => !same(value, defaultSettings.get(key)));
   const volumes = [...state.table('volume').all()].filter((one) => sees('volume', one.uid));
-  const leased = [...state.vms()].filter(
+  // VMs on a bridge get their addresses from the router, by their MACs. Unless the spec sets those, they differ in
+  // another cluster.
+  const routerAddressed = [...state.vms()].filter(
     ({ name: vm, spec, allocation }) =>
       sees('vm', vm) &&
       chosenMacs(spec.source).length === 0 &&
       allocation.addresses?.some(({ network }) => state.table('network').get(network)?.spec.link?.bridge),
   );
-  const waiting = [...state.vms()].filter((vm) => vm.pending !== undefined && sees('vm', vm.name));
-  const names = (some: readonly { name: string }[]) =>
+  const withPendingChanges = [...state.vms()].filter((vm) => vm.pending !== undefined && sees('vm', vm.name));
+  const listNames = (some: readonly { name: string }[]) =>
     firstFew(
       some.map((one) => one.name),
       5,
     );
   return [
-    isSet && sees('cluster', name) && 'the settings of `n3xctl cluster set` are left out',
-    waiting.length > 0 && `it includes the pending changes of ${names(waiting)}`,
-    volumes.length > 0 && `volumes without a VM are left out: ${names(volumes)}`,
-    leased.length > 0 &&
-      `in another cluster, ${names(leased)} would get new MACs, and so new addresses from the router`,
+    hasCustomSettings && sees('cluster', name) && 'the settings of `n3xctl cluster set` are left out',
+    withPendingChanges.length > 0 && `it includes the pending changes of ${listNames(withPendingChanges)}`,
+    volumes.length > 0 && `volumes without a VM are left out: ${listNames(volumes)}`,
+    routerAddressed.length > 0 &&
+      `in another cluster, ${listNames(routerAddressed)} would get new MACs, and so new addresses from the router`,
   ].filter((one) => typeof one === 'string');
 }

@@ -6,14 +6,14 @@ import { parseJson } from '../base/json.ts';
 import { findDeclarable, isDeleting, referenceText } from '../machine/collection/members.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import type { Changing, Follow, FollowItem, FollowStep } from '../model/follow/follow.ts';
+import type { DeployingFollow, Follow, FollowItem, FollowStep } from '../model/follow/follow.ts';
 import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm/vm.ts';
-import { described } from './described.ts';
+import { presentDeclaration } from './described.ts';
 
 /**
  * Builds the request that plans the rollout of a commit. It omits hosts that have left since the commit was planned.
  */
-export function rolloutRequest(state: ClusterState, { settings, retries, change }: Changing) {
+export function rolloutRequest(state: ClusterState, { settings, retries, change }: DeployingFollow) {
   const { select: _, ...options } = settings.rollout;
   const hosts = change.hosts.filter(
     (name) => !['leaving', 'lost'].includes(state.hostByName(name)?.membership ?? 'lost'),
@@ -43,7 +43,7 @@ function withPresentVolumes(vm: Vm, earlier: VmSpec): VmSpec {
  * Adjusts an earlier declaration for a rollback. A rollback deletes nothing, so volumes and sets keep the size that
  * they have grown to.
  */
-function atPresentSize(state: ClusterState, declared: Declaration): Declaration {
+function withPresentSize(state: ClusterState, declared: Declaration): Declaration {
   if (declared.kind === 'vmset')
     return {
       ...declared,
@@ -51,7 +51,7 @@ function atPresentSize(state: ClusterState, declared: Declaration): Declaration 
     };
   const vm = declared.kind === 'vm' ? state.vm(declared.name) : undefined;
   if (vm === undefined || declared.kind !== 'vm') return declared;
-  const present = described({ ...vm, spec: withPresentVolumes(vm, declared.spec) });
+  const present = presentDeclaration({ ...vm, spec: withPresentVolumes(vm, declared.spec) });
   return present.kind === 'vm' ? { ...declared, spec: present.spec } : declared;
 }
 
@@ -73,9 +73,10 @@ export function applyRequest(
   );
   const objects = declared.map(declarationIn);
   // A rollback must not recreate an object that somebody has deleted in the meantime.
-  const back = () => objects.filter((one) => stillExists(state, one)).map((one) => atPresentSize(state, one));
+  const rollbackObjects = () =>
+    objects.filter((one) => stillExists(state, one)).map((one) => withPresentSize(state, one));
   return {
-    objects: isRollback ? back() : objects,
+    objects: isRollback ? rollbackObjects() : objects,
     prune: false,
     take: settings.take === true,
     remove: removed.map(({ kind, name }) => ({ kind, name })),

@@ -1,11 +1,11 @@
 /** Files describe a VM with its pending changes. */
 import t from 'tap';
 import { declarationSchema } from '../api/collection-routes.ts';
-import { complete } from '../base/steps.ts';
+import { runToEnd } from '../base/steps.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { commandSchema } from '../machine/command.ts';
 import { RunningCluster } from '../machine/pending/test-cluster.ts';
-import { described, exportGaps } from './described.ts';
+import { exportGaps, presentDeclaration } from './described.ts';
 import { planCollection } from './plan.ts';
 
 const CONTEXT = { uid: () => 'new', sees: () => true, refusal: () => undefined };
@@ -16,7 +16,7 @@ function setUp() {
   /** Applies a file. Returns its plan, and whether a follow would wait for its window. */
   const apply = (changes: object, more: object = {}) => {
     const objects = [declarationSchema.parse({ kind: 'vm', name, spec: { ...spec, ...changes }, ...more })];
-    const { view, command } = complete(
+    const { view, command } = runToEnd(
       planCollection(lab.state, 'home', { objects, prune: false, take: true }, CONTEXT),
     );
     const interrupts = command.items.some((item) => effectsOf(lab.state, item).interrupts);
@@ -45,7 +45,7 @@ t.test(
     t.same(apply(...file), { ...CALM, action: 'change', noteCodes: ['ChangesPending'], paths: ['spec.memoryMib'] });
     t.same(apply(...file), { ...CALM, action: 'none', noteCodes: ['ChangesPending'], paths: [] });
     t.same(apply(file[0]), { ...CALM, action: 'none', noteCodes: ['ChangesPending'], paths: [] }, 'also as an export');
-    t.match(described(lab.db), { spec: { memoryMib: 1024 } });
+    t.match(presentDeclaration(lab.db), { spec: { memoryMib: 1024 } });
     t.same(
       exportGaps(lab.state, (kind) => kind === 'vm'),
       ['it includes the pending changes of db'],

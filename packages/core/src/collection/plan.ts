@@ -31,7 +31,7 @@ import { bootProblem } from '../model/vm/boot-rules.ts';
 import { pendingNotes } from '../notes/pending.ts';
 import { formerPoolNotes } from '../notes/pool-move.ts';
 import { addConsequences, addPlacements, deletionNotes } from './consequences.ts';
-import { describedWhole, volumeChanges } from './described.ts';
+import { fullDeclaration, volumeChanges } from './described.ts';
 import { declaredOrder } from './start-order.ts';
 import { pruneSteps, stepsTowards } from './steps.ts';
 
@@ -39,7 +39,7 @@ import { pruneSteps, stepsTowards } from './steps.ts';
 export interface PlanContext {
   /** A uid for a new VM or set. */
   uid(): string;
-  /** The plan leaves out the members that the user cannot see. */
+  /** Whether the user may see an object. The plan leaves out the collection's members that the user cannot see. */
   sees(object: Reference): boolean;
   /**
    * Returns an additional reason to refuse a declaration. `N3X_INVALID` means that no change to another object can
@@ -51,7 +51,7 @@ export interface PlanContext {
 /** The steps that take the state to the objects in a user's files. */
 export interface Plan {
   readonly view: PlanView;
-  /** Never propose it if the view has a refusal. */
+  /** The command that carries the plan out. Never propose it if the view has a refusal. */
   readonly command: CollectionApply;
   /** Whether the command would write anything. */
   readonly writes: boolean;
@@ -59,10 +59,11 @@ export interface Plan {
   readonly after: ClusterState;
 }
 
+/** The result of trying one object: `planned` is what the user sees, and `item` is its part of the command. */
 interface Outcome {
   readonly planned: Planned;
   readonly item: Item;
-  /** Set for an object that changes. */
+  /** The object before the plan. Set only if the object changes. */
   readonly before?: Declarable;
 }
 
@@ -71,6 +72,7 @@ type Work = Pick<Item, 'steps' | 'volumes'>;
 
 const NO_WORK: Work = { steps: [] };
 
+/** Builds the outcome for an object. `owns` says whether the object belongs to the collection afterwards. */
 function outcome(
   { kind, name }: Reference,
   action: Planned['action'],
@@ -115,22 +117,27 @@ function workOf(state: ClusterState, declared: Declaration, steps: Work['steps']
   return volumes.length === 0 ? { steps } : { steps, volumes };
 }
 
+/** Whether the declaration is a VM or set whose boot settings cannot work. */
 function neverBoots(declared: Declaration): boolean {
   if (declared.kind !== 'vm' && declared.kind !== 'vmset') return false;
   const { source } = declared.kind === 'vm' ? declared.spec : declared.template;
   return source.kind === 'inline' && bootProblem(source) !== undefined;
 }
 
-function ownerText({ collection }: Declarable): string {
+function ownershipText({ collection }: Declarable): string {
   return collection === undefined ? 'was made by hand' : `belongs to collection ${collection.name}`;
 }
 
 /** A copy of the state on which the objects of a plan are tried, one after the other. */
 class Trial {
   readonly state: ClusterState;
+  /** Whether any object tried so far has changed the copy. */
   writes = false;
   readonly #collection: string;
   readonly #context: Omit<PlanContext, 'sees'>;
+  /**
+   * Number of volumes that the plan has created so far. All items share one log index, so this keeps their uids apart.
+   */
   #newVolumes = 0;
 
   constructor(state: ClusterState, collection: string, context: Omit<PlanContext, 'sees'>) {
@@ -142,7 +149,7 @@ class Trial {
   /**
    * Applies an item to the copy, or returns the error. If `ifChanged` is set, any change is refused with that message.
    */
-  #try({ kind, name }: Reference, work: Work, owns: boolean, ifChanged?: string): ErrorBody | undefined {
+  #tryItem({ kind, name }: Reference, work: Work, owns: boolean, ifChanged?: string): ErrorBody | undefined {
     const tx = new Transaction(this.state, this.state.index, 0);
     tx.newVolumes = this.#newVolumes;
     const verdict = tx.allOrNothing((): Verdict => {
@@ -164,7 +171,7 @@ class Trial {
     const drift = isMember && before.collection?.digest !== settingsDigest(before);
     const refuse = (why: ErrorBody | string, work?: Work, code: NoteCode = 'Refused'): Outcome => {
       const error = typeof why === 'string' ? { code: ERROR_CODES.refused, message: why } : why;
-      const old = before && describedWhole(before);
+      const old = before && fullDeclaration(before);
       const fields =
         old === undefined ? [] : differences(old, { ...retainedFields(old), ...withoutCredentials(declared) });
       return outcome(
@@ -175,31 +182,37 @@ class Trial {
       );
     };
     if (before !== undefined && isDeleting(before)) return refuse('it is being deleted: wait until it is gone');
-    const early = this.#context.refusal(declared);
-    if (early !== undefined)
-      return refuse(early, NO_WORK, early.code === ERROR_CODES.invalid ? 'InvalidSettings' : 'Refused');
+    const contextRefusal = this.#context.refusal(declared);
+    if (contextRefusal !== undefined)
+      return refuse(
+        contextRefusal,
+        NO_WORK,
+        contextRefusal.code === ERROR_CODES.invalid ? 'InvalidSettings' : 'Refused',
+      );
     const steps = stepsTowards(this.state, declared, this.#context.uid);
     if (typeof steps === 'string') return refuse(steps);
     const work = workOf(this.state, declared, steps);
+    // Without `take`, an object outside the collection is only checked: it passes if it already matches, and any change
+    // is refused.
     const foreignRefusal =
-      isForeign && !take ? `it ${ownerText(before)}: add --take to manage it with these files` : undefined;
-    const refusal = this.#try(declared, work, foreignRefusal === undefined, foreignRefusal);
+      isForeign && !take ? `it ${ownershipText(before)}: add --take to manage it with these files` : undefined;
+    const refusal = this.#tryItem(declared, work, foreignRefusal === undefined, foreignRefusal);
     const after = findDeclarable(this.state, declared);
     if (refusal?.code === ERROR_CODES.invalid && neverBoots(declared)) return refuse(refusal, work, 'InvalidSettings');
     if (refusal !== undefined || after === undefined) return refuse(refusal ?? 'it cannot be created', work);
     if (foreignRefusal !== undefined)
       return outcome(declared, 'none', { notes: [{ code: 'NotInCollection', message: foreignRefusal }] });
     if (before === undefined) return outcome(declared, 'create', {}, work, true);
-    const taken: Note[] = isForeign
-      ? [{ code: 'TakenOver', message: `it ${ownerText(before)}, and is taken over` }]
+    const extraNotes: Note[] = isForeign
+      ? [{ code: 'TakenOver', message: `it ${ownershipText(before)}, and is taken over` }]
       : [];
-    if (after.kind === 'vm' && declared.kind === 'vm') taken.push(...formerPoolNotes(after, declared.spec));
-    const fields = differences(describedWhole(before), describedWhole(after));
+    if (after.kind === 'vm' && declared.kind === 'vm') extraNotes.push(...formerPoolNotes(after, declared.spec));
+    const fields = differences(fullDeclaration(before), fullDeclaration(after));
     if (fields.length === 0) {
-      const notes = [...taken, ...(after.kind === 'vm' ? pendingNotes(this.state, after, after) : [])];
+      const notes = [...extraNotes, ...(after.kind === 'vm' ? pendingNotes(this.state, after, after) : [])];
       return outcome(declared, isMember ? 'none' : 'take', { notes }, NO_WORK, true);
     }
-    return { ...outcome(declared, 'change', { fields, drift, notes: taken }, work, true), before };
+    return { ...outcome(declared, 'change', { fields, drift, notes: extraNotes }, work, true), before };
   }
 
   /**
@@ -209,7 +222,7 @@ class Trial {
   prune(object: Declarable): Outcome {
     const steps = pruneSteps(this.state, object);
     if (typeof steps === 'string') return notPruned(object, steps);
-    const refusal = this.#try(object, { steps }, false);
+    const refusal = this.#tryItem(object, { steps }, false);
     if (refusal !== undefined) return notPruned(object, `it cannot be deleted yet: ${refusal.message}`);
     return outcome(object, 'delete', { notes: deletionNotes(object) }, { steps });
   }
@@ -242,6 +255,7 @@ export function planCollection(
   })();
 }
 
+/** Plans on `state`, a copy that it changes. `index` is the index of the original state. */
 function* planOn(
   state: ClusterState,
   index: number,
@@ -250,30 +264,31 @@ function* planOn(
   context: PlanContext,
 ): Steps<Plan> {
   state.advance(index + 1);
+  // `base` hashes the stored objects that the plan relies on.
   const hashes = { request: requestDigest(name, request), base: baseOf(state, name, request.objects) };
   yield;
   const order = declaredOrder(request.objects.toSorted(byKindAndName));
   const refusal = (declared: Declaration) => context.refusal(declared) ?? order.refusal(declared);
   const trial = new Trial(state, name, { uid: () => context.uid(), refusal });
-  const named = new Set(request.objects.map(referenceText));
-  const unnamed = membersOf(state, name)
-    .filter((one) => !named.has(referenceText(one)) && context.sees(one))
+  const declaredNames = new Set(request.objects.map(referenceText));
+  const undeclared = membersOf(state, name)
+    .filter((one) => !declaredNames.has(referenceText(one)) && context.sees(one))
     .reverse();
   const removed = new Set(request.remove?.map(referenceText));
-  const pruned = unnamed.filter((one) => request.prune || removed.has(referenceText(one))).slice(0, DECLARED_MAX);
-  const gone = new Set(pruned);
-  const left = unnamed.filter((one) => !gone.has(one));
-  // Delete VMs and sets first, because that frees names, addresses and quotas. Other objects are deleted after the
-  // declarations, so that those which the files still use stay.
+  const pruned = undeclared.filter((one) => request.prune || removed.has(referenceText(one))).slice(0, DECLARED_MAX);
+  const prunedSet = new Set(pruned);
+  const remaining = undeclared.filter((one) => !prunedSet.has(one));
+  // Delete VMs and sets (the objects with a uid) first, because that frees names, addresses and quotas. Other objects
+  // are deleted after the declarations, so that those which the files still use stay.
   const outcomes = yield* mapInSteps(
     pruned.filter((one) => 'uid' in one),
     (one) => trial.prune(one),
   );
-  const later: Declaration[] = [];
+  const toRetry: Declaration[] = [];
   for (const declared of order.sorted) {
-    const first = trial.declare(declared, request.take);
-    if (first.planned.action === 'refuse') later.push(declared);
-    else outcomes.push(first);
+    const attempt = trial.declare(declared, request.take);
+    if (attempt.planned.action === 'refuse') toRetry.push(declared);
+    else outcomes.push(attempt);
     yield;
   }
   outcomes.push(
@@ -284,9 +299,9 @@ function* planOn(
   );
   // Retry the refused objects, because other changes may have unblocked them: a quota can be lowered only after its VMs
   // have shrunk.
-  outcomes.push(...(yield* mapInSteps(later, (one) => trial.declare(one, request.take))));
+  outcomes.push(...(yield* mapInSteps(toRetry, (one) => trial.declare(one, request.take))));
   const remedy = request.prune ? 'apply again to delete it' : '--prune deletes it';
-  const kept = left.map((one) =>
+  const kept = remaining.map((one) =>
     notPruned(one, `no file names it: ${'protected' in one ? 'it is protected, so --prune keeps it' : remedy}`),
   );
   const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);

@@ -1,14 +1,14 @@
 /** An apply adds volumes to an existing VM, and never takes one away. */
 import t from 'tap';
 import { type Declaration, declarationSchema } from '../api/collection-routes.ts';
-import { complete } from '../base/steps.ts';
+import { runToEnd } from '../base/steps.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { type Command, commandSchema } from '../machine/command.ts';
 import { newerFields } from '../machine/fields-since.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import type { Follow } from '../model/follow/follow.ts';
 import { type VmSpecInput, vmVolumes } from '../model/vm/vm.ts';
-import { described } from './described.ts';
+import { presentDeclaration } from './described.ts';
 import { applyRequest } from './follow-requests.ts';
 import { planCollection } from './plan.ts';
 
@@ -37,7 +37,7 @@ function running(volumes: readonly (typeof SPARE)[], more: object = {}) {
   const file = (...list: object[]) =>
     declarationSchema.parse({ kind: 'vm', name, spec: { ...spec, source: { ...source, volumes: list } } });
   const plan = (object: Declaration) => {
-    const made = complete(planCollection(lab.state, 'home', { objects: [object], prune: false, take: true }, CONTEXT));
+    const made = runToEnd(planCollection(lab.state, 'home', { objects: [object], prune: false, take: true }, CONTEXT));
     return { ...made, shown: made.view.objects[0] };
   };
   const apply = (object: Declaration) => lab.run(commandSchema.parse(plan(object).command));
@@ -106,7 +106,7 @@ t.test('no volume goes, moves, or comes back empty', async (t) => {
 
 t.test('the way back of a follow keeps a new volume, and the next commit mounts it again', async (t) => {
   const { lab, file, apply, names } = running([DATA]);
-  const text = JSON.stringify(described(lab.db));
+  const text = JSON.stringify(presentDeclaration(lab.db));
   apply(file(DATA, LOGS));
   const uid = lab.uid(1);
   const step = { collection: 'home', interrupts: false, deletes: false };

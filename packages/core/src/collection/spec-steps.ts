@@ -29,11 +29,11 @@ function orderRefusal(present: readonly Volume[], wanted: readonly Volume[]): st
  * Refuses a new volume that has the name of a volume detached from this VM. It would start empty, which would look like
  * data loss.
  */
-function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[]): string | undefined {
+function detachedNamesakeRefusal(state: ClusterState, vm: Vm, added: readonly Volume[]): string | undefined {
   for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
-    const twin = added.find((one) => one.name === name);
-    if (formerVm !== vm.name || twin === undefined || deleting === true) continue;
-    const mount = twin.mountPoint === undefined ? '' : ` --mount ${twin.mountPoint}`;
+    const namesake = added.find((one) => one.name === name);
+    if (formerVm !== vm.name || namesake === undefined || deleting === true) continue;
+    const mount = namesake.mountPoint === undefined ? '' : ` --mount ${namesake.mountPoint}`;
     const attach = whileStoppedText(vm.name, `volume attach ${uid} ${vm.name}${mount}`);
     return `volume ${name} would start empty, while its data is in the detached volume ${uid}: leave it out, give it another name, or run ${attach}`;
   }
@@ -41,39 +41,42 @@ function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[])
 }
 
 /**
- * Returns the steps from the spec of `vm` to `spec`, or the reason why the change is refused. With `waits`, changes
+ * Returns the steps from the spec of `vm` to `spec`, or the reason why the change is refused. With `atNextStart`, changes
  * that need a restart wait for the next start.
  */
-export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, waits = false): Step[] | string {
+export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, atNextStart = false): Step[] | string {
   const { name } = vm;
-  const when = waits ? ({ when: 'nextStart' } as const) : {};
+  const when = atNextStart ? ({ when: 'nextStart' } as const) : {};
   const update = (to: VmSpec, rebuild = false): Step => ({ type: 'vmUpdate', name, spec: to, rebuild, ...when });
   const present = volumeSpecs(vm.spec);
   const wanted = volumeSpecs(spec);
   const added = wanted.filter((one) => !namesOf(present).includes(one.name));
   const { source } = spec;
-  // Where these steps cannot create the new volumes, use a plain update. Its refusal names the command that adds a
-  // volume by hand.
-  const isPossible = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
-  if (!isPossible || added.length === 0 || added.some(({ from }) => from !== undefined))
+  // If these steps cannot create the new volumes, use a plain update. The state machine then refuses it, and names the
+  // command that adds a volume by hand.
+  const canCreateVolumes = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
+  if (!canCreateVolumes || added.length === 0 || added.some(({ from }) => from !== undefined))
     return orderRefusal(present, wanted) ?? (same(wantedSpec(vm), spec) ? [] : [update(spec)]);
   const staying = wanted.filter((one) => !added.includes(one));
-  // A volume is also removed, as in a rename. Send only the removal, because its refusal is more helpful.
+  // The spec also removes a volume, as in a rename. Send only the removal, because the refusal of that is more helpful.
   if (staying.length < present.length) return [update(withVolumeSpecs(spec, staying))];
 
   // Create the new volumes without mount points, so that a running guest gets the disks without a restart. The update
   // then mounts them, in a new build that must become ready.
-  const fresh = added.map(({ mountPoint: _mountPoint, from: _from, ...volume }) => volume);
-  const listed = fresh.reduce<readonly Volume[]>(
+  const unmounted = added.map(({ mountPoint: _mountPoint, from: _from, ...volume }) => volume);
+  // The VM's volumes after the creation, each new one at the position that the state machine gives it.
+  const volumesAfterCreation = unmounted.reduce<readonly Volume[]>(
     (all, volume) => all.toSpliced(positionOfNew(withVolumeSpecs(vm.spec, all), volume), 0, volume),
     present,
   );
-  const refusal = emptyTwinRefusal(state, vm, added) ?? orderRefusal(listed, wanted);
+  const refusal = detachedNamesakeRefusal(state, vm, added) ?? orderRefusal(volumesAfterCreation, wanted);
   if (refusal !== undefined) return refusal;
-  const creating = fresh.map((volume): Step => ({ type: 'volumeCreate', name, volume }));
-  const created = withVolumeSpecs(vm.spec, listed);
+  const createSteps = unmounted.map((volume): Step => ({ type: 'volumeCreate', name, volume }));
+  const specAfterCreation = withVolumeSpecs(vm.spec, volumesAfterCreation);
+  // A running guest that cannot hot-plug a new disk must restart to get it.
   const needsRestart =
-    !waits && vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
-  if (!needsRestart && same(wantedSpec({ ...vm, spec: created }), spec)) return creating;
-  return [...creating, update(spec, needsRestart && !needsBuild(created, spec))];
+    !atNextStart && vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
+  if (!needsRestart && same(wantedSpec({ ...vm, spec: specAfterCreation }), spec)) return createSteps;
+  // If the update would not cause a new build by itself, force one to get that restart.
+  return [...createSteps, update(spec, needsRestart && !needsBuild(specAfterCreation, spec))];
 }

@@ -1,11 +1,14 @@
-/** Sorts the VMs and sets in a user's files by their start order, and detects cycles in it. */
+/**
+ * Sorts the VMs and sets in a user's files by their start order, and detects cycles in it. A VM's predecessors are the
+ * VMs or sets that must be ready before it starts.
+ */
 import type { Declaration } from '../api/collection-routes.ts';
 import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
 import { chainTo, cycleText, inStartOrder, predecessorNames } from '../model/start-order/start-order.ts';
 
 /** How a plan treats the start order. */
 export interface DeclaredOrder {
-  /** The objects, with each VM after its predecessors, which must exist before it is declared. */
+  /** The objects, with each VM after its predecessors, because those must exist before the VM is declared. */
   readonly sorted: readonly Declaration[];
   /** Refuses an object on a cycle. The state machine would only say that its predecessor does not exist. */
   refusal(declared: Declaration): ErrorBody | undefined;

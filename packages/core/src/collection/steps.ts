@@ -14,7 +14,7 @@ import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isFirstKind } from '../model/collection/collection.ts';
+import { isOriginalKind } from '../model/collection/collection.ts';
 import { shownSource } from '../model/image/image.ts';
 import { FAMILIES } from '../model/network/ip.ts';
 import {
@@ -30,14 +30,14 @@ import { wantedAddresses } from '../model/network/vm-address.ts';
 import { type Approved, QUOTA_RESOURCES } from '../model/project/project.ts';
 import { templateRevision } from '../model/set/vm-set.ts';
 import { unknownVolumeText } from '../model/vm/spec-rules.ts';
-import { declaredVolumes, leavesDataBehind, mayLoseData } from '../model/volume/vm-data.ts';
+import { declaredVolumes, leavesDataBehind, needsNoHostData } from '../model/volume/vm-data.ts';
 import { specToStore } from './described.ts';
 import { specSteps } from './spec-steps.ts';
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 
 /**
- * Resolves `vxlan: auto` to the highest unused id. Normally `auto` means the index of the log entry, but all networks
+ * Resolves `vxlan: auto` to the highest unused id. Normally `autoVxlanId` means the index of the log entry, but all networks
  * of a plan share that index.
  */
 function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
@@ -48,14 +48,17 @@ function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
   return { ...spec, link: { ...spec.link, vxlan } };
 }
 
-/** The parts of a network that never change. */
-function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
+/**
+ * The parts of a network that never change, for comparison. The second parameter is the VXLAN id that `vxlan: auto`
+ * means for this network.
+ */
+function fixedParts(spec: NetworkSpec, autoVxlanId: number | undefined): unknown {
   const { ipv4, ipv6, link } = spec;
   if (link?.bridge !== undefined) return [link.bridge, link.trunk === undefined];
   return [
     ipv4?.subnet,
     ipv6?.subnet,
-    { ...link, mtu: mtuOf(spec), vxlan: link?.vxlan === 'auto' ? auto : link?.vxlan },
+    { ...link, mtu: mtuOf(spec), vxlan: link?.vxlan === 'auto' ? autoVxlanId : link?.vxlan },
   ];
 }
 
@@ -75,8 +78,8 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   const network = state.table('network').get(name);
   if (network === undefined) return [{ type: 'networkCreate', name, spec: withVxlan(state, given) }];
   const spec = withNetworkDefaults(given);
-  const auto = vxlanOf(network);
-  if (!same(fixedParts(network.spec, auto), fixedParts(spec, auto))) {
+  const presentVxlanId = vxlanOf(network);
+  if (!same(fixedParts(network.spec, presentVxlanId), fixedParts(spec, presentVxlanId))) {
     return 'the subnets and the link of a network cannot change: declare a network with another name, and put its VMs on that one, which keeps their disks';
   }
   if (same(changeableParts(network.spec), changeableParts(spec))) return [];
@@ -88,10 +91,11 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
     rules: spec.rules ?? null,
     shape: spec.shape ?? null,
     ...(spec.link?.bridge === undefined || same(spec.link, network.spec.link) ? {} : vlanChanges(spec.link)),
-    // The VMs of a rule may come later in the plan.
+    // Accept rules that match no VM yet, because their VMs may come later in the plan.
     force: true,
     ...(spec.open === true ? { default: 'open' } : {}),
   };
+  // A single gateway cannot be removed. So first remove both with null, and then set the remaining one again.
   const losesGateway = FAMILIES.some((one) => network.spec[one]?.gateway !== undefined && !spec[one]?.gateway);
   return [...(losesGateway ? [{ gateways: null }] : []), changes].map((one) => ({
     type: 'networkSet',
@@ -100,7 +104,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   }));
 }
 
-/** Returns the approvals that are in `these` but not in `those`; undefined when there are none. */
+/** Returns the approvals that are in the first argument but not in the second; undefined when there are none. */
 function subtractApprovals(these: Approved | undefined, those: Approved | undefined): Approved | undefined {
   return approvedOf((list) => (these?.[list] ?? []).filter((one) => those?.[list]?.includes(one) !== true));
 }
@@ -110,8 +114,11 @@ function projectSteps(state: ClusterState, { name, quotas, strategy, approved }:
   const approve = subtractApprovals(approved, project?.approved);
   const withdraw = subtractApprovals(project?.approved, approved);
   // Earlier command formats lack the snapshot quota, so a plan includes it only if it is in use.
-  const named = QUOTA_RESOURCES.filter((one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]));
-  const everyQuota = named.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
+  const quotaResources = QUOTA_RESOURCES.filter(
+    (one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]),
+  );
+  // Null resets the limits that the file omits.
+  const everyQuota = quotaResources.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
   const set: Step = {
     type: 'projectSet',
     name,
@@ -147,16 +154,17 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
   if (set === undefined) {
     return [{ type: 'vmSetCreate', ...settings, uid: uid(), replicas, ...(power === 'stopped' && { power }) }];
   }
+  // Refuse to scale down if a removed member has data that would be deleted or left behind.
   const leaving = membersOf(state, set).filter(({ memberOf }) => (memberOf?.ordinal ?? 0) >= replicas);
   const withData = leaving.find(
-    (vm) => leavesDataBehind(vm) || (!mayLoseData(vm) && vm.volumes?.some(({ keep }) => !keep)),
+    (vm) => leavesDataBehind(vm) || (!needsNoHostData(vm) && vm.volumes?.some(({ keep }) => !keep)),
   );
   if (replicas < set.replicas && withData !== undefined) {
     return `fewer VMs would delete the data of ${withData.name}: if you want that, run \`n3xctl vm scale ${name} --count ${replicas}\` first`;
   }
   const steps: Step[] = [];
-  const now = [templateRevision(set, set.current)?.template, set.maxUnavailable, set.onFailure];
-  if (!same(now, [template, maxUnavailable, onFailure]))
+  const presentSettings = [templateRevision(set, set.current)?.template, set.maxUnavailable, set.onFailure];
+  if (!same(presentSettings, [template, maxUnavailable, onFailure]))
     steps.push({ type: 'vmSetUpdate', ...settings, rebuild: false });
   if (replicas !== set.replicas) steps.push({ type: 'vmSetScale', name, replicas });
   if (power !== undefined && power !== (set.power ?? 'running')) {
@@ -168,9 +176,11 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
 function scheduleSteps(state: ClusterState, { kind, name, ...settings }: Declared<'backupschedule'>): Step[] {
   const before = state.table(kind).get(name)?.settings;
   const { target, quiesce = false, ...rest } = settings;
-  // Before format 7, the state machine explains why the target cannot change.
+  // Before command format 7, the target cannot change. Send an add then, which the state machine refuses with an
+  // explanation.
   if (before === undefined || (before.target !== target && !inForce(state, 7)))
     return [{ type: 'backupScheduleAdd', name, settings }];
+  // Null turns off an option that the schedule has and the file omits.
   const changes = {
     ...rest,
     quiesce,
@@ -188,14 +198,16 @@ function imageSteps(state: ClusterState, declared: Declared<'image'>): Step[] | 
   if (image && same(declarationOf(image), { ...declared, source: shownSource(request.source) })) return [];
   const { source } = request;
   if (source.type !== 'upload' && source.type !== 'vm') return [{ type: 'imageCreate', name, request }];
-  const never = source.type === 'vm' ? 'copies no disk' : 'uploads nothing';
-  return `apply ${never}: run \`n3xctl image create ${name} ${sourceWords(source)}\`, and leave the image out here`;
+  const limitation = source.type === 'vm' ? 'copies no disk' : 'uploads nothing';
+  return `apply ${limitation}: run \`n3xctl image create ${name} ${sourceWords(source)}\`, and leave the image out here`;
 }
 
 /** Returns the steps that make an object match its declaration. They may turn out to change nothing. */
 export function stepsTowards(state: ClusterState, declared: Declaration, uid: () => string): Step[] | string {
+  // Command format 5 has only the original kinds (networks, projects, VMs and sets), and no settings of a VM outside
+  // its spec.
   const needsFormat6 =
-    !isFirstKind(declared.kind) || (declared.kind === 'vm' && (declared.protected || declared.volumes));
+    !isOriginalKind(declared.kind) || (declared.kind === 'vm' && (declared.protected || declared.volumes));
   if (needsFormat6 && !inForce(state, 6)) return 'some hosts are too old for this declaration: upgrade all hosts first';
   switch (declared.kind) {
     case 'device':

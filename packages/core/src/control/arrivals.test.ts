@@ -1,7 +1,7 @@
 import t from 'tap';
 import { checkInvariants } from '../machine/invariants.ts';
 import { SAMPLE_START_MS, SampleCluster, sampleFacts, sampleSettings } from '../machine/sample.ts';
-import { Arrivals, JOIN_PATIENCE_MS } from './arrivals.ts';
+import { Arrivals, JOIN_TIMEOUT_MS } from './arrivals.ts';
 
 const expired = (hostId: number) => ({ command: { type: 'hostJoinExpired', hostId } });
 
@@ -10,14 +10,14 @@ t.test('a host that was let in and does not come is waited for, and then not any
   cluster.join('n2');
   const arrivals = new Arrivals();
   t.same(arrivals.plan(cluster.state, 1_000), []);
-  t.same(arrivals.plan(cluster.state, 999 + JOIN_PATIENCE_MS), []);
-  t.match(arrivals.plan(cluster.state, 1_000 + JOIN_PATIENCE_MS), [expired(2)]);
+  t.same(arrivals.plan(cluster.state, 999 + JOIN_TIMEOUT_MS), []);
+  t.match(arrivals.plan(cluster.state, 1_000 + JOIN_TIMEOUT_MS), [expired(2)]);
   arrivals.stream(2, true);
-  t.same(arrivals.plan(cluster.state, 2_000 + JOIN_PATIENCE_MS), [], 'it has come after all');
+  t.same(arrivals.plan(cluster.state, 2_000 + JOIN_TIMEOUT_MS), [], 'it has come after all');
   arrivals.stream(2, false);
-  t.same(arrivals.plan(cluster.state, 3_000 + JOIN_PATIENCE_MS), [], 'and is waited for from the start');
+  t.same(arrivals.plan(cluster.state, 3_000 + JOIN_TIMEOUT_MS), [], 'and is waited for from the start');
   arrivals.clear();
-  t.same(arrivals.plan(cluster.state, 2_900 + 2 * JOIN_PATIENCE_MS), [], 'as by every new leader');
+  t.same(arrivals.plan(cluster.state, 2_900 + 2 * JOIN_TIMEOUT_MS), [], 'as by every new leader');
   t.end();
 });
 

@@ -1,14 +1,14 @@
 /**
  * Tracks whether admitted hosts have actually joined. A log entry admits a host, but the host has arrived only once it
- * has stored its membership and accepts the leader's stream. Until then nothing relies on it. If it never arrives, its
- * join is undone.
+ * has recorded on its disk that it belongs to the cluster, and accepts the leader's Raft stream. Until then nothing
+ * relies on it. If it never arrives, its join is undone.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { Decision } from './decision.ts';
 
 /** Time in ms within which an admitted host must connect, or its join is undone. */
-export const JOIN_PATIENCE_MS = 600_000;
+export const JOIN_TIMEOUT_MS = 600_000;
 
 /** Tracks open streams to other hosts, and how long the leader has waited for joining hosts. */
 export class Arrivals {
@@ -40,7 +40,7 @@ export class Arrivals {
       awaited.add(id);
       const since = this.#awaitedSince.get(id) ?? nowMs;
       this.#awaitedSince.set(id, since);
-      if (nowMs - since < JOIN_PATIENCE_MS) continue;
+      if (nowMs - since < JOIN_TIMEOUT_MS) continue;
       decisions.push({ type: 'command', key: `joinExpired/${id}`, command: { type: 'hostJoinExpired', hostId: id } });
     }
     for (const id of this.#awaitedSince.keys()) if (!awaited.has(id)) this.#awaitedSince.delete(id);

@@ -19,8 +19,8 @@ function hasCluster(state: ClusterState): state is ClusterState & { readonly clu
 }
 
 /**
- * Returns the command for a schedule's next test restore. Returns undefined if no test is due, or if the test must wait
- * briefly, for example until its host is ready.
+ * Returns the command for a schedule's next test restore. If the test cannot run, the command's `plan` is a string that
+ * says why. Returns undefined if no test is due, or if the test must wait briefly, for example until its host is ready.
  */
 export function planTest(
   state: ClusterState,
@@ -28,19 +28,21 @@ export function planTest(
   wallMs: number,
 ): BackupCommand<'backupTestDue'> | undefined {
   const vm = dueTest(state, schedule, wallMs);
-  const good = vm && goodIn(vm, schedule.settings.target);
-  if (vm === undefined || good === undefined || !hasCluster(state)) return undefined;
-  const of = { target: good.target, backup: good.id, vm: vm.name };
+  const lastGoodBackup = vm && goodIn(vm, schedule.settings.target);
+  if (vm === undefined || lastGoodBackup === undefined || !hasCluster(state)) return undefined;
+  const of = { target: lastGoodBackup.target, backup: lastGoodBackup.id, vm: vm.name };
   const command = { type: 'backupTestDue', schedule: schedule.name, of } as const;
-  const name = qualifiedName(projectOf(vm.name), `backup-test-${good.id.slice(0, 8)}`);
+  const name = qualifiedName(projectOf(vm.name), `backup-test-${lastGoodBackup.id.slice(0, 8)}`);
   // The VM of an earlier test of this backup may still be being deleted.
   if (state.vm(name)?.deleting === true) return undefined;
-  const { volumes, excluded } = splitVolumes(vm, (one) => good.excluded?.includes(one.name) === true);
+  const { volumes, excluded } = splitVolumes(vm, (one) => lastGoodBackup.excluded?.includes(one.name) === true);
+  // Describe the VM as the backup has it: without the volumes that the backup excludes.
   const saved = { ...vm, excluded, volumes: volumes.map((one) => ({ ...one, sizeMib: copyMib(one) })) };
   const spec = testSpec(restoredSpec(saved, { name }));
+  // A test runs without a network, and `testSpec` cannot remove it from a VM that is built from a user's flake.
   if (spec === undefined) return { ...command, plan: 'n3x cannot take the network from a flake of yours' };
   const plan = planRestore(state, spec, { name, mustStart: true, declared: declarationsOf(vm) }, wallMs);
   if (!plan.ok) return plan.isBrief ? undefined : { ...command, plan: clip(plan.message, 480) };
-  const uid = `${good.id.slice(0, 16)}-${state.index}`;
+  const uid = `${lastGoodBackup.id.slice(0, 16)}-${state.index}`;
   return { ...command, plan: restoreCommand(saved, plan, { name, uid, after: 'test' }) };
 }

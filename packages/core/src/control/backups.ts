@@ -19,8 +19,8 @@ import { planTest } from './backup-tests.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
 /** In ms: the time between two passes, and between two searches for overdue backups. */
-const PASS_MS = 1_000;
-const OVERDUE_MS = 10_000;
+const PASS_INTERVAL_MS = 1_000;
+const OVERDUE_INTERVAL_MS = 10_000;
 /** Maximum number of overdue backups that one search reports. */
 const OVERDUE_MAX = 256;
 /** The delays before the prunes of a target that stays untidy. */
@@ -38,12 +38,13 @@ function commandDecision(key: string, command: BackupCommand): Decision {
 function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }: View): Decision[] {
   const busy = new Set(activeJobs(state).map(({ hostId }) => hostId));
   // Hosts that a cluster recovery has left behind are not peers, and count as silent.
-  const silentFor = (ms: number): number[] =>
+  const hostsSilentFor = (ms: number): number[] =>
     [...busy].filter(
       (id) => id !== selfId && (!peers.has(id) || nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ms),
     );
-  const lost = silentFor(ABANDONED_MS);
-  const gone = silentFor(GONE_MS);
+  // The jobs of `lost` hosts fail. A backup or restore that has begun waits longer, until its host counts as `gone`.
+  const lost = hostsSilentFor(ABANDONED_MS);
+  const gone = hostsSilentFor(GONE_MS);
   const silent = { ...(lost.length > 0 && { lost }), ...(gone.length > 0 && { gone }) };
   const ending = [...abandonedJobs(state, wallMs, silent), ...displacedChecks(state)];
   const isDue = ending.length + needlessSnapshots(state, wallMs).length + staleUnfinished(state, wallMs).length > 0;
@@ -73,19 +74,25 @@ function planOverdue(state: ClusterState, wallMs: number): Decision[] {
  * Chooses a reachable host to prune a target: the wanted host, or else the last one whose job there succeeded. Not
  * every host may have the repository key.
  */
-function prunerOf(state: ClusterState, target: string, wanted: number | undefined): number | undefined {
-  const done = [...state.table('backup').all()].filter((job) => job.target === target && job.state === 'done');
-  const hostIds = done.sort((a, b) => b.index - a.index).map(({ hostId }) => hostId);
+function choosePruneHost(state: ClusterState, target: string, wanted: number | undefined): number | undefined {
+  const successfulJobs = [...state.table('backup').all()].filter(
+    (job) => job.target === target && job.state === 'done',
+  );
+  const hostIds = successfulJobs.sort((a, b) => b.index - a.index).map(({ hostId }) => hostId);
   return [wanted ?? 0, ...hostIds].find((id) => state.host(id)?.reachable === true);
 }
 
 /**
  * Chooses the host for a maintenance job in `target`. The candidates are the hosts with a successful job in `target` or
- * in the schedule's `first` target, and the leader. After failures in `target`, they take turns.
+ * in the schedule's `primaryTarget` target, and the leader. After failures in `target`, they take turns.
  */
-function hostFor(state: ClusterState, first: string, target: string, selfId: number): number {
+function chooseMaintenanceHost(state: ClusterState, primaryTarget: string, target: string, selfId: number): number {
   const jobs = [...state.table('backup').all()].sort((a, b) => b.index - a.index);
-  const done = [target, first].flatMap((name) => jobs.filter((job) => job.target === name && job.state === 'done'));
+  const done = [target, primaryTarget].flatMap((name) =>
+    jobs.filter((job) => job.target === name && job.state === 'done'),
+  );
+  // The index of a host's latest job in `target` if that has failed, or else 0. The host with the lowest value is
+  // chosen.
   const failedIndex = (id: number): number => {
     const last = jobs.find((job) => job.hostId === id && job.target === target && job.type !== 'prune');
     return last?.state === 'failed' ? last.index : 0;
@@ -101,16 +108,19 @@ function* planMaintenance(state: ClusterState, { selfId, wallMs }: View): Genera
     if (test !== undefined) yield commandDecision(`backupTestDue/${name}`, test);
     const due = dueMaintenance(state, schedule, wallMs);
     if (due === undefined) continue;
-    const on = hostFor(state, settings.target, due.target, selfId);
+    const on = chooseMaintenanceHost(state, settings.target, due.target, selfId);
     yield commandDecision(`backupFollowUp/${name}`, { type: 'backupFollowUp', schedule: name, on });
   }
 }
 
 /** The controller. It remembers only when it last ran, and how often it has requested each prune. */
 export class BackupControl {
-  #passMs = Number.NEGATIVE_INFINITY;
-  #overdueMs = Number.NEGATIVE_INFINITY;
-  /** By target. `sinceMs` is when the last prune has ended. */
+  #lastPassMs = Number.NEGATIVE_INFINITY;
+  #lastOverdueSearchMs = Number.NEGATIVE_INFINITY;
+  /**
+   * For each target: how many prunes were requested in a row (`asked`), and since when the back-off counts (`sinceMs`),
+   * normally the end of the last prune.
+   */
   #prunes = new Map<string, { readonly asked: number; readonly sinceMs: number }>();
 
   /** Call this when this host stops being leader. */
@@ -120,31 +130,36 @@ export class BackupControl {
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, view: View): Decision[] {
-    if (state.table('backuptarget').size + state.table('backup').size === 0 || nowMs - this.#passMs < PASS_MS)
+    if (
+      state.table('backuptarget').size + state.table('backup').size === 0 ||
+      nowMs - this.#lastPassMs < PASS_INTERVAL_MS
+    )
       return [];
-    this.#passMs = nowMs;
+    this.#lastPassMs = nowMs;
     const decisions = [
       ...planRenewals(state, view.wallMs),
       ...planSweep(state, nowMs, view),
       ...this.#planPrunes(state, nowMs, view.selfId),
       ...planMaintenance(state, view),
     ];
-    if (nowMs - this.#overdueMs < OVERDUE_MS) return decisions;
-    this.#overdueMs = nowMs;
+    if (nowMs - this.#lastOverdueSearchMs < OVERDUE_INTERVAL_MS) return decisions;
+    this.#lastOverdueSearchMs = nowMs;
     return [...decisions, ...planOverdue(state, view.wallMs)];
   }
 
+  /** Requests a prune for each untidy target, with a growing delay while the target stays untidy. */
   #planPrunes(state: ClusterState, nowMs: number, selfId: number): Decision[] {
     const before = this.#prunes;
     this.#prunes = new Map();
     return [...state.table('backuptarget').all()].flatMap(({ name, untidy }) => {
       const { asked, sinceMs } = before.get(name) ?? { asked: 0, sinceMs: nowMs };
+      // While a prune waits or runs, keep restarting the delay.
       if (hasPrune(state, name)) this.#prunes.set(name, { asked, sinceMs: nowMs });
       if (untidy === undefined || this.#prunes.has(name) || awaitsCopy(state, name)) return [];
       const isDue = nowMs - sinceMs >= backoffDelay(asked + 1, PRUNE_BACKOFF);
       this.#prunes.set(name, isDue ? { asked: asked + 1, sinceMs: nowMs } : { asked, sinceMs });
       if (!isDue) return [];
-      const on = prunerOf(state, name, untidy.hostId) ?? selfId;
+      const on = choosePruneHost(state, name, untidy.hostId) ?? selfId;
       return [commandDecision(`backupTidy/${name}`, { type: 'backupTidy', name, on })];
     });
   }

@@ -1,7 +1,7 @@
 /**
- * Decides whether it is safe to start a change of voters. In a joint configuration both the old and the new voters
- * decide (thesis section 4.3), and after it the new ones alone. If the reachable hosts are not a majority of both, the
- * group would get stuck during the change or after it.
+ * Decides whether it is safe to start a change of voters. During the change, in Raft's joint configuration, both the
+ * old and the new voters decide, and after it the new ones alone (section 4.3 of Ongaro's thesis on Raft). If the
+ * reachable hosts are not a majority of both, the group would get stuck during the change or after it.
  */
 import type { NodeId } from '../raft/types.ts';
 
@@ -17,16 +17,16 @@ export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => bo
 }
 
 /**
- * Whether a change is safe to start. `heard`: the leader can reach the node now. `well`: the node also has the
+ * Whether a change is safe to start. `isReachable`: the leader can reach the node now. `isCaughtUp`: the node also has the
  * committed entries. The latter is required of the new voters, so that commits need not wait for a majority of them to
  * catch up.
  */
 export function isSafeChange(
   { from, to }: VoterChange,
-  heard: (id: NodeId) => boolean,
-  well: (id: NodeId) => boolean,
+  isReachable: (id: NodeId) => boolean,
+  isCaughtUp: (id: NodeId) => boolean,
 ): boolean {
-  return isMajority(from, heard) && isMajority(to, well);
+  return isMajority(from, isReachable) && isMajority(to, isCaughtUp);
 }
 
 /** Decides whether a change may start. */

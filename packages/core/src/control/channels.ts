@@ -5,19 +5,22 @@
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { latestAttempt } from '../machine/channel/kind.ts';
-import { servers } from '../machine/secret/readers.ts';
+import { secretServers } from '../machine/secret/readers.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { AT_ONCE } from '../machine/warning/losses.ts';
+import { UNDELAYED_CODES } from '../machine/warning/losses.ts';
 import { generalWarnings, vmWarnings } from '../machine/warning/warnings.ts';
 import { type Channel, hasTest } from '../model/channel/channel.ts';
 import type { Warning } from '../model/warning/warning.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { LastingWarnings } from './lasting-warnings.ts';
 
-/** Time in ms after which an attempt without a result goes to another host. It is twice the limit of the driver. */
+/**
+ * Time in ms after which a delivery attempt without a result goes to another host. It is twice the time limit that the
+ * sending host has for one attempt.
+ */
 export const TAKE_OVER_MS = 30_000;
 /** The delays after failed attempts. */
-const RETRIES: BackoffLimits = [5_000, 15 * 60_000];
+const RETRY_BACKOFF: BackoffLimits = [5_000, 15 * 60_000];
 /** Minimum and maximum time in ms between the starts of two scans for warnings. */
 const SCAN_MIN_MS = 500;
 const SCAN_MAX_MS = 5_000;
@@ -27,7 +30,7 @@ const VMS_PER_CALL = 500;
 type View = Pick<LeaderView, 'selfId' | 'wallMs'>;
 
 /** What the leader remembers of one channel. */
-interface Memory {
+interface ChannelMemory {
   readonly warnings: LastingWarnings;
   /**
    * Identifies the channel's latest delivery attempt and whether it has ended. `stepMs` is the monotonic time at which
@@ -37,7 +40,7 @@ interface Memory {
   stepMs: number;
 }
 
-function stepOf(channel: Channel): string {
+function attemptKey(channel: Channel): string {
   return `${latestAttempt(channel)}/${channel.sending === undefined}`;
 }
 
@@ -45,12 +48,13 @@ function stepOf(channel: Channel): string {
 function pauseMs({ sending, last, queue, settings }: Channel): number {
   if (sending !== undefined) return TAKE_OVER_MS;
   if (last === undefined || hasTest(queue)) return 0;
+  // Unless the last attempt has failed, urgent warnings are sent without the channel's usual delay.
   if (
     last.failure === undefined &&
-    queue.some(({ event, warning }) => event === 'began' && warning !== undefined && AT_ONCE.has(warning.code))
+    queue.some(({ event, warning }) => event === 'began' && warning !== undefined && UNDELAYED_CODES.has(warning.code))
   )
     return 0;
-  return last.failure === undefined ? settings.afterSeconds * 1000 : backoffDelay(last.failures, RETRIES);
+  return last.failure === undefined ? settings.afterSeconds * 1000 : backoffDelay(last.failures, RETRY_BACKOFF);
 }
 
 /**
@@ -59,24 +63,25 @@ function pauseMs({ sending, last, queue, settings }: Channel): number {
  */
 function senderOf(state: ClusterState, { sending, last, queue }: Channel, selfId: number): number {
   if (sending !== undefined || last?.failure === undefined || hasTest(queue)) return selfId;
-  const others = servers(state).filter(({ id, reachable }) => reachable && id !== selfId);
+  const others = secretServers(state).filter(({ id, reachable }) => reachable && id !== selfId);
+  // The number of failures selects among the other servers, with 0 (modulo their count plus one) for the leader.
   return others[(last.failures % (others.length + 1)) - 1]?.id ?? selfId;
 }
 
 /** The controller. Without channels it does nothing. */
 export class ChannelControl {
   /** By the index that created the channel. */
-  readonly #memories = new Map<number, Memory>();
+  readonly #channelMemories = new Map<number, ChannelMemory>();
   /** The scan in progress, with the name of its next VM. */
   #scan: { readonly found: Warning[]; from: string } | undefined;
   #scanStartMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, view: View): Decision[] {
-    if (state.table('channel').size + this.#memories.size === 0) return [];
+    if (state.table('channel').size + this.#channelMemories.size === 0) return [];
     const channels = [...state.table('channel').all()];
-    for (const index of this.#memories.keys()) {
-      if (!channels.some(({ createdIndex }) => createdIndex === index)) this.#memories.delete(index);
+    for (const index of this.#channelMemories.keys()) {
+      if (!channels.some(({ createdIndex }) => createdIndex === index)) this.#channelMemories.delete(index);
     }
     if (channels.length === 0) {
       this.clear();
@@ -87,12 +92,12 @@ export class ChannelControl {
       const { name, queue } = channel;
       const memory = this.#memoryOf(channel, nowMs, view.wallMs);
       const decisions: Decision[] = [];
-      const news = found && memory.warnings.look(state, channel, found, nowMs);
-      if (news !== undefined && news.began.length + news.ended.length > 0) {
+      const changes = found && memory.warnings.look(state, channel, found, nowMs);
+      if (changes !== undefined && changes.began.length + changes.ended.length > 0) {
         decisions.push({
           type: 'command',
           key: `channelNote/${name}`,
-          command: { type: 'channelNote', name, ...news },
+          command: { type: 'channelNote', name, ...changes },
         });
       }
       if (queue.length > 0 && nowMs - memory.stepMs >= pauseMs(channel)) {
@@ -105,21 +110,21 @@ export class ChannelControl {
 
   /** Call this when this host stops being leader. */
   clear(): void {
-    this.#memories.clear();
+    this.#channelMemories.clear();
     this.#scan = undefined;
   }
 
-  #memoryOf(channel: Channel, nowMs: number, wallMs: number): Memory {
+  #memoryOf(channel: Channel, nowMs: number, wallMs: number): ChannelMemory {
     const { sending, last, createdIndex } = channel;
-    const step = stepOf(channel);
+    const step = attemptKey(channel);
     // Only the wall clock tells a new leader how much of a pause is over.
-    const pastMs = sending === undefined ? Math.max(0, wallMs - (last?.atMs ?? wallMs)) : 0;
-    const memory = this.#memories.get(createdIndex) ?? {
+    const elapsedMs = sending === undefined ? Math.max(0, wallMs - (last?.atMs ?? wallMs)) : 0;
+    const memory = this.#channelMemories.get(createdIndex) ?? {
       warnings: new LastingWarnings(),
       step,
-      stepMs: nowMs - pastMs,
+      stepMs: nowMs - elapsedMs,
     };
-    this.#memories.set(createdIndex, memory);
+    this.#channelMemories.set(createdIndex, memory);
     if (memory.step !== step) {
       memory.step = step;
       memory.stepMs = nowMs;
@@ -138,8 +143,9 @@ export class ChannelControl {
     wallMs: number,
   ): Warning[] | undefined {
     if (this.#scan === undefined) {
-      const quarterMs = 250 * Math.min(...channels.map(({ settings }) => settings.afterSeconds));
-      if (nowMs - this.#scanStartMs < Math.min(SCAN_MAX_MS, Math.max(SCAN_MIN_MS, quarterMs))) return undefined;
+      // Scan four times within the shortest delay of any channel.
+      const quarterDelayMs = 250 * Math.min(...channels.map(({ settings }) => settings.afterSeconds));
+      if (nowMs - this.#scanStartMs < Math.min(SCAN_MAX_MS, Math.max(SCAN_MIN_MS, quarterDelayMs))) return undefined;
       this.#scanStartMs = nowMs;
       this.#scan = { found: generalWarnings(state, wallMs), from: '' };
     }

@@ -1,4 +1,4 @@
-/** Raises the command format once all relevant hosts can read a higher one. */
+/** Raises the command format (the version of the commands in the log) once all relevant hosts can read a higher one. */
 import { nextFormat } from '../machine/cluster/formats.ts';
 import { supportsFormat } from '../machine/format-range.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -16,10 +16,10 @@ export function planCommandFormat(state: ClusterState, view: LeaderView): Decisi
   if (view.confChangePending || votersOutgoing.length > 0) return [];
   const format = nextFormat(state);
   if (format === undefined) return [];
-  const all = voters.every((id) => {
+  const allVotersSupport = voters.every((id) => {
     const facts = state.host(id)?.facts;
     return facts !== undefined && supportsFormat(facts.commandFormats, format);
   });
-  if (!all) return [];
+  if (!allVotersSupport) return [];
   return [{ type: 'command', key: COMMAND_FORMAT_KEY, command: { type: 'commandFormatRaise', format } }];
 }

@@ -1,4 +1,7 @@
-/** Input and output of the leader's controllers. The state is a further input. */
+/**
+ * Types for the input and output of the leader's controllers, which look at the cluster state and return decisions. A
+ * node is a host in the Raft group.
+ */
 
 import type { Command } from '../machine/command.ts';
 import type { HostTrouble } from '../model/host/host-trouble.ts';
@@ -45,7 +48,7 @@ export interface LeaderView {
   readonly leaderSinceMs: number;
   /** Monotonic time at which it last continued after a suspension as leader, if ever. */
   readonly wokeMs?: number | undefined;
-  /** Whether its VMs may outlast its lease; see `lease/single-host.ts`. */
+  /** Whether the leader's own VMs may keep running after its lease ends; see `lease/single-host.ts`. */
   readonly isUnfenced?: boolean;
   /** Hosts that accept the leader's stream now. Only these are added to the group. */
   readonly connected: ReadonlySet<NodeId>;
@@ -53,14 +56,14 @@ export interface LeaderView {
   readonly peers: ReadonlyMap<NodeId, PeerView>;
   /** Whether a pending VM should not be placed yet, because its former host may be about to return. */
   readonly awaitsHost?: (vm: Vm) => boolean;
-  /** Whether a lost agent keeps its VMs for now, because most others were lost with it. */
+  /** Whether a lost agent keeps its VMs for now, because most other agents were lost with it. */
   readonly isInOutage?: (id: NodeId) => boolean;
   /**
    * Returns how many more commands of a type this pass accepts. A controller that remembers its position must stop at
    * that limit.
    */
   readonly roomFor?: (type: Command['type']) => number;
-  /** Keys of decisions that were carried out but neither applied nor refused yet. */
+  /** Keys of decisions that were submitted, but neither applied nor refused yet. */
   readonly inFlight: ReadonlySet<string>;
 }
 
@@ -100,7 +103,7 @@ export const CONTROL_OPTIONS: ControlOptions = {
 };
 
 /** Whether the leader has heard from a node within `withinMs`. Always true for itself. */
-export function heard(view: LeaderView, id: NodeId, withinMs: number, nowMs: number): boolean {
+export function wasHeardWithin(view: LeaderView, id: NodeId, withinMs: number, nowMs: number): boolean {
   if (id === view.selfId) return true;
   const last = view.peers.get(id)?.lastHeardMs ?? null;
   return last !== null && nowMs - last <= withinMs;

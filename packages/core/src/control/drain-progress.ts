@@ -3,16 +3,16 @@ import { copiedText } from '../machine/move/copy.ts';
 import { isLeavingAnyway } from '../machine/move/moving.ts';
 import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
-import { spareBlocker, sparesSets } from '../machine/set/spare.ts';
+import { respectsSetLimits, spareBlocker } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
 import type { Drain } from '../model/host/drain.ts';
 import type { Host } from '../model/host/host.ts';
 import { liveText } from '../model/move/live-text.ts';
-import { delaysDrain, displacedBy, isLeaving, moveOf } from '../model/move/move.ts';
-import { failoverWord, isFenced, type Vm } from '../model/vm/vm.ts';
+import { delaysDrain, isLeaving, moveOf, preemptedBy } from '../model/move/move.ts';
+import { failoverFlagValue, isFenced, type Vm } from '../model/vm/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
-import { awaitedPeer, EXAMINED_PER_HOST } from './moves.ts';
+import { EXAMINED_PER_HOST, resyncingPeer } from './moves.ts';
 
 /** A VM that is still on the draining host, or has left it but has not started on its new host yet. */
 export interface DrainedVm {
@@ -23,7 +23,7 @@ export interface DrainedVm {
   readonly to: string | null;
   /** Current step, or the reason why the VM is stuck. */
   readonly text: string;
-  /** Set while it may still run on its unreachable host, for its grace. */
+  /** Set while it may still run on its unreachable host, for its grace period (`hostLossGraceSeconds`). */
   readonly inGrace?: true;
   /** Set when it has left. It is `moving` until it starts, and `stuck` while it cannot. */
   readonly hasLeft?: true;
@@ -53,7 +53,7 @@ function describeLeaving(state: ClusterState, vm: Vm): DrainedVm {
   const to = state.host(move?.targetId)?.name ?? null;
   const { name } = vm;
   if (vm.deleting) return { name, state: 'moving', to: null, text: 'is being deleted' };
-  const preemptor = displacedBy(vm);
+  const preemptor = preemptedBy(vm);
   if (preemptor !== undefined) return { name, state: 'moving', to: null, text: `is being preempted for ${preemptor}` };
   if (move?.step === 'copy') {
     return { name, state: 'moving', to, text: `its volumes are being copied: ${copiedText(vm, move)}` };
@@ -74,6 +74,7 @@ function describeUnstarted(state: ClusterState, vm: Vm): DrainedVm {
 function describeWaiting(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
   const { name } = vm;
   if (!host.reachable) {
+    // A parked VM has no assignment, but has data on this host.
     if (isParked(state, vm))
       return { name, state: 'waiting', to: null, text: `has its data on ${host.name}, which is unreachable` };
     const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
@@ -82,9 +83,9 @@ function describeWaiting(state: ClusterState, host: Host, vm: Vm, wallMs: number
       return { name, state: 'waiting', to: null, text, inGrace: true };
     }
     const text = !isFenced(vm.spec)
-      ? `waits for ${host.name}, which is unreachable: it stays with its host (failover: ${failoverWord(vm.spec)})`
+      ? `waits for ${host.name}, which is unreachable: it stays with its host (failover: ${failoverFlagValue(vm.spec)})`
       : `${host.name} is unreachable and cannot stop it: it is restarted elsewhere once the lease of ${host.name} has expired`;
-    // Without `stay`, it moves when its host is back.
+    // Only `failover: stay` is stuck. Any other VM moves at the latest when its host is back.
     return { name, state: vm.spec.failover === 'stay' ? 'stuck' : 'waiting', to: null, text };
   }
   const failure = vm.moveFailure;
@@ -92,21 +93,26 @@ function describeWaiting(state: ClusterState, host: Host, vm: Vm, wallMs: number
     return { name, state: 'stuck', to: null, text: `failed to move and will be tried again: ${failure.message}` };
   }
   const mode = host.drain?.mode ?? 'drain';
-  const goal = relocate(state, vm, mode);
-  const peer = goal.type === 'stuck' && host.drain?.outcome === undefined ? awaitedPeer(state, vm, goal) : undefined;
+  const relocation = relocate(state, vm, mode);
+  // A VM that fits nowhere only waits if the peer of its mirrors is still synchronising, and the drain has not ended.
+  const peer =
+    relocation.type === 'stuck' && host.drain?.outcome === undefined ? resyncingPeer(state, vm, relocation) : undefined;
   if (peer !== undefined)
     return { name, state: 'waiting', to: null, text: `waits until its mirrors on ${peer} are in sync` };
-  if (goal.type === 'stuck') return { name, state: 'stuck', to: null, text: goal.message };
-  const blocker = sparesSets(mode) ? spareBlocker(state, goal.type === 'together' ? goal.vms : [vm]) : undefined;
+  if (relocation.type === 'stuck') return { name, state: 'stuck', to: null, text: relocation.message };
+  // A drain respects the `maxUnavailable` of sets, and an evacuation does not.
+  const blocker = respectsSetLimits(mode)
+    ? spareBlocker(state, relocation.type === 'together' ? relocation.vms : [vm])
+    : undefined;
   if (blocker?.isStuck === false)
     return { name, state: 'waiting', to: null, text: `waits, because ${blocker.message}` };
   if (blocker !== undefined) {
     const text = `waits, because ${blocker.message}: fix the set, raise its --max-unavailable, or evacuate the host`;
     return { name, state: 'stuck', to: null, text };
   }
-  if (goal.type === 'together') {
-    const others = goal.vms.slice(1).map((one) => one.name);
-    const text = `waits for its turn, together with ${others.join(', ')} (near ${goal.labels.join(', ')})`;
+  if (relocation.type === 'together') {
+    const others = relocation.vms.slice(1).map((one) => one.name);
+    const text = `waits for its turn, together with ${others.join(', ')} (near ${relocation.labels.join(', ')})`;
     return { name, state: 'waiting', to: null, text };
   }
   return { name, state: 'waiting', to: null, text: 'waits for its turn' };
@@ -120,9 +126,9 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
   const counts = { moving: 0, waiting: 0, stuck: 0 };
   for (const entry of unstarted) counts[entry.state] += 1;
   let examined = 0;
-  let left = 0;
+  let remainingCount = 0;
   for (const vm of vmsToDrain(state, host).sort((a, b) => (a.name < b.name ? -1 : 1))) {
-    left += 1;
+    remainingCount += 1;
     let entry: DrainedVm;
     if (moveOf(vm) !== undefined || isLeavingAnyway(vm)) entry = describeLeaving(state, vm);
     else if (examined < EXAMINED_PER_HOST) {
@@ -132,8 +138,10 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
     counts[entry.state] += 1;
     if (vms.length < LISTED_MAX) vms.push(entry);
   }
-  const moved = Math.max(0, (host.drain?.total ?? left) - left - unstarted.length);
-  const stored = [...state.table('volume').all()].filter(({ created, place }) => created && place?.hostId === host.id);
-  const volumes = stored.slice(0, LISTED_MAX).map(({ uid }) => uid);
+  const moved = Math.max(0, (host.drain?.total ?? remainingCount) - remainingCount - unstarted.length);
+  const detachedVolumes = [...state.table('volume').all()].filter(
+    ({ created, place }) => created && place?.hostId === host.id,
+  );
+  const volumes = detachedVolumes.slice(0, LISTED_MAX).map(({ uid }) => uid);
   return { host: host.name, drain: host.drain ?? null, moved, ...counts, volumes, vms };
 }

@@ -1,7 +1,8 @@
 /**
  * Ends the hold on released addresses. The leader counts on its monotonic clock, from the first tick after it saw the
- * release. A new leader has seen none, so it holds all of them for the full time again. Its decision names the
- * network's version at the start of the count, and `apply` refuses it if the network has changed since.
+ * release. A new leader has seen no release yet, so it holds all addresses for the full time again. The leader's
+ * decision names the network's generation at the start of the count, and `apply` refuses the decision if the network
+ * has changed since.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { leaderLimitMs } from '../model/lock/lock-timing.ts';
@@ -9,13 +10,13 @@ import type { Network } from '../model/network/network.ts';
 import type { Decision } from './decision.ts';
 
 /**
- * Releases within this fraction of the hold time share one mark, and their hold is counted from the last of them. This
- * keeps the number of marks per network small.
+ * Releases within this fraction of the hold time share one timer, and their hold is counted from the last of them. This
+ * keeps the number of timers per network small.
  */
 const BATCH_FRACTION = 1 / 64;
 
 /** A timer for a batch of released addresses. Releases are numbered, and the batch ends with number `through`. */
-interface Mark {
+interface BatchTimer {
   readonly through: number;
   /** Times at which the first and the last of these releases were seen. */
   readonly beganAtMs: number;
@@ -25,17 +26,17 @@ interface Mark {
 }
 
 /** The hold timers of one network. */
-interface Count {
+interface NetworkTimers {
   readonly createdIndex: number;
   readonly generation: number;
   readonly holdMs: number;
-  /** Sorted by number. */
-  readonly marks: Mark[];
+  /** The timers, sorted by `through`. */
+  readonly marks: BatchTimer[];
 }
 
 /** Counts the holds of all networks while this host is leader. */
 export class HoldExpiry {
-  #counts = new Map<string, Count>();
+  #counts = new Map<string, NetworkTimers>();
   #state: ClusterState | undefined;
   #version = -1;
 
@@ -71,24 +72,33 @@ export class HoldExpiry {
     const before = this.#counts;
     this.#counts = new Map();
     for (const network of state.table('network').all()) {
+      // Skip networks without held addresses: `released` counts all releases, and `freed` those whose hold has ended.
       if (network.released === network.freed) continue;
       this.#counts.set(network.name, counted(network, before.get(network.name), nowMs));
     }
   }
 }
 
-/** The updated count of `network`. If the hold time was changed, the count starts again. */
-function counted(network: Network, before: Count | undefined, nowMs: number): Count {
+/**
+ * Returns the updated timers of `network`. If the network has another generation, as after a change of its hold time,
+ * they start again.
+ */
+function counted(network: Network, before: NetworkTimers | undefined, nowMs: number): NetworkTimers {
   const { createdIndex, generation, freed, released, spec } = network;
-  const isSame = before?.createdIndex === createdIndex && before.generation === generation;
-  const marks = isSame ? before.marks.filter(({ through }) => through > freed) : [];
+  const isSameGeneration = before?.createdIndex === createdIndex && before.generation === generation;
+  const marks = isSameGeneration ? before.marks.filter(({ through }) => through > freed) : [];
   // Long enough even if the clock runs too fast.
   const holdMs = leaderLimitMs(spec.holdSeconds * 1000);
   const last = marks.at(-1);
   if (last === undefined || last.through < released) {
-    const together = last !== undefined && nowMs - last.beganAtMs < holdMs * BATCH_FRACTION;
-    if (together) marks.pop();
-    marks.push({ through: released, beganAtMs: together ? last.beganAtMs : nowMs, seenAtMs: nowMs, sinceMs: null });
+    const joinsLastBatch = last !== undefined && nowMs - last.beganAtMs < holdMs * BATCH_FRACTION;
+    if (joinsLastBatch) marks.pop();
+    marks.push({
+      through: released,
+      beganAtMs: joinsLastBatch ? last.beganAtMs : nowMs,
+      seenAtMs: nowMs,
+      sinceMs: null,
+    });
   }
   return { createdIndex, generation, holdMs, marks };
 }

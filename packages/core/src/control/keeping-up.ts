@@ -15,7 +15,10 @@ const LAG_MS = 60_000;
  */
 const AGENT_STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;
 
-/** A commit index that a host must reach, the time at which it was set, and the last verdict on that host. */
+/**
+ * A commit index that a host must reach, the time at which it was set, and the last verdict on that host. A host keeps
+ * up if it reaches each goal in time, and then gets the next one.
+ */
 interface Goal {
   index: LogIndex;
   sinceMs: number;
@@ -26,8 +29,10 @@ interface Goal {
 }
 
 /** Reasons for which a host may be late without being at fault. */
-export interface Patience {
-  /** The lease of such an agent does not wait for entries, so it is enough that it advances. */
+export interface LagExcuses {
+  /**
+   * The host is an agent behind a relay. Its lease does not wait for entries, so it is enough that its log advances.
+   */
   readonly isRelayed?: boolean;
   /** A server through which its entries may come is overloaded: the leader, or a relay. */
   readonly isServerOverloaded?: boolean;
@@ -60,7 +65,7 @@ export class KeepingUp {
     committed: LogIndex,
     isHeard: boolean,
     nowMs: number,
-    patience: Patience = {},
+    patience: LagExcuses = {},
   ): boolean | undefined {
     const goal = this.#goals.get(id) ?? {
       index: committed,
@@ -72,8 +77,10 @@ export class KeepingUp {
     const tookMs = nowMs - goal.sinceMs;
     if (match !== goal.match) goal.advancedMs = nowMs;
     goal.match = match;
-    // Changed in place. New goals for all hosts in each pass would fill the old generation of the heap.
+    // Set a new goal once the host has reached the old one, or while it is silent. The goal is changed in place,
+    // because new objects for all hosts in each pass would fill the old generation of the heap.
     if (!isHeard || match >= goal.index) {
+      // A host that was behind recovers only if it reached its goal quickly, or has all committed entries.
       const keepsUp = goal.keepsUp !== false || tookMs <= CONTROL_OPTIONS.backWithinMs || match >= committed;
       goal.keepsUp = isHeard ? keepsUp : undefined;
       goal.index = committed;
@@ -85,7 +92,8 @@ export class KeepingUp {
     return goal.keepsUp;
   }
 
-  #isExcused(id: NodeId, { sinceMs, advancedMs }: Goal, nowMs: number, patience: Patience): boolean {
+  /** Whether a late host is not at fault. A slow disk, or a lag beyond `LAG_MS`, is never excused. */
+  #isExcused(id: NodeId, { sinceMs, advancedMs }: Goal, nowMs: number, patience: LagExcuses): boolean {
     if (this.#troubles.get(id) === 'disk' || nowMs - sinceMs > LAG_MS) return false;
     return (
       patience.isServerOverloaded === true || (patience.isRelayed === true && nowMs - advancedMs <= AGENT_STUCK_MS)

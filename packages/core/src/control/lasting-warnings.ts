@@ -5,7 +5,7 @@
 import { backoffDelay } from '../base/backoff.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
-import { AT_ONCE } from '../machine/warning/losses.ts';
+import { UNDELAYED_CODES } from '../machine/warning/losses.ts';
 import { foldWarnings, warningKey } from '../machine/warning/warnings.ts';
 import { type Channel, NOTICE_TEXT_MAX, NOTICES_MAX } from '../model/channel/channel.ts';
 import type { Warning } from '../model/warning/warning.ts';
@@ -17,40 +17,45 @@ import type { Warning } from '../model/warning/warning.ts';
 const QUIET_FACTOR_MAX = 16;
 
 /** What the leader has observed of one warning key. Times are monotonic. */
-interface Seen {
+interface Observation {
   sinceMs: number;
   /** When the warning disappeared; undefined while it is present. */
   goneMs: number | undefined;
+  /** Whether the channel has announced the warning's beginning, and not yet its end. */
   isOpen: boolean;
-  /** How often the channel has opened it lately. */
+  /** How often the channel has announced its beginning lately. */
   openings: number;
 }
 
 /** The leader's memory for one channel. A new leader restarts all timers, which only delays a notice. */
 export class LastingWarnings {
-  readonly #seen = new Map<string, Seen>();
+  readonly #seen = new Map<string, Observation>();
 
   /** Takes the warnings that a scan has found, and returns those that have begun or ended for this channel. */
   look(state: ClusterState, channel: Channel, found: readonly Warning[], nowMs: number) {
     const afterMs = channel.settings.afterSeconds * 1000;
-    const quietMs = ({ openings }: Seen): number => backoffDelay(openings, [afterMs, QUIET_FACTOR_MAX * afterMs]);
-    const isOver = (seen: Seen): boolean => seen.goneMs !== undefined && nowMs - seen.goneMs >= quietMs(seen);
+    const quietMs = ({ openings }: Observation): number =>
+      backoffDelay(openings, [afterMs, QUIET_FACTOR_MAX * afterMs]);
+    const hasEnded = (seen: Observation): boolean => seen.goneMs !== undefined && nowMs - seen.goneMs >= quietMs(seen);
     const open = new Set(channel.open.map(({ key }) => key));
     // Skip the warning about this channel itself, which it could deliver only after it has recovered.
     const present = found.filter(({ key }) => key !== warningKey(channel, 'state'));
     const lasting = present.filter(({ key, code }) => {
       const seen = this.#entryFor(key, nowMs);
-      // A shorter gap does not count, so that a VM which fails again and again is reported too.
-      if (isOver(seen)) seen.sinceMs = nowMs;
-      return !open.has(key) && (AT_ONCE.has(code) || nowMs - seen.sinceMs >= afterMs);
+      // Restart the count only after a real end. A shorter gap does not count, so that a VM which fails again and again
+      // is reported too.
+      if (hasEnded(seen)) seen.sinceMs = nowMs;
+      return !open.has(key) && (UNDELAYED_CODES.has(code) || nowMs - seen.sinceMs >= afterMs);
     });
+    // Replace the excess warnings of each code with one summary warning.
     const due = foldWarnings(state, lasting, channel.open);
-    const there = new Set([...present, ...due].map(({ key }) => key));
+    const presentKeys = new Set([...present, ...due].map(({ key }) => key));
     for (const key of open) this.#entryFor(key, nowMs);
     for (const [key, seen] of this.#seen) {
-      seen.goneMs = there.has(key) ? undefined : (seen.goneMs ?? nowMs);
+      seen.goneMs = presentKeys.has(key) ? undefined : (seen.goneMs ?? nowMs);
       if (open.has(key) && !seen.isOpen) seen.openings += 1;
       seen.isOpen = open.has(key);
+      // Remember an announced warning for longer, so that a recurrence still extends its quiet time.
       const keptMs = seen.openings === 0 ? afterMs : 2 * QUIET_FACTOR_MAX * afterMs;
       if (!seen.isOpen && nowMs - (seen.goneMs ?? nowMs) >= keptMs) this.#seen.delete(key);
     }
@@ -58,10 +63,10 @@ export class LastingWarnings {
       .filter(({ key }) => !open.has(key))
       .slice(0, NOTICES_MAX - open.size)
       .map((warning) => ({ ...warning, message: clip(warning.message, NOTICE_TEXT_MAX) }));
-    return { began, ended: [...open].filter((key) => isOver(this.#entryFor(key, nowMs))) };
+    return { began, ended: [...open].filter((key) => hasEnded(this.#entryFor(key, nowMs))) };
   }
 
-  #entryFor(key: string, nowMs: number): Seen {
+  #entryFor(key: string, nowMs: number): Observation {
     const seen = this.#seen.get(key) ?? { sinceMs: nowMs, goneMs: undefined, isOpen: false, openings: 0 };
     this.#seen.set(key, seen);
     return seen;

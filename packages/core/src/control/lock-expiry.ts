@@ -8,10 +8,12 @@ import type { Lock, LockWaiter } from '../model/lock/lock.ts';
 import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 import type { Decision } from './decision.ts';
 
-/** A session as counted by this leader. */
+/** The timer of one claim. A session is the time for which a claim stays valid without a renewal. */
 interface Session {
   readonly name: string;
+  /** Identifies the claim. */
   readonly ticket: number;
+  /** Log index of the claim's last renewal. */
   readonly renewedIndex: number;
   readonly limitMs: number;
   readonly seenAtMs: number;
@@ -54,13 +56,14 @@ export class LockExpiry {
     const before = this.#sessions;
     this.#sessions = new Map();
     for (const lock of state.table('lock').all()) {
-      for (const claim of lock.waiters) this.#count(lock, claim, before, nowMs);
+      for (const claim of lock.waiters) this.#trackClaim(lock, claim, before, nowMs);
       // A rollout holds its slot until the host is updated, and never renews it.
-      for (const claim of lock.holders) if (claim.rollout === undefined) this.#count(lock, claim, before, nowMs);
+      for (const claim of lock.holders) if (claim.rollout === undefined) this.#trackClaim(lock, claim, before, nowMs);
     }
   }
 
-  #count(
+  /** Keeps the claim's running session, or starts a new one if the claim is new or was renewed. */
+  #trackClaim(
     { name }: Lock,
     { ticket, renewedIndex, ttlMs }: LockWaiter,
     before: ReadonlyMap<number, Session>,

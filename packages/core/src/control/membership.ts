@@ -18,12 +18,12 @@ import { isFenced } from '../model/vm/vm.ts';
 import type { ConfChangeSingle, NodeId } from '../raft/types.ts';
 import { isSafeChange, type SafetyRule } from './change-safety.ts';
 import { COMMAND_FORMAT_KEY } from './command-format.ts';
-import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
+import { type ControlOptions, type Decision, type LeaderView, wasHeardWithin } from './decision.ts';
 import { bestExchange, type Contender, chooseVoters } from './voters.ts';
 
 const KEY = 'membership';
 /** Time in ms for a new voter to apply its promotion. Until then it cannot take over. */
-const APPLIED_MS = 200;
+const PROMOTION_APPLIED_MS = 200;
 
 /** The input that all rules below share. */
 interface Situation {
@@ -41,7 +41,7 @@ function confChange(changes: readonly ConfChangeSingle[]): Decision {
 }
 
 function isHeard({ view, nowMs, options }: Situation, id: NodeId): boolean {
-  return heard(view, id, options.backWithinMs, nowMs);
+  return wasHeardWithin(view, id, options.backWithinMs, nowMs);
 }
 
 /** Whether a node is reachable and has nearly everything that is committed. */
@@ -61,6 +61,8 @@ function isDead({ view, nowMs, graceMs, options }: Situation, id: NodeId): boole
   const { lastHeardMs = null, unreachableSinceMs = null } = view.peers.get(id) ?? {};
   const silentMs = nowMs - Math.max(lastHeardMs ?? view.leaderSinceMs, view.leaderSinceMs);
   if (silentMs > graceMs) return true;
+  // The silence under this leader is shorter than the grace period. Count from when the voter was marked unreachable
+  // instead, unless it has been heard since.
   if (unreachableSinceMs === null || silentMs <= options.backWithinMs) return false;
   return nowMs - unreachableSinceMs > graceMs && (lastHeardMs ?? 0) <= unreachableSinceMs;
 }
@@ -132,8 +134,8 @@ function rebalancedVoters(
   if (nowMs - view.confSinceMs < forMs || nowMs - view.leaderSinceMs < forMs) return undefined;
   const isSettled = ({ id, well }: Contender): boolean => well && isSteady(situation, id, forMs);
   if (!chosen.every((one) => one.votes && isSettled(one))) return undefined;
-  const spare = contenders.filter((one) => !one.votes && isSettled(one) && !yieldsVote(situation.state, one.id));
-  const exchange = bestExchange(chosen, spare);
+  const nonVoters = contenders.filter((one) => !one.votes && isSettled(one) && !yieldsVote(situation.state, one.id));
+  const exchange = bestExchange(chosen, nonVoters);
   if (exchange === undefined) return undefined;
   return [...chosen.filter((one) => one !== exchange.out), exchange.in].map(({ id }) => id);
 }
@@ -150,12 +152,13 @@ function replaceSoleVoter(
   const { state, view, options } = situation;
   const [only] = chosen;
   if (only === undefined || chosen.length > 1 || !yieldsVote(state, only.id)) return undefined;
-  const taken = takenHosts(state);
-  const able = contenders.filter(({ id, well }) => well && !taken.has(id) && !yieldsVote(state, id));
+  const outOfService = takenHosts(state);
+  // Candidates have caught up (`well`), are in service, and are not about to give up their own vote.
+  const eligible = contenders.filter(({ id, well }) => well && !outOfService.has(id) && !yieldsVote(state, id));
   // An uncommitted step of a rollout may reboot the very host that would get the vote.
-  const isCalm = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
-  const steady = able.filter(({ id }) => isCalm && isSteady(situation, id, options.lostAfterMs));
-  const replacement = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
+  const hasNoRolloutInFlight = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
+  const steady = eligible.filter(({ id }) => hasNoRolloutInFlight && isSteady(situation, id, options.lostAfterMs));
+  const replacement = eligible.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
   return replacement === undefined ? undefined : [replacement.id];
 }
 
@@ -163,12 +166,12 @@ function replaceSoleVoter(
 function successor(situation: Situation, target: readonly NodeId[]): NodeId | undefined {
   const { view } = situation;
   let best: NodeId | undefined;
-  let most = -1;
+  let bestMatch = -1;
   for (const id of target) {
     const match = view.peers.get(id)?.match ?? 0;
-    if (!view.confState.voters.includes(id) || !isCaughtUp(situation, id) || match <= most) continue;
+    if (!view.confState.voters.includes(id) || !isCaughtUp(situation, id) || match <= bestMatch) continue;
     best = id;
-    most = match;
+    bestMatch = match;
   }
   return best;
 }
@@ -178,7 +181,7 @@ function successor(situation: Situation, target: readonly NodeId[]): NodeId | un
  * until a new voter has applied its promotion, because an earlier attempt would fail.
  */
 function isTransferDue({ state, view, nowMs, options }: Situation): boolean {
-  if (state.host(view.selfId)?.shutdownIndex !== undefined) return nowMs - view.confSinceMs >= APPLIED_MS;
+  if (state.host(view.selfId)?.shutdownIndex !== undefined) return nowMs - view.confSinceMs >= PROMOTION_APPLIED_MS;
   return view.transferTriedMs === null || nowMs - view.transferTriedMs >= options.transferPauseMs;
 }
 
@@ -253,9 +256,9 @@ function planVoters(situation: Situation): Decision[] {
 function planLearners(situation: Situation): Decision[] {
   const { state, view } = situation;
   const { voters, learners } = view.confState;
-  const isThere = (id: NodeId): boolean => isHeard(situation, id);
+  const isReachable = (id: NodeId): boolean => isHeard(situation, id);
   // Without a majority the change could not be committed, and would block more important ones.
-  if (!situation.isSafe({ from: voters, to: voters }, isThere, isThere)) return [];
+  if (!situation.isSafe({ from: voters, to: voters }, isReachable, isReachable)) return [];
   const gone = learners.find((id) => (state.host(id)?.membership ?? 'leaving') === 'leaving');
   if (gone !== undefined) return [confChange([{ type: 'remove', node: gone }])];
   const group = new Set([...voters, ...learners]);

@@ -4,7 +4,7 @@
  */
 
 import { firstFew } from '../base/first-few.ts';
-import { inTurn, rotated } from '../base/in-turn.ts';
+import { rotated, rotatedBySeed } from '../base/in-turn.ts';
 import { catchingUp } from '../machine/mirror/take-over.ts';
 import { emptying, isLeavingAnyway, loadsWithout } from '../machine/move/moving.ts';
 import { transientObstacle } from '../machine/move/obstacles.ts';
@@ -13,7 +13,7 @@ import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import { misfitsOfReturn } from '../machine/placement/return.ts';
-import { spareBlocker, sparesSets } from '../machine/set/spare.ts';
+import { respectsSetLimits, spareBlocker } from '../machine/set/spare.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Drain, isDraining } from '../model/host/drain.ts';
 import type { Host } from '../model/host/host.ts';
@@ -44,7 +44,7 @@ const LIVE_WAIT_MS = 60_000;
  * Time in ms for which a new drain waits for a VM whose mirror peer is resynchronising, as it does after its own turn
  * in a rollout.
  */
-const RESYNC_MS = 3_600_000;
+const RESYNC_WAIT_MS = 3_600_000;
 /** Maximum number of VMs named in a note. */
 const NAMED_MAX = 8;
 
@@ -60,9 +60,9 @@ function planCancellations(state: ClusterState): Decision[] {
     const move = vm === undefined ? undefined : moveOf(vm);
     if (vm === undefined || move?.targetId === undefined || vm.deleting) continue;
     const target = state.host(move.targetId);
-    const against = target === undefined ? [] : misfits(vm, target, loadsWithout(state, vm));
-    if (target !== undefined && against.length === 0) continue;
-    const reason = `${target?.name ?? 'its target'} ${against.map(describeMisfit).join(' and ') || 'has left'}`;
+    const targetMisfits = target === undefined ? [] : misfits(vm, target, loadsWithout(state, vm));
+    if (target !== undefined && targetMisfits.length === 0) continue;
+    const reason = `${target?.name ?? 'its target'} ${targetMisfits.map(describeMisfit).join(' and ') || 'has left'}`;
     const command = {
       type: 'vmMoveCancel',
       name,
@@ -77,9 +77,11 @@ function planCancellations(state: ClusterState): Decision[] {
 
 /** What one pass over all hosts has decided so far. */
 interface Pass {
+  /** The loads of the hosts, including the moves that this pass has planned. */
   readonly loads: PassLoads;
   /** Names of the VMs that it moves. */
   readonly planned: Set<string>;
+  /** How many more searches for a host this pass may make. */
   readonly effort: Effort;
 }
 
@@ -106,7 +108,9 @@ interface Progress {
   readonly isWhole: boolean;
 }
 
-/** The VMs to examine in this pass. If there are many, they take turns. */
+/**
+ * The VMs to examine in this pass. If there are many, they take turns. `left` is the number of VMs still on the host.
+ */
 function toExamine(vms: readonly Vm[], drain: Drain, left: number, wallMs: number): readonly Vm[] {
   // If all VMs were stuck and nothing has changed, they probably still are.
   const limit = drain.outcome === 'stuck' && drain.left === left ? EXAMINED_WHEN_STUCK : EXAMINED_PER_HOST;
@@ -133,7 +137,10 @@ interface HostPlan {
   readonly grouped: Set<string>;
   /** How many more VMs may begin to move. */
   room: number;
-  /** Whether a VM waits because it can soon migrate live, or to its peer. */
+  /**
+   * Whether a VM only waits briefly: until it can migrate live, its mirror peer is in sync, or it is back on its former
+   * host.
+   */
   awaitsVm: boolean;
 }
 
@@ -170,8 +177,8 @@ function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, vie
   const { moves, stuck, awaited, grouped, awaitsVm } = plan;
   const isProgressing =
     moves.length > 0 || all.length > candidates.length || awaited.size > 0 || starting > 0 || awaitsVm;
-  const alone = moves.length - moves.filter(isTogether).length;
-  const rest = candidates.length - alone - grouped.size;
+  const singleMoves = moves.length - moves.filter(isTogether).length;
+  const rest = candidates.length - singleMoves - grouped.size;
   const isWhole = examined.length === candidates.length;
   return { moves, stuck, awaited, unstarted: unstarted.length, failed, rest, isProgressing, isWhole };
 }
@@ -180,7 +187,7 @@ function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, vie
  * For a VM that found no host: returns the name of its mirror peer if that is still resynchronising, so that the VM can
  * move there soon.
  */
-export function awaitedPeer(
+export function resyncingPeer(
   state: ClusterState,
   vm: Vm,
   { reason }: Relocation & { type: 'stuck' },
@@ -203,27 +210,28 @@ function isReturning(state: ClusterState, { name, assignment }: Vm): boolean {
 function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
   const { state, drain, stuck } = plan;
   const { loads, effort } = plan.pass;
+  // `by` is the host that compares the targets, which the move records.
   const { wallMs, selfId: by } = plan.view;
   const failure = recentFailure(vm, wallMs);
   if (failure !== undefined) {
     stuck.push(failure);
     return;
   }
-  const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < LIVE_WAIT_MS;
-  if ((isEarly && transientObstacle(vm) !== undefined) || isReturning(state, vm)) {
+  const mayWaitForLive = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < LIVE_WAIT_MS;
+  if ((mayWaitForLive && transientObstacle(vm) !== undefined) || isReturning(state, vm)) {
     plan.awaitsVm = true;
     return;
   }
   effort.searches -= 1;
   const goal = relocate(state, vm, drain.mode, loads);
-  const isPatient = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < RESYNC_MS;
-  if (goal.type === 'stuck' && isPatient && awaitedPeer(state, vm, goal) !== undefined) {
+  const mayWaitForResync = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < RESYNC_WAIT_MS;
+  if (goal.type === 'stuck' && mayWaitForResync && resyncingPeer(state, vm, goal) !== undefined) {
     plan.awaitsVm = true;
   } else if (goal.type === 'stuck') {
     stuck.push(`${vm.name} ${goal.message}`);
   } else if (goal.type === 'together') {
     planGroup(plan, vm, goal);
-  } else if (takeFromSets(plan, vm, [vm])) {
+  } else if (claimIfSetsAllow(plan, vm, [vm])) {
     const target = goal.type === 'to' ? { targetId: goal.host.id, weighing: goal.weigh(by) } : {};
     if (goal.type === 'to') loads.reserve(vm, goal.host.id);
     const command = { type: 'vmMove', name: vm.name, uid: vm.uid, epoch, cause: drain.mode, ...target } as const;
@@ -243,7 +251,7 @@ function planGroup(plan: HostPlan, vm: Vm, goal: Relocation & { type: 'together'
   }
   // A group larger than the limit moves when no other VM is moving.
   if (goal.vms.length > room && room < drain.parallel) return;
-  if (!takeFromSets(plan, vm, goal.vms)) return;
+  if (!claimIfSetsAllow(plan, vm, goal.vms)) return;
   moves.push(moveTogether(goal, drain.mode, by));
   for (const one of goal.vms) {
     pass.loads.reserve(one, goal.host.id);
@@ -253,13 +261,13 @@ function planGroup(plan: HostPlan, vm: Vm, goal: Relocation & { type: 'together'
 }
 
 /** Counts these VMs as moving if their sets can spare them. Otherwise records why `vm` waits, and returns false. */
-function takeFromSets(
+function claimIfSetsAllow(
   { state, drain, pass: { planned }, stuck, awaited }: HostPlan,
   vm: Vm,
   vms: readonly Vm[],
 ): boolean {
-  const isDue = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
-  const blocker = sparesSets(drain.mode) ? spareBlocker(state, vms, isDue) : undefined;
+  const isMovingOrPlanned = ({ name, moving }: Vm) => moving !== undefined || planned.has(name);
+  const blocker = respectsSetLimits(drain.mode) ? spareBlocker(state, vms, isMovingOrPlanned) : undefined;
   if (blocker === undefined) for (const { name } of vms) planned.add(name);
   else if (blocker.isStuck) stuck.push(`${vm.name} waits, because ${blocker.message}`);
   else awaited.add(blocker.set);
@@ -302,7 +310,7 @@ function planDrainNote(
   host: Host,
   drain: Drain,
   progress: Progress,
-  isLate: boolean,
+  isPastDeadline: boolean,
 ): Decision | undefined {
   const left = vmsToDrain(state, host).length;
   const base = { type: 'hostDrainNote', hostId: host.id, index: drain.index } as const;
@@ -313,16 +321,17 @@ function planDrainNote(
   };
   const { unstarted, failed } = progress;
   if (left === 0 && unstarted === 0) return decide('drained', 'is empty, and takes no VMs until it is undrained');
-  if (isLate) {
-    const down = unstarted === 0 ? '' : ` and ${unstarted} not started`;
+  if (isPastDeadline) {
+    const unstartedText = unstarted === 0 ? '' : ` and ${unstarted} not started`;
     const why = progress.stuck.length === 0 ? '' : stuckText(progress);
-    const passed = `the deadline passed with ${left} of ${drain.total} VMs left${down}`;
+    const passed = `the deadline passed with ${left} of ${drain.total} VMs left${unstartedText}`;
     return decide('expired', joinParts(passed, ...failed, why));
   }
   const sets = [...progress.awaited].sort();
   const waits = sets.length === 0 ? '' : `waits for ${sets.length === 1 ? 'set' : 'sets'} ${firstFew(sets, 3)}`;
   if (progress.isProgressing) return decide(undefined, joinParts(...failed, waits));
-  // The VMs that wait for a set may not have been examined in this turn.
+  // The drain's note may say that it waits for a set, while those VMs were not examined in this pass. Keep the note as
+  // long as any VM still waits for a set.
   if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
     if ([...state.vmsOnHost(host.id)].some((vm) => spareBlocker(state, [vm])?.isStuck === false)) return undefined;
   }
@@ -346,12 +355,12 @@ export function drainsTakeTurns(state: ClusterState): boolean {
  * Orders the draining hosts for one pass: one stuck drain, then the drains that are not stuck and may still meet their
  * deadlines, then the other stuck ones.
  */
-function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
+function orderedDrains(state: ClusterState, wallMs: number): Host[] {
   const all = [...state.hosts()].filter(({ drain }) => isDraining(drain));
   const { stuck = [], others = [] } = Object.groupBy(all, ({ drain }) =>
     drain?.outcome === 'stuck' ? 'stuck' : 'others',
   );
-  return inTurn(stuck, wallMs).toSpliced(1, 0, ...inTurn(others, wallMs));
+  return rotatedBySeed(stuck, wallMs).toSpliced(1, 0, ...rotatedBySeed(others, wallMs));
 }
 
 /** Whether the drain of a host would make progress if a pass examined it now. */
@@ -370,7 +379,7 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
   const decisions = planCancellations(state);
   if (decisions.length > 0) return decisions;
   let pass: Pass | undefined;
-  for (const host of drainsTakeTurns(state) ? drainsInTurn(state, view.wallMs) : state.hosts()) {
+  for (const host of drainsTakeTurns(state) ? orderedDrains(state, view.wallMs) : state.hosts()) {
     const { drain } = host;
     if (!isDraining(drain) || host.membership === 'leaving') continue;
     const isLate = drain.deadlineMs !== undefined && view.wallMs >= drain.deadlineMs;
@@ -382,8 +391,8 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     if (pass.effort.searches <= 0 && !isEmpty) continue;
     const progress = planHost(state, host, drain, pass, view);
     if (!isLate) decisions.push(...progress.moves);
-    const noted = planDrainNote(state, host, drain, progress, isLate);
-    if (noted !== undefined) decisions.push(noted);
+    const noteDecision = planDrainNote(state, host, drain, progress, isLate);
+    if (noteDecision !== undefined) decisions.push(noteDecision);
   }
   return decisions;
 }

@@ -1,5 +1,5 @@
 /** Gives each host an address on the networks that connect guests between hosts. */
-import { wantsHosts } from '../machine/network/hosts.ts';
+import { needsHostUpdate } from '../machine/network/hosts.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Decision } from './decision.ts';
 
@@ -7,7 +7,7 @@ import type { Decision } from './decision.ts';
 export function planNetworkHosts(state: ClusterState): Decision[] {
   if (state.table('network').size === 0) return [];
   return [...state.table('network').all()]
-    .filter((network) => wantsHosts(state, network))
+    .filter((network) => needsHostUpdate(state, network))
     .map(({ name, createdIndex }) => ({
       ...({ type: 'command', key: `networkHosts/${name}/${createdIndex}` } as const),
       command: { type: 'networkHosts', name, createdIndex },

@@ -8,11 +8,11 @@ import type { Command } from '../machine/command.ts';
 import { encodeValue } from '../machine/state/record-codec.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 
-/** Bytes per ms for all hosts together: what two relays can send, minus a reserve for users' changes. */
+/** The budget in bytes per ms for all hosts together: what two relays can send, minus a reserve for users' changes. */
 const BYTES_PER_MS = 56_000;
 /** Bytes of an entry without its command. */
 const ENVELOPE_BYTES = 80;
-/** Limit on the commands of one type in one pass, multiplied by the number of hosts. */
+/** Limit on the number of commands of one type in one pass, multiplied by the number of hosts. */
 const COPIES_PER_PASS = 128_000;
 /** Maximum pause between two passes, in ms. A much longer one would look like a suspension of the leader. */
 const REST_MAX_MS = 1_000;
@@ -22,10 +22,10 @@ const REST_MAX_MS = 1_000;
  */
 const LEAST_AHEAD = 32;
 /**
- * Commands that most agents have applied raise the limit by their number, for this many ms after their pass. It covers
- * two heartbeats of an agent.
+ * Commands that most agents have applied raise the limit by their number, for this many ms after their pass. This time
+ * covers two heartbeats of an agent.
  */
-const SPAN_MS = 3_000;
+const CREDIT_MS = 3_000;
 /** Time in ms after which commands no longer count, so that faulty agents cannot stop all decisions. */
 const GIVE_UP_MS = 30_000;
 
@@ -58,22 +58,23 @@ export class Pace {
    */
   readonly #unmarked = new Set<NodeId>();
   #appliedByMost: LogIndex = 0;
-  #passMs = 0;
+  #passStartMs = 0;
+  /** The time that the relays need for the entries of this pass. The next pass waits that long, up to `REST_MAX_MS`. */
   #restMs = 0;
 
   /** Begins a pass. Returns false if the entries of the last pass need more time. */
   begin(nowMs: number, { lastIndex, appliedByMost }: LogProgress): boolean {
-    if (nowMs < this.#passMs + Math.min(REST_MAX_MS, this.#restMs)) return false;
+    if (nowMs < this.#passStartMs + Math.min(REST_MAX_MS, this.#restMs)) return false;
     if (this.#counts.size > 0) {
-      this.#earlier.push({ counts: this.#counts, atMs: this.#passMs, index: lastIndex });
+      this.#earlier.push({ counts: this.#counts, atMs: this.#passStartMs, index: lastIndex });
       this.#counts = new Map();
     }
     this.#earlier = this.#earlier.filter(
-      ({ index, atMs }) => nowMs - atMs <= (index > appliedByMost ? GIVE_UP_MS : SPAN_MS),
+      ({ index, atMs }) => nowMs - atMs <= (index > appliedByMost ? GIVE_UP_MS : CREDIT_MS),
     );
     this.#unmarked.clear();
     this.#appliedByMost = appliedByMost;
-    this.#passMs = nowMs;
+    this.#passStartMs = nowMs;
     this.#restMs = 0;
     return true;
   }
@@ -81,6 +82,7 @@ export class Pace {
   /** Returns how many more commands of a type this pass accepts. */
   roomFor(type: Command['type'], hosts: number): number {
     let ahead = LEAST_AHEAD;
+    // Commands that most agents have not applied yet lower the limit, and recently applied ones raise it.
     for (const { counts, index } of this.#earlier)
       ahead += (index > this.#appliedByMost ? -1 : 1) * (counts.get(type) ?? 0);
     return Math.min(Math.floor(COPIES_PER_PASS / hosts), ahead) - (this.#counts.get(type) ?? 0);
@@ -88,8 +90,8 @@ export class Pace {
 
   /** Counts a command and returns true if this pass accepts it. */
   admits(command: Command, hosts: number): boolean {
-    const isUnfit = command.type === 'vmAssign' && this.#unmarked.has(command.hostId);
-    if (isUnfit || this.roomFor(command.type, hosts) <= 0) {
+    const targetsLostHost = command.type === 'vmAssign' && this.#unmarked.has(command.hostId);
+    if (targetsLostHost || this.roomFor(command.type, hosts) <= 0) {
       if (command.type === 'hostReachable' && !command.reachable) this.#unmarked.add(command.hostId);
       return false;
     }

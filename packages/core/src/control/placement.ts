@@ -20,8 +20,8 @@ export function planPlacement(
   limits: ScheduleLimits = SCHEDULE_LIMITS,
 ): Decision[] {
   for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
-  // Drop `vmUnplaceable` for a VM that will fail over to its replica. It does not wait for its data, so the warning
-  // would be needless.
+  // Drop `vmUnplaceable` for a VM that will fail over to its replica. Such a VM does not wait for its data, so the
+  // warning would be needless.
   const isNeedless = ({ type, name }: PlacementCommand): boolean => {
     const vm = type === 'vmUnplaceable' ? state.vm(name) : undefined;
     return vm !== undefined && automaticFailover(state, vm, view.wallMs) !== undefined;

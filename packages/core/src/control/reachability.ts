@@ -5,22 +5,22 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import type { HostTrouble } from '../model/host/host-trouble.ts';
 import { isFenced } from '../model/vm/vm.ts';
-import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
+import { type ControlOptions, type Decision, type LeaderView, wasHeardWithin } from './decision.ts';
 
 /**
  * Returns true if the host is reachable, false if it is silent, the cause if it is heard but lags, and undefined if the
  * leader cannot tell yet.
  */
-function judge(
+function reachabilityOf(
   host: Host,
   view: LeaderView,
   nowMs: number,
   options: ControlOptions,
 ): boolean | HostTrouble | undefined {
   const behind = view.peers.get(host.id)?.behind;
-  if (heard(view, host.id, options.lostAfterMs, nowMs)) {
+  if (wasHeardWithin(view, host.id, options.lostAfterMs, nowMs)) {
     if (behind !== undefined) return behind === 'unknown' ? undefined : behind;
-    return heard(view, host.id, options.backWithinMs, nowMs) ? true : undefined;
+    return wasHeardWithin(view, host.id, options.backWithinMs, nowMs) ? true : undefined;
   }
   // A host that is new to this leader gets time to send its first message.
   const isNew = (view.peers.get(host.id)?.lastHeardMs ?? null) === null;
@@ -29,7 +29,8 @@ function judge(
 }
 
 /**
- * Whether a host was already lost outside an outage, and has no fenced VM left. Its silence is not a sign of an outage.
+ * Whether a host was already lost outside an outage (a time when most agents are silent at once), and has no fenced VM
+ * left. Its silence is not a sign of an outage.
  */
 function wasGivenUp(state: ClusterState, { id, reachable, inOutage }: Host): boolean {
   return !reachable && !inOutage && ![...state.vmsOnHost(id)].some(({ spec }) => isFenced(spec));
@@ -48,12 +49,13 @@ export function planReachability(
   for (const host of state.hosts()) {
     // The leader exchanges no messages with hosts outside the group.
     if (!group.has(host.id)) continue;
-    const verdict = judge(host, view, nowMs, options);
+    const verdict = reachabilityOf(host, view, nowMs, options);
     const reachable = verdict === true;
+    // `trouble` says why a host that is heard still counts as unreachable.
     const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;
     const inOutage = (verdict === false && view.isInOutage?.(host.id) && !wasGivenUp(state, host)) || undefined;
-    const isKnown = reachable === host.reachable && trouble === host.trouble && inOutage === host.inOutage;
-    if (verdict === undefined || isKnown) continue;
+    const isRecorded = reachable === host.reachable && trouble === host.trouble && inOutage === host.inOutage;
+    if (verdict === undefined || isRecorded) continue;
     decisions.push({
       type: 'command',
       key: `reachable/${host.id}`,

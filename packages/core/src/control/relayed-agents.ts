@@ -16,16 +16,16 @@ import { CONTROL_OPTIONS } from './decision.ts';
 import type { UnreachableSince } from './unreachable-since.ts';
 
 /** Longest time in ms for which a leader waits for further agents after the first report. */
-const RETURN_MS = 180_000;
+const ARRIVAL_WAIT_MAX_MS = 180_000;
 /**
  * The leader waits for the next agent this many ms per agent that has already arrived. An agent may pause that long
- * between two dials.
+ * between two attempts to connect.
  */
-const GAP_MS = 30;
+const GAP_PER_AGENT_MS = 30;
 /** Additional wait in ms after a long outage, when the agents may be booting. */
 const BOOT_GAP_MS = 30_000;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
-const START_MS = 60;
+const STARTUP_PER_HOST_MS = 60;
 /** Time in ms after which an agent counts as silent. That is before its lease ends. */
 const SILENT_MS = 2_500;
 
@@ -33,19 +33,22 @@ function outageWaitMs(state: ClusterState): number {
   return outageWaitSeconds(state.cluster?.settings) * 1000;
 }
 
-/** The knowledge of one leader. Times are monotonic, in ms. */
+/** What one leader knows about the agents behind relays. Times are monotonic, in ms. */
 export class RelayedAgents {
-  /** How far each agent has applied the log. */
+  /**
+   * How far each agent has applied the log. An agent has arrived once it has an entry here. An outage clears all
+   * entries.
+   */
   readonly applied = new Map<NodeId, LogIndex>();
   /** When this daemon started. */
   startedMs: number | undefined;
   readonly #reportedMs = new Map<NodeId, number>();
   readonly #directHosts: number;
   readonly #unreachable: Pick<UnreachableSince, 'of'>;
-  /** Empty in a small cluster. */
+  /** The ids of all agents. Empty in a small cluster. */
   #agents: readonly NodeId[] = [];
   /** When the current outage began. Each new leader starts in an outage, until the first reports arrive. */
-  #outageMs: number | undefined;
+  #outageStartMs: number | undefined;
   /** When this leader last saw a long outage: one that has lasted at least `lostAfterMs`. */
   #longOutageMs: number | undefined;
   /**
@@ -53,15 +56,19 @@ export class RelayedAgents {
    * outage at that time.
    */
   #leaderlessMs = Number.NEGATIVE_INFINITY;
-  /** The term and the value of the field above when this host last had a quorum. */
+  /** The term, and the time of the last long period without a quorum, as they were when this host last had a quorum. */
   #withQuorum = { term: 0, leaderlessMs: this.#leaderlessMs };
   /** When this leader's first pass ran. */
-  #ledMs: number | undefined;
+  #leadingSinceMs: number | undefined;
   /** When the first agent of the current wave of arrivals was reported. */
-  #firstMs = 0;
+  #waveStartMs = 0;
+  /** Until when the leader waits for further agents of the current wave. */
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `directHosts` is the option of the loop with that name. */
+  /**
+   * `directHosts` is the option of the control loop with that name. `unreachable` tells since when a host has been
+   * marked unreachable.
+   */
   constructor(directHosts: number, unreachable: Pick<UnreachableSince, 'of'>) {
     this.#unreachable = unreachable;
     this.#directHosts = directHosts;
@@ -71,12 +78,13 @@ export class RelayedAgents {
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
     this.#reportedMs.set(id, nowMs);
     if (!this.applied.has(id)) {
-      const mayBeginReturn = isOutage(this.applied.size, this.#agents.length, 0) && nowMs >= this.#waitsUntilMs;
-      if (this.applied.size === 0 || mayBeginReturn) this.#firstMs = nowMs;
+      // A new wave begins if the last wait is over, and at most a quarter of the agents has arrived.
+      const mayBeginWave = isOutage(this.applied.size, this.#agents.length, 0) && nowMs >= this.#waitsUntilMs;
+      if (this.applied.size === 0 || mayBeginWave) this.#waveStartMs = nowMs;
       // If agents keep arriving, the servers are busy with handshakes, and a short gap does not mean that all are back.
-      const arrivingMs = nowMs < this.#waitsUntilMs ? nowMs - this.#firstMs : 0;
-      const gapMs = Math.max(CONTROL_OPTIONS.lostAfterMs, Math.min(arrivingMs, this.applied.size * GAP_MS));
-      this.#waitsUntilMs = Math.min(nowMs + gapMs, this.#firstMs + RETURN_MS);
+      const arrivingMs = nowMs < this.#waitsUntilMs ? nowMs - this.#waveStartMs : 0;
+      const gapMs = Math.max(CONTROL_OPTIONS.lostAfterMs, Math.min(arrivingMs, this.applied.size * GAP_PER_AGENT_MS));
+      this.#waitsUntilMs = Math.min(nowMs + gapMs, this.#waveStartMs + ARRIVAL_WAIT_MAX_MS);
     }
     this.applied.set(id, applied);
   }
@@ -102,29 +110,32 @@ export class RelayedAgents {
    * likely cause is the servers' own link. A failover would then restart every VM on the first few hosts that return.
    */
   look(state: ClusterState, nowMs: number): void {
-    this.#ledMs ??= nowMs;
+    this.#leadingSinceMs ??= nowMs;
     this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
-    const sinceMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
+    const heardAfterMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
     const waitMs = outageWaitMs(state);
     let expected = 0;
     let heard = 0;
     for (const id of this.#agents) {
       if (this.#lostMs(id, nowMs) < waitMs) expected++;
-      if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs) heard++;
+      if ((this.#reportedMs.get(id) ?? Number.NEGATIVE_INFINITY) >= heardAfterMs) heard++;
     }
-    if (!isOutage(heard, expected, this.#directHosts)) this.#outageMs = undefined;
-    else if (this.#outageMs === undefined) {
-      this.#outageMs = nowMs;
+    if (!isOutage(heard, expected, this.#directHosts)) this.#outageStartMs = undefined;
+    else if (this.#outageStartMs === undefined) {
+      this.#outageStartMs = nowMs;
       // All must arrive again. Even the last agents to report may be cut off.
       this.applied.clear();
-    } else if (nowMs - this.#outageMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
+    } else if (nowMs - this.#outageStartMs >= CONTROL_OPTIONS.lostAfterMs) this.#longOutageMs = nowMs;
+    // In a fleet, a recent long period without a quorum counts as a long outage too.
     if (expected > this.#directHosts && nowMs - this.#leaderlessMs < waitMs)
       this.#longOutageMs = Math.max(this.#longOutageMs ?? 0, this.#leaderlessMs);
   }
 
   /** Returns how long an agent has been silent or unreachable. An election does not restart the count of the latter. */
   #lostMs(id: NodeId, nowMs: number): number {
-    return nowMs - Math.min(this.#reportedMs.get(id) ?? this.#ledMs ?? nowMs, this.#unreachable.of(id) ?? nowMs);
+    return (
+      nowMs - Math.min(this.#reportedMs.get(id) ?? this.#leadingSinceMs ?? nowMs, this.#unreachable.of(id) ?? nowMs)
+    );
   }
 
   /**
@@ -132,12 +143,13 @@ export class RelayedAgents {
    * arriving. After a restart of the servers, hundreds of agents need longer than a lease to connect.
    */
   #mayBeReconnecting(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    if (state.host(id)?.settings.role !== 'agent' || this.#lostMs(id, nowMs) >= 2 * RETURN_MS) return false;
-    const isNew = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * START_MS;
+    if (state.host(id)?.settings.role !== 'agent' || this.#lostMs(id, nowMs) >= 2 * ARRIVAL_WAIT_MAX_MS) return false;
+    const isJustStarted = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * STARTUP_PER_HOST_MS;
     // The handshakes of others can delay an agent that has arrived.
-    return nowMs < this.#waitsUntilMs || (isNew && !this.applied.has(id));
+    return nowMs < this.#waitsUntilMs || (isJustStarted && !this.applied.has(id));
   }
 
+  /** Whether an agent is expected back, and has been lost for less than the cluster's wait after an outage. */
   #hasTimeLeft(state: ClusterState, id: NodeId, nowMs: number): boolean {
     return this.#lostMs(id, nowMs) < outageWaitMs(state) && isExpectedBack(state.host(id));
   }
@@ -151,7 +163,7 @@ export class RelayedAgents {
 
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    if (this.#outageMs !== undefined && this.#hasTimeLeft(state, id, nowMs)) return true;
+    if (this.#outageStartMs !== undefined && this.#hasTimeLeft(state, id, nowMs)) return true;
     return this.isInOutage(state, id, nowMs) || this.#mayBeReconnecting(state, id, nowMs);
   }
 
@@ -161,7 +173,8 @@ export class RelayedAgents {
    */
   #isOutageNew(id: NodeId, nowMs: number): boolean {
     return (
-      this.#reportedMs.has(id) && nowMs - (this.#outageMs ?? Number.NEGATIVE_INFINITY) < CONTROL_OPTIONS.lostAfterMs
+      this.#reportedMs.has(id) &&
+      nowMs - (this.#outageStartMs ?? Number.NEGATIVE_INFINITY) < CONTROL_OPTIONS.lostAfterMs
     );
   }
 
@@ -201,9 +214,9 @@ export class RelayedAgents {
   clear(): void {
     this.applied.clear();
     this.#reportedMs.clear();
-    this.#outageMs = undefined;
+    this.#outageStartMs = undefined;
     this.#longOutageMs = undefined;
-    this.#ledMs = undefined;
+    this.#leadingSinceMs = undefined;
     this.#waitsUntilMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -1,6 +1,6 @@
 /** Chooses the hosts that get the replicas of a VM. */
 
-import { inTurn } from '../base/in-turn.ts';
+import { rotatedBySeed } from '../base/in-turn.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
@@ -35,7 +35,7 @@ export const FULL_HOST_REST_MS = 3_600_000;
  * Free space is compared only among this many of the best hosts. Otherwise all VMs of a pass would choose the same
  * host.
  */
-const COMPARED = 32;
+const COMPARED_HOSTS_MAX = 32;
 
 function isMember({ membership }: Host): boolean {
   return membership !== 'joining' && membership !== 'leaving';
@@ -47,16 +47,16 @@ function isInRollout(state: ClusterState, { id }: Host): boolean {
 }
 
 /** Whether a host that gets replicas should keep getting them, even if there are others. */
-function isSound(state: ClusterState, vm: Vm, host: Host, wallMs: number): boolean {
+function shouldKeepHost(state: ClusterState, vm: Vm, host: Host, wallMs: number): boolean {
   if (isDraining(host.drain) && !isInRollout(state, host)) return false;
-  // Waiting longer would let the replica grow too old for a failover.
+  // Wait at most half of the VM's `maxLossSeconds`. Waiting longer would let the replica grow too old for a failover.
   const graceMs = Math.min(REPLICA_HOST_GRACE_MS, (vm.spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
-  const troubles = [
+  const problemsSinceMs = [
     host.reachable ? undefined : host.reachableSinceMs,
     fullSinceMs(state, vm, host.id),
     ...vmVolumes(vm).map(({ pool }) => poolFailure(host, pool)?.sinceMs),
   ];
-  return troubles.every((sinceMs) => sinceMs === undefined || Math.abs(wallMs - sinceMs) < graceMs);
+  return problemsSinceMs.every((sinceMs) => sinceMs === undefined || Math.abs(wallMs - sinceMs) < graceMs);
 }
 
 /**
@@ -64,29 +64,34 @@ function isSound(state: ClusterState, vm: Vm, host: Host, wallMs: number): boole
  * are in another zone, have an old replica, and have the most free space.
  */
 function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
-  const rounds = replicaRounds(state, vm);
+  const replicaSnapshots = replicaRounds(state, vm);
   const loads = vm.assignment === null ? state.indexes : loadsWithout(state, vm);
-  const ranked = inTurn([...state.hosts()], vmSlot(vm))
+  const ranked = rotatedBySeed([...state.hosts()], vmSlot(vm))
     .filter((host) => host.id !== from.id && isMember(host) && host.reachable && host.cordonedSinceMs === undefined)
     .filter((host) => !isDraining(host.drain) && replicaHostProblem(state, vm, host) === undefined)
     .filter((host) => failureProblem(host, vmVolumes(vm)) === undefined)
     .map((host) => {
+      // Whether the VM would fit here when it runs, apart from its data being elsewhere.
       const couldRun = misfits(withRoom(vm), host, loads).every(({ rule }) => rule === 'data');
       const wasFull = vm.replication?.full?.some(({ hostId }) => hostId === host.id) === true;
       const merits = [
         !wasFull,
         couldRun,
         hostZone(host) !== hostZone(from),
-        rounds.some((round) => holds(round, host.id) || hasViewed(round, host.id)),
+        replicaSnapshots.some((round) => holds(round, host.id) || hasViewed(round, host.id)),
       ];
+      // The criteria form a binary number, so each outweighs all later ones.
       const merit = merits.reduce((sum, has) => 2 * sum + Number(has), 0);
       return { host, merit, free: freeMib(state, host, vmVolumes(vm)[0]?.pool ?? '') ?? 0 };
     });
-  const best = ranked.sort((a, b) => b.merit - a.merit).slice(0, COMPARED);
+  const best = ranked.sort((a, b) => b.merit - a.merit).slice(0, COMPARED_HOSTS_MAX);
   return best.sort((a, b) => b.merit - a.merit || b.free - a.free || a.host.id - b.host.id).map(({ host }) => host);
 }
 
-/** Chooses the hosts for the replicas of a VM. `problem` says why there are too few. */
+/**
+ * Chooses the hosts for the replicas of a VM. `problem` says why there are too few. A search for new hosts is deducted
+ * from `effort`, the budget of the pass.
+ */
 export function chooseReplicaHosts(
   state: ClusterState,
   vm: Vm,
@@ -94,25 +99,25 @@ export function chooseReplicaHosts(
   wallMs: number,
   effort?: Effort,
 ): Omit<NonNullable<Vm['replication']>, 'full'> {
-  const from = state.host(dataHostId(vm));
+  const dataHost = state.host(dataHostId(vm));
   const current = (vm.replication?.hostIds ?? [])
     .flatMap((id) => state.host(id) ?? [])
-    .filter((host) => host !== from && isMember(host));
-  const sound = current.filter(
-    (host) => isSound(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
+    .filter((host) => host !== dataHost && isMember(host));
+  const keptHosts = current.filter(
+    (host) => shouldKeepHost(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
   );
   const poolProblems = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
   const firstProblem = poolProblems.find(Boolean);
-  const needsSearch = sound.length < count && from !== undefined && firstProblem === undefined;
+  const needsSearch = keptHosts.length < count && dataHost !== undefined && firstProblem === undefined;
   const isFull = ({ id }: Host): boolean => fullSinceMs(state, vm, id) !== undefined;
   const wasRecentlyFull = ({ id }: Host): boolean =>
     vm.replication?.full?.some(({ hostId, atMs }) => hostId === id && Math.abs(wallMs - atMs) < FULL_HOST_REST_MS) ===
     true;
   if (needsSearch && effort !== undefined) effort.searches -= 1;
-  const others = needsSearch ? candidates(state, vm, from) : [];
-  const fresh = others.filter((host) => !isFull(host) && !wasRecentlyFull(host));
+  const others = needsSearch ? candidates(state, vm, dataHost) : [];
+  const withSpace = others.filter((host) => !isFull(host) && !wasRecentlyFull(host));
   // Prefer a host that is full now to one that was recently dropped as full, so that the two do not alternate.
-  const ranked = [...sound, ...fresh, ...others.filter(isFull), ...others, ...current];
+  const ranked = [...keptHosts, ...withSpace, ...others.filter(isFull), ...others, ...current];
   const chosen = [...new Set(ranked)].slice(0, count);
   const hostIds = chosen.map(({ id }) => id).sort((a, b) => a - b);
   if (firstProblem !== undefined) return { hostIds, problem: clip(firstProblem, 256) };

@@ -7,12 +7,12 @@ import type { Decision } from './decision.ts';
 const OUTAGE_MS = 10_000;
 
 /** Whether any VM would wait longer for its host after an outage before it fails over to a replica. */
-function hasReplicaWaiters(state: ClusterState): boolean {
+function anyVmWaitsAfterOutage(state: ClusterState): boolean {
   if (!inForce(state, 8) || (state.cluster?.settings.replicaWaitSeconds ?? 0) === 0) return false;
   return [...state.indexes.withVolumes].some((name) => state.vm(name)?.spec.maxLossSeconds !== undefined);
 }
 
-/** The controller. Times are monotonic. */
+/** Proposes `clusterResumed` after an outage of the whole cluster. Times are monotonic. */
 export class Resumption {
   /**
    * Starts as true, because a daemon that becomes leader without having seen another leader has started with the rest
@@ -23,16 +23,17 @@ export class Resumption {
    * The cluster's `resumedAtMs` when this leader first proposed the command. A different value means that it was
    * applied.
    */
-  #asked: { readonly resumedAtMs: number | undefined } | undefined;
+  #beforeProposal: { readonly resumedAtMs: number | undefined } | undefined;
 
   /** Whether an outage has yet to be recorded in the log. Until then, no failover may lose writes. */
   get isDue(): boolean {
     return this.#isDue;
   }
 
-  /** Call this on each tick, also on a follower. */
+  /** Tracks periods without a quorum. Call this on each tick, also on a follower. */
   watch(nowMs: number, noQuorumSinceMs: number | null, isLeader: boolean): void {
     if (noQuorumSinceMs === null) {
+      // Another host leads, and it is up to that host to record an outage.
       if (!isLeader) this.#isDue = false;
     } else if (nowMs - noQuorumSinceMs >= OUTAGE_MS) this.#isDue = true;
   }
@@ -40,8 +41,8 @@ export class Resumption {
   plan(state: ClusterState): Decision[] {
     if (!this.#isDue) return [];
     const { resumedAtMs } = state.cluster ?? {};
-    this.#asked ??= { resumedAtMs };
-    if (resumedAtMs === this.#asked.resumedAtMs && hasReplicaWaiters(state))
+    this.#beforeProposal ??= { resumedAtMs };
+    if (resumedAtMs === this.#beforeProposal.resumedAtMs && anyVmWaitsAfterOutage(state))
       return [{ type: 'command', key: 'clusterResumed', command: { type: 'clusterResumed' } }];
     this.#isDue = false;
     this.clear();
@@ -49,6 +50,6 @@ export class Resumption {
   }
 
   clear(): void {
-    this.#asked = undefined;
+    this.#beforeProposal = undefined;
   }
 }

@@ -42,12 +42,16 @@ function hasGuest(state: ClusterState, hostId: number): boolean {
  * Returns the hint on resuming or aborting a rollout. It is empty for the rollout of a follow, which nobody can resume
  * and which rolls its commit back by itself.
  */
-function advice(state: ClusterState, rollout: Rollout, resumed: string): string {
+function resumeHint(state: ClusterState, rollout: Rollout, resumeEffect: string): string {
   const { name } = rollout;
   if (rollout.state !== 'running' || followOf(state, rollout) !== undefined) return '';
-  return `: \`n3xctl rollout resume ${name}\` ${resumed}, \`n3xctl rollout abort ${name} --rollback\` rolls back`;
+  return `: \`n3xctl rollout resume ${name}\` ${resumeEffect}, \`n3xctl rollout abort ${name} --rollback\` rolls back`;
 }
 
+/**
+ * Whether a VM has taken too long to get ready again. There are two limits: one in total, and the VM's ready timeout
+ * from the end of its build.
+ */
 function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Timers): boolean {
   // A reboot and a move off a reachable host have their own time limits.
   const host = state.host(vm.assignment?.hostId);
@@ -69,18 +73,20 @@ function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Ti
 export function overdueVms(
   state: ClusterState,
   rollout: Rollout,
-  all: readonly RolloutHost[],
+  rolloutHosts: readonly RolloutHost[],
   timers: Timers,
 ): RolloutControl | undefined {
   const overdue = (vms: readonly Vm[], what: string): RolloutControl => ({
     type: 'overdue',
     vms: vms.slice(0, OVERDUE_MAX).map(({ name }) => name),
-    message: `${what.slice(0, 700)}${advice(state, rollout, 'accepts that')}`,
+    message: `${what.slice(0, 700)}${resumeHint(state, rollout, 'accepts that')}`,
   });
-  const late = awaitedVms(state, rollout, all).filter((vm) => isLate(state, rollout, vm, timers));
+  const late = awaitedVms(state, rollout, rolloutHosts).filter((vm) => isLate(state, rollout, vm, timers));
   if (late.length > 0) return overdue(late, `${vmsAre(state, late)} not ready again in time`);
-  for (const one of all) {
+  for (const one of rolloutHosts) {
     if (one.vms === undefined || !hasNewSystem(one) || hasGuest(state, one.hostId)) continue;
+    // `one.vms` lists the VMs that ran on the host before its reboot. `sent` marks those that the rollout has tried to
+    // move back.
     const isSent = ({ name }: Vm) => one.vms?.some((entry) => entry.name === name && entry.sent === true);
     const vm = listedVms(state, one).find((vm) => vm.moveFailure?.hostId === one.hostId && isSent(vm));
     if (vm !== undefined) return overdue([vm], `VM ${vm.name} did not move: ${vm.moveFailure?.message}`);
@@ -103,7 +109,7 @@ export function overdueReboot(
   if (blocker === undefined || !(blocker.isStuck || timers.runs(key))) return undefined;
   const member = [...state.vmsOnHost(one.hostId)].find(({ memberOf }) => memberOf?.set === blocker.set);
   if (timers.elapsedMs(key) <= (member?.spec.readyTimeoutSeconds ?? 0) * 1000) return undefined;
-  const message = `${one.host} cannot reboot, because ${blocker.message}${advice(state, rollout, 'reboots it anyway')}`;
+  const message = `${one.host} cannot reboot, because ${blocker.message}${resumeHint(state, rollout, 'reboots it anyway')}`;
   return { type: 'overdue', vms: [], hostId: one.hostId, message: message.slice(0, 1024) };
 }
 
@@ -111,20 +117,27 @@ export function overdueReboot(
  * Returns the VMs that could test a host's new system: its own former VMs, and then those of hosts that will be drained
  * anyway. Empty once any rebooted host has a ready guest.
  */
-function testGuests(state: ClusterState, all: readonly RolloutHost[], one: RolloutHost, own: readonly Vm[]): Vm[] {
-  const open = all.filter((other) => !isHostDone(other));
+function testCandidates(
+  state: ClusterState,
+  all: readonly RolloutHost[],
+  one: RolloutHost,
+  formerVms: readonly Vm[],
+): Vm[] {
+  const unfinishedHosts = all.filter((other) => !isHostDone(other));
   const isProven = all.some((other) => hasNewSystem(other) && other.way === 'reboot' && hasGuest(state, other.hostId));
-  if (!hasNewSystem(one) || isProven || open.length === 0) return [];
-  if (one.vms?.some(({ sent }) => sent === true)) return [...own];
-  const next = open.filter(({ step, way }) => step === 'building' || (step === 'ready' && way === 'reboot'));
-  return [...own, ...next.flatMap(({ hostId }) => [...state.vmsOnHost(hostId)].sort(byName))];
+  if (!hasNewSystem(one) || isProven || unfinishedHosts.length === 0) return [];
+  if (one.vms?.some(({ sent }) => sent === true)) return [...formerVms];
+  const hostsToDrain = unfinishedHosts.filter(
+    ({ step, way }) => step === 'building' || (step === 'ready' && way === 'reboot'),
+  );
+  return [...formerVms, ...hostsToDrain.flatMap(({ hostId }) => [...state.vmsOnHost(hostId)].sort(byName))];
 }
 
 /**
  * Returns the step that sends the next VM to a host whose turn is over. Otherwise returns `wait` if more VMs may
  * follow, or `done` if none will.
  */
-export function nextReturn(
+export function planNextReturn(
   state: ClusterState,
   rollout: Rollout,
   all: readonly RolloutHost[],
@@ -133,18 +146,19 @@ export function nextReturn(
 ): RolloutControl | 'wait' | 'done' {
   const listed = listedVms(state, one);
   const awaited = awaitedVms(state, rollout, [one]);
-  const busy = new Set([...awaited, ...listed.filter(({ moving }) => moving !== undefined)]).size;
-  const rest = busy > 0 ? 'wait' : 'done';
-  if (host === undefined || one.ill === true || isRebooting(state, host.id)) return rest;
+  const busyCount = new Set([...awaited, ...listed.filter(({ moving }) => moving !== undefined)]).size;
+  const idleResult = busyCount > 0 ? 'wait' : 'done';
+  // `ill` means that the host did not stay healthy after its update.
+  if (host === undefined || one.ill === true || isRebooting(state, host.id)) return idleResult;
   const isProven = hasGuest(state, host.id);
-  if (busy >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
+  if (busyCount >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
   const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
-  const own = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
+  const formerVms = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
   // A live migration needs no restart, so the VM returns even if this host is no better.
   const isLive = (vm: Vm): boolean => liveObstacle(state, vm, host) === undefined;
-  const better = own.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
-  let waits = false;
-  for (const vm of [...better, ...(isProven ? [] : testGuests(state, all, one, own))]) {
+  const better = formerVms.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
+  let waitsForSet = false;
+  for (const vm of [...better, ...(isProven ? [] : testCandidates(state, all, one, formerVms))]) {
     const { name, uid, assignment } = vm;
     if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
     if (whyMustStay(state, vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
@@ -153,7 +167,7 @@ export function nextReturn(
     if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;
     const blocker = spareBlocker(state, [vm]);
     if (blocker === undefined) return { type: 'send', hostId: host.id, name, uid, epoch: assignment.epoch };
-    waits ||= !blocker.isStuck;
+    waitsForSet ||= !blocker.isStuck;
   }
-  return waits ? 'wait' : rest;
+  return waitsForSet ? 'wait' : idleResult;
 }

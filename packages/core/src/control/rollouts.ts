@@ -1,14 +1,15 @@
 /**
- * Advances rollouts: gives hosts their turn, a few at a time, and pauses when hosts fail. Everything but the timers
- * follows from the state, so a new leader just continues. `apply` checks the limits of each step again.
+ * Advances rollouts: gives hosts their turn, a few at a time, and pauses when hosts fail. A host is "taken" while the
+ * rollout has it out of service, and "settling" while its VMs return after its turn. Everything but the timers follows
+ * from the state, so a new leader just continues. `apply` checks the limits of each step again.
  *
  * The leader counts soak times and ready timeouts on its monotonic clock. A new leader restarts them.
  */
 
-import { inTurn } from '../base/in-turn.ts';
+import { rotatedBySeed } from '../base/in-turn.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
-import { busyServer, isServer, presentServers, serverPauseMs } from '../machine/rollout/fleet.ts';
+import { busyServer, isServer, reachableServers, serverPauseMs } from '../machine/rollout/fleet.ts';
 import { followBlocker, followOf } from '../machine/rollout/followed.ts';
 import { hostsOf, listed, newFailuresOf, whyOnlyVoter } from '../machine/rollout/guard.ts';
 import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
@@ -17,9 +18,9 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import { isFinished, isProceeding, type Rollout } from '../model/rollout/rollout.ts';
 import { isHostDone, isTaken, type RolloutHost } from '../model/rollout/rollout-host.ts';
-import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
+import { CONTROL_OPTIONS, type Decision, type LeaderView, wasHeardWithin } from './decision.ts';
 import { drainsTakeTurns, isMoveInFlight, wouldProgress } from './moves.ts';
-import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';
+import { overdueReboot, overdueVms, planNextReturn, type Timers } from './rollout-vms.ts';
 
 /** One host in a rollout: `one` is the rollout's record of it, and `host` is the cluster's. */
 interface Participant {
@@ -37,7 +38,7 @@ export const SILENT_MS = 60_000;
  * Maximum extra time in ms, beyond the rollout's timeout, for which a switching host may be silent. After a live switch
  * it may have to reactivate its previous system. With a reboot it may restart twice: into the new system, and back.
  */
-export const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
+export const SWITCH_SILENCE_MS = { live: 900_000, reboot: 1_500_000 } as const;
 
 /** Maximum number of hosts that go from their drain to their switch in one pass. For each, `apply` looks at all hosts of the rollout. */
 const DRAINED_PER_PASS = 16;
@@ -46,19 +47,23 @@ const DRAINED_PER_PASS = 16;
 function allowedSilenceMs({ spec }: Rollout, one: RolloutHost): number {
   if (!isTaken(one)) return SILENT_MS;
   // A host that is being drained has not changed yet.
-  const returnMs = one.step === 'draining' ? 0 : RETURN_MS[one.way ?? 'live'];
-  return SILENT_MS + spec.timeoutSeconds * 1000 + returnMs;
+  const extraMs = one.step === 'draining' ? 0 : SWITCH_SILENCE_MS[one.way ?? 'live'];
+  return SILENT_MS + spec.timeoutSeconds * 1000 + extraMs;
 }
 
-/** Returns the voters that the leader does not hear from now, even if the state still shows them as reachable. */
+/**
+ * Returns the voters that the leader does not hear from now, even if the state still shows them as reachable. At most
+ * 16.
+ */
 function lostVoters(view: LeaderView, nowMs: number): number[] {
   const { voters } = view.confState;
-  return voters.filter((id) => !heard(view, id, CONTROL_OPTIONS.backWithinMs, nowMs)).slice(0, 16);
+  return voters.filter((id) => !wasHeardWithin(view, id, CONTROL_OPTIONS.backWithinMs, nowMs)).slice(0, 16);
 }
 
 /** Returns why the rollout must pause for a user; undefined if it can continue. */
-function whyPause(state: ClusterState, rollout: Rollout, parts: readonly Participant[]): string | undefined {
-  const gone = parts
+function whyPause(state: ClusterState, rollout: Rollout, participants: readonly Participant[]): string | undefined {
+  // `accepted` lists the hosts whose failure a user has accepted by resuming the rollout.
+  const gone = participants
     .filter(({ one, isGone }) => isGone && !rollout.accepted.includes(one.hostId))
     .map(({ one }) => one);
   const failures = newFailuresOf(state, rollout);
@@ -68,7 +73,10 @@ function whyPause(state: ClusterState, rollout: Rollout, parts: readonly Partici
   return `${names} failed: see \`n3xctl rollout status ${rollout.name}\`${remedy}`;
 }
 
-/** Whether the rollout can skip this host: it is lost, or it is unreachable and was not changed. */
+/**
+ * Whether the rollout can skip this host: it is no longer in the cluster, or it is unreachable and was not changed. In
+ * the latter case, the last parameter must say that only unreachable hosts are left.
+ */
 function canSkip({ one, host, isGone }: Participant, rollout: Rollout, othersAreThrough: boolean): boolean {
   if (isHostDone(one)) return false;
   if (host === undefined || host.membership === 'lost') return true;
@@ -85,9 +93,10 @@ interface Situation {
   readonly rollout: Rollout;
   readonly parts: readonly Participant[];
   readonly view: LeaderView;
+  /** The voters that the leader does not hear from now. */
   readonly lost: readonly number[];
   readonly timers: Timers;
-  /** The length of the pause between two servers, while it lasts. Otherwise 0. */
+  /** The length of the pause between the turns of two servers, while it lasts. Otherwise 0. */
   readonly pauseMs: number;
   /** Whether no server has come or gone for the length of that pause. */
   readonly areServersSteady: boolean;
@@ -96,6 +105,7 @@ interface Situation {
 /** Whether a draining host may switch, or drops out after an abort. */
 function isDrainOver({ state, rollout, view, lost, areServersSteady }: Situation, { one, host }: Participant): boolean {
   if (one.step !== 'draining' || host === undefined) return false;
+  // The rollout was aborted, and this host is not being rolled back (`back`), so it drops out.
   if (rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true)) return true;
   if (rollout.state === 'paused' || host.drain?.outcome === undefined) return false;
   if (isServer(host) && !areServersSteady) return false;
@@ -110,12 +120,12 @@ function isDrainOver({ state, rollout, view, lost, areServersSteady }: Situation
  */
 function drainedHosts(situation: Situation): number[] {
   const { state, rollout, parts, view } = situation;
-  const over = parts.flatMap((part) => (isDrainOver(situation, part) ? (part.host ?? []) : []));
-  const isUnsure = over.length > 0 && rollout.state !== 'stopping' && drainsTakeTurns(state);
-  const { sure = [], stuck = [] } = Object.groupBy(over, ({ drain }) =>
-    isUnsure && drain?.outcome === 'stuck' ? 'stuck' : 'sure',
+  const drainedCandidates = parts.flatMap((part) => (isDrainOver(situation, part) ? (part.host ?? []) : []));
+  const mayBeOutdated = drainedCandidates.length > 0 && rollout.state !== 'stopping' && drainsTakeTurns(state);
+  const { sure = [], stuck = [] } = Object.groupBy(drainedCandidates, ({ drain }) =>
+    mayBeOutdated && drain?.outcome === 'stuck' ? 'stuck' : 'sure',
   );
-  const confirmed = inTurn(stuck, view.wallMs)
+  const confirmed = rotatedBySeed(stuck, view.wallMs)
     .slice(0, 1)
     .filter((host) => !wouldProgress(state, host, view));
   return [...sure, ...confirmed].slice(0, DRAINED_PER_PASS).map(({ id }) => id);
@@ -127,7 +137,7 @@ function drainedHosts(situation: Situation): number[] {
  */
 function nextSettling({ state, rollout, parts }: Situation, all: readonly RolloutHost[]): RolloutControl | undefined {
   for (const { one, host, isSoaking } of parts) {
-    const next = isSettling(one) ? nextReturn(state, rollout, all, one, host) : 'wait';
+    const next = isSettling(one) ? planNextReturn(state, rollout, all, one, host) : 'wait';
     if (typeof next !== 'string') return next;
     if (next === 'done' && !isSoaking) return { type: 'settle', hostId: one.hostId };
   }
@@ -135,8 +145,8 @@ function nextSettling({ state, rollout, parts }: Situation, all: readonly Rollou
 }
 
 /**
- * Returns the step for hosts that are blocked only by being the sole voter, or by a set. It waits until no other host
- * is in progress.
+ * Returns the step for hosts that are blocked only by being the sole voter, or by a set. A sole voter gets `yield`,
+ * which hands its vote to another host. Returns nothing while another host is in progress.
  */
 function nextForBlocked(
   { state, rollout, parts, timers }: Situation,
@@ -146,8 +156,8 @@ function nextForBlocked(
   const isBusy = (part: Participant) =>
     part.isSoaking || isSettling(part.one) || (isTaken(part.one) && !emptied.includes(part));
   if (parts.some(isBusy)) return undefined;
-  const held = emptied.length > 0 ? emptied.map(({ one }) => one) : ready;
-  for (const one of held) {
+  const blockedHosts = emptied.length > 0 ? emptied.map(({ one }) => one) : ready;
+  for (const one of blockedHosts) {
     const host = state.host(one.hostId);
     if (host?.reachable !== true || followBlocker(state, rollout, one) !== undefined) continue;
     if (one.yields !== true && whyOnlyVoter(state, host) !== undefined) return { type: 'yield', hostId: host.id };
@@ -162,26 +172,28 @@ function nextForBlocked(
 function nextControls(situation: Situation): RolloutControl[] {
   const { state, rollout, parts, view, lost, timers } = situation;
   const all = parts.map(({ one }) => one);
-  const away = parts.filter(({ one, host }) => !isTaken(one) && !isHostDone(one) && host?.reachable === false);
-  const open = parts.filter(({ one }) => !isHostDone(one));
+  const unreachableHosts = parts.filter(
+    ({ one, host }) => !isTaken(one) && !isHostDone(one) && host?.reachable === false,
+  );
+  const unfinished = parts.filter(({ one }) => !isHostDone(one));
   const isOnHold = rollout.state === 'planned' || rollout.state === 'paused';
   const skips = parts
-    .filter((part) => canSkip(part, rollout, !isOnHold && away.length === open.length))
+    .filter((part) => canSkip(part, rollout, !isOnHold && unreachableHosts.length === unfinished.length))
     .map(({ one }): RolloutControl => ({ type: 'skip', hostId: one.hostId }));
   if (skips.length > 0 || isOnHold) return skips;
   const isOver =
-    open.length === 0 && parts.every(({ one, isSoaking, isGone }) => !isSoaking && !isGone && one.ill !== true);
+    unfinished.length === 0 && parts.every(({ one, isSoaking, isGone }) => !isSoaking && !isGone && one.ill !== true);
   // Do not pause after the last host, because there would be nothing to resume.
   const message = rollout.state === 'running' && !isOver ? whyPause(state, rollout, parts) : undefined;
   if (message !== undefined) return [{ type: 'pause', message }];
-  const aboutVms = isProceeding(rollout)
+  const vmStep = isProceeding(rollout)
     ? (overdueVms(state, rollout, all, timers) ?? nextSettling(situation, all))
     : undefined;
-  if (aboutVms !== undefined) return [aboutVms];
-  const others = (hostId: number) => lost.filter((id) => id !== hostId);
+  if (vmStep !== undefined) return [vmStep];
+  const lostExcept = (hostId: number) => lost.filter((id) => id !== hostId);
   const drained = drainedHosts(situation);
-  if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: others(hostId) }));
-  if (open.length === 0) {
+  if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: lostExcept(hostId) }));
+  if (unfinished.length === 0) {
     const waits = parts.some(({ one, isSoaking }) => isSoaking || (isProceeding(rollout) && isSettling(one)));
     return waits ? [] : [{ type: 'finish' }];
   }
@@ -189,10 +201,10 @@ function nextControls(situation: Situation): RolloutControl[] {
   // Handing over the only vote changes the leader, which restarts the soak timers. They had already run out before the
   // handover, so ignore them.
   const hasYielded = all.some(({ step, yields }) => step === 'ready' && yields === true);
-  const soaks = ({ host, isSoaking }: Participant) => isSoaking && !(hasYielded && host?.reachable === true);
-  const soaking = new Set(parts.filter(soaks).map(({ one }) => one.hostId));
+  const countsAsSoaking = ({ host, isSoaking }: Participant) => isSoaking && !(hasYielded && host?.reachable === true);
+  const soaking = new Set(parts.filter(countsAsSoaking).map(({ one }) => one.hostId));
   const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: situation.pauseMs });
-  if (!('why' in next)) return [{ type: 'begin', ...next, lost: others(next.hostId) }];
+  if (!('why' in next)) return [{ type: 'begin', ...next, lost: lostExcept(next.hostId) }];
   const step = inForce(state, 6) ? nextForBlocked(situation, next.held ?? []) : undefined;
   return step === undefined ? [] : [step];
 }
@@ -204,31 +216,34 @@ function keyOf({ name }: Rollout, step: RolloutControl): string {
 /** Advances all rollouts while this host is leader. */
 export class Rollouts {
   /** When each of this leader's timers began. */
-  #sinceMs = new Map<string, number>();
+  #timerStartsMs = new Map<string, number>();
   /** Number of turns that this leader has given to servers. The state shows a turn only later. */
   #serverTurns = 0;
   readonly #directHosts: number;
 
-  /** `directHosts` is the option of the loop. */
+  /**
+   * `directHosts` is the option of the control loop: the number of hosts up to which agents follow the leader without a
+   * relay.
+   */
   constructor(directHosts = Number.POSITIVE_INFINITY) {
     this.#directHosts = directHosts;
   }
 
   /** Call this when this host stops being leader. */
   clear(): void {
-    this.#sinceMs = new Map();
+    this.#timerStartsMs = new Map();
   }
 
   /** The next steps of all rollouts. */
   plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
-    if (state.table('rollout').size + this.#sinceMs.size === 0) return [];
-    const before = this.#sinceMs;
-    this.#sinceMs = new Map();
+    if (state.table('rollout').size + this.#timerStartsMs.size === 0) return [];
+    const before = this.#timerStartsMs;
+    this.#timerStartsMs = new Map();
     const timers: Timers = {
       runs: (key) => before.has(key),
       elapsedMs: (key) => {
         const sinceMs = before.get(key) ?? nowMs;
-        this.#sinceMs.set(key, sinceMs);
+        this.#timerStartsMs.set(key, sinceMs);
         return nowMs - sinceMs;
       },
     };
@@ -236,15 +251,15 @@ export class Rollouts {
     for (const rollout of state.table('rollout').all()) {
       if (isFinished(rollout)) continue;
       const { name, createdIndex } = rollout;
-      const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
+      const parts = hostsOf(state, rollout).map((one) => this.#participantOf(state, rollout, one, view, timers, nowMs));
       const situation = { state, rollout, parts, view, lost: lostVoters(view, nowMs), timers };
       for (const step of nextControls({ ...situation, ...this.#serverPause(state, timers) })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
         if (view.inFlight.has(key)) continue;
         decisions.push({ type: 'command', key, command });
-        const begins = step.type === 'begin' ? state.host(step.hostId) : undefined;
-        if (begins !== undefined && isServer(begins)) this.#serverTurns += 1;
+        const startingHost = step.type === 'begin' ? state.host(step.hostId) : undefined;
+        if (startingHost !== undefined && isServer(startingHost)) this.#serverTurns += 1;
       }
     }
     return decisions;
@@ -257,12 +272,14 @@ export class Rollouts {
   #serverPause(state: ClusterState, timers: Timers): Pick<Situation, 'pauseMs' | 'areServersSteady'> {
     const pauseMs = serverPauseMs(state, this.#directHosts);
     if (pauseMs === 0) return { pauseMs, areServersSteady: true };
-    const key = `servers ${presentServers(state).map(({ id }) => id)}`;
+    // The keys contain the present servers and the number of turns, so a change of either starts a new timer.
+    const key = `servers ${reachableServers(state).map(({ id }) => id)}`;
     const isOver = busyServer(state) === undefined && timers.elapsedMs(`${key} ${this.#serverTurns}`) >= pauseMs;
     return { pauseMs: isOver ? 0 : pauseMs, areServersSteady: timers.elapsedMs(key) >= pauseMs };
   }
 
-  #part(
+  /** Determines whether a host is still in its soak time, or has been silent for too long. */
+  #participantOf(
     state: ClusterState,
     rollout: Rollout,
     one: RolloutHost,
@@ -279,7 +296,8 @@ export class Rollouts {
       return { one, host, isSoaking: !isGone && !isTaken(one), isGone };
     }
     if (isTaken(one)) return { one, host, isSoaking: false, isGone: false };
-    const wellMs = timers.elapsedMs(`${one.rollout}.${one.hostId}.${one.token}.${one.ill}`);
-    return { one, host, isSoaking: wellMs < rollout.spec.soakSeconds * 1000, isGone: false };
+    // The soak timer starts again with a new attempt (`token`), or when the host has failed its health check (`ill`).
+    const healthyMs = timers.elapsedMs(`${one.rollout}.${one.hostId}.${one.token}.${one.ill}`);
+    return { one, host, isSoaking: healthyMs < rollout.spec.soakSeconds * 1000, isGone: false };
   }
 }

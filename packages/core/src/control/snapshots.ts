@@ -1,7 +1,10 @@
 /**
  * The leader's controller of snapshots. It requests replicas and scheduled snapshots when they are due, deletes those
- * that are no longer needed, and fails VMs over to their replicas. A round is one snapshot taken to replicate a VM.
- * Intervals and ages use the wall clock. They are only targets, and safety does not depend on them.
+ * that are no longer needed, and fails VMs over to their replicas. Intervals and ages use the wall clock. They are only
+ * targets, and safety does not depend on them.
+ *
+ * A round is one snapshot taken to replicate a VM. A snapshot's `holders` have it, and its `targets` still have to
+ * fetch it. A view is a temporary snapshot that stores no copy, and can be read only once.
  */
 
 import type { Command } from '../machine/command.ts';
@@ -39,7 +42,8 @@ function requestSnapshot(purpose: 'replica' | 'move' | 'schedule', uid: string, 
 }
 
 /** Whether the interval has passed since `last`. A snapshot from the future means that a clock was set back. */
-function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
+function hasIntervalPassed(last: Snapshot, everySeconds: number, wallMs: number): boolean {
+  // The snapshot was only a view, and ended before its targets had fetched it.
   const hasEndedUnsent = last.targets.length > 0 && last.holders.every(({ isView, missing }) => isView && missing);
   const hasFailed = last.failure !== undefined || hasEndedUnsent;
   const everyMs = hasFailed ? Math.min(everySeconds * 1000, RETRY_MS) : everySeconds * 1000;
@@ -50,32 +54,41 @@ function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
 function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
   if (!sourcesOf(state, last).some(({ reachable }) => reachable)) return false;
   // Wait a while for a host whose fetch fails, unless another host already has this round and waits for the next.
-  const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
+  const waitsDespiteProblem = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
   return last.targets.some(({ hostId, problem }) => {
     const host = state.host(hostId);
     // A fetch into a pool that hangs never reports a problem.
-    return host?.reachable === true && ((problem ?? failureProblem(host, last.parts)) === undefined || isPatient);
+    return (
+      host?.reachable === true && ((problem ?? failureProblem(host, last.parts)) === undefined || waitsDespiteProblem)
+    );
   });
 }
 
+/**
+ * Whether a VM needs a new round. A change of its volumes or of their host makes one due at once. Otherwise the
+ * interval must have passed, and the data may have changed.
+ */
 function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
   if (last === undefined) return true;
   if (isPending(last)) return false;
+  // Wait while the last round is being fetched, or its list of hosts must still be updated.
   if (isUnderWay(state, last, wallMs) || withWantedHosts(state, last, state.index) !== last) return false;
-  const images = (volumes: readonly { uid: string; pool: string }[]): string =>
+  const volumesKey = (volumes: readonly { uid: string; pool: string }[]): string =>
     volumes.map(({ uid, pool }) => `${pool}/${uid}`).join();
-  if (images(last.parts) !== images(vmVolumes(vm))) return true;
+  if (volumesKey(last.parts) !== volumesKey(vmVolumes(vm))) return true;
   if (last.holders.some(({ hostId, isView }) => isView && hostId !== dataHostId(vm))) return true;
   if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
-  return isOld(last, everySeconds, wallMs);
+  return hasIntervalPassed(last, everySeconds, wallMs);
 }
 
+/** Plans the next step of a VM's replication: a change of its replica hosts, or else a new round if one is due. */
 function planReplicas(state: ClusterState, vm: Vm, wallMs: number, effort: Effort): Decision[] {
   const { name, uid, replication } = vm;
   const [first] = vmVolumes(vm);
   if (first === undefined || vm.deleting || state.host(dataHostId(vm))?.reachable !== true) return [];
   const plan = replicaPlan(state, vm);
   const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs, effort);
+  // Store the choice of hosts first if it differs from the recorded one.
   if (chosen?.hostIds.join() !== replication?.hostIds.join() || chosen?.problem !== replication?.problem) {
     return [commandDecision(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
   }
@@ -91,11 +104,11 @@ function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: 
   const kept = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'schedule' || purpose === 'user');
   const last = kept.find(({ purpose }) => purpose === 'schedule');
   if (last !== undefined) {
-    // Identical snapshots of a volume that nobody writes to would push the older ones out of the retention.
-    const isAloneSince = 'createdAtMs' in volume && last.of === undefined && last.atMs >= volume.createdAtMs;
-    const isSame = vm === undefined ? isAloneSince : isUnchangedSince(vm, last);
-    if (isSame && last.failure === undefined && last.parts[0]?.uid === volume.uid) return [];
-    if (isPending(last) || !isOld(last, everySeconds, wallMs)) return [];
+    // The snapshot was taken after the volume had lost its VM (`of` is the VM at that time).
+    const wasTakenDetached = 'createdAtMs' in volume && last.of === undefined && last.atMs >= volume.createdAtMs;
+    const isUnchanged = vm === undefined ? wasTakenDetached : isUnchangedSince(vm, last);
+    if (isUnchanged && last.failure === undefined && last.parts[0]?.uid === volume.uid) return [];
+    if (isPending(last) || !hasIntervalPassed(last, everySeconds, wallMs)) return [];
   }
   const isPossible = kept.length < SNAPSHOTS_MAX && snapshotProblem(state, { vm, volumes: [volume] }) === undefined;
   return isPossible ? [requestSnapshot('schedule', volume.uid, last)] : [];
@@ -112,12 +125,12 @@ function ownFailover(state: ClusterState, vm: Vm, wallMs: number, ageOf: AgeOf):
 
 function planVm(state: ClusterState, vm: Vm, wallMs: number, effort: Effort, ageOf: AgeOf): Decision[] {
   const [first] = vmVolumes(vm);
-  const moves = first !== undefined && moveSnapshotStep(state, vm) === 'due';
+  const needsMoveSnapshot = first !== undefined && moveSnapshotStep(state, vm) === 'due';
   const failover = ownFailover(state, vm, wallMs, ageOf);
   return [
     ...(failover === undefined ? [] : [commandDecision(`vmUseReplica/${vm.uid}`, failover)]),
     ...planReplicas(state, vm, wallMs, effort),
-    ...(moves ? [requestSnapshot('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
+    ...(needsMoveSnapshot ? [requestSnapshot('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
     ...vmVolumes(vm).flatMap((volume) => planSchedule(state, { volume, vm }, wallMs)),
   ];
 }
@@ -132,11 +145,11 @@ function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
 /**
  * The check of one snapshot, volume or VM. It reads the current state when it runs, so it may be deferred for any time.
  */
-type Planner = (state: ClusterState, wallMs: number, effort: Effort, ageOf: AgeOf) => Decision[];
+type Check = (state: ClusterState, wallMs: number, effort: Effort, ageOf: AgeOf) => Decision[];
 
 /** Lists the checks of one pass. They are taken from the end, so the VMs that wait for a host are listed last. */
-function checksOf(state: ClusterState): Planner[] {
-  const checks: Planner[] = [];
+function checksOf(state: ClusterState): Check[] {
+  const checks: Check[] = [];
   for (const { id } of state.table('snapshot').all()) {
     checks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
   }
@@ -157,18 +170,19 @@ function checksOf(state: ClusterState): Planner[] {
 /** The controller. It remembers how far its pass has come, and since when VMs wait. */
 export class SnapshotControl {
   readonly #ages = new SteadyAges();
-  #checks: Planner[] = [];
-  #passMs = Number.NEGATIVE_INFINITY;
+  #checks: Check[] = [];
+  #passStartMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { wallMs, roomFor }: Pick<LeaderView, 'wallMs' | 'roomFor'>): Decision[] {
     if (!inForce(state, 5)) return [];
-    if (this.#checks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
-      this.#passMs = nowMs;
+    if (this.#checks.length === 0 && nowMs - this.#passStartMs >= PASS_MS) {
+      this.#passStartMs = nowMs;
       this.#checks = checksOf(state);
     }
     const ageOf = this.#ages.at(wallMs, nowMs);
-    // Start measuring the time since the last outage now. The first VM asks for it only one lease later.
+    // Start measuring the time since the last outage now. Otherwise that would begin only when the first VM fails over,
+    // one lease later.
     if (state.cluster?.resumedAtMs !== undefined) ageOf(state.cluster.resumedAtMs);
     const effort = { searches: searchesPerPass(state) };
     const decisions: Decision[] = [];
@@ -179,6 +193,7 @@ export class SnapshotControl {
       const found = this.#checks.at(-1)?.(state, wallMs, effort, ageOf);
       if (found === undefined) break;
       const types = found.flatMap((one) => (one.type === 'command' ? one.command.type : []));
+      // If a command exceeds the limit of this pass, leave the check in the list for the next call.
       if (types.some(isFull)) break;
       for (const type of types) counts.set(type, (counts.get(type) ?? 0) + 1);
       this.#checks.pop();

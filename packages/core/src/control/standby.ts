@@ -13,53 +13,53 @@ const KEY = 'standbyChoose';
 /** Time in ms between two steps. */
 const STEP_MS = 100;
 /** A step ends after it has examined this many VMs and hosts. */
-const LOOKS_PER_STEP = 500;
+const EXAMINED_PER_STEP = 500;
 
 /** The controller. It remembers only how far its pass has come. */
 export class StandbyControl {
   /** Name of the next VM of the pass; undefined between passes. */
-  #next: string | undefined;
+  #nextVmName: string | undefined;
   /** The versions of the VM and host tables when the last pass began. Empty to force another pass. */
-  #seen = '';
-  #stepMs = Number.NEGATIVE_INFINITY;
+  #seenVersions = '';
+  #lastStepMs = Number.NEGATIVE_INFINITY;
 
   /** Call this when this host stops being leader. */
   clear(): void {
-    this.#next = undefined;
-    this.#seen = '';
+    this.#nextVmName = undefined;
+    this.#seenVersions = '';
   }
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { inFlight }: Pick<LeaderView, 'inFlight'>): Decision[] {
-    if (nowMs - this.#stepMs < STEP_MS || inFlight.has(KEY) || !inForce(state, STANDBY_SINCE)) return [];
-    this.#stepMs = nowMs;
-    if (this.#next === undefined) {
+    if (nowMs - this.#lastStepMs < STEP_MS || inFlight.has(KEY) || !inForce(state, STANDBY_SINCE)) return [];
+    this.#lastStepMs = nowMs;
+    if (this.#nextVmName === undefined) {
       const versions = `${state.table('vm').version} ${state.hostsVersion}`;
-      if (versions === this.#seen) return [];
-      this.#seen = versions;
+      if (versions === this.#seenVersions) return [];
+      this.#seenVersions = versions;
     }
     const choices = this.#step(state);
     if (choices.length === 0) return [];
     // Force another pass, because the command may get lost.
-    this.#seen = '';
+    this.#seenVersions = '';
     return [{ type: 'command', key: KEY, command: { type: 'standbyChoose', choices } }];
   }
 
   #step(state: ClusterState): StandbyChoice[] {
     const choices: StandbyChoice[] = [];
-    let looks = 0;
-    for (const vm of state.vms(this.#next)) {
+    let examined = 0;
+    for (const vm of state.vms(this.#nextVmName)) {
       const { name, uid, standbyHosts = [] } = vm;
-      if (looks >= LOOKS_PER_STEP || choices.length >= STANDBY_BATCH) {
-        this.#next = name;
+      if (examined >= EXAMINED_PER_STEP || choices.length >= STANDBY_BATCH) {
+        this.#nextVmName = name;
         return choices;
       }
       const chosen = chooseStandbyHosts(state, vm);
-      looks += chosen?.looks ?? 1;
+      examined += chosen?.looks ?? 1;
       if (chosen === undefined || chosen.hostIds.join() === standbyHosts.map(({ hostId }) => hostId).join()) continue;
       choices.push({ name, uid, hostIds: [...chosen.hostIds] });
     }
-    this.#next = undefined;
+    this.#nextVmName = undefined;
     return choices;
   }
 }

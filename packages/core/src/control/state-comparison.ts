@@ -20,8 +20,8 @@ function majorityOf(hosts: readonly Host[], hashes: Hashes): string | undefined 
 }
 
 /**
- * Returns the hash of a majority of the servers, if there is one. A single server's hash also needs a majority of the
- * hosts that answered, but they cannot overrule it.
+ * Returns the hash of a majority of the servers, if there is one. If there is only one server, its hash also needs a
+ * majority of the hosts that answered. Those hosts can deny it the trust, but never make another hash the trusted one.
  */
 function trustedHash(servers: readonly Host[], answered: readonly Host[], hashes: Hashes): string | undefined {
   const hash = majorityOf(servers, hashes);
@@ -57,15 +57,18 @@ export function compareStates(
   const servers = members.filter(isServer).filter((one) => one.membership === 'voter' || one.reachable);
   const trusted = trustedHash(servers, answered, hashes);
   const agreeing = answered.filter(({ id }) => hashes.get(id) === trusted);
+  // Without a trusted hash, nobody knows who is right, so report all hosts that disagree: the servers, or all hosts if
+  // there is only one server.
   const differing =
     trusted === undefined
       ? disagreeingHosts(servers.length > 1 ? answered.filter(isServer) : answered, hashes)
       : answered.filter(({ id }) => hashes.get(id) !== trusted);
   const witnessIds = idsOf(agreeing.filter(isServer), WITNESSES_MAX);
-  const isNews = ({ divergence }: Host): boolean =>
+  // Report a host only if its divergence is not recorded yet, or has a new witness.
+  const isUnrecorded = ({ divergence }: Host): boolean =>
     divergence === undefined || witnessIds.some((id) => !divergence.witnessIds.includes(id));
   const cleared = agreeing.filter(({ divergence }) => divergence !== undefined);
-  const differingIds = idsOf(differing.filter(isNews), FINDINGS_MAX);
+  const differingIds = idsOf(differing.filter(isUnrecorded), FINDINGS_MAX);
   const agreeingIds = idsOf(cleared, FINDINGS_MAX);
   if (differingIds.length + agreeingIds.length === 0) return undefined;
   return { type: 'hostStatesCompared', index, witnessIds, differingIds, agreeingIds };

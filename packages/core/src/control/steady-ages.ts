@@ -5,7 +5,7 @@
 import { type AgeOf, wallAge } from '../machine/snapshot/patience.ts';
 
 /** Time in ms after which a timestamp is forgotten. No wait is that long. */
-const KEPT_MS = 86_400_000;
+const FORGET_AFTER_MS = 86_400_000;
 
 /** Reads the age of each timestamp from the wall clock once, and then advances it with the monotonic clock. */
 export class SteadyAges {
@@ -15,7 +15,7 @@ export class SteadyAges {
   /** Returns a function that gives a timestamp's age at this moment. `nowMs` is monotonic. */
   at(wallMs: number, nowMs: number): AgeOf {
     for (const [stampMs, { atMs }] of this.#seen) {
-      if (nowMs - atMs < KEPT_MS) break;
+      if (nowMs - atMs < FORGET_AFTER_MS) break;
       this.#seen.delete(stampMs);
     }
     return (stampMs) => {

@@ -1,6 +1,6 @@
 /**
- * Brings VM sets to their requested state, one safe step after the other. Level-triggered: everything follows from the
- * state, so a new leader just continues. `apply` checks the limits of each step again.
+ * Brings VM sets to their requested state, one safe step after the other. Everything follows from the state, so a new
+ * leader just continues. `apply` checks the limits of each step again.
  */
 
 import type { SetStep } from '../machine/set/commands.ts';
@@ -17,8 +17,10 @@ import type { Decision } from './decision.ts';
 export function nextSteps(state: ClusterState, set: VmSet): SetStep[] {
   const progress = setProgress(state, set);
   const steps: SetStep[] = [];
+  // `excess` are the members with numbers beyond the set's size. `forget` deletes the set's record once they are gone.
   for (const { ordinal, vm } of progress.excess) if (vm?.deleting === false) steps.push({ type: 'remove', ordinal });
   if (set.deleting) return progress.excess.length === 0 ? [{ type: 'forget' }] : steps;
+  // `places` has one entry for each wanted member. `taken` means that another VM has its name.
   for (const { ordinal, vm, taken } of progress.places) {
     if (vm === undefined) {
       if (!taken && progress.noRoom === undefined) steps.push({ type: 'create', ordinal });
@@ -28,11 +30,13 @@ export function nextSteps(state: ClusterState, set: VmSet): SetStep[] {
   }
   const next = nextToUpdate(set, progress);
   if (next !== undefined) steps.push({ type: 'update', ordinal: next.ordinal, template: set.current });
-  const again = next === undefined ? nextToRestart(set, progress) : undefined;
-  if (again !== undefined) steps.push({ type: 'restart', ordinal: again.ordinal });
+  const toRestart = next === undefined ? nextToRestart(set, progress) : undefined;
+  if (toRestart !== undefined) steps.push({ type: 'restart', ordinal: toRestart.ordinal });
   if (progress.excess.length > 0) return steps;
-  const completes = isProven(set, progress) && templateRevision(set, set.current)?.outcome === 'pending';
-  if (completes || set.span > set.replicas) steps.push({ type: 'settle' });
+  const completesRevision = isProven(set, progress) && templateRevision(set, set.current)?.outcome === 'pending';
+  // `settle` records that the set is as requested: its revision has succeeded, or its excess members are gone (`span`
+  // bounds the members' numbers).
+  if (completesRevision || set.span > set.replicas) steps.push({ type: 'settle' });
   return steps;
 }
 

@@ -5,12 +5,12 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 
 /** Maximum number of hosts named in one note. */
-const SHOWN = 4;
+const NAMED_HOSTS_MAX = 4;
 
 /** Lists the names of the first few hosts, followed by the number of the others. */
 export function hostNames(hosts: readonly Pick<Host, 'name'>[]): string {
   const names = hosts.map(({ name }) => name);
-  return firstFew(names, SHOWN);
+  return firstFew(names, NAMED_HOSTS_MAX);
 }
 
 function isOrAre(hosts: readonly Host[]): string {
@@ -32,24 +32,25 @@ export function votersNote(state: ClusterState): string | undefined {
   const reachableSpare = spare.filter(({ reachable }) => reachable);
   const agents = hosts.filter(({ membership, settings: { role } }) => membership !== 'voter' && role === 'agent');
   const [agent] = agents;
-  const letAgent =
+  const agentHint =
     agent === undefined ? '' : `, or let ${agent.name} vote with \`n3xctl host set ${agent.name} --role auto\``;
   if (silent.length > 0) {
-    const what = `${hostNames(silent)} ${isOrAre(silent)} unreachable`;
+    const unreachableText = `${hostNames(silent)} ${isOrAre(silent)} unreachable`;
     if (reachableSpare.length > 0)
-      return `${what}: ${hostNames(reachableSpare)} can take over after ${settings.replaceAfterSeconds} s`;
-    return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, or join another${letAgent}`;
+      return `${unreachableText}: ${hostNames(reachableSpare)} can take over after ${settings.replaceAfterSeconds} s`;
+    return `${unreachableText}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, or join another${agentHint}`;
   }
   // A new host would copy a state that may be wrong.
   if (hosts.some((host) => host.divergence !== undefined && !isOutvoted(host)))
     return 'the states of the hosts differ: join no host until they agree';
   const total = voters.length + spare.length;
   if (total < settings.voters) {
-    const lost = (settings.voters - 1) / 2;
-    const aim = `to survive the loss of ${lost === 1 ? 'a host' : `${lost} hosts`}`;
-    const odd = total % 2 === 0 ? ` (${total - 1} ${total === 2 ? 'votes' : 'vote'} now, to keep the number odd)` : '';
+    const toleratedLosses = (settings.voters - 1) / 2;
+    const aim = `to survive the loss of ${toleratedLosses === 1 ? 'a host' : `${toleratedLosses} hosts`}`;
+    const oddNote =
+      total % 2 === 0 ? ` (${total - 1} ${total === 2 ? 'votes' : 'vote'} now, to keep the number odd)` : '';
     const more = settings.voters - total;
-    return `${aim}, the cluster needs ${settings.voters} hosts that may vote, and it has ${total}${odd}: join ${more} more ${more === 1 ? 'host' : 'hosts'}${letAgent}`;
+    return `${aim}, the cluster needs ${settings.voters} hosts that may vote, and it has ${total}${oddNote}: join ${more} more ${more === 1 ? 'host' : 'hosts'}${agentHint}`;
   }
   return `only ${voters.length} of ${settings.voters} hosts ${voters.length === 1 ? 'votes' : 'vote'} so far: the others follow once they have caught up and were reachable for a while`;
 }

@@ -13,6 +13,7 @@ export interface Contender {
   readonly zone: string;
   /** Whether its role is `server`. */
   readonly preferred: boolean;
+  /** Whether it is a voter now. */
   readonly votes: boolean;
   /**
    * False for a voter that has been silent for too long. Hosts without a vote are contenders only if they are alive.
@@ -22,6 +23,7 @@ export interface Contender {
   readonly well: boolean;
   /** False for a host that was lost and has not been back for long enough to get a vote. */
   readonly steady: boolean;
+  /** Whether it is the leader. */
   readonly leads: boolean;
 }
 
@@ -38,10 +40,10 @@ export function voterCount(wanted: number, alive: number, dead: number): number 
   let best = 0;
   let bestTolerance = Number.NEGATIVE_INFINITY;
   for (let size = 1; size <= Math.min(wanted, alive + dead); size += 2) {
-    const now = tolerance(size, Math.min(size, alive));
-    if (now < bestTolerance) continue;
+    const sizeTolerance = tolerance(size, Math.min(size, alive));
+    if (sizeTolerance < bestTolerance) continue;
     best = size;
-    bestTolerance = now;
+    bestTolerance = sizeTolerance;
   }
   return best;
 }
@@ -60,7 +62,7 @@ function zoneCount(chosen: readonly Contender[], zone: string): number {
 }
 
 /** Whether the scores `a` beat the scores `b`. The first difference decides, and higher is better. */
-function better(a: readonly number[], b: readonly number[]): boolean {
+function beats(a: readonly number[], b: readonly number[]): boolean {
   for (const [at, score] of a.entries()) {
     const other = b[at] ?? 0;
     if (score !== other) return score > other;
@@ -70,7 +72,7 @@ function better(a: readonly number[], b: readonly number[]): boolean {
 
 function bestOf(list: readonly Contender[], scoresOf: (one: Contender) => readonly number[]): Contender | undefined {
   let best: Contender | undefined;
-  for (const one of list) if (best === undefined || better(scoresOf(one), scoresOf(best))) best = one;
+  for (const one of list) if (best === undefined || beats(scoresOf(one), scoresOf(best))) best = one;
   return best;
 }
 
@@ -108,16 +110,18 @@ export function chooseVoters(contenders: readonly Contender[], wanted: number, p
   let spare = contenders.filter(({ votes, steady }) => !votes && steady);
   let dead = contenders.filter(({ votes, alive }) => votes && !alive);
   let size = voterCount(wanted, chosen.length + spare.length, dead.length);
+  // Steady hosts alone would shrink the group, so admit the others too, but only up to the present size.
   if (size < Math.min(wanted, present)) {
     spare = contenders.filter(({ votes }) => !votes);
-    const kept = voterCount(Math.min(wanted, present), chosen.length + spare.length, dead.length);
-    size = Math.max(size, kept);
+    const keptSize = voterCount(Math.min(wanted, present), chosen.length + spare.length, dead.length);
+    size = Math.max(size, keptSize);
   }
   while (chosen.length > size) {
     const out = mostDispensable(chosen);
     chosen = chosen.filter((one) => one !== out);
   }
   while (chosen.length < size) {
+    // If no spare host is left, keep a dead voter to reach the size.
     const next = bestNewVoter(spare, chosen) ?? bestNewVoter(dead, chosen);
     if (next === undefined) break;
     chosen.push(next);

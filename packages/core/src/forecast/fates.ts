@@ -12,29 +12,29 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster/cluster.ts';
 import { roughDuration } from '../model/duration.ts';
 import type { Host } from '../model/host/host.ts';
-import { failoverWord, isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { failoverFlagValue, isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { dataPlacesText, placeAdvice } from '../model/volume/data-place-text.ts';
-import { bindingPlaces, mayLoseData } from '../model/volume/vm-data.ts';
+import { bindingPlaces, needsNoHostData } from '../model/volume/vm-data.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { runnerAfterLoss } from './standby.ts';
 
-type Why = Pick<VmFate, 'reason' | 'message' | 'remedy'>;
+type Explanation = Pick<VmFate, 'reason' | 'message' | 'remedy'>;
 
-function noRoom(message: string, remedy = 'join another host'): Why {
+function noRoom(message: string, remedy = 'join another host'): Explanation {
   return { reason: 'NoRoom', message, remedy };
 }
 
-function byHand(command: string): Why {
+function manualPlacement(command: string): Explanation {
   return { reason: 'Manual', message: 'has manual placement', remedy: `choose its host: n3xctl vm ${command} HOST` };
 }
 
-function pinned(host: string): Why {
+function pinned(host: string): Explanation {
   return { reason: 'Pinned', message: `may run on ${host} only`, remedy: 'create it without --host' };
 }
 
-function whyHasData(vm: Vm, host: string): Why {
+function whyHasData(vm: Vm, host: string): Explanation {
   const places = bindingPlaces(vm);
   const [first] = places;
   const advice =
@@ -52,18 +52,18 @@ function whyHasData(vm: Vm, host: string): Why {
  * Explains why a VM with a replica does not fail over to it automatically. Returns undefined if the VM has no replica,
  * or has data that binds it to its host.
  */
-function whyReplicaUnused(state: ClusterState, vm: Vm, from: string): Why | undefined {
+function whyReplicaUnused(state: ClusterState, vm: Vm, from: string): Explanation | undefined {
   const replica = newestReplica(state, vm);
   if (replica === undefined || bindingPlaces(vm).length > 0) return undefined;
   const holders = replica.hosts.map(({ name }) => name).join(', ');
   const remedy = `continue from it: n3xctl vm failover ${vm.name} --accept-loss`;
   if (vm.spec.maxLossSeconds === undefined) {
     const message = `has volumes on ${from}, and a replica on ${holders}`;
-    const first = isFenced(vm.spec) ? '' : `remove ${from}, and `;
+    const removeHostFirst = isFenced(vm.spec) ? '' : `remove ${from}, and `;
     return {
       reason: 'HasData',
       message,
-      remedy: `${first}${remedy}. With --failover restart --max-loss it does that by itself`,
+      remedy: `${removeHostFirst}${remedy}. With --failover restart --max-loss it does that by itself`,
     };
   }
   const choice = chooseFailover(state, vm, replica.snapshot.atMs, { acceptLoss: true });
@@ -86,43 +86,43 @@ function dataAfterLoss(vm: Vm): string {
 }
 
 /** Why a VM does not leave its dead host. */
-function whyBound(vm: Vm, host: string): Why {
-  if (!mayLoseData(vm)) return whyHasData(vm, host);
+function whyBound(vm: Vm, host: string): Explanation {
+  if (!needsNoHostData(vm)) return whyHasData(vm, host);
   if (vm.spec.placement.host !== undefined) return pinned(host);
   return {
     reason: 'Stays',
-    message: `waits for ${host} (failover: ${failoverWord(vm.spec)})`,
+    message: `waits for ${host} (failover: ${failoverFlagValue(vm.spec)})`,
     remedy: 'create it with --failover restart',
   };
 }
 
 /** Why a VM does not leave a host that is drained. */
-function whyStuck(state: ClusterState, vm: Vm, host: Host): Why {
-  const goal = relocate(state, vm, 'drain');
+function whyStuck(state: ClusterState, vm: Vm, host: Host): Explanation {
+  const relocation = relocate(state, vm, 'drain');
   const remedy = `move it yourself: n3xctl vm migrate ${vm.name}`;
-  if (goal.type !== 'stuck') {
-    const blocker = spareBlocker(state, goal.type === 'together' ? goal.vms : [vm]);
+  if (relocation.type !== 'stuck') {
+    const blocker = spareBlocker(state, relocation.type === 'together' ? relocation.vms : [vm]);
     return {
       reason: 'Stays',
       message: blocker === undefined ? 'cannot move now' : `waits, because ${blocker.message}`,
       remedy,
     };
   }
-  if (goal.reason === 'HasData') return whyHasData(vm, host.name);
-  if (goal.reason === 'Pinned') return pinned(host.name);
-  if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);
-  if (goal.reason === 'Stays') return { reason: 'Stays', message: goal.message, remedy };
-  if (goal.reason === 'ForeignRunner')
-    return { reason: 'Stays', message: goal.message, remedy: `n3xctl vm update ${vm.name} --rebuild` };
-  return noRoom(goal.parts?.cause ?? goal.message, goal.parts?.remedy);
+  if (relocation.reason === 'HasData') return whyHasData(vm, host.name);
+  if (relocation.reason === 'Pinned') return pinned(host.name);
+  if (relocation.reason === 'Manual') return manualPlacement(`migrate ${vm.name} --to`);
+  if (relocation.reason === 'Stays') return { reason: 'Stays', message: relocation.message, remedy };
+  if (relocation.reason === 'ForeignRunner')
+    return { reason: 'Stays', message: relocation.message, remedy: `n3xctl vm update ${vm.name} --rebuild` };
+  return noRoom(relocation.parts?.cause ?? relocation.message, relocation.parts?.remedy);
 }
 
 /** Why a VM has no host. */
-function whyPending(state: ClusterState, vm: Vm, from: string): Why {
+function whyPending(state: ClusterState, vm: Vm, from: string): Explanation {
   const { placement } = vm.spec;
   if (placement.host !== undefined) return pinned(placement.host);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);
-  if (strategy === 'manual') return byHand(`place ${vm.name} --host`);
+  if (strategy === 'manual') return manualPlacement(`place ${vm.name} --host`);
   // Consider only reachable hosts. With the dead host in the list, every remedy would be to bring it back.
   const alive = [...state.hosts()].filter(({ reachable }) => reachable);
   const why = explainUnplaceable(vm, alive, state.indexes);
@@ -142,18 +142,20 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   }
   if (!host.reachable)
     return { ...fate, outcome: 'down', ...(whyReplicaUnused(state, vm, from) ?? whyBound(vm, from)) };
-  const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
-  if (preemptedFor !== undefined) return { ...moves, ...preempted };
+  const movedFate = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
+  if (preemptedFor !== undefined) return { ...movedFate, ...preempted };
   if (host.name === from) return { ...fate, outcome: 'stays', ...whyStuck(state, vm, host) };
+  // `arrival` records a VM's last live migration. With the present epoch, it brought the VM to this host.
   const isLive = vm.arrival?.epoch === vm.assignment?.epoch;
-  if (state.hostByName(from)?.reachable !== false) return { ...moves, message: '', ...(isLive && { isLive }) };
+  // The former host is alive, so this is a drain, and no data is lost.
+  if (state.hostByName(from)?.reachable !== false) return { ...movedFate, message: '', ...(isLive && { isLive }) };
   const message = vmVolumes(vm).length > 0 ? dataAfterLoss(vm) : '';
-  return { ...moves, message, runner: runnerAfterLoss(state, vm, host) };
+  return { ...movedFate, message, runner: runnerAfterLoss(state, vm, host) };
 }
 
 /** The fate of a VM on `from` that stops when the quorum is lost. */
 export function fateWithoutQuorum(vm: Vm, from: string): VmFate {
-  const why: Why = {
+  const why: Explanation = {
     reason: 'NoQuorum',
     message: 'needs a lease, and no leader can grant one',
     remedy: 'keep at least three voters reachable, and one more than a majority',

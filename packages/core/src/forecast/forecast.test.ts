@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { HostEvent, HostForecast } from '../api/forecast-routes.ts';
 import { assert } from '../base/assert.ts';
-import { complete } from '../base/steps.ts';
+import { runToEnd } from '../base/steps.ts';
 import { MirrorLab } from '../machine/mirror/test-cluster.ts';
 import { SAMPLE_START_MS, type SampleCluster, sampleSpec } from '../machine/sample.ts';
 import type { VmSpecInput } from '../model/vm/vm.ts';
@@ -18,7 +18,7 @@ const DATA: Partial<VmSpecInput> = {
 function ask({ state }: SampleCluster, name: string, event: HostEvent = 'dies'): HostForecast {
   const host = state.hostByName(name);
   assert(host !== undefined, 'the host exists');
-  return forecastView(complete(forecastHost(snapshotOf(state, SAMPLE_START_MS), host, event)), BASIS);
+  return forecastView(runToEnd(forecastHost(snapshotOf(state, SAMPLE_START_MS), host, event)), BASIS);
 }
 
 const fates = ({ vms }: HostForecast) => vms.map((vm) => `${vm.name} ${vm.to ?? vm.outcome} ${vm.reason}`.trim());
@@ -117,7 +117,7 @@ t.test('without a quorum, VMs with a lease stop on the other hosts too', async (
 
 t.test('the coverage has the same forecasts from one copy, and counts only what the reader sees', async (t) => {
   const cluster = mixed();
-  const all = complete(forecastDeaths(snapshotOf(cluster.state, SAMPLE_START_MS)));
+  const all = runToEnd(forecastDeaths(snapshotOf(cluster.state, SAMPLE_START_MS)));
   t.same(
     all.map((one) => forecastView(one, BASIS)),
     ['n1', 'n2', 'n3'].map((name) => ask(cluster, name)),

@@ -1,20 +1,20 @@
 /** Forecasts what would happen if a host died or were drained now, by simulating the event on a copy of the state. */
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
 import type { Steps } from '../base/steps.ts';
-import { coldNote } from '../machine/move/obstacles.ts';
+import { offlineNote } from '../machine/move/obstacles.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isDraining } from '../model/host/drain.ts';
 import { type Host, hostCapacity } from '../model/host/host.ts';
 import { isFenced, type Vm } from '../model/vm/vm.ts';
 import { fateOf, fateWithoutQuorum } from './fates.ts';
 import { Play } from './play.ts';
-import { Sandbox, type Snapshot } from './sandbox.ts';
+import { Sandbox, type StateSnapshot } from './sandbox.ts';
 
 /** A forecast with the VMs of all projects. `views.ts` makes answers from it. */
 export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'hosts' | 'tight'>;
 
 /** A host counts as tight (nearly full) from this fraction of its processors or its memory. */
-const TIGHT = 0.9;
+const TIGHT_FRACTION = 0.9;
 
 /** Whether the VM is meant to run. */
 export function shouldRun(vm: Vm): boolean {
@@ -34,6 +34,7 @@ function quorumWithout(state: ClusterState, dead: Host | undefined): Forecast['q
   return { holds: reachable >= needed, voters: voters.length, needed, reachable };
 }
 
+/** Returns a note if voters are missing, and the quorum would not survive another failure. */
 function tightVoters(state: ClusterState, { voters, needed, reachable }: Forecast['quorum']): string[] {
   if (reachable > needed || reachable === voters) return [];
   const hasSpare = [...state.hosts()].some(
@@ -43,9 +44,10 @@ function tightVoters(state: ClusterState, { voters, needed, reachable }: Forecas
   return [`${reachable} of ${voters} voters are left: the quorum tolerates no more failure${until}`];
 }
 
+/** Returns a note if the host's processors or memory are nearly all allocated. */
 function tightHost({ name, used, capacity }: Forecast['hosts'][number]): string[] {
   const shares = { vcpu: used.vcpu / capacity.vcpu, memory: used.memoryMib / capacity.memoryMib };
-  const full = Object.entries(shares).filter(([, share]) => share >= TIGHT);
+  const full = Object.entries(shares).filter(([, share]) => share >= TIGHT_FRACTION);
   const parts = full.map(([what, share]) => `${Math.floor(share * 100)} % of its ${what}`);
   return parts.length === 0 ? [] : [`${name} has allocated ${parts.join(' and ')}`];
 }
@@ -54,7 +56,10 @@ function tightHost({ name, used, capacity }: Forecast['hosts'][number]): string[
  * Returns the load of the hosts that have taken these VMs, and notes on where capacity or the quorum is tight in
  * `state`.
  */
-export function afterwards(state: ClusterState, vms: readonly Pick<VmFate, 'to'>[]): Pick<Forecast, 'hosts' | 'tight'> {
+export function loadAfterwards(
+  state: ClusterState,
+  vms: readonly Pick<VmFate, 'to'>[],
+): Pick<Forecast, 'hosts' | 'tight'> {
   const targets = new Set(vms.map(({ to }) => to));
   const hosts = [...state.hosts()]
     .filter(({ name }) => targets.has(name))
@@ -80,10 +85,12 @@ function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps
   return fates;
 }
 
+/** Adds a note to a fate without a message, if the VM could migrate live but not to its new host, and so restarts. */
 function withColdNote(state: ClusterState, before: Vm, fate: VmFate): VmFate {
-  return { ...fate, message: fate.message || coldNote(state, before, state.hostByName(fate.to)) };
+  return { ...fate, message: fate.message || offlineNote(state, before, state.hostByName(fate.to)) };
 }
 
+/** Simulates the event in the sandbox, and collects the fates of the host's VMs and of the VMs that they preempt. */
 function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Forecast> {
   const { state } = sandbox;
   const dead = event === 'dies' ? host : undefined;
@@ -92,6 +99,7 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
   if (!quorum.holds) return { ...about, vms: yield* fatesWithoutQuorum(state, dead), hosts: [], tight: [] };
   const affected = new Set(state.vmsOnHost(host.id));
   const play = new Play(sandbox, host);
+  // An unreachable host cannot be drained, so its drain is simulated as its death.
   yield* event === 'drains' && host.reachable ? play.drain() : play.death();
   if (play.preempted.size > 0) for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
   yield;
@@ -107,16 +115,16 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
     // Yield after each VM that has not moved, because finding the reason may examine every host.
     if (vms.at(-1)?.outcome !== 'moves' || sandbox.isStep()) yield;
   }
-  return { ...about, vms, ...afterwards(state, vms) };
+  return { ...about, vms, ...loadAfterwards(state, vms) };
 }
 
-/** The forecast for one host of the snapshot. */
-export function* forecastHost(snapshot: Snapshot, host: Host, event: HostEvent): Steps<Forecast> {
+/** Computes the forecast for one host, from a copy of the state. */
+export function* forecastHost(snapshot: StateSnapshot, host: Host, event: HostEvent): Steps<Forecast> {
   return yield* forecastIn(yield* Sandbox.of(snapshot), host, event);
 }
 
 /** The forecast of the death of each reachable host, by id. */
-export function* forecastDeaths(snapshot: Snapshot): Steps<Forecast[]> {
+export function* forecastDeaths(snapshot: StateSnapshot): Steps<Forecast[]> {
   const sandbox = yield* Sandbox.of(snapshot);
   const { state } = sandbox;
   const hosts = [...state.hosts()].filter(({ reachable, membership }) => reachable && membership !== 'lost');

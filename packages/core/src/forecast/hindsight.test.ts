@@ -1,8 +1,8 @@
 import t from 'tap';
 import { assert } from '../base/assert.ts';
-import { complete } from '../base/steps.ts';
+import { runToEnd } from '../base/steps.ts';
 import { forecastHost } from './forecast.ts';
-import { hindsight, lossesIn, snapshotBefore } from './hindsight.ts';
+import { compareWithForecast, lossesIn, snapshotBefore } from './hindsight.ts';
 import { clusterWith } from './test-cluster.ts';
 
 function losing(first: 'hostReachable' | 'vmFailover') {
@@ -20,8 +20,8 @@ function losing(first: 'hostReachable' | 'vmFailover') {
   const { objectChanges } = cluster.last;
   const [loss] = lossesIn(state, objectChanges);
   assert(loss !== undefined, 'the loss is noticed');
-  const forecast = complete(forecastHost(snapshotBefore(state, objectChanges, loss), loss.host, 'dies'));
-  return { cluster, web, look: () => hindsight(state, loss, forecast) };
+  const forecast = runToEnd(forecastHost(snapshotBefore(state, objectChanges, loss), loss.host, 'dies'));
+  return { cluster, web, look: () => compareWithForecast(state, loss, forecast) };
 }
 
 t.test('a VM on another host than forecast is a miss, also when its failover is the first sign', async (t) => {

@@ -13,8 +13,8 @@ import { assignedAt } from '../model/vm/frozen.ts';
 import { isFenced, isHalted } from '../model/vm/vm.ts';
 import { UNPLACEABLE_REASONS } from '../scheduler/feasible.ts';
 import { type Forecast, shouldRun } from './forecast.ts';
-import { type Snapshot, snapshotOf } from './sandbox.ts';
-import { vmCount } from './views.ts';
+import { type StateSnapshot, snapshotOf } from './sandbox.ts';
+import { vmCountText } from './views.ts';
 
 /** The first sign that a host is lost. */
 export interface Loss {
@@ -27,6 +27,7 @@ export interface Loss {
  * before their host is marked unreachable.
  */
 export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[]): Generator<Loss> {
+  // The former host of the VM that changed last. A VM's change comes before its `FailedOver` event.
   let fromId = 0;
   for (const { object: event, before } of changes) {
     if (before?.kind === 'vm') fromId = before.assignment?.hostId ?? 0;
@@ -38,7 +39,7 @@ export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[])
 }
 
 /** Reconstructs the state just before the loss. `changes` are the latest changes of `state`, and include the loss. */
-export function snapshotBefore(state: ClusterState, changes: readonly ObjectChange[], { event }: Loss): Snapshot {
+export function snapshotBefore(state: ClusterState, changes: readonly ObjectChange[], { event }: Loss): StateSnapshot {
   const objects = new Map(snapshotOf(state, event.atMs).objects.map((object) => [recordKey(object), object]));
   for (const { index, kind, object, before } of changes.toReversed()) {
     if (index < event.index || kind === 'event') continue;
@@ -49,10 +50,11 @@ export function snapshotBefore(state: ClusterState, changes: readonly ObjectChan
 }
 
 /** What has actually become of a VM. */
-interface Fact {
+interface ActualOutcome {
   /** The host on which it is ready. */
   readonly on: string | null;
   readonly text: string;
+  /** Whether the outcome will no longer change by itself. */
   readonly isFinal: boolean;
 }
 
@@ -60,7 +62,11 @@ interface Fact {
  * Returns a VM's actual outcome. Returns undefined if it cannot be compared with the forecast: a user has stopped or
  * deleted the VM, or its host came back in time.
  */
-function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Loss): Fact | undefined {
+function actualOutcomeOf(
+  state: ClusterState,
+  { name }: VmFate,
+  { host: lost, event }: Loss,
+): ActualOutcome | undefined {
   const vm = state.vm(name);
   if (vm === undefined || !shouldRun(vm)) return undefined;
   const { status, assignment } = vm;
@@ -72,6 +78,7 @@ function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Lo
   }
   if (!host.reachable) return { on: null, text: `waits for ${host.name}`, isFinal: !isFenced(vm.spec) };
   if (host.id === lost.id) return undefined;
+  // The VM has not moved since before the loss. It is in the forecast because it was expected to be preempted.
   if (assignedAt(vm) < event.index) {
     if (state.host(lost.id)?.reachable === true) return undefined;
     return { on: host.name, text: `stayed on ${host.name}`, isFinal: vm.moving === undefined };
@@ -82,14 +89,17 @@ function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Lo
   return { on: host.name, text: `runs on ${host.name}, ready ${seconds} s after the loss was noticed`, isFinal: true };
 }
 
-/** The comparison as of now, and whether every VM has settled. Undefined when there is nothing to compare. */
-export function hindsight(
+/**
+ * Compares the forecast with what has happened so far. Returns a note for the log, in which `held` means that the
+ * forecast came true, and whether every VM has settled. Returns undefined when there is nothing to compare.
+ */
+export function compareWithForecast(
   state: ClusterState,
   loss: Loss,
   forecast: Forecast,
 ): { readonly note: HostCommand<'hostForecastNote'>; readonly isFinal: boolean } | undefined {
   const pairs = forecast.vms.flatMap((fate) => {
-    const fact = factOf(state, fate, loss);
+    const fact = actualOutcomeOf(state, fate, loss);
     return fact === undefined ? [] : { ...fate, ...fact };
   });
   if (pairs.length === 0) return undefined;
@@ -105,7 +115,7 @@ export function hindsight(
     type: 'hostForecastNote',
     name: loss.host.name,
     held: vms.every(({ held }) => held),
-    message: `forecast from index ${loss.event.index - 1}: ${expectedToRun.length} of ${vmCount(pairs.length)} would run again; in fact: ${running.length}, with ${exact.length} on the forecast host`,
+    message: `forecast from index ${loss.event.index - 1}: ${expectedToRun.length} of ${vmCountText(pairs.length)} would run again; in fact: ${running.length}, with ${exact.length} on the forecast host`,
     vms: vms.sort((a, b) => Number(a.held) - Number(b.held)).slice(0, COMPARED_MAX),
   };
   return { note, isFinal: pairs.every(({ isFinal }) => isFinal) };

@@ -56,14 +56,17 @@ function readyReport(vm: Vm): Command | undefined {
   return { type: 'vmReport', hostId: assignment.hostId, reports: [report] };
 }
 
-/** The reports that a live migration waits for. */
+/**
+ * Returns the reports that a live migration waits for. Pending snapshots are reported as failed, which ends the wait
+ * for them.
+ */
 function awaitedReports(state: ClusterState, vm: Vm): Command[] {
   if (moveOf(vm)?.live === undefined) return [];
   const pending = vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume).filter(isPending));
-  const ends = pending.map(
+  const snapshotFailures = pending.map(
     ({ id, hostId }): Command => ({ type: 'snapshotFailed', hostId, id, failure: 'a forecast' }),
   );
-  return ends.concat(readyReport(vm) ?? [], mirrorOpenReports(state, vm));
+  return snapshotFailures.concat(readyReport(vm) ?? [], mirrorOpenReports(state, vm));
 }
 
 /** Returns the reports with which the target host of a live migration opens the VM's mirrors. */
@@ -82,7 +85,7 @@ function mirrorOpenReports(state: ClusterState, vm: Vm): Command[] {
 }
 
 /** Returns the names of all members of the sets that have a member on this host. */
-function membersAround(state: ClusterState, hostId: number): string[] {
+function relatedSetMembers(state: ClusterState, hostId: number): string[] {
   const sets = new Set([...state.vmsOnHost(hostId)].flatMap(({ memberOf }) => memberOf?.set ?? []));
   return [...sets].flatMap((set) =>
     Array.from({ length: state.table('vmset').get(set)?.replicas ?? 0 }, (_, ordinal) => memberName(set, ordinal)),
@@ -116,16 +119,18 @@ export class Play {
         sandbox.apply({ type: 'vmFailover', name, uid, hostId, epoch: assignment?.epoch ?? 0, term: SANDBOX_TERM });
         if (sandbox.isStep()) yield;
       }
-      yield* this.#settle(0);
+      yield* this.#runUntilIdle(0);
       // A replica gets older until the lease and the grace period have ended.
       const settings = sandbox.state.cluster?.settings;
-      const fencedMs = leaderLimitMs(leaseTimingOf(settings)) + resetWaitMs(settings, this.#host);
-      const thenMs = sandbox.atMs + fencedMs + grace * 1000;
+      // The time until the leader may fail VMs over: the lease must end, and a kernel watchdog must have reset the
+      // host.
+      const untilFailoverMs = leaderLimitMs(leaseTimingOf(settings)) + resetWaitMs(settings, this.#host);
+      const failoverAtMs = sandbox.atMs + untilFailoverMs + grace * 1000;
       const replicated = lost.filter(({ spec }) => spec.maxLossSeconds !== undefined);
       for (const vm of replicated.flatMap(({ name }) => sandbox.state.vm(name) ?? []).reverse()) {
         // Ignore the recorded end of the lease, because the sandbox has failed the VM over without any delay.
         const { leaseEndedAtMs: _, ...running } = vm;
-        const snapshot = automaticFailover(sandbox.state, running, thenMs)?.snapshot;
+        const snapshot = automaticFailover(sandbox.state, running, failoverAtMs)?.snapshot;
         yield* this.#apply(snapshot === undefined ? [] : [{ type: 'vmUseReplica', name: vm.name, snapshot }]);
       }
     }
@@ -137,18 +142,21 @@ export class Play {
     if (!isDraining(drain)) this.#sandbox.apply({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
     // The controller examines only some VMs of a large host in each turn.
     const { state } = this.#sandbox;
-    yield* this.#settle(Math.floor(state.indexes.onHost(id).size / EXAMINED_WHEN_STUCK), membersAround(state, id));
+    yield* this.#runUntilIdle(
+      Math.floor(state.indexes.onHost(id).size / EXAMINED_WHEN_STUCK),
+      relatedSetMembers(state, id),
+    );
   }
 
   /**
-   * Lets the leader and the hosts act, until more than `patience` rounds in a row have changed nothing. The guests of
+   * Lets the leader and the hosts act, until more than `idleRoundsMax` rounds in a row have changed nothing. The guests of
    * moved VMs and of the VMs in `awaited` become ready, because a drain waits for them.
    */
-  *#settle(patience: number, awaited: readonly string[] = []): Steps<void> {
+  *#runUntilIdle(idleRoundsMax: number, awaited: readonly string[] = []): Steps<void> {
     const { state, atMs } = this.#sandbox;
     const selfId = this.#host.id;
     let idle = 0;
-    for (let round = 0; idle <= patience && round < ROUNDS_PER_VM * state.vmCount; round++) {
+    for (let round = 0; idle <= idleRoundsMax && round < ROUNDS_PER_VM * state.vmCount; round++) {
       const { version } = state.table('vm');
       yield* this.#apply(yield* scheduleInSteps(state, LIMITS));
       const moves = planMoves(state, { selfId, wallMs: atMs + idle * TURN_MS, inFlight: new Set() });

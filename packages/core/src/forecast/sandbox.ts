@@ -8,8 +8,11 @@ import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm/vm.ts';
 
-/** The objects of a state at one index, without its history. They stay valid when the state moves on. */
-export interface Snapshot {
+/**
+ * The objects of the cluster state at one index, without its history. They stay valid when the state moves on. This is
+ * not a snapshot of a volume.
+ */
+export interface StateSnapshot {
   readonly index: number;
   /** Wall clock at which it was taken. */
   readonly atMs: number;
@@ -17,7 +20,7 @@ export interface Snapshot {
 }
 
 /** Takes a snapshot of all that placement depends on. It copies only references. */
-export function snapshotOf(state: ClusterState, atMs: number): Snapshot {
+export function snapshotOf(state: ClusterState, atMs: number): StateSnapshot {
   assert(state.cluster !== undefined, 'a forecast needs a cluster');
   const objects: RecordObject[] = [state.cluster, ...state.hosts()];
   for (const kind of [
@@ -48,6 +51,7 @@ export class Sandbox {
   /** Call it after each small piece of work, and yield when it returns true. */
   readonly isStep = stride(4);
   readonly #original = new Map<string, RecordObject>();
+  /** The records that commands have changed, by key. Null for a deleted record. */
   readonly #changed = new Map<string, RecordObject | null>();
 
   private constructor(atMs: number) {
@@ -55,7 +59,7 @@ export class Sandbox {
   }
 
   /** Builds the copy. */
-  static *of({ index, atMs, objects }: Snapshot): Steps<Sandbox> {
+  static *of({ index, atMs, objects }: StateSnapshot): Steps<Sandbox> {
     const sandbox = new Sandbox(atMs);
     for (const object of objects) {
       sandbox.state.put(object);
@@ -84,8 +88,8 @@ export class Sandbox {
 
   /** Undoes all commands. This is much cheaper than another copy. */
   *reset(): Steps<void> {
-    // First delete new objects and changed VMs with ports or devices, because one of them may hold what another VM gets
-    // back.
+    // First delete the new objects, and the changed VMs that have ports or devices. Otherwise one of them could still
+    // hold a port or device that another VM gets back below.
     for (const [key, object] of this.#changed) {
       if (object === null) continue;
       if (this.#original.has(key) && (object.kind !== 'vm' || exclusiveKeys(object).length === 0)) continue;

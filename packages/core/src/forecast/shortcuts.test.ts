@@ -2,7 +2,7 @@
 import { deepStrictEqual } from 'node:assert';
 import fc from 'fast-check';
 import t from 'tap';
-import { complete } from '../base/steps.ts';
+import { runToEnd } from '../base/steps.ts';
 import { applyConfState, rehearse } from '../machine/apply.ts';
 import { SAMPLE_START_MS, SampleCluster } from '../machine/sample.ts';
 import { differences } from '../machine/state/difference.ts';
@@ -72,7 +72,7 @@ t.test('the scheduler decides the same in steps', async (t) => {
     const whole = schedule(state, 1).map((one) => (one.type === 'vmAssign' ? { ...one, weighing: undefined } : one));
     const limits = { ...SCHEDULE_LIMITS, explanations: 0 };
     deepStrictEqual(
-      complete(scheduleInSteps(state, limits)),
+      runToEnd(scheduleInSteps(state, limits)),
       whole.filter(({ type }) => type !== 'vmUnplaceable'),
     );
   });
@@ -82,8 +82,8 @@ t.test('the scheduler decides the same in steps', async (t) => {
 t.test('one copy for all hosts gives the same forecasts as a copy for each', async (t) => {
   const property = fc.property(arbitraryState, (state) => {
     const snapshot = snapshotOf(state, SAMPLE_START_MS);
-    const each = [...state.hosts()].map((host) => complete(forecastHost(snapshot, host, 'dies')));
-    deepStrictEqual(complete(forecastDeaths(snapshot)), each);
+    const each = [...state.hosts()].map((host) => runToEnd(forecastHost(snapshot, host, 'dies')));
+    deepStrictEqual(runToEnd(forecastDeaths(snapshot)), each);
   });
   t.doesNotThrow(() => fc.assert(property, RUNS));
 });

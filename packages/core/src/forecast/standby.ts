@@ -10,6 +10,7 @@ import { problemWith, STANDBY_SINCE } from '../model/standby/standby.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { wantedBuild } from '../model/vm/wanted-build.ts';
 
+/** Whether a host may copy the VM's runner, instead of building it itself. */
 function mayCopy(state: ClusterState, vm: Vm, { id }: Host): boolean {
   return isVouched(state, id, wantedBuild(vm) ?? {});
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { ARCHIVE_BYTES, Archive, PAGE_BYTES } from './archive.ts';
-import { joined, seriesOf } from './points.ts';
+import { mergedSeries, seriesOf } from './points.ts';
 import { arePoolsDue, SAMPLE_MS, untilSampleMs } from './schedule.ts';
 import { MINUTE_MS, type Step, startOf, UNSAVED_MAX, type Values, withSample } from './steps.ts';
 
@@ -195,7 +195,7 @@ t.test('the series of several hosts join step by step', async (t) => {
   const nowMs = START_MS + 3 * MINUTE_MS;
   const series = (samples: Sample[], seconds = 180) => seriesOf(record(samples).view(seconds, nowMs), ['a']);
   const parts = [steady(START_MS, 8, 1), steady(START_MS + 80_000, 4, 2)].map((samples) => series(samples));
-  const { points } = joined(series([]), [...parts, series(steady(START_MS, 30, 9), 86_400)]);
+  const { points } = mergedSeries(series([]), [...parts, series(steady(START_MS, 30, 9), 86_400)]);
   t.same(
     points.map(({ average }) => average['a']),
     [1, 2, undefined, undefined],

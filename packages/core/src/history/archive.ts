@@ -22,7 +22,7 @@ export const ARCHIVE_BYTES = 2 * SLOTS * SLOT_BYTES;
 /** The unit in which changes are written. */
 export const PAGE_BYTES = 4096;
 /** The seed of each checksum. A new layout needs a new number, so that slots of the old layout read as gaps. */
-const LAYOUT = 0x6e337801;
+const LAYOUT_SEED = 0x6e337801;
 
 interface Ring {
   readonly stepMs: number;
@@ -77,8 +77,9 @@ export class Archive {
     return { minutes: all(MINUTES), halfHours: all(HALF_HOURS) };
   }
 
-  /** The last `seconds` before `wallMs`. */
+  /** Returns the history of the last `seconds` before `wallMs`, in the shortest steps that fit. */
   view(seconds: number, wallMs: number): View {
+    // Steps below half an hour need the ring of minutes to cover the whole span, with ten slots to spare.
     const fitsMinutes = seconds * 1000 < (SLOTS - 10) * MINUTE_MS;
     const fits = (step: number) => seconds / step <= POINTS_MAX && (fitsMinutes || step * 1000 >= HALF_HOURS.stepMs);
     const stepSeconds = VIEW_STEPS.find(fits) ?? Math.max(...VIEW_STEPS);
@@ -90,6 +91,7 @@ export class Archive {
     return { stepSeconds, steps };
   }
 
+  /** Combines the stored steps of a ring within `spanMs` from `atMs` into one step. */
   #consolidate(ring: Ring, atMs: number, spanMs: number): Step {
     const parts: Step[] = [];
     for (let partMs = Math.max(0, atMs); partMs < atMs + spanMs; partMs += ring.stepMs) {
@@ -99,15 +101,17 @@ export class Archive {
     return consolidated(atMs, parts);
   }
 
+  /** Writes a step into its slot, merged with an earlier record of the same step. */
   #put(ring: Ring, step: Step, wallMs: number): void {
-    const number = step.atMs / ring.stepMs;
-    if (number !== number >>> 0 || step.figures.every(({ samples }) => samples === 0)) return;
-    const kept = this.#read(ring, number % SLOTS);
-    if (kept !== undefined && Math.abs(kept.atMs - wallMs) < Math.abs(step.atMs - wallMs)) return;
-    const { figures } = kept?.atMs === step.atMs ? merged(kept, step) : step;
+    const stepNumber = step.atMs / ring.stepMs;
+    // Skip steps whose number does not fit into 32 bits, and steps without samples.
+    if (stepNumber !== stepNumber >>> 0 || step.figures.every(({ samples }) => samples === 0)) return;
+    const stored = this.#read(ring, stepNumber % SLOTS);
+    if (stored !== undefined && Math.abs(stored.atMs - wallMs) < Math.abs(step.atMs - wallMs)) return;
+    const { figures } = stored?.atMs === step.atMs ? merged(stored, step) : step;
     const data = this.#data;
-    const at = ring.offset + (number % SLOTS) * SLOT_BYTES;
-    data.setUint32(at, number, true);
+    const at = ring.offset + (stepNumber % SLOTS) * SLOT_BYTES;
+    data.setUint32(at, stepNumber, true);
     data.setUint16(at + 10, 0);
     for (let metric = 0; metric < METRICS_MAX; metric++) {
       const { samples, average, peak } = figures[metric] ?? GAP;
@@ -116,7 +120,7 @@ export class Archive {
       data.setFloat32(at + 16 + 8 * metric, peak, true);
     }
     const checksum = this.#checksum(at);
-    if (kept === undefined || checksum !== data.getUint32(at + CHECKSUM_AT, true))
+    if (stored === undefined || checksum !== data.getUint32(at + CHECKSUM_AT, true))
       this.changedPages.add(at - (at % PAGE_BYTES));
     data.setUint32(at + CHECKSUM_AT, checksum, true);
   }
@@ -124,26 +128,26 @@ export class Archive {
   #read(ring: Ring, slot: number): Step | undefined {
     const data = this.#data;
     const at = ring.offset + slot * SLOT_BYTES;
-    const number = data.getUint32(at, true);
-    if (number % SLOTS !== slot || data.getUint32(at + CHECKSUM_AT, true) !== this.#checksum(at)) return undefined;
+    const stepNumber = data.getUint32(at, true);
+    if (stepNumber % SLOTS !== slot || data.getUint32(at + CHECKSUM_AT, true) !== this.#checksum(at)) return undefined;
     const samplesMax = (ring.stepMs / MINUTE_MS) * MINUTE_SAMPLES_MAX;
     const figures: Figure[] = [];
     for (let metric = 0; metric < METRICS_MAX; metric++) {
       const samples = data.getUint8(at + 4 + metric);
       const average = data.getFloat32(at + 12 + 8 * metric, true);
       const peak = data.getFloat32(at + 16 + 8 * metric, true);
-      // The bytes may come from another host.
+      // Validate the figures despite the checksum, because the bytes may come from another host.
       const isValid = samples > 0 && samples <= samplesMax && average >= 0 && average <= peak && Number.isFinite(peak);
       figures.push(isValid ? { samples, average, peak } : GAP);
     }
-    return { atMs: number * ring.stepMs, figures };
+    return { atMs: stepNumber * ring.stepMs, figures };
   }
 
   /**
    * Computes the checksum of a slot. Each round is invertible, so a change within one word always changes the result.
    */
   #checksum(slotAt: number): number {
-    let sum = LAYOUT;
+    let sum = LAYOUT_SEED;
     for (let at = slotAt; at < slotAt + CHECKSUM_AT; at += 4) {
       sum = Math.imul(sum ^ this.#data.getUint32(at, true), 0x9e3779b1);
       sum ^= sum >>> 15;

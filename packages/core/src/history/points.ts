@@ -11,7 +11,7 @@ const rounded = (value: number): number => (value >= 1000 ? Math.round(value) : 
  */
 export function seriesOf({ stepSeconds, steps }: View, metrics: readonly string[]): Series {
   const points = steps.map(({ atMs, figures }): Point => {
-    const part = (name: keyof Figure) => {
+    const valuesOf = (name: keyof Figure) => {
       const values: Record<string, number> = {};
       metrics.forEach((metric, at) => {
         const figure = figures[at] ?? GAP;
@@ -20,13 +20,16 @@ export function seriesOf({ stepSeconds, steps }: View, metrics: readonly string[
       return values;
     };
     const samples = Math.max(0, ...figures.map((one) => one.samples));
-    return { atMs, samples, average: part('average'), peak: part('peak') };
+    return { atMs, samples, average: valuesOf('average'), peak: valuesOf('peak') };
   });
   return { stepSeconds, points };
 }
 
-/** Merges series. For each step of `frame`, it keeps the point with the most samples. */
-export function joined(frame: Series, others: readonly Series[]): Series {
+/**
+ * Merges series. For each step of the first one, it keeps the point with the most samples. Series with another step
+ * length are ignored.
+ */
+export function mergedSeries(frame: Series, others: readonly Series[]): Series {
   const best = new Map(frame.points.map((point) => [point.atMs, point]));
   for (const { stepSeconds, points } of others) {
     if (stepSeconds !== frame.stepSeconds) continue;

@@ -17,7 +17,10 @@ export function untilSampleMs(wallMs: number): number {
   return startOf(wallMs, SAMPLE_MS) + 1.5 * SAMPLE_MS - wallMs;
 }
 
-/** Whether a rate over this many ms describes the present. After a longer stall, it would put a gap's work into one step. */
+/**
+ * Whether a rate measured over this many ms describes the present. After a longer stall, the rate would put all usage
+ * of that gap into one step.
+ */
 export function isRecent(intervalMs: number): boolean {
   return intervalMs > 0 && intervalMs <= MINUTE_MS;
 }

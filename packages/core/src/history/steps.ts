@@ -57,11 +57,11 @@ export function consolidated(atMs: number, parts: readonly Step[]): Step {
  * samples, and the higher peak, so a repeated merge changes nothing.
  */
 export function merged(kept: Step, other: Step): Step {
-  const fuller = (a: Figure, b: Figure): Figure => ({
+  const withMoreSamples = (a: Figure, b: Figure): Figure => ({
     ...(b.samples > a.samples ? b : a),
     peak: Math.max(a.peak, b.peak),
   });
-  return { atMs: kept.atMs, figures: pairwise(kept.figures, other.figures, fuller) };
+  return { atMs: kept.atMs, figures: pairwise(kept.figures, other.figures, withMoreSamples) };
 }
 
 /**

@@ -50,8 +50,8 @@ export class Attempts<Note extends object> extends Map<string, Attempt & Backoff
   /** Records an attempt that has just ended. */
   record(lane: string, purpose: string, nowMs: number, note: BackoffHints & Note): void {
     const before = this.of(lane, purpose);
-    const isStuck = before !== undefined && (note.copiedBytes ?? 0) <= (before.copiedBytes ?? 0);
-    const attempts = isStuck ? before.attempts + 1 : 1;
+    const madeNoProgress = before !== undefined && (note.copiedBytes ?? 0) <= (before.copiedBytes ?? 0);
+    const attempts = madeNoProgress ? before.attempts + 1 : 1;
     const delayMs = note.retriable === false ? Number.POSITIVE_INFINITY : backoffDelay(attempts, this.#limits);
     this.set(lane, { ...note, purpose, attempts, notBeforeMs: nowMs + delayMs });
   }
@@ -61,7 +61,7 @@ export class Attempts<Note extends object> extends Map<string, Attempt & Backoff
     return nowMs < (this.of(lane, purpose)?.notBeforeMs ?? nowMs);
   }
 
-  /** Forgets some lanes. Every worker must do this, so that the memory stays limited. */
+  /** Forgets the lanes for which `isGone` returns true. Every worker must do this, so that the memory stays limited. */
   forget(isGone: (lane: string, attempt: Attempt & Note) => boolean): void {
     for (const [lane, attempt] of this) if (isGone(lane, attempt)) this.delete(lane);
   }

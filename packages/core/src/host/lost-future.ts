@@ -1,4 +1,7 @@
-/** Recognises things that a host created for log entries which the cluster has lost in a recovery. */
+/**
+ * Recognises things that a host created for log entries which the cluster has lost. A recovery continues a cluster from
+ * an older state, and so loses the entries after that state.
+ */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isLostIndex } from '../model/cluster/cluster.ts';
 

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
 import type { Mark } from '../ports/mark.ts';
-import { isOwnVm, ownMarks, ownVolumes, withoutOthers } from './marks.ts';
+import { disownForeignVms, isOwnVm, ownMarks, ownVolumes } from './marks.ts';
 
 const OTHER = 'b'.repeat(32);
 
@@ -28,13 +28,13 @@ t.test('a microVM that another cluster or another host made is one that n3x does
     vm('gone', 'uid-gone', mark),
     vm('gone', 'uid-gone', { ...mark, cluster: OTHER }),
   ];
-  const seen = withoutOthers(cluster.state, 1, found);
+  const seen = disownForeignVms(cluster.state, 1, found);
   t.same(
     seen.map(({ managed }) => managed !== undefined),
     [true, false, false, true, false],
   );
   t.match(seen[4]?.leftBy, `host ${mark.host} in cluster bbbbbbbb`);
-  t.same(withoutOthers(cluster.state, 99, found.slice(0, 1)), [
+  t.same(disownForeignVms(cluster.state, 99, found.slice(0, 1)), [
     { name: 'db', ready: false, leftBy: `host ${mark.host} in cluster ${mark.cluster.slice(0, 8)}` },
   ]);
 });

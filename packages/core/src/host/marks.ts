@@ -1,13 +1,15 @@
 /**
  * Decides which microVMs and volumes belong to this host. A mark is the ownership tag that n3x stores with everything
- * it creates on a disk. Those things outlive the host's data directory and its membership, and other clusters use the
- * same numbers: volume uids, epochs and host ids start at 1 everywhere. So each mark names its cluster and its host,
- * and this host never touches what another member has left.
+ * it creates on a disk.
+ *
+ * Those things stay when the host loses its data directory or leaves its cluster. Other clusters use the same numbers:
+ * volume uids, epochs and host ids start at 1 everywhere. So each mark names its cluster and its host, and this host
+ * never touches what carries another mark.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
 import { snapshotIndex } from '../model/snapshot/snapshot.ts';
-import { madeAt } from '../model/volume/volume.ts';
+import { createdIndexOf } from '../model/volume/volume.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { Mark } from '../ports/mark.ts';
 import type { ObservedCopy, ObservedVolume } from '../ports/volumes.ts';
@@ -59,7 +61,7 @@ export function isOwnVm(
  * Prepares the driver's observations for the reconciler: microVMs that another member left appear as not managed by
  * n3x.
  */
-export function withoutOthers(
+export function disownForeignVms(
   state: ClusterState,
   hostId: number,
   found: readonly ObservedVm[],
@@ -91,7 +93,8 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
   const own = ownMarks(state, hostId);
   const isOurs = ({ uid, epoch, mark }: T): boolean => {
     if (own === undefined || mark === undefined || !isOwnMark(own, mark)) return false;
-    // No host writes to a volume before the log has recorded its creation.
+    // No host writes to a volume before the log has recorded its creation. So a written volume (epoch above 0) that the
+    // log still has as not created is another volume with the same uid.
     return epoch === 0 || volumeOf(state, uid)?.volume.created !== false;
   };
   const chosen = new Map<string, T>();
@@ -103,18 +106,19 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
 }
 
 /**
- * Whether the state is past the index that created a volume, but does not have the volume. It was abandoned while this
- * host or its pool was unavailable, or lost in a recovery. Its image stays until a user deletes it.
+ * Whether a volume is unknown to the state, although the state is past the index that created it. Such a volume was
+ * abandoned while this host or its pool was unavailable, or lost in a recovery. Its image stays until a user deletes
+ * it.
  */
 export function isForgottenVolume(state: ClusterState, uid: string): boolean {
-  if (madeAt(uid) > state.index || volumeOf(state, uid) !== undefined) return false;
+  if (createdIndexOf(uid) > state.index || volumeOf(state, uid) !== undefined) return false;
   for (const { foundVolumes } of state.vms()) if (foundVolumes?.volumes.some((one) => one.uid === uid)) return false;
   return true;
 }
 
 /**
- * Whether a snapshot was created by a log entry that a recovery has lost. A host deletes all other snapshots that the
- * log lacks.
+ * Whether a snapshot was created by a log entry that a recovery has lost. A host keeps such snapshots, and deletes all
+ * others that the log lacks.
  */
 export function isForgottenSnapshot(state: ClusterState, id: string): boolean {
   const index = snapshotIndex(id);

@@ -4,6 +4,9 @@
  * neither starts nor deletes anything because of an old state. `runsAlone` and `runsAlways` in `Schedule` are the two
  * exceptions.
  *
+ * A "port" is an interface to the outside world, and a "driver" implements one. A "tick" is one beat of the timer of
+ * the host's event loop.
+ *
  * A new worker extends this class, and gets a line in `loop/workers.ts`.
  */
 import type { LeaseState } from '../lease/host-lease.ts';
@@ -35,7 +38,7 @@ export interface Turn {
   readonly nowMs: number;
 }
 
-/** A turn with everything that the loop knows. */
+/** A turn that also has the wall clock and the state of the host's lease. */
 export interface WholeTurn extends Turn {
   readonly wallMs: number;
   readonly lease: LeaseState;
@@ -53,11 +56,11 @@ export interface Schedule {
   readonly pollTicks?: number;
   /** Minimum ticks between two runs. Default: 0. */
   readonly restTicks?: number;
-  /** Whether it also runs while its host is alone; see `loop/alone.ts`. */
+  /** Whether it also runs while its host acts without a quorum; see `loop/alone.ts`. */
   readonly runsAlone?: true;
   /** Whether it runs on any state. It must then check `current` itself. */
   readonly runsAlways?: true;
-  /** A number that changes when the state needs a run. Default: every change does. */
+  /** Returns a number that changes when the state needs a run. Default: every change of the state needs one. */
   readonly revision?: (state: ClusterState) => number;
 }
 
@@ -77,8 +80,8 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
   protected readonly schedule: Schedule = {};
   readonly ticks: Ticks = { sinceRun: Number.POSITIVE_INFINITY, quiet: 0 };
   #nextToken = 1;
-  #hasNews = true;
-  #revision: number | undefined;
+  #isRunRequested = true;
+  #lastRevision: number | undefined;
 
   constructor(host: WorkerHost<Port>) {
     this.host = host;
@@ -109,7 +112,7 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** Asks for a run. */
   wake(): void {
-    this.#hasNews = true;
+    this.#isRunRequested = true;
     this.ticks.quiet = 0;
   }
 
@@ -123,19 +126,23 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     const { pollTicks = POLL_TICKS, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
     const { ticks } = this;
     const { sinceRun } = ticks;
+    // Stay quiet until the rest is over, or else until the next poll.
     ticks.quiet = sinceRun < restTicks ? restTicks - sinceRun : sinceRun < pollTicks ? pollTicks - sinceRun : pollTicks;
     if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || sinceRun < restTicks) return false;
-    const now = revision?.(turn.state);
-    const isDue = this.#hasNews || now !== this.#revision || (sinceRun >= pollTicks && !this.isSettled(turn.state));
+    const currentRevision = revision?.(turn.state);
+    const isDue =
+      this.#isRunRequested ||
+      currentRevision !== this.#lastRevision ||
+      (sinceRun >= pollTicks && !this.isSettled(turn.state));
     if (!isDue) return false;
     if (!this.isReady(turn.state)) {
       ticks.quiet = Math.max(pollTicks, POLL_TICKS);
       return false;
     }
-    this.#hasNews = false;
+    this.#isRunRequested = false;
     ticks.sinceRun = 0;
     ticks.quiet = 0;
-    this.#revision = now;
+    this.#lastRevision = currentRevision;
     this.reconcile(turn);
     return true;
   }

@@ -51,14 +51,14 @@ export const MAX_PLAIN_TOKEN_ADDRESSES = 3;
 /** Maximum number of members in a token. */
 export const MAX_TOKEN_MEMBERS = 3;
 
-const PLAIN = 'n3x1.';
-const GROUPED = 'n3x2.';
+const PLAIN_PREFIX = 'n3x1.';
+const GROUPED_PREFIX = 'n3x2.';
 const ID_BYTES = 8;
 const SECRET_BYTES = 16;
 const CLUSTER_BYTES = 4;
 const CHECKSUM_BYTES = 4;
 /** Longer texts are rejected without further checks. */
-const MAX_TEXT = 1_024;
+const MAX_TEXT_LENGTH = 1_024;
 
 /** Address encodings: IPv4 with a TCP port, or any other multiaddr as text. */
 const ADDRESS_IP4 = 1;
@@ -103,11 +103,12 @@ export function encodeToken(token: JoinToken): string {
     for (const { address, peerId } of addresses) members.set(peerId, [...(members.get(peerId) ?? []), address]);
     if (members.size > MAX_TOKEN_MEMBERS) throw invalid(`a join token can name at most ${MAX_TOKEN_MEMBERS} members`);
     bytes.push(members.size);
-    for (const [peerId, own] of members) bytes.push(...keyBytes(peerId), own.length, ...own.flatMap(addressBytes));
+    for (const [peerId, memberAddresses] of members)
+      bytes.push(...keyBytes(peerId), memberAddresses.length, ...memberAddresses.flatMap(addressBytes));
   }
   const checksum = crc32(Uint8Array.from(bytes));
   for (let shift = 24; shift >= 0; shift -= 8) bytes.push((checksum >>> shift) & 0xff);
-  return (plain ? PLAIN : GROUPED) + toBase64url(Uint8Array.from(bytes));
+  return (plain ? PLAIN_PREFIX : GROUPED_PREFIX) + toBase64url(Uint8Array.from(bytes));
 }
 
 function keyBytes(peerId: string): Uint8Array {
@@ -118,15 +119,15 @@ function keyBytes(peerId: string): Uint8Array {
 
 /** Parses a token as pasted by a user. White space is ignored, because terminals and mails wrap long lines. Never throws. */
 export function parseToken(text: string): TokenResult {
-  const trimmed = text.slice(0, 2 * MAX_TEXT).replaceAll(/\s+/g, '');
-  const grouped = trimmed.startsWith(GROUPED);
-  if (!grouped && !trimmed.startsWith(PLAIN)) {
+  const trimmed = text.slice(0, 2 * MAX_TEXT_LENGTH).replaceAll(/\s+/g, '');
+  const grouped = trimmed.startsWith(GROUPED_PREFIX);
+  if (!grouped && !trimmed.startsWith(PLAIN_PREFIX)) {
     const message = /^n3x\d+\./.test(trimmed)
       ? 'this n3x version cannot read the join token: install the version that the cluster runs'
-      : `a join token starts with "${PLAIN}" or "${GROUPED}": create one with n3xctl token create`;
+      : `a join token starts with "${PLAIN_PREFIX}" or "${GROUPED_PREFIX}": create one with n3xctl token create`;
     return problem('prefix', message);
   }
-  const bytes = trimmed.length > MAX_TEXT ? undefined : fromBase64url(trimmed.slice(PLAIN.length));
+  const bytes = trimmed.length > MAX_TEXT_LENGTH ? undefined : fromBase64url(trimmed.slice(PLAIN_PREFIX.length));
   if (bytes === undefined) {
     return problem('characters', 'the join token has missing, extra or invalid characters: paste it whole');
   }

@@ -1,9 +1,9 @@
 /**
- * The lease of one host, as the host counts it: on its own boot clock, from when it sent the renewal. So it ends
- * earlier on the host than on the leader.
+ * The lease of one host, as the host counts it: on its own boot clock (ms since its boot), from when it sent the
+ * renewal. So it ends earlier on the host than on the leader.
  *
- * The lease is valid only once the fencing watchdog is armed for its end, and the host's state has reached the index in
- * the grant. So the host knows of every VM that was reassigned before.
+ * The leader answers a renewal with a "grant". The lease is valid only once the fencing watchdog is armed for its end,
+ * and the host's state has reached the index in the grant. So the host knows of every VM that was reassigned before.
  *
  * The lease ends with the n3xd process. The watchdog then still watches running VMs, and nothing starts before the next
  * process has a lease of its own.
@@ -14,13 +14,13 @@ import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.
 /** Maximum number of unanswered renewals that are remembered. */
 const UNANSWERED_MAX = 64;
 /** Maximum number of grants that are kept while the state is too old for them. */
-const EARLIER_MAX = 16;
+const EARLIER_GRANTS_MAX = 16;
 /** Time in ms between two requests while there is no lease. */
 const RETRY_MS = 500;
-/** Time in ms between two orders to enforce the end of a lease. */
+/** Time in ms between two attempts of n3xd to fence its VMs itself, after the lease has ended. */
 const ENFORCE_MS = 200;
 /** Failures in a row after which the watchdog counts as broken. */
-const BROKEN_AFTER = 3;
+const BROKEN_AFTER_FAILURES = 3;
 
 /** State of the lease. All times are in ms on the boot clock. */
 export interface LeaseState {
@@ -39,6 +39,7 @@ export interface LeaseState {
 
 /** A grant of the leader, with its deadline on this host's clock. */
 interface Granted {
+  /** The log index that the host must have applied before it uses the grant. */
   readonly index: number;
   readonly deadlineMs: number;
 }
@@ -46,9 +47,9 @@ interface Granted {
 /**
  * The lease of one run of a host's daemon. All times are of the host's boot clock, in ms.
  *
- * An earlier run may have left the watchdog armed for a longer restart lease, which this run "inherits". The watchdog
- * stays armed for it until this run has renewed on time for one whole lease duration: a host that starts its daemon is
- * busy, and renewals come late.
+ * A "restart lease" is a longer lease for planned work, such as a restart of the daemon. An earlier run may have left
+ * the watchdog armed for one, which this run "inherits". The watchdog stays armed for it until this run has renewed on
+ * time for one whole lease duration: a host that starts its daemon is busy, and renewals come late.
  */
 export class HostLease {
   readonly #bootId: string;
@@ -57,23 +58,23 @@ export class HostLease {
   /** Since when this run has renewed its own lease in time; null while it has not. */
   #steadySinceMs: number | null = null;
   #durationMs = 0;
-  /** When each request was sent. */
+  /** When each unanswered request was sent, by its sequence number. */
   readonly #sentAt = new Map<number, number>();
   #sequence = 0;
   #lastSentMs: number | null = null;
   #renewMs = RETRY_MS;
   /** The latest grant, by its deadline. */
-  #granted: Granted | null = null;
+  #latestGrant: Granted | null = null;
   /** The earlier grants, oldest first. A host whose state always lags a little can use only these. */
-  #earlier: Granted[] = [];
+  #earlierGrants: Granted[] = [];
   /** Whether this run was granted the longer lease for a restart, and still needs it. */
   #hasRestartLease = false;
   /** A deadline that the watchdog was asked to arm and has not confirmed yet. */
-  #arming: number | null = null;
-  #armedMs = Number.NEGATIVE_INFINITY;
+  #pendingDeadlineMs: number | null = null;
+  #armedUntilMs = Number.NEGATIVE_INFINITY;
   #problem: string | null = null;
   #failures = 0;
-  #enforcedMs = Number.NEGATIVE_INFINITY;
+  #lastEnforcedMs = Number.NEGATIVE_INFINITY;
 
   /** `bootId` identifies this run. `inheritedMs` is the deadline that the watchdog was armed for when the run began. */
   constructor(bootId: string, inheritedMs = Number.NEGATIVE_INFINITY) {
@@ -83,13 +84,13 @@ export class HostLease {
 
   /** Until when fenced VMs may run, according to the armed watchdog. May be in the past. */
   get untilMs(): number {
-    return this.#armedMs;
+    return this.#armedUntilMs;
   }
 
   /** Whether the watchdog is armed for an earlier run's restart lease, or is about to be. */
   get isInherited(): boolean {
     if (this.#inheritedMs === Number.NEGATIVE_INFINITY) return false;
-    return this.#armedMs === this.#inheritedMs || this.#arming === this.#inheritedMs;
+    return this.#armedUntilMs === this.#inheritedMs || this.#pendingDeadlineMs === this.#inheritedMs;
   }
 
   /** Ends the restart: the earlier run's lease no longer counts. Call this only while {@link isInherited} is false. */
@@ -105,13 +106,13 @@ export class HostLease {
 
   /** Whether the watchdog keeps failing, and the lease has expired because of that. */
   isBroken(nowMs: number): boolean {
-    return this.#failures >= BROKEN_AFTER && nowMs >= this.#armedMs;
+    return this.#failures >= BROKEN_AFTER_FAILURES && nowMs >= this.#armedUntilMs;
   }
 
   /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link renewNow} makes it due. */
   renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
-    // A grant need not be armed: a host without fenced VMs does not use the watchdog, and need not retry sooner.
-    const endMs = Math.max(this.#armedMs, this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY);
+    // Retry sooner only if no grant is valid either. A host without fenced VMs never arms the watchdog for its grants.
+    const endMs = Math.max(this.#armedUntilMs, this.#latestGrant?.deadlineMs ?? Number.NEGATIVE_INFINITY);
     const everyMs = nowMs < endMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
     if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
     this.#lastSentMs = nowMs;
@@ -151,16 +152,20 @@ export class HostLease {
   }
 
   #addGrant(granted: Granted): void {
-    if (granted.deadlineMs <= (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY)) return;
-    if (this.#granted !== null && this.#earlier.push(this.#granted) > EARLIER_MAX) this.#earlier.shift();
+    if (granted.deadlineMs <= (this.#latestGrant?.deadlineMs ?? Number.NEGATIVE_INFINITY)) return;
+    if (this.#latestGrant !== null && this.#earlierGrants.push(this.#latestGrant) > EARLIER_GRANTS_MAX)
+      this.#earlierGrants.shift();
     assert(
-      this.#earlier.every(({ deadlineMs }) => deadlineMs < granted.deadlineMs),
+      this.#earlierGrants.every(({ deadlineMs }) => deadlineMs < granted.deadlineMs),
       'the latest grant ends last',
     );
-    this.#granted = granted;
+    this.#latestGrant = granted;
   }
 
-  /** Records a restart lease, promised by the entry at `index`. It ends at `deadlineMs`, whatever else is granted. */
+  /**
+   * Records a restart lease, which the log entry at `index` has granted. It ends at `deadlineMs`, whatever else is
+   * granted.
+   */
   promised(index: number, deadlineMs: number): void {
     this.#hasRestartLease = true;
     this.#addGrant({ index, deadlineMs });
@@ -172,8 +177,8 @@ export class HostLease {
    */
   endRestartLease(): boolean {
     // While a request to the watchdog is pending, it is unknown which deadline is in force.
-    if (!this.#hasRestartLease || this.#arming !== null) return !this.#hasRestartLease;
-    this.#inheritedMs = this.#armedMs;
+    if (!this.#hasRestartLease || this.#pendingDeadlineMs !== null) return !this.#hasRestartLease;
+    this.#inheritedMs = this.#armedUntilMs;
     this.#hasRestartLease = false;
     this.#dropGrants();
     this.renewNow();
@@ -181,13 +186,13 @@ export class HostLease {
   }
 
   #dropGrants(): void {
-    this.#granted = null;
-    this.#earlier = [];
+    this.#latestGrant = null;
+    this.#earlierGrants = [];
   }
 
   /** Whether the watchdog is not yet armed for this deadline, and has not failed either. */
   isWaitingToArm(deadlineMs: number): boolean {
-    return this.#granted?.deadlineMs === deadlineMs && this.#armedMs < deadlineMs;
+    return this.#latestGrant?.deadlineMs === deadlineMs && this.#armedUntilMs < deadlineMs;
   }
 
   /**
@@ -197,29 +202,30 @@ export class HostLease {
    */
   deadlineToArm(appliedIndex: number, nowMs: number, isRestarting = false): number | undefined {
     const isSteady = this.#trackRenewals(nowMs);
-    const granted = this.#usable(appliedIndex);
-    if (granted === null || this.#arming !== null) return undefined;
+    const granted = this.#latestUsableGrant(appliedIndex);
+    if (granted === null || this.#pendingDeadlineMs !== null) return undefined;
     if (granted.deadlineMs <= nowMs) return undefined;
     const keepsInherited = isRestarting && !isSteady && this.#inheritedMs > granted.deadlineMs;
     const deadlineMs = keepsInherited ? this.#inheritedMs : granted.deadlineMs;
-    if (deadlineMs === this.#armedMs || (deadlineMs < this.#armedMs && !this.isInherited)) return undefined;
+    // Never move the deadline back, except to replace an inherited one.
+    if (deadlineMs === this.#armedUntilMs || (deadlineMs < this.#armedUntilMs && !this.isInherited)) return undefined;
     assert(deadlineMs > nowMs, 'the watchdog is armed only for the future');
-    this.#arming = deadlineMs;
+    this.#pendingDeadlineMs = deadlineMs;
     return deadlineMs;
   }
 
   /** Whether n3xd should fence its VMs itself now, in case the watchdog is dead or late. True at most once per interval. */
   shouldEnforce(nowMs: number): boolean {
-    if (nowMs < this.#armedMs || nowMs < this.#enforcedMs + ENFORCE_MS) return false;
-    this.#enforcedMs = nowMs;
+    if (nowMs < this.#armedUntilMs || nowMs < this.#lastEnforcedMs + ENFORCE_MS) return false;
+    this.#lastEnforcedMs = nowMs;
     return true;
   }
 
   /** The latest grant for which the state is new enough. */
-  #usable(appliedIndex: number): Granted | null {
-    if (this.#granted === null || this.#granted.index <= appliedIndex) return this.#granted;
+  #latestUsableGrant(appliedIndex: number): Granted | null {
+    if (this.#latestGrant === null || this.#latestGrant.index <= appliedIndex) return this.#latestGrant;
     let usable: Granted | null = null;
-    for (const granted of this.#earlier) if (granted.index <= appliedIndex) usable = granted;
+    for (const granted of this.#earlierGrants) if (granted.index <= appliedIndex) usable = granted;
     return usable;
   }
 
@@ -228,7 +234,7 @@ export class HostLease {
    * lease duration.
    */
   #trackRenewals(nowMs: number): boolean {
-    const leftMs = (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY) - nowMs;
+    const leftMs = (this.#latestGrant?.deadlineMs ?? Number.NEGATIVE_INFINITY) - nowMs;
     if (leftMs < this.#renewMs) this.#steadySinceMs = null;
     else this.#steadySinceMs ??= nowMs;
     return this.#steadySinceMs !== null && nowMs - this.#steadySinceMs >= this.#durationMs;
@@ -236,18 +242,18 @@ export class HostLease {
 
   /** Handles the answer of the watchdog. */
   armed(deadlineMs: number, problem: string | null): void {
-    if (this.#arming === deadlineMs) this.#arming = null;
+    if (this.#pendingDeadlineMs === deadlineMs) this.#pendingDeadlineMs = null;
     // The first of several failures names the cause, and the others often only its effects.
     this.#problem = problem === null ? null : (this.#problem ?? problem);
     this.#failures = problem === null ? 0 : this.#failures + 1;
     if (problem !== null) {
       // Drop the grant instead of retrying immediately. The next one comes soon.
-      if (this.#granted?.deadlineMs === deadlineMs || deadlineMs === this.#inheritedMs) this.#dropGrants();
-      this.#earlier = [];
+      if (this.#latestGrant?.deadlineMs === deadlineMs || deadlineMs === this.#inheritedMs) this.#dropGrants();
+      this.#earlierGrants = [];
       return;
     }
     // Only an earlier run's restart lease is ever replaced with an earlier deadline.
-    this.#armedMs = this.isInherited ? deadlineMs : Math.max(this.#armedMs, deadlineMs);
+    this.#armedUntilMs = this.isInherited ? deadlineMs : Math.max(this.#armedUntilMs, deadlineMs);
     if (deadlineMs !== this.#inheritedMs) this.#inheritedMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -7,10 +7,10 @@ import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 /** In ms: how long a proof is valid, counted from its request, and the time between two proofs. */
 const LEASE_MS = 6_000;
 const RENEW_MS = 2_000;
-/** The kernel removes an address up to half a second late. */
-const LATE_MS = 1_000;
+/** Time in ms that covers the kernel's delay. It removes an address up to half a second late. */
+const KERNEL_DELAY_MS = 1_000;
 /** A new leader waits this long, in ms. */
-export const WAIT_MS = Math.ceil(leaderLimitMs(LEASE_MS) + LATE_MS);
+export const WAIT_MS = Math.ceil(leaderLimitMs(LEASE_MS) + KERNEL_DELAY_MS);
 
 /** What the address needs from its host. */
 export interface AddressParts {
@@ -24,8 +24,8 @@ export interface AddressParts {
 export class LeaderAddress {
   readonly #parts: AddressParts;
   #officeMs: number | undefined;
-  #askedMs = Number.NEGATIVE_INFINITY;
-  #held: string | undefined;
+  #lastAskedMs = Number.NEGATIVE_INFINITY;
+  #heldAddress: string | undefined;
 
   constructor(parts: AddressParts) {
     this.#parts = parts;
@@ -38,22 +38,22 @@ export class LeaderAddress {
   run(address: string | undefined, isLeader: boolean, nowMs: number): void {
     if (!isLeader) this.#officeMs = undefined;
     else this.#officeMs ??= nowMs;
-    if (this.#held !== undefined && (!isLeader || this.#held !== address)) {
-      this.#parts.assignAddress(this.#held, 0);
-      this.#held = undefined;
+    if (this.#heldAddress !== undefined && (!isLeader || this.#heldAddress !== address)) {
+      this.#parts.assignAddress(this.#heldAddress, 0);
+      this.#heldAddress = undefined;
     }
     if (address === undefined || this.#officeMs === undefined) return;
-    if (nowMs - this.#officeMs < WAIT_MS || nowMs - this.#askedMs < RENEW_MS) return;
-    this.#ask(address, nowMs);
+    if (nowMs - this.#officeMs < WAIT_MS || nowMs - this.#lastAskedMs < RENEW_MS) return;
+    this.#proveAndAssign(address, nowMs);
   }
 
-  #ask(address: string, askedMs: number): void {
+  #proveAndAssign(address: string, askedMs: number): void {
     const leaderSinceMs = this.#officeMs;
-    this.#askedMs = askedMs;
+    this.#lastAskedMs = askedMs;
     this.#parts.prove((isProven) => {
       // The host may have lost and regained the leadership meanwhile.
       if (!isProven || this.#officeMs !== leaderSinceMs) return;
-      this.#held = address;
+      this.#heldAddress = address;
       this.#parts.assignAddress(address, askedMs + LEASE_MS);
     });
   }

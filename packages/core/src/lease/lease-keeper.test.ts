@@ -24,7 +24,7 @@ function lab(): { cluster: SampleCluster; keeper: LeaseKeeper } {
   cluster.create('web');
   cluster.assign('web', 2);
   const keeper = new LeaseKeeper();
-  keeper.takeOffice();
+  keeper.becomeLeader();
   keeper.clock(0);
   return { cluster, keeper };
 }
@@ -86,10 +86,10 @@ t.test('a reachable host without a lease keeps a VM that it gets anew for the ti
 t.test('a new leader lets every lease run out that another may have granted', (t) => {
   const { cluster, keeper } = lab();
   renew(keeper, cluster, 1_000);
-  keeper.leaveOffice();
+  keeper.stopLeading();
   keeper.clock(90_000);
   t.same(keeper.plan(cluster.state, 1), [], 'not in office');
-  keeper.takeOffice();
+  keeper.becomeLeader();
   t.same(keeper.plan(cluster.state, 2), [], 'not before it has read the time');
   keeper.clock(100_000);
   keeper.clock(106_309);
@@ -175,14 +175,14 @@ t.test('a host that restarts keeps its VMs until its longer lease has run out, w
   renew(keeper, cluster, 1_000);
   const { index } = cluster.apply({ type: 'hostRestarting', hostId: 2, bootId: 'b' });
   const overdue = { key: 'restartOver/2', command: { type: 'hostRestartOver', hostId: 2, index, cause: 'overdue' } };
-  keeper.leaveOffice();
-  keeper.learn(cluster.state);
+  keeper.stopLeading();
+  keeper.noteRestartLeases(cluster.state);
   keeper.clock(50_000);
-  keeper.takeOffice();
+  keeper.becomeLeader();
   keeper.clock(70_000);
   t.same(keeper.plan(cluster.state, 1), [], 'it counts from the first reading of the clock after it was known');
-  keeper.leaveOffice();
-  keeper.takeOffice();
+  keeper.stopLeading();
+  keeper.becomeLeader();
   keeper.clock(100_000);
   keeper.clock(113_009);
   t.same(keeper.plan(cluster.state, 2), []);
@@ -233,7 +233,7 @@ t.test('the agent of a relay needs new entries for a grant only if it may have l
   t.same([needed(15_000), needed(16_000)], [15_000, 15_000], 'its lease had ended');
   t.same([needed(17_000, 'c'), needed(18_000, 'c')], [17_000, 17_000], 'its daemon has restarted');
   t.equal(needed(19_000, 'c', false), 19_000, 'it has asked the leader itself');
-  keeper.takeOffice();
+  keeper.becomeLeader();
   t.equal(needed(20_000, 'c'), 20_000, 'the leader is new');
   cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
   t.equal(needed(21_000, 'c'), 20_000);

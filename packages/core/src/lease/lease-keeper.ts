@@ -1,11 +1,13 @@
 /**
- * Grants leases to hosts, and decides when a lease has surely expired, so that nothing fenced runs there any more.
+ * The leader's side of leases. It grants them to hosts, and decides when a lease has surely expired, so that nothing
+ * fenced runs there any more.
  *
  * It errs on the late side: a lease counts from when the last granted renewal was received, or from when this host
  * became leader, because an earlier leader may have granted leases until then. A renewal is granted only after a proof,
  * newer than the request, that this host is still leader. A host whose VMs are being failed over gets no grant.
  *
- * All times are in ms on the leader's boot clock.
+ * A "restart lease" is a longer lease for planned work, which a log entry grants. All times are in ms on the leader's
+ * boot clock (the time since its boot).
  */
 
 import { assert } from '../base/assert.ts';
@@ -55,10 +57,10 @@ export class LeaseKeeper {
   #officeSinceMs: number | null = null;
   #isLeader = false;
   /** When this host last resumed after a stall. */
-  #wokeMs = Number.NEGATIVE_INFINITY;
+  #resumedMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
   /** The latest renewal request of each host since the last batch. */
-  #waiting = new Map<NodeId, Renewal>();
+  #waitingRenewals = new Map<NodeId, Renewal>();
   /** Renewals whose proof is pending, and the term in which the proof is valid. */
   #proving: { readonly renewals: ReadonlyMap<NodeId, Renewal>; readonly term: Term } | null = null;
   /** For each host, when the last granted renewal was received. */
@@ -67,52 +69,54 @@ export class LeaseKeeper {
    * For each agent behind a relay whose lease has been renewed without a gap: the id of its daemon's run, and the end
    * of the log at its first grant.
    */
-  readonly #unbroken = new Map<NodeId, { readonly bootId: string; readonly index: LogIndex }>();
+  readonly #unbrokenLeases = new Map<NodeId, { readonly bootId: string; readonly index: LogIndex }>();
   /** For each host, when it last had a restart lease. A VM's grace period counts from the end of that lease. */
   readonly #promisedMs = new Map<NodeId, number>();
   /** For each host, when it last was unreachable after the end of its lease. */
-  readonly #awayMs = new Map<NodeId, number>();
+  readonly #lastUnreachableMs = new Map<NodeId, number>();
   /** For each host whose lease has ended: the applied index at that time, and when each later assignment was seen. */
-  readonly #ended = new Map<NodeId, { readonly index: LogIndex; readonly seenMs: Map<LogIndex, number> }>();
+  readonly #endedLeases = new Map<NodeId, { readonly index: LogIndex; readonly seenMs: Map<LogIndex, number> }>();
   /**
-   * When this host learned of each restart lease, by the index of the entry that promised it. Null until the clock is
+   * When this host learned of each restart lease, by the index of the entry that granted it. Null until the clock is
    * read again.
    */
-  readonly #restarts = new Map<LogIndex, number | null>();
+  readonly #restartLeaseSinceMs = new Map<LogIndex, number | null>();
+  /** The state, and its version of the hosts, from which the restart leases were last read. */
   #learned: { readonly state: ClusterState; readonly version: number } | undefined;
 
   /** Call this when this host becomes leader. */
-  takeOffice(): void {
-    this.leaveOffice();
+  becomeLeader(): void {
+    this.stopLeading();
     this.#isLeader = true;
   }
 
   /** Call this when this host stops being leader. */
-  leaveOffice(): void {
+  stopLeading(): void {
     this.#isLeader = false;
     this.#officeSinceMs = null;
-    this.#waiting.clear();
+    this.#waitingRenewals.clear();
     this.#proving = null;
     this.#renewedMs.clear();
-    this.#unbroken.clear();
+    this.#unbrokenLeases.clear();
     this.#promisedMs.clear();
-    this.#awayMs.clear();
-    this.#ended.clear();
+    this.#lastUnreachableMs.clear();
+    this.#endedLeases.clear();
   }
 
   /**
    * Call this after this host has stalled. No host could renew meanwhile, so each gets one lease duration to catch up.
    */
-  woke(): void {
-    if (this.#isLeader) this.#wokeMs = this.#nowMs;
+  resumedAfterStall(): void {
+    if (this.#isLeader) this.#resumedMs = this.#nowMs;
   }
 
   /** Sets the current time. */
   clock(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#isLeader) this.#officeSinceMs ??= nowMs;
-    if (this.#restarts.size === 0) return;
-    for (const [index, sinceMs] of this.#restarts) if (sinceMs === null) this.#restarts.set(index, nowMs);
+    if (this.#restartLeaseSinceMs.size === 0) return;
+    for (const [index, sinceMs] of this.#restartLeaseSinceMs)
+      if (sinceMs === null) this.#restartLeaseSinceMs.set(index, nowMs);
   }
 
   /**
@@ -120,27 +124,28 @@ export class LeaseKeeper {
    * the host's request. If each new leader started counting again, frequent elections would block the failover of a
    * dead host's VMs.
    */
-  learn(state: ClusterState): void {
+  noteRestartLeases(state: ClusterState): void {
     if (this.#learned?.state === state && this.#learned.version === state.hostsVersion) return;
     this.#learned = { state, version: state.hostsVersion };
     const known = new Set([...state.hostIds('restarting')].flatMap((id) => state.host(id)?.restarting?.index ?? []));
-    for (const index of this.#restarts.keys()) if (!known.has(index)) this.#restarts.delete(index);
-    for (const index of known) if (!this.#restarts.has(index)) this.#restarts.set(index, null);
+    for (const index of this.#restartLeaseSinceMs.keys())
+      if (!known.has(index)) this.#restartLeaseSinceMs.delete(index);
+    for (const index of known) if (!this.#restartLeaseSinceMs.has(index)) this.#restartLeaseSinceMs.set(index, null);
   }
 
   /**
    * Accepts a renewal request from a host, possibly this one. The clock must have been set after the request arrived.
    */
   renewal(from: NodeId, message: LeaseRenewMessage, isRelayed = false): void {
-    if (this.#isLeader) this.#waiting.set(from, { message, receivedMs: this.#nowMs, isRelayed });
+    if (this.#isLeader) this.#waitingRenewals.set(from, { message, receivedMs: this.#nowMs, isRelayed });
   }
 
   /** Whether the caller should now prove that this host is leader in `term`. A true result counts as started. */
   wantsProof(term: Term): boolean {
-    if (this.#proving !== null || this.#waiting.size === 0) return false;
+    if (this.#proving !== null || this.#waitingRenewals.size === 0) return false;
     assert(this.#isLeader, 'only a leader has renewals to grant');
-    this.#proving = { renewals: this.#waiting, term };
-    this.#waiting = new Map();
+    this.#proving = { renewals: this.#waitingRenewals, term };
+    this.#waitingRenewals = new Map();
     return true;
   }
 
@@ -162,10 +167,11 @@ export class LeaseKeeper {
     const grants: Grant[] = [];
     for (const [to, { message, receivedMs, isRelayed }] of proving.renewals) {
       const host = state.host(to);
+      // Grant nothing to a host that is leaving the cluster, or that the cluster was recovered without (`lost`).
       if (host === undefined || host.membership === 'leaving' || host.membership === 'lost') continue;
       if (isFailingOver(to, inFlight)) continue;
       this.#renewedMs.set(to, receivedMs);
-      this.#ended.delete(to);
+      this.#endedLeases.delete(to);
       const { bootId, sequence } = message;
       const index = this.#neededIndex(to, isRelayed ? bootId : undefined, lastIndex);
       const durationMs = holderLimitMs(timing);
@@ -181,9 +187,9 @@ export class LeaseKeeper {
    * (`bootId` is set) can renew without a gap while it lags behind.
    */
   #neededIndex(hostId: NodeId, bootId: string | undefined, lastIndex: LogIndex): LogIndex {
-    const first = this.#unbroken.get(hostId);
+    const first = this.#unbrokenLeases.get(hostId);
     if (first !== undefined && first.bootId === bootId) return first.index;
-    if (bootId !== undefined) this.#unbroken.set(hostId, { bootId, index: lastIndex });
+    if (bootId !== undefined) this.#unbrokenLeases.set(hostId, { bootId, index: lastIndex });
     return lastIndex;
   }
 
@@ -191,6 +197,7 @@ export class LeaseKeeper {
   endsMs(state: ClusterState, hostId: NodeId): number | null {
     if (this.#officeSinceMs === null) return null;
     const { cluster } = state;
+    // An earlier setting may have allowed longer leases, which may still be running.
     const limitMs = Math.max(leaderLimitMs(leaseTimingOf(cluster?.settings)), cluster?.longestLeaseMs ?? 0);
     return Math.max(this.#renewedMs.get(hostId) ?? 0, this.#officeSinceMs) + limitMs;
   }
@@ -207,15 +214,18 @@ export class LeaseKeeper {
       if (restarting !== undefined) this.#promisedMs.set(id, this.#nowMs);
       this.#noteBreak(host, endsMs);
       if (endsMs === null || this.#nowMs < endsMs || restarting !== undefined) continue;
-      const fresh = this.#freshEpochs(state, id);
-      if (!reachable) this.#awayMs.set(id, this.#nowMs);
+      const recentAssignments = this.#recentAssignments(state, id);
+      if (!reachable) this.#lastUnreachableMs.set(id, this.#nowMs);
       else if (this.#hasJustReturned(state, id)) continue;
       if (isAwaited?.(id)) continue;
+      // Count from the end of the host's last lease of either kind, plus the time that its kernel watchdog needs to
+      // reset it.
       const fencedMs = Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + resetWaitMs(state.cluster?.settings, host);
       for (const vm of state.vmsOnHost(id)) {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
-        if (reachable && fresh.has(assignedAt(vm))) continue;
+        if (reachable && recentAssignments.has(assignedAt(vm))) continue;
+        // A host that was shut down cleanly keeps the VMs whose newest data it has.
         if (awaitsBoot(vm, host)) continue;
         const graceSeconds = graceSecondsOf(state, vm, host);
         if (this.#nowMs < fencedMs + graceSeconds * 1000) continue;
@@ -240,44 +250,45 @@ export class LeaseKeeper {
    * that it is off.
    */
   #noteBreak({ id, drain }: Host, endsMs: number | null): void {
-    if (drain?.isOff === true || this.#nowMs >= (endsMs ?? 0)) this.#unbroken.delete(id);
+    if (drain?.isOff === true || this.#nowMs >= (endsMs ?? 0)) this.#unbrokenLeases.delete(id);
   }
 
   /**
-   * Whether a host has been back for less than one lease duration, and so keeps its VMs. It gets its waiting VMs before
-   * it has renewed its lease, and needs time for that. Otherwise they would be taken and given back endlessly, and each
-   * time it would be refused a lease. After a stall of the leader, all hosts count as just returned.
+   * Whether a host has been back for less than one lease duration, and so keeps its VMs. A returning host is assigned
+   * its waiting VMs before it has renewed its lease, and needs time to renew. Otherwise the VMs would be taken and
+   * given back endlessly, and each failover would block its next grant. After a stall of the leader, all hosts count as
+   * just returned.
    */
   #hasJustReturned(state: ClusterState, hostId: NodeId): boolean {
-    const awayMs = Math.max(this.#awayMs.get(hostId) ?? this.#wokeMs, this.#wokeMs);
+    const awayMs = Math.max(this.#lastUnreachableMs.get(hostId) ?? this.#resumedMs, this.#resumedMs);
     return this.#nowMs < awayMs + leaderLimitMs(leaseTimingOf(state.cluster?.settings));
   }
 
   /**
-   * Returns the epochs that were assigned to a host after its lease ended, less than one lease duration ago. A host
-   * that can send but not receive counts as reachable, so it immediately gets its VMs back. Failing them over each time
-   * would fill the log.
+   * Returns the log indexes of the assignments that a host got after its lease ended, less than one lease duration ago.
+   * A host that can send but not receive counts as reachable, so it immediately gets its VMs back. Failing them over
+   * each time would fill the log.
    */
-  #freshEpochs(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
-    const { index, seenMs: before } = this.#ended.get(hostId) ?? { index: state.index, seenMs: undefined };
+  #recentAssignments(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
+    const { index, seenMs: before } = this.#endedLeases.get(hostId) ?? { index: state.index, seenMs: undefined };
     const seenMs = new Map<LogIndex, number>();
     for (const vm of state.vmsOnHost(hostId)) {
       const epoch = assignedAt(vm);
       if (epoch > index) seenMs.set(epoch, before?.get(epoch) ?? this.#nowMs);
     }
-    this.#ended.set(hostId, { index, seenMs });
+    this.#endedLeases.set(hostId, { index, seenMs });
     const limitMs = leaderLimitMs(leaseTimingOf(state.cluster?.settings));
     return new Set([...seenMs].flatMap(([epoch, sinceMs]) => (this.#nowMs < sinceMs + limitMs ? [epoch] : [])));
   }
 
-  /** Ends the restart leases that have run out, whoever promised them. */
+  /** Returns the commands that end the restart leases that have run out, whichever leader granted them. */
   #planRestarts(state: ClusterState): LeaseDecision[] {
     if (!this.#isLeader) return [];
     const decisions: LeaseDecision[] = [];
     for (const { id, restarting } of state.hosts()) {
       if (restarting === undefined) continue;
       const { index, waitMs } = restarting;
-      const sinceMs = this.#restarts.get(index) ?? null;
+      const sinceMs = this.#restartLeaseSinceMs.get(index) ?? null;
       if (sinceMs === null || this.#nowMs < sinceMs + waitMs) continue;
       const command = { type: 'hostRestartOver', hostId: id, index, cause: 'overdue' } as const;
       decisions.push({ type: 'command', key: `restartOver/${id}`, command });

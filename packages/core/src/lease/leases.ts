@@ -55,6 +55,7 @@ export interface LeaseParts extends Pick<Ports, 'fence' | 'journal'> {
   readonly propose: (key: string, command: Command) => void;
   /** Whether only {@link Leases.renewNow} makes a renewal due. */
   readonly isPaced: () => boolean;
+  /** Whether n3xd gets too little processor time. */
   readonly isOverloaded: () => boolean;
 }
 
@@ -76,9 +77,10 @@ export class Leases {
   #nowMs = 0;
   #leader: NodeId = NONE;
   #isStateNew = true;
-  #isNeeded = false;
+  #hasFencedVms = false;
   #lateGrants = 0;
-  #work: RestartCause | undefined;
+  /** Why this host should hold a longer lease while its daemon keeps running, if it should. */
+  #longLeaseCause: RestartCause | undefined;
   /** This host in the state of the last run. */
   #self: Host | undefined;
 
@@ -104,7 +106,7 @@ export class Leases {
 
   /** Whether this host had fenced VMs at the last run. */
   get isNeeded(): boolean {
-    return this.#isNeeded;
+    return this.#hasFencedVms;
   }
 
   /**
@@ -115,8 +117,11 @@ export class Leases {
     return this.#single.isEndless && (this.#nowMs < this.#own.untilMs || needsLease(state, this.#hostId));
   }
 
-  /** Whether two grants of this leader arrived after the next renewal was due, with no quick one since the first. */
-  get areLate(): boolean {
+  /**
+   * Whether two grants of this leader were late: they arrived after the next renewal was due. A quick grant resets the
+   * count.
+   */
+  get areGrantsLate(): boolean {
     return this.#lateGrants >= 2;
   }
 
@@ -140,13 +145,13 @@ export class Leases {
     const wasStalled = nowMs - this.#nowMs > STALL_MS;
     this.#nowMs = nowMs;
     this.#keeper.clock(nowMs);
-    if (wasStalled) this.#keeper.woke();
+    if (wasStalled) this.#keeper.resumedAfterStall();
   }
 
   /** This host has become leader, or has stopped being leader. */
   leadership(isLeader: boolean): void {
-    if (isLeader) this.#keeper.takeOffice();
-    else this.#keeper.leaveOffice();
+    if (isLeader) this.#keeper.becomeLeader();
+    else this.#keeper.stopLeading();
   }
 
   /** Call this when the applied state has changed. */
@@ -163,7 +168,8 @@ export class Leases {
   received(from: NodeId, message: LeaseMessage, isRelayed = false): void {
     if (message.type === 'leaseRenew') this.#keeper.renewal(from, message, isRelayed);
     else {
-      // On the same link, a grant takes two round trips or four, depending on the leader's other reads.
+      // Only a clearly quick grant resets the count. On the same link, a grant takes two round trips or four, depending
+      // on the leader's other reads.
       const delayMs = this.#own.delayOf(message, this.#nowMs) ?? message.renewMs;
       if (delayMs > message.renewMs) this.#lateGrants++;
       else if (delayMs < message.renewMs / 2) this.#lateGrants = 0;
@@ -195,16 +201,17 @@ export class Leases {
     if (runsAlone) this.#grantSelf(state);
     const request = leader === NONE || runsAlone || this.#shouldLetExpire(state) ? undefined : this.#renew();
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
-    else if (request !== undefined) this.#parts.send(leader, this.#withTrouble(request, state));
+    else if (request !== undefined) this.#parts.send(leader, this.#withHealthFlags(request, state));
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
     const { voters } = leadership.applied.confState;
     this.#readState(state, voters);
-    const isNeeded = this.#isNeeded;
-    const work = this.#work;
+    const isNeeded = this.#hasFencedVms;
+    const work = this.#longLeaseCause;
     if (work !== undefined || this.#restart.isInUse(this.#self))
       this.#restart.run({ state, lease: this.#own, voters, isNeeded, work, nowMs: this.#nowMs, current, propose });
     if (isNeeded && this.#own.shouldEnforce(this.#nowMs)) this.#parts.fence.enforce();
-    // Only an attempt shows that a broken watchdog works again.
+    // Skip arming if nothing needs the watchdog. A broken one is still tried, because only an attempt shows that it
+    // works again.
     if (!isNeeded && !this.#own.isInherited && !this.#own.isBroken(this.#nowMs)) return;
     const isRestarting = this.#self?.restarting !== undefined;
     const deadlineMs = this.#own.deadlineToArm(leadership.applied.index, this.#nowMs, isRestarting);
@@ -245,9 +252,10 @@ export class Leases {
    * a deadline keeps the VMs here anyway, and needs grants for its next attempts.
    */
   #shouldLetExpire(state: ClusterState): boolean {
-    if (!this.#isNeeded || this.#single.isEndless || !this.#own.isBroken(this.#nowMs)) return false;
+    if (!this.#hasFencedVms || this.#single.isEndless || !this.#own.isBroken(this.#nowMs)) return false;
     const vms = [...state.vmsOnHost(this.#hostId)];
-    // A VM whose failover is still being turned on would not start elsewhere.
+    // Keep renewing if the only VMs to protect are ones whose failover is still being turned on. They would not start
+    // elsewhere.
     if (
       vms.some(({ fenceChange }) => fenceChange) &&
       !vms.some(({ spec, power }) => isFenced(spec) && power === 'running')
@@ -264,7 +272,7 @@ export class Leases {
    * Flags a renewal if this host is overloaded or its disk is slow. An overloaded host cannot judge its disk, because
    * it also sees the end of a write late.
    */
-  #withTrouble(request: LeaseRenewMessage, state: ClusterState): LeaseRenewMessage {
+  #withHealthFlags(request: LeaseRenewMessage, state: ClusterState): LeaseRenewMessage {
     if (this.#parts.isOverloaded() && inForce(state, 7)) return { ...request, isOverloaded: true };
     return this.#parts.leadership.isDiskSlow && inForce(state, 6) ? { ...request, isDiskSlow: true } : request;
   }
@@ -297,9 +305,9 @@ export class Leases {
   #readState(state: ClusterState, voters: readonly NodeId[]): void {
     if (!this.#isStateNew) return;
     this.#isStateNew = false;
-    this.#keeper.learn(state);
+    this.#keeper.noteRestartLeases(state);
     this.#self = state.host(this.#hostId);
-    this.#isNeeded = needsLease(state, this.#hostId);
-    this.#work = this.#isNeeded ? longLeaseCause(state, this.#hostId, voters) : undefined;
+    this.#hasFencedVms = needsLease(state, this.#hostId);
+    this.#longLeaseCause = this.#hasFencedVms ? longLeaseCause(state, this.#hostId, voters) : undefined;
   }
 }

@@ -16,14 +16,14 @@ import { restartLimits } from '../model/host/restart-lease.ts';
 import type { RestartCause } from '../model/host/restarting.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { HostLease } from './host-lease.ts';
-import { awaitsVoteMove, losesQuorum, othersAreCovered } from './planned-work.ts';
+import { awaitsVoteMove, losesQuorum, othersCanLoseQuorum } from './planned-work.ts';
 
 /** Maximum time in ms for which a stopping daemon waits for leases. */
 export const RESTART_WAIT_MS = 3_000;
 /** Maximum time in ms for which a stopping daemon waits for its vote to move. */
-const YIELD_WAIT_MS = 8_000;
+const VOTE_MOVE_WAIT_MS = 8_000;
 /** Time in ms that the other hosts get to learn of their promises, before the quorum is lost. */
-const LEARN_MS = 300;
+const LEARN_PROMISE_MS = 300;
 
 /**
  * The state of a daemon that is stopping.
@@ -38,7 +38,7 @@ export type RestartLeaseState = 'none' | 'waiting' | 'yielding' | 'held' | 'unne
 
 /** Whether a stopping daemon should keep waiting in this state, after `waitedMs`. */
 export function shouldKeepWaiting(state: RestartLeaseState, waitedMs: number): boolean {
-  if (state === 'yielding') return waitedMs < YIELD_WAIT_MS;
+  if (state === 'yielding') return waitedMs < VOTE_MOVE_WAIT_MS;
   return (state === 'none' || state === 'waiting') && waitedMs < RESTART_WAIT_MS;
 }
 
@@ -57,7 +57,7 @@ export interface RestartSituation {
   readonly propose: (key: string, command: Command) => void;
 }
 
-/** One request for the lease. Each has its own id, because the host counts from the request. */
+/** One request for the lease. Each has its own id, because the host counts the lease from the time of that request. */
 interface Request {
   readonly id: string;
   readonly askedMs: number;
@@ -70,18 +70,22 @@ interface Request {
 export class RestartLease {
   readonly #hostId: NodeId;
   readonly #bootId: string;
-  #requests = 0;
+  #requestCount = 0;
   /** The request for this daemon's own stop. */
   #stopRequest: Request | null = null;
   /** The latest request for planned work during which this daemon keeps running. */
   #workRequest: Request | null = null;
   /** True from the first request for such work until its promise is given up. */
-  #isStaying = false;
+  #hasWorkLease = false;
   #state: RestartLeaseState = 'none';
   /** Since when the other hosts have their promises; null while some lack them. */
-  #coveredMs: number | null = null;
-  #holdsQuorum = false;
-  #isYielding = false;
+  #othersPromisedMs: number | null = null;
+  /**
+   * Whether the daemon must stay up although its own request is settled: other hosts still need its vote, or its lease
+   * is not yet given up.
+   */
+  #delaysStop = false;
+  #isMovingVote = false;
   #areGuestsOff = false;
   #isReleased = false;
 
@@ -91,8 +95,8 @@ export class RestartLease {
   }
 
   get state(): RestartLeaseState {
-    if (this.#isYielding) return 'yielding';
-    return this.#holdsQuorum ? 'waiting' : this.#state;
+    if (this.#isMovingVote) return 'yielding';
+    return this.#delaysStop ? 'waiting' : this.#state;
   }
 
   /** Starts a planned restart, or a shutdown of the host. The lease counts from `nowMs`, which must not be in the future. */
@@ -105,14 +109,14 @@ export class RestartLease {
   /** Call this when the host shuts down, all its guests have ended, and none can start any more. */
   guestsOff(): void {
     this.#areGuestsOff = this.#stopRequest?.cause === 'shutdown';
-    this.#holdsQuorum = this.#areGuestsOff;
+    this.#delaysStop = this.#areGuestsOff;
   }
 
   /** Whether a run may have something to do although no work is planned. `self` is this host in the state. */
   isInUse(self: Host | undefined): boolean {
     return (
       this.#stopRequest !== null ||
-      this.#isStaying ||
+      this.#hasWorkLease ||
       self?.restarting !== undefined ||
       self?.shutdownIndex !== undefined
     );
@@ -120,23 +124,24 @@ export class RestartLease {
 
   /** Asks for the lease, accepts it, or ends the restart, whichever is due. */
   run(situation: RestartSituation): void {
-    const last = this.#stopRequest;
-    if (last === null) {
-      if (situation.current) this.#coverWork(situation);
+    const stopRequest = this.#stopRequest;
+    if (stopRequest === null) {
+      if (situation.current) this.#holdLeaseForWork(situation);
       return;
     }
-    // Without a leader nothing can be announced. But during a shutdown, another host may just have handed over.
-    const mayWait = situation.isNeeded || last.cause === 'shutdown';
-    if (this.#state === 'waiting' && (situation.current || !mayWait)) this.#advanceStop(last, situation);
+    // Without a current state nothing can be announced. Wait for one if this host has fenced VMs or shuts down: in a
+    // shutdown, another host may just have handed its leadership over. Otherwise decide at once.
+    const mayWait = situation.isNeeded || stopRequest.cause === 'shutdown';
+    if (this.#state === 'waiting' && (situation.current || !mayWait)) this.#advanceStop(stopRequest, situation);
     if (this.#areGuestsOff && situation.current) this.#release(situation);
-    this.#holdsQuorum =
+    this.#delaysStop =
       situation.current && (this.#othersNeedTime(situation) || (this.#areGuestsOff && !this.#isReleased));
     // The state is not current while the leader changes, which is part of moving the vote.
-    this.#isYielding = last.cause === 'shutdown' && awaitsVoteMove(situation.state, this.#hostId);
+    this.#isMovingVote = stopRequest.cause === 'shutdown' && awaitsVoteMove(situation.state, this.#hostId);
   }
 
   /** Proposes the request or, once the log has its promise, passes that to the lease. */
-  #pursue(request: Request, { state, lease, propose }: RestartSituation): void {
+  #requestOrAccept(request: Request, { state, lease, propose }: RestartSituation): void {
     assert(request.deadlineMs === null, 'a request gets one promise');
     const restarting = state.host(this.#hostId)?.restarting;
     const { id: bootId, cause } = request;
@@ -160,24 +165,27 @@ export class RestartLease {
       return;
     }
     const isShutdown = cause === 'shutdown' && inForce(state, 6);
-    const isGranted = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
-    const hasUse = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(situation));
+    const allowsRestartLease = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
+    const isUseful = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(situation));
     const isPromised = state.host(this.#hostId)?.restarting?.bootId === id;
-    if (isPromised || isShutdown || (isGranted && hasUse)) this.#pursue(request, situation);
+    if (isPromised || isShutdown || (allowsRestartLease && isUseful)) this.#requestOrAccept(request, situation);
     else this.#state = 'unneeded';
   }
 
   /** Whether the quorum is lost with this host, and other hosts still have to get their longer leases. */
   #othersNeedTime({ state, voters, nowMs }: RestartSituation): boolean {
     const isCritical = voters.includes(this.#hostId) && losesQuorum(state, voters, this.#hostId);
+    // Others need no time unless this host's stop costs the quorum, and its request is still pending or was promised.
     if (!isCritical || (this.#state !== 'waiting' && this.#stopRequest?.deadlineMs == null)) return false;
-    if (!othersAreCovered(state, this.#hostId)) {
-      this.#coveredMs = null;
+    if (!othersCanLoseQuorum(state, this.#hostId)) {
+      this.#othersPromisedMs = null;
       return true;
     }
-    const hasOthers = [...state.hosts()].some(({ id, restarting }) => id !== this.#hostId && restarting !== undefined);
-    this.#coveredMs ??= nowMs;
-    return hasOthers && nowMs < this.#coveredMs + LEARN_MS;
+    const othersHavePromises = [...state.hosts()].some(
+      ({ id, restarting }) => id !== this.#hostId && restarting !== undefined,
+    );
+    this.#othersPromisedMs ??= nowMs;
+    return othersHavePromises && nowMs < this.#othersPromisedMs + LEARN_PROMISE_MS;
   }
 
   /** Gives the lease up, so that the VMs can start elsewhere. */
@@ -190,26 +198,29 @@ export class RestartLease {
   }
 
   /** While the daemon keeps running: holds a longer lease during planned work, and ends it afterwards. */
-  #coverWork(situation: RestartSituation): void {
+  #holdLeaseForWork(situation: RestartSituation): void {
     const { work, nowMs, lease } = situation;
     let request = this.#workRequest;
     if (work === undefined) {
       this.#workRequest = null;
-      this.#isStaying = !lease.endRestartLease();
-      if (!this.#isStaying) this.#reportBack(situation);
+      this.#hasWorkLease = !lease.endRestartLease();
+      if (!this.#hasWorkLease) this.#reportBack(situation);
       return;
     }
-    this.#isStaying = true;
+    this.#hasWorkLease = true;
     // Work may last longer than one promise.
     const isHalfOver = request?.deadlineMs != null && 2 * nowMs > request.askedMs + request.deadlineMs;
     if (request === null || request.cause !== work || isHalfOver) {
-      request = { id: `${this.#bootId}.${++this.#requests}`, askedMs: nowMs, cause: work, deadlineMs: null };
+      request = { id: `${this.#bootId}.${++this.#requestCount}`, askedMs: nowMs, cause: work, deadlineMs: null };
       this.#workRequest = request;
     }
-    if (request.deadlineMs === null) this.#pursue(request, situation);
+    if (request.deadlineMs === null) this.#requestOrAccept(request, situation);
   }
 
-  /** Tells the cluster that this host's restart or shutdown is over, once no longer deadline can be in force. */
+  /**
+   * Tells the cluster that this host's restart or shutdown is over, once the watchdog cannot be armed for the longer
+   * lease any more.
+   */
   #reportBack({ state, lease, isNeeded, propose }: RestartSituation): void {
     const host = state.host(this.#hostId);
     const index = host?.restarting?.index ?? host?.shutdownIndex;

@@ -1,13 +1,18 @@
 /**
- * The only host of a cluster freezes nothing, because no other host could take its VMs. It still counts its lease, but arms the
- * fencing watchdog without a deadline. Only its own leader can change that, so two rules there keep it safe when a host joins:
- * until the watchdog has a deadline again, no other host gets a vote, and no VM is taken from this one.
+ * The only host of a cluster freezes nothing, because no other host could take its VMs. It still counts its lease, but
+ * arms the fencing watchdog without a deadline.
+ *
+ * When a second host joins, the first one is still the leader, and follows two rules until its watchdog has a deadline
+ * again: no other host gets a vote, and no VM is taken from the first host.
  */
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { NO_DEADLINE_MS } from '../ports/fence.ts';
 
-/** Whether the cluster has one host. An n3xd before format 8 would not know the two rules. */
+/**
+ * Whether the cluster has one host, and command format 8 (a version of the log's rules). An older n3xd would not know
+ * the two rules.
+ */
 export function isSingleHost(state: ClusterState): boolean {
   return state.hostCount === 1 && inForce(state, 8);
 }
@@ -39,7 +44,7 @@ export class SingleHost {
     return NO_DEADLINE_MS;
   }
 
-  /** The end of the lease that an answer of the watchdog is about. */
+  /** Handles an answer of the watchdog, and returns the end of the lease that it is about. */
   answered(deadlineMs: number, isArmed: boolean): number {
     if (deadlineMs === NO_DEADLINE_MS) return this.#pendingMs ?? Number.NEGATIVE_INFINITY;
     if (isArmed) this.#isEndless = false;

@@ -8,7 +8,7 @@
 
 import type { Command } from '../machine/command.ts';
 import type { JournalPort } from '../ports/journal.ts';
-import { CROWD_MS } from '../ports/transport.ts';
+import { BACKOFF_PER_HOST_MS } from '../ports/transport.ts';
 import type { Entry, LogIndex } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import { Exclusion } from './exclusion.ts';
@@ -25,7 +25,7 @@ export const ALONE_MS = { afterStart: 20_000, later: 3_000 } as const;
  * Commands that never tell a host to stop a VM. Hosts and leaders propose them all the time, even while the quorum is
  * being lost.
  */
-const HARMLESS: ReadonlySet<Command['type']> = new Set([
+const HARMLESS_COMMANDS: ReadonlySet<Command['type']> = new Set([
   ...(['hostReport', 'hostReachable', 'hostRestarting', 'hostRestartOver', 'vmReport', 'vmFailover'] as const),
   ...([
     'snapshotDue',
@@ -41,6 +41,7 @@ const HARMLESS: ReadonlySet<Command['type']> = new Set([
 
 /** Tracks whether this run of the daemon may act alone. Times are monotonic. */
 export class Alone {
+  /** Detects whether the other hosts have removed this one from the cluster. */
   readonly exclusion: Exclusion;
   readonly #consensus: Consensus;
   readonly #replica: Replica;
@@ -48,69 +49,78 @@ export class Alone {
    * An earlier run may have applied the log up to here. 0 once the unapplied entries up to there are known to be
    * harmless.
    */
-  #formerIndex: LogIndex;
-  #judgedIndex: LogIndex | undefined;
-  #fromMs: number | null = null;
+  #earlierRunIndex: LogIndex;
+  /** The applied index at which the unapplied entries were last checked. */
+  #checkedAtIndex: LogIndex | undefined;
+  #mayActFromMs: number | null = null;
   #mayAct = false;
-  #isOrdered = false;
+  #hasRunAloneOrder = false;
 
   constructor(consensus: Consensus, replica: Replica, journal: JournalPort) {
     this.exclusion = new Exclusion(journal);
     this.#consensus = consensus;
     this.#replica = replica;
-    this.#formerIndex = consensus.node.lastIndex;
+    this.#earlierRunIndex = consensus.node.lastIndex;
   }
 
-  /** Whether the host may act alone, as of the last tick. */
+  /**
+   * Whether the host may act alone, as of the last tick. A suspected removal from the cluster blocks that unless an
+   * operator has ordered it, and a certain one always does.
+   */
   get mayAct(): boolean {
-    return ((this.#mayAct && !this.exclusion.isSuspected) || this.#isOrdered) && !this.exclusion.forbids;
+    return ((this.#mayAct && !this.exclusion.isSuspected) || this.#hasRunAloneOrder) && !this.exclusion.forbidsStarts;
   }
 
   /** Whether an operator has declared the other hosts to be off, so that this host may give itself a lease. */
   get isOrdered(): boolean {
-    return this.#isOrdered && !this.exclusion.forbids;
+    return this.#hasRunAloneOrder && !this.exclusion.forbidsStarts;
   }
 
   /**
-   * Handles an operator's order to run alone, which holds until the host has a leader, and signs that the cluster has
-   * excluded this host.
+   * Handles an operator's order to run alone, which holds until the host has a leader. Also handles the inputs
+   * `refused` and `excluded`, which suggest that the cluster has removed this host.
    */
   handle(input: Extract<LoopInput, { type: 'runAlone' | 'refused' | 'excluded' }>, nowMs: number): void {
-    if (input.type === 'runAlone') this.#isOrdered = true;
+    if (input.type === 'runAlone') this.#hasRunAloneOrder = true;
     else if (input.type === 'excluded') this.exclusion.superseded();
     else this.exclusion.refused(input.id, this.#replica.state, this.#consensus.applied.confState, nowMs);
   }
 
   /** Call this while the host has a leader, which may give its VMs to others again. */
-  led(): void {
-    this.#isOrdered = false;
+  leaderFound(): void {
+    this.#hasRunAloneOrder = false;
   }
 
-  /** Call this on every tick. An agent behind a relay pauses longer between two dials, so a refusal may come later. */
+  /**
+   * Call this on every tick. After its start, an agent behind a relay waits longer: it pauses longer between two
+   * attempts to connect, so it may learn of its removal later.
+   */
   tick(isCurrent: boolean, isRelayed: boolean, nowMs: number): void {
     if (isCurrent) {
-      this.#fromMs = nowMs + ALONE_MS.later;
+      this.#mayActFromMs = nowMs + ALONE_MS.later;
       this.exclusion.clear();
     }
-    this.#fromMs ??= nowMs + ALONE_MS.afterStart + (isRelayed ? this.#replica.state.hostCount * CROWD_MS.last : 0);
-    this.#mayAct = nowMs >= this.#fromMs && this.#hasAllOrders();
-    if (this.#mayAct && !this.#isOrdered) this.exclusion.warn(this.#replica.state);
+    this.#mayActFromMs ??=
+      nowMs + ALONE_MS.afterStart + (isRelayed ? this.#replica.state.hostCount * BACKOFF_PER_HOST_MS.last : 0);
+    this.#mayAct = nowMs >= this.#mayActFromMs && this.#hasAllActedOnEntries();
+    if (this.#mayAct && !this.#hasRunAloneOrder) this.exclusion.warn(this.#replica.state);
   }
 
   /** Whether the applied state has every entry that an earlier run may have acted on, apart from harmless ones. */
-  #hasAllOrders(): boolean {
+  #hasAllActedOnEntries(): boolean {
     const { index } = this.#consensus.applied;
-    if (this.#formerIndex > index && this.#judgedIndex !== index) {
-      this.#judgedIndex = index;
-      if (this.#consensus.unapplied(this.#formerIndex).every((entry) => this.#isHarmless(entry))) this.#formerIndex = 0;
+    if (this.#earlierRunIndex > index && this.#checkedAtIndex !== index) {
+      this.#checkedAtIndex = index;
+      if (this.#consensus.unapplied(this.#earlierRunIndex).every((entry) => this.#isHarmless(entry)))
+        this.#earlierRunIndex = 0;
     }
-    return this.#formerIndex <= index;
+    return this.#earlierRunIndex <= index;
   }
 
   #isHarmless(entry: Entry): boolean {
     if (entry.type === 'confChange') return false;
     if (entry.data.length === 0) return true;
     const command = this.#replica.readable(entry.data)?.command;
-    return command !== undefined && HARMLESS.has(command.type);
+    return command !== undefined && HARMLESS_COMMANDS.has(command.type);
   }
 }

@@ -9,8 +9,8 @@ import type { ObjectRecordChange, RecordObject } from '../machine/state/record-c
 /** Longest time in ms that a change waits. Under load, more of them replace each other meanwhile. */
 export const APPLIED_WAIT_MS = { usual: 1_000, underLoad: 5_000 };
 /**
- * Maximum number of records that wait. More would delay the round that writes them. The results of requests have a
- * higher limit: they are small, and half of their changes are deletions.
+ * Maximum number of records that wait. More would delay the pass of the loop that writes them. The stored results of
+ * client requests have a higher limit: they are small, and half of their changes are deletions.
  */
 export const APPLIED_RECORDS = { objects: 4_096, results: 12_000 };
 

@@ -45,7 +45,7 @@ t.test('what is no news of a commit leaves at once: it probes', async (t) => {
 
 t.test('a follower whose client waits is told at once', async (t) => {
   const { notices, append, look } = setUp();
-  notices.awaited(2, 8);
+  notices.noteAwaited(2, 8);
   append(2, 8);
   append(3, 8);
   t.same(look(), ['MsgApp to 2 commit 8']);

@@ -40,6 +40,8 @@ export class CommitNotices {
       case 'MsgApp': {
         const announced = this.#announced.get(to) ?? 0;
         const isNewCommit = message.commit > announced;
+        // Hold an append without entries that only tells a new commit index, unless a client of that follower waits for
+        // it.
         if (message.entries.length === 0 && isNewCommit && message.commit > (this.#awaited.get(to) ?? 0)) {
           const old = this.#held.get(to)?.old ?? false;
           this.#held.set(to, { message, old });
@@ -60,7 +62,7 @@ export class CommitNotices {
   }
 
   /** Records that a client of `from` waits for the log up to `index`. */
-  awaited(from: NodeId, index: LogIndex): void {
+  noteAwaited(from: NodeId, index: LogIndex): void {
     this.#awaited.set(from, index);
   }
 

@@ -44,10 +44,10 @@ export class Compaction {
   }
 
   /**
-   * The index up to which to compact now; undefined for no compaction. `needed` returns the highest index that no live
+   * The index up to which to compact now; undefined for no compaction. `compactableIndex` returns the highest index that no live
    * follower needs any more. It is called only when there is something to remove.
    */
-  decide(log: CompactableLog, applied: LogIndex, needed: () => LogIndex): LogIndex | undefined {
+  decide(log: CompactableLog, applied: LogIndex, compactableIndex: () => LogIndex): LogIndex | undefined {
     const { compactAfterEntries, compactAfterBytes, keepEntries, lagEntries, lagBytes } = this.#options;
     const first = log.firstIndex();
     const tooMany = applied - first + 1 > compactAfterEntries;
@@ -55,17 +55,19 @@ export class Compaction {
     if ((!tooMany && !tooLarge) || applied < this.#notBefore) return undefined;
     let target = tooMany ? applied - keepEntries : first - 1;
     if (tooLarge) target = Math.max(target, log.indexLeaving(compactAfterBytes / 2));
-    let limit = applied - lagEntries;
-    if (log.bytes > lagBytes) limit = Math.max(limit, log.indexLeaving(lagBytes));
-    const index = Math.min(target, Math.max(needed(), limit), applied);
-    const step = Math.max(1, Math.floor((compactAfterEntries - keepEntries) / MIN_CUT_DIVISOR));
+    // No follower can keep the entries up to this index, however far it lags.
+    let lagLimit = applied - lagEntries;
+    if (log.bytes > lagBytes) lagLimit = Math.max(lagLimit, log.indexLeaving(lagBytes));
+    const index = Math.min(target, Math.max(compactableIndex(), lagLimit), applied);
+    const minCut = Math.max(1, Math.floor((compactAfterEntries - keepEntries) / MIN_CUT_DIVISOR));
     // A few large entries exceed the limit, so removing even one helps.
-    const least = tooLarge ? 1 : step;
-    if (index - first + 1 >= least) {
+    const minEntries = tooLarge ? 1 : minCut;
+    if (index - first + 1 >= minEntries) {
       this.#notBefore = 0;
       return index;
     }
-    this.#notBefore = applied + (tooLarge ? Math.min(step, MIN_CUT_DIVISOR) : step);
+    // Too little can be removed now. Decide again after some more entries, and sooner if the log has too many bytes.
+    this.#notBefore = applied + (tooLarge ? Math.min(minCut, MIN_CUT_DIVISOR) : minCut);
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One host's part in the comparison of states (`docs/internals/decisions/state-comparison.md`). It sends no message of
- * its own.
+ * One host's part in the check that all hosts have the same state (`docs/internals/decisions/state-comparison.md`). It
+ * sends no message of its own.
  *
  * 1. The leader names its commit index on its messages, and relays repeat it on theirs. So a host knows that index
  *    before it learns of a later commit.
@@ -27,7 +27,7 @@ const HASH_MS = 10_000;
 const REPEAT_MS = 3_000;
 /** Time in ms that a new leader gives the hosts to find it. */
 const SETTLE_MS = 2_000;
-/** Maximum time in ms that one tick makes up for. */
+/** Maximum elapsed time in ms for which one late tick does the hashing. */
 const CATCH_UP_MS = 1_000;
 
 /** What comparisons need from their loop. */
@@ -56,12 +56,12 @@ export class Comparisons {
   /** The last index that a leader has named, and until when this host repeats it. */
   #index: LogIndex = 0;
   #repeatUntilMs = 0;
-  #isDue = false;
+  #awaitsCapture = false;
   #captured: Captured | undefined;
-  #own: StateHash | undefined;
+  #ownHash: StateHash | undefined;
   /** Undefined unless this host leads. */
   #roundEndsMs: number | undefined;
-  /** On the leader: the hashes at `#index`. */
+  /** On the leader: each host's hash at the index to compare. */
   readonly #hashes = new Map<NodeId, string>();
 
   constructor(parts: ComparisonParts) {
@@ -70,18 +70,21 @@ export class Comparisons {
 
   /** Adds the index to compare, or this host's hash, to an outgoing message. */
   attach(to: NodeId, message: PeerMessage): PeerMessage {
-    if (message.type === 'leaseRenew') return this.#own === undefined ? message : { ...message, stateHash: this.#own };
+    if (message.type === 'leaseRenew')
+      return this.#ownHash === undefined ? message : { ...message, stateHash: this.#ownHash };
     if (this.#nowMs >= this.#repeatUntilMs) return message;
     if (message.type !== 'raft' && message.type !== 'feed' && message.type !== 'confirm') return message;
+    // Only the leader adds the index to Raft messages.
     if (message.type === 'raft' && this.#roundEndsMs === undefined) return message;
-    // A host that was away during the upgrade may still have a build that cannot decode it.
+    // A host that was away during an upgrade may still run a build that cannot decode `compareAt`. So check the newest
+    // command format that it reads.
     const format = this.#parts.state().host(to)?.facts?.commandFormats[1] ?? 0;
     return format < COMPARED_SINCE ? message : { ...message, compareAt: this.#index };
   }
 
   /** The leader or a relay has named an index. */
   named(index: LogIndex): void {
-    if (this.#roundEndsMs === undefined) this.#expect(index);
+    if (this.#roundEndsMs === undefined) this.#setCompareIndex(index);
   }
 
   /** A host has reported a hash. */
@@ -91,48 +94,49 @@ export class Comparisons {
 
   /** Begins to hash the state if it is at the named index. Call this before each entry is applied. */
   capture(): void {
-    if (!this.#isDue) return;
+    if (!this.#awaitsCapture) return;
     const state = this.#parts.state();
     const { index, version } = state;
     if (index < this.#index) return;
-    this.#isDue = false;
+    this.#awaitsCapture = false;
     if (index > this.#index) return;
     if (this.#captured?.index === index && this.#captured.version === version) return;
     this.#captured = { index, version, work: new GradualHash(state) };
-    this.#own = undefined;
+    this.#ownHash = undefined;
   }
 
   tick(consensus: Consensus, nowMs: number): void {
     const passedMs = Math.min(CATCH_UP_MS, nowMs - this.#nowMs);
     this.#nowMs = nowMs;
     this.capture();
-    this.#hash(passedMs);
-    if (consensus.isLeader) this.#lead(consensus);
+    this.#advanceHash(passedMs);
+    if (consensus.isLeader) this.#runRounds(consensus);
     else this.#roundEndsMs = undefined;
   }
 
-  #expect(index: LogIndex): void {
+  #setCompareIndex(index: LogIndex): void {
     if (index !== this.#index) this.#hashes.clear();
     this.#index = index;
-    this.#isDue = true;
+    this.#awaitsCapture = true;
     this.#repeatUntilMs = this.#nowMs + REPEAT_MS;
   }
 
-  #hash(passedMs: number): void {
+  #advanceHash(passedMs: number): void {
     const captured = this.#captured;
     if (captured?.work === undefined) return;
     const sliceMs = HASH_MS / SLICES;
+    // Hash one slice of the state for each slice interval that has ended since the last tick.
     const hash = captured.work.advance(
       Math.floor(this.#nowMs / sliceMs) - Math.floor((this.#nowMs - passedMs) / sliceMs),
     );
     if (hash === undefined) return;
     captured.work = undefined;
-    this.#own = { index: captured.index, hash };
+    this.#ownHash = { index: captured.index, hash };
     // With a long lease, the next renewal would come after the end of the round.
     if (renewEveryMs(leaseTimingOf(this.#parts.state().cluster?.settings)) > REPEAT_MS) this.#parts.renewLease();
   }
 
-  #lead({ node, applied }: Consensus): void {
+  #runRounds({ node, applied }: Consensus): void {
     if (this.#roundEndsMs === undefined) {
       this.#roundEndsMs = this.#nowMs + SETTLE_MS;
       this.#repeatUntilMs = 0;
@@ -144,16 +148,16 @@ export class Comparisons {
     if (!inForce(state, COMPARED_SINCE)) return;
     if (this.#index > 0) this.#conclude(state);
     this.#roundEndsMs = this.#nowMs + ROUND_MS;
-    this.#expect(node.committed);
+    this.#setCompareIndex(node.committed);
   }
 
   #conclude(state: ClusterState): void {
     const { hostId } = this.#parts;
-    if (this.#own !== undefined) this.reported(hostId, this.#own);
+    if (this.#ownHash !== undefined) this.reported(hostId, this.#ownHash);
     const news = compareStates(state, this.#index, this.#hashes);
     if (news !== undefined) this.#parts.offer(news.type, news);
-    // A leader whose state is outvoted hands over. It would decide on a wrong state, and send that to hosts that need a
-    // snapshot.
+    // A leader whose hash differs from the majority's hands over. It would decide on a wrong state, and send that to
+    // hosts that need a snapshot.
     else if (isOutvoted(state.host(hostId))) this.#parts.handOver();
   }
 }

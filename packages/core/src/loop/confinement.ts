@@ -1,6 +1,8 @@
 /**
  * Decides which commands a confined host may propose. The host's own loop checks this to answer its client, and the
  * other hosts check it to enforce it.
+ *
+ * A "stamp" (`by`) records who sent a command, from where, and for which action.
  */
 import { ERROR_CODES } from '../base/errors.ts';
 import type { Command, Proposal } from '../machine/command.ts';
@@ -30,8 +32,9 @@ export function requestPrefix(hostId: NodeId): string {
   return `h${hostId}.`;
 }
 
-function concernsOnly(host: Host, command: Command): boolean {
+function concernsOnlyHost(host: Host, command: Command): boolean {
   if (OWN_ACTIONS[command.type] !== undefined) return 'name' in command && command.name === host.name;
+  // Any other command must be one that hosts propose themselves, and name this host.
   if (needsOf(command) !== 'host' || !('hostId' in command) || command.hostId !== host.id) return false;
   // A confined host may not lock a rollout's flake, because all hosts of the rollout would build the flake that it
   // names.
@@ -54,7 +57,8 @@ export function mayComeFrom(
   if (!isConfined(state, hostId)) return true;
   const host = state.host(hostId);
   if (host === undefined || host.removed !== undefined) return false;
-  if (!requestId.startsWith(requestPrefix(hostId)) || !concernsOnly(host, command)) return false;
+  if (!requestId.startsWith(requestPrefix(hostId)) || !concernsOnlyHost(host, command)) return false;
+  // The host's own commands carry no stamp. Those of `OWN_ACTIONS` must come from its socket.
   const action = OWN_ACTIONS[command.type];
   return action === undefined ? by === undefined : by !== undefined && isOwnSocket(host, by, action);
 }
@@ -71,16 +75,19 @@ interface ClientCommand {
  * Returns the request id under which this host proposes a client's command. Returns the result instead if the command
  * has already been applied, or if the leader would refuse it.
  */
-export function screenOwn(state: ClusterState, hostId: NodeId, asked: ClientCommand): string | CommandResult {
+export function screenClientCommand(state: ClusterState, hostId: NodeId, asked: ClientCommand): string | CommandResult {
   const { requestId: given, command, principal, permit } = asked;
   const host = state.host(hostId);
   if (host === undefined || host.removed !== undefined || !isConfined(state, hostId)) return given;
   // The first attempt took effect before this host was confined.
-  const seen = state.request(given);
-  if (seen?.digest !== undefined && isDigestOf(seen.digest, command)) return seen.result;
-  const whole = `${requestPrefix(hostId)}:${given}`;
+  const applied = state.request(given);
+  if (applied?.digest !== undefined && isDigestOf(applied.digest, command)) return applied.result;
+  const prefixedId = `${requestPrefix(hostId)}:${given}`;
+  // An id that gets too long is cut, and ends in a hash of the client's id.
   const requestId =
-    whole.length <= REQUEST_ID_MAX ? whole : `${whole.slice(0, 48)}:${recordHash(given, {}).toString(36)}`;
+    prefixedId.length <= REQUEST_ID_MAX
+      ? prefixedId
+      : `${prefixedId.slice(0, 48)}:${recordHash(given, {}).toString(36)}`;
   const by = principal === undefined ? undefined : { ...permit, principal, host: host.name };
   if (mayComeFrom(state, hostId, { requestId, by, command })) return requestId;
   const message = `host ${host.name} is an agent, and may change only its own records: run this on a server, or log in to one with \`n3xctl login\``;

@@ -1,6 +1,9 @@
 /**
  * Drives the Raft node. It turns the node's work into writes, messages and applied entries, and passes the completions
  * back. Storage writes are asynchronous messages, so several can be in progress while the next ones are prepared.
+ *
+ * A "record" is one stored object of the applied state. A `ConfState` lists the voters and learners. A `HardState` has
+ * the term, the vote and the commit index.
  */
 
 import { assert } from '../base/assert.ts';
@@ -54,10 +57,13 @@ export interface ConsensusHost {
   /** The leader or this node's role has changed. */
   leadershipChanged(leader: NodeId, isLeader: boolean): void;
   /** Whether a request waits for entries to be applied here. */
-  isAwaited(): boolean;
+  hasWaitingRequests(): boolean;
   /** Whether a peer was heard from recently. */
   isHeard(peer: NodeId): boolean;
-  /** The indexes after which the log is still needed: by the agents of this relay, and for a resync. */
+  /**
+   * The indexes after which the log is still needed: by the agents of this relay, and for a resync (the replacement of
+   * a state that has diverged).
+   */
   logNeeds(): readonly LogIndex[];
 }
 
@@ -89,14 +95,15 @@ export class Consensus {
   readonly #mirror: LogMirror;
   readonly #writes = new Map<number, PendingWrite>();
   /** Token of the last write that a message may have to wait for. */
-  #lastAppend = 0;
+  #lastAppendToken = 0;
   /** Last index of each batch that this leader has proposed and that may not be committed yet. */
-  #proposed: LogIndex[] = [];
+  #batchEnds: LogIndex[] = [];
   #votes: MsgVote[] = [];
   /** Term and vote that were last passed to the storage. */
-  #promised: { term: number; vote: NodeId };
+  #storedVote: { term: number; vote: NodeId };
   readonly load: Load;
   readonly #notices: CommitNotices;
+  /** Under load, delays messages to the followers that the quorum does not need. */
   readonly #quorumFirst: QuorumFirst;
   /** Committed entries that wait for the next tick. */
   readonly #toApply: MsgStorageApply[] = [];
@@ -107,9 +114,9 @@ export class Consensus {
   /** A commit index that has not been written yet. It is added to the next write. */
   #commitToWrite: HardState | undefined;
   /** A complete snapshot, from its arrival until the next flush. */
-  #arrived: ReceivedSnapshot | null = null;
+  #arrivedSnapshot: ReceivedSnapshot | null = null;
   /** Token of a write of {@link replaceRecords} that is not durable yet. */
-  #replacing: number | undefined;
+  #replaceToken: number | undefined;
   #nextToken = 1;
   #applied: SnapshotMeta;
   #leader: NodeId = NONE;
@@ -121,7 +128,7 @@ export class Consensus {
     this.#ports = ports;
     this.#host = host;
     this.#applied = stored.applied;
-    this.#promised = stored.hardState;
+    this.#storedVote = stored.hardState;
     this.#mirror = new LogMirror(stored, () => this.#applied);
     this.#compaction = new Compaction(options);
     this.#appliedWrites = new AppliedWrites((key, object) => host.encode(key, object));
@@ -174,11 +181,11 @@ export class Consensus {
    */
   get isBusy(): boolean {
     const { committed } = this.#node;
-    while ((this.#proposed[0] ?? Number.POSITIVE_INFINITY) <= committed) this.#proposed.shift();
-    return this.#proposed.length >= BATCHES_UNDER_WAY;
+    while ((this.#batchEnds[0] ?? Number.POSITIVE_INFINITY) <= committed) this.#batchEnds.shift();
+    return this.#batchEnds.length >= BATCHES_UNDER_WAY;
   }
 
-  /** Whether a write has been waiting for long. */
+  /** Whether the oldest pending write has been waiting for long. */
   get isDiskSlow(): boolean {
     for (const { sinceMs } of this.#writes.values()) return this.#nowMs - sinceMs > SLOW_WRITE_MS;
     return false;
@@ -204,17 +211,17 @@ export class Consensus {
 
   /** Whether a write that replaces all records is not durable yet. */
   get isReplacingState(): boolean {
-    return this.#replacing !== undefined || [...this.#writes.values()].some(({ snapshot }) => snapshot !== null);
+    return this.#replaceToken !== undefined || [...this.#writes.values()].some(({ snapshot }) => snapshot !== null);
   }
 
   /** Replaces all records at the applied index, in one write. The log, the term and the vote stay. */
   replaceRecords(changes: readonly RecordChange[]): void {
     // The waiting changes are of the former state.
     this.#appliedWrites.clear();
-    // Write a pending commit index separately. Otherwise the audit log would pass it on first, and that completion
-    // would have the same token.
+    // Write a pending commit index separately. Otherwise the audit log, which wraps the storage port, would write it
+    // first, and that write would complete with the same token as this one.
     if (this.#commitToWrite !== undefined) this.#write({ sync: false });
-    this.#replacing = this.#write({ applied: { meta: this.#applied, changes, replacesAll: true }, sync: true });
+    this.#replaceToken = this.#write({ applied: { meta: this.#applied, changes, replacesAll: true }, sync: true });
   }
 
   /** Sets the clock for leases; see `HostLoop.clock`. */
@@ -250,7 +257,7 @@ export class Consensus {
       case 'raft':
         this.#quorumFirst.received(from, message.message);
         this.#node.step(message.message);
-        if (this.#isLeader && message.message.type === 'MsgProp') this.#notices.awaited(from, this.#node.lastIndex);
+        if (this.#isLeader && message.message.type === 'MsgProp') this.#notices.noteAwaited(from, this.#node.lastIndex);
         return;
       case 'snapshotChunk': {
         const { ack, complete } = this.#receiver.receive(from, message);
@@ -270,8 +277,8 @@ export class Consensus {
   }
 
   /**
-   * The leader seems to be gone. A voter forgets it and campaigns. With lease-based reads nothing happens, because
-   * leases rely on the leader being remembered.
+   * Handles a leader that seems to be gone: a voter forgets it, or campaigns, as `step` says. With lease-based reads
+   * nothing happens, because they rely on voters remembering the leader.
    */
   leaderLost(step: LossStep): void {
     if (this.#options.reads === 'lease' || !this.#applied.confState.voters.includes(this.#options.hostId)) return;
@@ -282,7 +289,7 @@ export class Consensus {
   /** Proposes payloads as entries in one message. False when they were dropped and must be proposed again later. */
   propose(payloads: readonly Uint8Array[]): boolean {
     const { status } = this.#node.proposeAll(payloads.map((data) => ({ type: 'normal', data })));
-    if (status !== 'dropped' && this.#isLeader) this.#proposed.push(this.#node.lastIndex);
+    if (status !== 'dropped' && this.#isLeader) this.#batchEnds.push(this.#node.lastIndex);
     return status !== 'dropped';
   }
 
@@ -315,7 +322,7 @@ export class Consensus {
     }
     const write = this.#writes.get(token);
     // A later snapshot may have taken the place of that write.
-    if (token === this.#replacing || write?.snapshot) this.#replacing = undefined;
+    if (token === this.#replaceToken || write?.snapshot) this.#replaceToken = undefined;
     if (write === undefined) return;
     this.#writes.delete(token);
     const { append, snapshot, after } = write;
@@ -331,7 +338,7 @@ export class Consensus {
 
   /** Does all outstanding work of the node. */
   flush(): void {
-    if (this.#toApply.length > 0 && this.#host.isAwaited()) this.#apply();
+    if (this.#toApply.length > 0 && this.#host.hasWaitingRequests()) this.#apply();
     while (this.#node.hasReady()) {
       const ready = this.#node.ready();
       if (ready.softState !== undefined)
@@ -342,7 +349,7 @@ export class Consensus {
     }
     // If the node has not installed the snapshot by now, it does not need it: the snapshot is older than what is
     // committed here.
-    this.#arrived = null;
+    this.#arrivedSnapshot = null;
     this.#compact();
   }
 
@@ -351,7 +358,7 @@ export class Consensus {
     if (!isLeader) this.#sender.clear();
     this.#notices.clear();
     this.#quorumFirst.restart();
-    this.#proposed = [];
+    this.#batchEnds = [];
     this.#leader = leader;
     this.#isLeader = isLeader;
     this.#host.leadershipChanged(leader, isLeader);
@@ -359,7 +366,7 @@ export class Consensus {
 
   #dispatch(message: Message): void {
     if (message.to === LOCAL_APPEND && message.type === 'MsgStorageAppend') this.#append(message);
-    else if (message.to === LOCAL_APPLY && message.type === 'MsgStorageApply') this.#committed(message);
+    else if (message.to === LOCAL_APPLY && message.type === 'MsgStorageApply') this.#queueCommitted(message);
     else if (message.type === 'MsgSnap') this.#sendSnapshot(message.to, message.term);
     else if (message.type === 'MsgVote') this.#votes.push(message);
     else this.#send(message);
@@ -370,15 +377,15 @@ export class Consensus {
   }
 
   /**
-   * Requests votes. A candidate's term, its vote for itself and the log that it names must be durable first (thesis
-   * section 3.8). Otherwise it could crash and lose them, campaign in the same term with a shorter log, and be elected
-   * by an answer to its first request.
+   * Sends the pending vote requests. A candidate's term, its vote for itself and the log that it names must be durable
+   * first (Ongaro's Raft thesis, section 3.8). Otherwise it could crash and lose them, campaign in the same term with a
+   * shorter log, and be elected by an answer to its first request.
    */
   #requestVotes(): void {
     if (this.#votes.length === 0) return;
     const votes = this.#votes;
     this.#votes = [];
-    const write = this.#writes.get(this.#lastAppend);
+    const write = this.#writes.get(this.#lastAppendToken);
     if (write !== undefined) write.after.push(...votes);
     else for (const vote of votes) this.#send(vote);
   }
@@ -387,24 +394,24 @@ export class Consensus {
     let snapshot: ReceivedSnapshot | null = null;
     if (append.snapshot !== undefined) {
       this.#apply();
-      snapshot = this.#arrived;
+      snapshot = this.#arrivedSnapshot;
       const { index } = append.snapshot;
       assert(snapshot?.snapshot.index === index, `the node installs a snapshot at ${index} that never arrived`);
-      this.#arrived = null;
+      this.#arrivedSnapshot = null;
     }
     const { entries, hardState, responses } = append;
-    const { term, vote } = hardState ?? this.#promised;
-    const promises = term !== this.#promised.term || vote !== this.#promised.vote;
+    const { term, vote } = hardState ?? this.#storedVote;
+    const promises = term !== this.#storedVote.term || vote !== this.#storedVote.vote;
     if (snapshot === null && entries.length === 0 && !promises) {
       // Only the commit index has changed. It need not survive a crash, because it is learned again. Everything that
       // answers depend on was written before.
       if (hardState !== undefined) this.#commitToWrite = hardState;
-      const write = this.#writes.get(this.#lastAppend);
+      const write = this.#writes.get(this.#lastAppendToken);
       if (write !== undefined) write.after.push(...responses);
       else this.#deliver(responses);
       return;
     }
-    this.#promised = { term, vote };
+    this.#storedVote = { term, vote };
     if (snapshot !== null) this.#appliedWrites.clear();
     const token = this.#write({
       sync: true,
@@ -413,13 +420,15 @@ export class Consensus {
       ...(hardState === undefined ? {} : { hardState }),
     });
     this.#writes.set(token, { sinceMs: this.#nowMs, append, snapshot, after: [] });
-    this.#lastAppend = token;
+    this.#lastAppendToken = token;
   }
 
-  #committed(apply: MsgStorageApply): void {
+  #queueCommitted(apply: MsgStorageApply): void {
     this.#toApply.push(apply);
     this.load.add(apply.entries.length);
-    const mayWait = this.load.isHigh && !this.#isLeader && !this.#host.isAwaited();
+    // A follower under load may apply entries at the next tick, unless a request waits for them or they change the
+    // voters.
+    const mayWait = this.load.isHigh && !this.#isLeader && !this.#host.hasWaitingRequests();
     if (!mayWait || apply.entries.some(({ type }) => type === 'confChange')) this.#apply();
   }
 
@@ -474,7 +483,7 @@ export class Consensus {
 
   #snapshotArrived(received: ReceivedSnapshot, isRelayed: boolean): void {
     this.#ports.journal.log('info', 'snapshot.arrived', { from: received.from, index: received.snapshot.index });
-    this.#arrived = received;
+    this.#arrivedSnapshot = received;
     const { from, term, snapshot } = received;
     if (isRelayed) this.#node.learnSnapshot(term, snapshot);
     else this.#node.step({ type: 'MsgSnap', from, to: this.#options.hostId, term, snapshot });
@@ -493,15 +502,15 @@ export class Consensus {
 
   /** The highest index that no live follower needs any more. */
   #compactableIndex(): LogIndex {
-    let least = Number.POSITIVE_INFINITY;
+    let lowest = Number.POSITIVE_INFINITY;
     const first = this.#mirror.firstIndex();
     for (const [id, { match, state, pendingSnapshot }] of this.#node.status().progress) {
       if (id === this.#options.hostId || !this.#host.isHeard(id)) continue;
       // A follower behind the log needs a snapshot, and then the entries after it.
-      const has = state === 'snapshot' ? Math.max(match, pendingSnapshot) : match;
-      if (has + 1 >= first) least = Math.min(least, has);
+      const storedIndex = state === 'snapshot' ? Math.max(match, pendingSnapshot) : match;
+      if (storedIndex + 1 >= first) lowest = Math.min(lowest, storedIndex);
     }
-    for (const sent of this.#host.logNeeds()) if (sent + 1 >= first) least = Math.min(least, sent);
-    return least;
+    for (const sent of this.#host.logNeeds()) if (sent + 1 >= first) lowest = Math.min(lowest, sent);
+    return lowest;
   }
 }

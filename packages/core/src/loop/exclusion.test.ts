@@ -57,7 +57,7 @@ t.test('refusals from before a current state do not count later', async (t) => {
   for (const nowMs of [0, 3_000]) for (const id of [2, 3]) refuse(id, nowMs);
   t.ok(exclusion.isCertain);
   exclusion.clear();
-  t.notOk(exclusion.isSuspected || exclusion.forbids);
+  t.notOk(exclusion.isSuspected || exclusion.forbidsStarts);
   refuse(2, 60_000);
   t.notOk(exclusion.isCertain);
 });

@@ -1,8 +1,11 @@
 /**
- * The loop of one host. It joins the consensus, the state machine, the leader's controllers and the host's workers.
- * It is synchronous and only knows ports: `handle` takes an input, and `flush` does everything that follows from the
- * inputs. The daemon calls `flush` once per turn of its event loop, so that everything that arrived together also
- * leaves together. The simulator calls it after every input.
+ * The loop of one host. It joins the consensus, the state machine, the leader's controllers and the host's workers. It
+ * is synchronous and only knows ports (interfaces to the outside world): `handle` takes an input, and `flush` does
+ * everything that follows from the inputs.
+ *
+ * The "shell" is the program around the loop: the daemon or the simulator. The daemon calls `flush` once per turn of
+ * its event loop, so that everything that arrived together also leaves together. The simulator calls it after every
+ * input.
  */
 
 import { CONTROL_OPTIONS } from '../control/plan.ts';
@@ -26,7 +29,7 @@ import type { LeaseRenewMessage, ResyncMessage } from '../wire/peer-message.ts';
 import { Alone } from './alone.ts';
 import { NOTICE_MS } from './commit-notices.ts';
 import { Comparisons } from './comparisons.ts';
-import { requestPrefix, screenOwn } from './confinement.ts';
+import { requestPrefix, screenClientCommand } from './confinement.ts';
 import { Consensus } from './consensus.ts';
 import type { LoopInput } from './input.ts';
 import { Introductions } from './introductions.ts';
@@ -48,7 +51,7 @@ import { Succession } from './succession.ts';
 import { Workers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
-const PROOF_MS = 5_000;
+const PROOF_TIMEOUT_MS = 5_000;
 /** Maximum number of commands of the loop itself that may be in progress. */
 const OWN_PROPOSALS_LIMIT = 2048;
 
@@ -65,30 +68,39 @@ export class HostLoop {
   readonly #consensus: Consensus;
   readonly #commands: PendingCommands;
   readonly #reads: PendingReads;
-  readonly #own: OwnProposals;
-  readonly #heard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
+  readonly #ownProposals: OwnProposals;
+  readonly #lastHeard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
   readonly #quorum: QuorumView;
   readonly #overload: Overload;
   readonly #workers: Workers;
   readonly #control: LeaderControl;
+  /** Changes the leader sooner than Raft's election timeout would. */
   readonly #succession: Succession;
   readonly #leases: Leases;
   readonly #address = new LeaderAddress({
     prove: (done) => this.#askMajority(done),
     assignAddress: (address, untilMs) => this.#ports.networks.assignAddress(address, untilMs),
   });
+  /** Tracks which peers this host talks to. */
   readonly #introductions: Introductions;
+  /** Checks each message against what its sender may do. */
   readonly #screening: Screening;
+  /** Decides whether this host may act without a quorum. */
   readonly #alone: Alone;
   readonly #relays: Relays;
+  /** Checks that all hosts have the same state. */
   readonly #comparisons: Comparisons;
+  /**
+   * A resync replaces the state of a host that has diverged from the others. The source sends it, and the target
+   * receives it.
+   */
   readonly #resyncSource: ResyncSource;
   readonly #resyncTarget: ResyncTarget;
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
   /** The number of reads in progress for leases and relays. On a busy server, one is always in progress. */
-  #proofs = 0;
+  #ownReadCount = 0;
   /** Whether the state includes everything that was committed when this host last found a leader. */
   #current: 'no' | 'asked' | 'yes' = 'no';
 
@@ -97,19 +109,19 @@ export class HostLoop {
     this.#ports = ports;
     const { journal, audit, trace } = ports;
     const answer = (requestId: string, result: CommandResult): void => {
-      if (!this.#own.applied(requestId, result, this.#nowMs)) this.#commands.applied(requestId, result);
+      if (!this.#ownProposals.applied(requestId, result, this.#nowMs)) this.#commands.applied(requestId, result);
     };
     this.#replica = new Replica(
       { options, codec, journal, audit, trace, answer },
       stored.applied.index,
       stored.records,
     );
-    this.#quorum = new QuorumView(options, this.#heard);
+    this.#quorum = new QuorumView(options, this.#lastHeard);
     this.#overload = new Overload(options.tickMs, journal);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
-    this.#own = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
-    const offer = (key: string, command: Command): void => this.#own.offer(key, command, this.#nowMs);
+    this.#ownProposals = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
+    const offer = (key: string, command: Command): void => this.#ownProposals.offer(key, command, this.#nowMs);
     this.#workers = new Workers({ id: options.hostId, ports, offer });
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#succession = new Succession(options, ports);
@@ -134,11 +146,11 @@ export class HostLoop {
       restore: ({ snapshot, records }) => this.#restore(snapshot, records),
       records: () => this.state.records(),
       readConfirmed: (read) => this.#readConfirmed(read.context, read.index),
-      isAwaited: () => this.#commands.size + this.#reads.size > 0,
+      hasWaitingRequests: () => this.#commands.size + this.#reads.size > 0,
       logNeeds: () => [...this.#relays.needs(), ...this.#resyncTarget.needs()],
       leadershipChanged: (leader, isLeader) => this.#leadershipChanged(leader, isLeader),
       isHeard: (peer) =>
-        this.#nowMs - (this.#heard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
+        this.#nowMs - (this.#lastHeard.at(peer) ?? Number.NEGATIVE_INFINITY) <= CONTROL_OPTIONS.lostAfterMs,
     });
     const replica = this.#replica;
     const consensus = this.#consensus;
@@ -153,7 +165,7 @@ export class HostLoop {
       isPaced: () => this.#relays.client?.isInCrowd === true,
       isOverloaded: () => this.#overload.isOn,
     });
-    this.#control = new LeaderControl(options, this.#own, this.#heard, this.#leases, this.#overload);
+    this.#control = new LeaderControl(options, this.#ownProposals, this.#lastHeard, this.#leases, this.#overload);
     this.#screening = new Screening({ replica, consensus, introductions, journal });
     this.#alone = new Alone(consensus, replica, journal);
     this.#relays = new Relays(
@@ -172,7 +184,7 @@ export class HostLoop {
         leaderChanged: (leader) => this.#leadershipChanged(leader, false),
         renewLease: () => this.#leases.renewNow(),
         heard: (id, applied) => {
-          this.#heard.heard(id, this.#nowMs);
+          this.#lastHeard.heard(id, this.#nowMs);
           this.#control.reported(this.state, id, applied, this.#nowMs);
         },
         renewal: (id, message) => this.#renewal(id, message, true),
@@ -187,7 +199,7 @@ export class HostLoop {
       journal,
       offer,
       isRelayOf: (id) => this.#relays.isRelayOf(id),
-      replaced: () => this.#replaced(consensus.applied),
+      replaced: () => this.#stateReplaced(consensus.applied),
     };
     this.#resyncSource = new ResyncSource(resync);
     this.#resyncTarget = new ResyncTarget(resync);
@@ -223,7 +235,7 @@ export class HostLoop {
       hasQuorum: this.#quorum.hasQuorum,
       takenOut: this.#alone.exclusion.isCertain,
       isOverloaded: this.#overload.isOn,
-      pendingRequests: this.#commands.size + this.#reads.size - this.#proofs,
+      pendingRequests: this.#commands.size + this.#reads.size - this.#ownReadCount,
     };
   }
 
@@ -231,7 +243,7 @@ export class HostLoop {
    * Sets the clock for leases, in ms. Call it before each input for which `restsOnClock` is true and, with the option
    * `reads` set to `lease`, also before every {@link flush}. Read the time after the input has arrived, from a clock
    * that keeps running while the process is stopped and while the machine sleeps. It must be the same clock that the
-   * fence uses.
+   * fencing watchdog uses.
    */
   clock(nowMs: number): void {
     this.#consensus.clock(nowMs);
@@ -263,7 +275,7 @@ export class HostLoop {
     return this.#control.relayed.applied;
   }
 
-  /** State of the restart lease that the input `restarting` asks for. */
+  /** State of the restart lease (a longer lease for a planned restart) that the input `restarting` asks for. */
   get restartLease(): RestartLeaseState {
     return this.#leases.restart;
   }
@@ -295,7 +307,7 @@ export class HostLoop {
           this.#introductions.greet(this.state, input.id);
           this.#succession.loss.opened(input.id);
         } else {
-          this.#heard.lost(input.id);
+          this.#lastHeard.lost(input.id);
           this.#succession.loss.broke(input.id, this.#consensus.leader, this.#nowMs);
           this.#consensus.unreachable(input.id);
         }
@@ -307,7 +319,7 @@ export class HostLoop {
         this.#clientCommand(input);
         return;
       case 'read':
-        this.#readFor(input.id, input.deadlineMs);
+        this.#readForClient(input.id, input.deadlineMs);
         return;
       case 'cancel':
         this.#commands.cancel(input.id);
@@ -343,8 +355,10 @@ export class HostLoop {
     this.#relays.run(this.#leader);
     if (isLeader) this.#control.run(state, this.#consensus, this.#nowMs, this.#wallMs, this.#relays.appliedByMost);
     const current = this.#current === 'yes';
-    if (this.#quorum.hasQuorum) this.#alone.led();
+    if (this.#quorum.hasQuorum) this.#alone.leaderFound();
     const alone = !current && this.#alone.mayAct;
+    // `runsAlone` is stronger: an operator has said that all other hosts are off, so this host also grants itself a
+    // lease.
     const runsAlone = this.#alone.isOrdered;
     if (this.#workers.needsRun(alone)) {
       const lease = this.#leases.view(state, runsAlone);
@@ -352,7 +366,7 @@ export class HostLoop {
     }
     this.#leases.run(state, this.#relays.client?.lastLeader ?? this.#leader, current, runsAlone);
     this.#address.run(state.cluster?.settings.address || undefined, isLeader, this.#leases.nowMs);
-    if (this.#quorum.hasQuorum && (this.#own.hasQueued || this.#commands.hasUnproposed)) this.#propose();
+    if (this.#quorum.hasQuorum && (this.#ownProposals.hasQueued || this.#commands.hasUnproposed)) this.#propose();
     this.#askReads();
     this.#consensus.flush();
     this.#relays.flush();
@@ -363,20 +377,22 @@ export class HostLoop {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
     this.#overload.tick(nowMs);
-    this.#succession.tick(this.#consensus, this.state, this.#leases.areLate, nowMs);
+    this.#succession.tick(this.#consensus, this.state, this.#leases.areGrantsLate, nowMs);
     this.#consensus.tick(nowMs);
     // Publish now, because a tick may apply entries, and listing a past state needs all changes up to the present
     // state.
     this.#publish();
     this.#relays.tick(nowMs, this.#leader);
-    this.#judgeQuorum();
+    this.#updateQuorum();
     this.#alone.tick(this.#current === 'yes', this.#introductions.topology.relayed.has(this.#options.hostId), nowMs);
     const { proposalRetryMs, noQuorumGraceMs } = this.#options;
     this.#commands.proposeAgain(nowMs - proposalRetryMs);
     this.#reads.askAgain(nowMs - proposalRetryMs);
-    this.#own.expire((this.#relays.client?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
-    const refusal = this.#own.refusals.review(this.state, this.#options.hostId, nowMs);
-    if (refusal !== undefined && this.#current === 'yes') this.#own.offer(refusal.type, refusal, nowMs);
+    // Give up own commands that are still unanswered. An agent behind a relay counts from when it last had all entries,
+    // because the answers may be among those that it lacks.
+    this.#ownProposals.expire((this.#relays.client?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
+    const refusal = this.#ownProposals.refusals.review(this.state, this.#options.hostId, nowMs);
+    if (refusal !== undefined && this.#current === 'yes') this.#ownProposals.offer(refusal.type, refusal, nowMs);
     this.#introductions.tick(this.state, nowMs);
     const view: ExpiryView = { nowMs, wallMs, noQuorumSinceMs: this.#quorum.missingSinceMs, noQuorumGraceMs };
     this.#commands.expire(view);
@@ -390,7 +406,7 @@ export class HostLoop {
   }
 
   #clientCommand(input: Extract<LoopInput, { type: 'command' }>): void {
-    const screened = screenOwn(this.state, this.#options.hostId, input);
+    const screened = screenClientCommand(this.state, this.#options.hostId, input);
     if (typeof screened === 'string') this.#commands.add(input, screened, this.#nowMs);
     else this.#ports.client.commandDone(input.id, { type: 'result', result: screened });
   }
@@ -405,8 +421,9 @@ export class HostLoop {
     if (passed !== undefined && 'compareAt' in passed) this.#comparisons.named(passed.compareAt);
     const message = passed && this.#relays.receive(from, passed);
     if (message === undefined) return;
-    // A host whose answers are all dropped gets no lease. It must not count as reachable, or it would get VMs.
-    this.#heard.heard(from, this.#nowMs);
+    // Only a message that has passed the checks counts as contact. A host whose answers are all dropped gets no lease,
+    // so it must not count as reachable and get VMs.
+    this.#lastHeard.heard(from, this.#nowMs);
     if (message.type === 'members') {
       this.#introductions.received(this.state, from, message, this.#nowMs);
       return;
@@ -444,7 +461,7 @@ export class HostLoop {
     return this.#relays.client?.leader ?? this.#quorum.leader(this.#consensus, this.#nowMs);
   }
 
-  #judgeQuorum(): void {
+  #updateQuorum(): void {
     this.#quorum.update(this.#consensus, this.#leader, this.#nowMs);
     if (!this.#quorum.hasQuorum) this.#current = 'no';
     else if (this.#current === 'no') this.#askCurrent();
@@ -465,16 +482,16 @@ export class HostLoop {
   }
 
   /** A read for a client, which may cancel it by its id. */
-  #readFor(id: number, deadlineMs: number): void {
+  #readForClient(id: number, deadlineMs: number): void {
     const done = (outcome: ReadOutcome): void => this.#ports.client.readDone(id, outcome);
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, id });
   }
 
   /** Starts a linearizable read for the loop itself, which does not count as a pending request. */
   #prove(done: (outcome: ReadOutcome) => void): void {
-    this.#proofs++;
-    this.#read(this.#nowMs + PROOF_MS, (outcome) => {
-      this.#proofs--;
+    this.#ownReadCount++;
+    this.#read(this.#nowMs + PROOF_TIMEOUT_MS, (outcome) => {
+      this.#ownReadCount--;
       done(outcome);
     });
   }
@@ -486,17 +503,18 @@ export class HostLoop {
 
   #proveLeadership(): void {
     this.#prove((outcome) => {
-      if (outcome.type === 'ready') this.#leases.proved(this.state, this.#own.keys());
+      if (outcome.type === 'ready') this.#leases.proved(this.state, this.#ownProposals.keys());
       else this.#leases.notProved();
     });
   }
 
   #propose(): void {
     propose({
+      /** An agent proposes through its relay, and the leader of a cluster with relays through a queue (`intake`). */
       consensus: this.#relays.client ?? this.#relays.intake ?? this.#consensus,
       state: this.state,
       topology: this.#introductions.topology,
-      own: this.#own,
+      own: this.#ownProposals,
       commands: this.#commands,
       encode: (requestId, command, principal, permit) =>
         this.#replica.encode({ requestId, command, principal, permit, atMs: this.#wallMs }),
@@ -524,10 +542,10 @@ export class HostLoop {
   #restore(meta: SnapshotMeta, records: Iterable<readonly [string, Uint8Array]>): void {
     this.#replica.restore(meta.index, records);
     this.#ports.journal.log('info', 'snapshot.restored', { index: meta.index });
-    this.#replaced(meta);
+    this.#stateReplaced(meta);
   }
 
-  #replaced(meta: SnapshotMeta): void {
+  #stateReplaced(meta: SnapshotMeta): void {
     this.#ports.client.reset(meta.index);
     this.#batchApplied(meta);
   }
@@ -547,7 +565,7 @@ export class HostLoop {
     // Messages to the previous leader may be lost. The new leader gets them again, with the same request ids.
     this.#commands.proposeAgain(Number.POSITIVE_INFINITY);
     this.#reads.askAgain(Number.POSITIVE_INFINITY);
-    this.#own.clear();
-    this.#judgeQuorum();
+    this.#ownProposals.clear();
+    this.#updateQuorum();
   }
 }

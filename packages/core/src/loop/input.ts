@@ -12,7 +12,7 @@ import type { PeerMessage } from '../wire/peer-message.ts';
  * Whether the effects of `input` may depend on the time, so that `HostLoop.clock` must be called before it.
  * `leasedReads`: whether the option `reads` is `lease`.
  */
-export function restsOnClock(input: LoopInput, leasedReads: boolean): boolean {
+export function dependsOnClock(input: LoopInput, leasedReads: boolean): boolean {
   if (input.type === 'tick' || input.type === 'restarting') return true;
   if (input.type !== 'received') return false;
   if (input.message.type === 'leaseRenew' || input.message.type === 'reports') return true;
@@ -21,7 +21,7 @@ export function restsOnClock(input: LoopInput, leasedReads: boolean): boolean {
   return type === 'MsgHeartbeat' || type === 'MsgReadIndex';
 }
 
-/** An event that the shell passes to the loop. */
+/** An event that the shell (the daemon or the simulator) passes to the loop. */
 export type LoopInput =
   /**
    * Time has passed. `nowMs` is monotonic (boot time), `wallMs` is the wall clock. Comes every `tickMs` of the options.
@@ -29,7 +29,7 @@ export type LoopInput =
   | { readonly type: 'tick'; readonly nowMs: number; readonly wallMs: number }
   /** The wake-up that the loop requested with `wakeMs`. */
   | { readonly type: 'wake' }
-  /** `peerId` is the key that the sender's connection has proven. */
+  /** A message from another host. `peerId` is the key that the sender's connection has proven. */
   | {
       readonly type: 'received';
       readonly from: NodeId;
@@ -38,6 +38,7 @@ export type LoopInput =
     }
   /** The stream to a peer has opened or broken. */
   | { readonly type: 'peer'; readonly id: NodeId; readonly connected: boolean }
+  // The storage write with this token has ended.
   | { readonly type: 'stored'; readonly token: number; readonly outcome: StorageOutcome }
   /** A client's command. It takes effect once, and is answered through `ClientPort.commandDone`. */
   | {

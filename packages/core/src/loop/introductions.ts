@@ -24,7 +24,7 @@ const INTRODUCTION_MS = 600_000;
 const ASK_MS = 1_000;
 
 /** A cache of the peers that may lead, with the state that it is valid for. Every message needs this check. */
-interface Allowed {
+interface MayLeadCache {
   readonly state: ClusterState;
   readonly version: number;
   readonly conf: ConfState;
@@ -36,17 +36,19 @@ export class Introductions {
   readonly #options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>;
   readonly #transport: TransportPort;
   readonly #conf: () => ConfState;
-  /** The last peers and leaders, and the last topology. */
-  #known: { readonly peers: readonly PeerAddress[]; readonly leaders: string | undefined } | undefined;
+  /** The peers, and the ids of the hosts that may lead, as last computed. */
+  #lastPeers: { readonly peers: readonly PeerAddress[]; readonly leaders: string | undefined } | undefined;
+  /** Which agents use a relay, and which hosts are relays. */
   #topology: Topology = DIRECT;
+  /** The argument of the last call of `dial`. */
   #dialled: readonly NodeId[] | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   /** The input from which the peers were last computed. */
-  #from: readonly unknown[] = [];
+  #lastInputs: readonly unknown[] = [];
   /** Members introduced by another host, as of an index that this host may not have reached. */
   #introduced: Introduced | null = null;
   #introducedAtMs = 0;
-  #allowed: Allowed | undefined;
+  #mayLeadCache: MayLeadCache | undefined;
 
   constructor(
     options: Pick<LoopOptions, 'hostId' | 'bootstrapPeers' | 'directHosts'>,
@@ -71,22 +73,27 @@ export class Introductions {
   }
 
   #setPeers(): void {
-    const peers = this.#known?.peers ?? [];
+    const peers = this.#lastPeers?.peers ?? [];
     const { relayed, relays } = this.#topology;
+    // A host without a relay connects to all other such hosts, and answers whoever connects to it. An agent behind a
+    // relay connects only to relays.
     const answers = !relayed.has(this.#options.hostId);
     const direct = answers ? peers.map(({ id }) => id).filter((id) => !relayed.has(id)) : [];
     const only = new Set([...direct, ...(this.#dialled ?? relays)]);
     this.#transport.setPeers(peers, relayed.size === 0 ? undefined : { only, answers });
   }
 
-  /** Updates the topology, and returns whether it has changed. For this host itself, a later introduction decides. */
+  /**
+   * Updates the topology, and returns whether it has changed. An introduction that is newer than the state decides
+   * whether this host itself uses a relay.
+   */
   #updateTopology(state: ClusterState): boolean {
     const { hostId, directHosts } = this.#options;
     const before = this.#topology;
-    const ahead = this.#newerIntroduction(state);
+    const newer = this.#newerIntroduction(state);
     let next = topologyOf(state, this.#conf(), directHosts);
-    if (ahead?.isRelayed) next = { relayed: new Set([hostId]), relays: ahead.members.map(({ id }) => id) };
-    else if (ahead !== null && next.relayed.has(hostId)) {
+    if (newer?.isRelayed) next = { relayed: new Set([hostId]), relays: newer.members.map(({ id }) => id) };
+    else if (newer !== null && next.relayed.has(hostId)) {
       next = { ...next, relayed: new Set([...next.relayed].filter((id) => id !== hostId)) };
     }
     if (same(next.relays, before.relays) && same([...next.relayed], [...before.relayed])) return false;
@@ -100,9 +107,13 @@ export class Introductions {
     const introduced = this.#newerIntroduction(state);
     if (introduced !== null) return introduced.leaders?.includes(id) ?? true;
     const conf = this.#conf();
-    if (this.#allowed?.state !== state || this.#allowed.version !== state.version || this.#allowed.conf !== conf)
-      this.#allowed = { state, version: state.version, conf, ids: new Set() };
-    const { ids } = this.#allowed;
+    if (
+      this.#mayLeadCache?.state !== state ||
+      this.#mayLeadCache.version !== state.version ||
+      this.#mayLeadCache.conf !== conf
+    )
+      this.#mayLeadCache = { state, version: state.version, conf, ids: new Set() };
+    const { ids } = this.#mayLeadCache;
     if (ids.has(id)) return true;
     if (!mayLead(state, conf, id)) return false;
     ids.add(id);
@@ -111,20 +122,21 @@ export class Introductions {
 
   /**
    * Whether this host still needs the vote of a peer that an introduction lists as an agent. This host's log may have
-   * the change of voters without knowing that it is committed, and only an election under the former voters can tell it
-   * so. A host with a shorter log cannot win.
+   * the entry that changes the voters, without knowing that it is committed. Only an election under the former voters
+   * can then tell it so. If its log (`lastIndex`) is shorter than the introduction's index, it cannot win one anyway.
    */
   needsVoteOf(state: ClusterState, id: NodeId, lastIndex: LogIndex): boolean {
     return lastIndex >= (this.#newerIntroduction(state)?.index ?? 0) && mayLead(state, this.#conf(), id);
   }
 
   /**
-   * Sends this host's members to the hosts that may lead. They answer if their state is newer and has other such hosts.
+   * Sends this host's members to the hosts that may lead. A receiver answers with its own list if its state is newer
+   * and names other hosts that may lead.
    */
   askAround(state: ClusterState, nowMs: number): void {
     if (nowMs - this.#askedAtMs < ASK_MS) return;
     this.#askedAtMs = nowMs;
-    for (const id of this.#leaders(state) ?? []) if (id !== this.#options.hostId) this.introduce(state, id);
+    for (const id of this.#possibleLeaders(state) ?? []) if (id !== this.#options.hostId) this.introduce(state, id);
   }
 
   /** Returns the introduction, if it is newer than the state. */
@@ -132,7 +144,11 @@ export class Introductions {
     return this.#introduced !== null && this.#introduced.index > state.index ? this.#introduced : null;
   }
 
-  #leaders(state: ClusterState): NodeId[] | undefined {
+  /**
+   * Returns the hosts that may lead. Undefined if all may, because the cluster has no users, keys or secrets to
+   * protect.
+   */
+  #possibleLeaders(state: ClusterState): NodeId[] | undefined {
     if (!isGuarded(state)) return undefined;
     return [...state.hosts()].map(({ id }) => id).filter((id) => mayLead(state, this.#conf(), id));
   }
@@ -140,15 +156,15 @@ export class Introductions {
   /** Handles an introduction by another host. It counts only if that host may lead. */
   received(state: ClusterState, from: NodeId, message: MembersMessage, nowMs: number): void {
     const { index, leaders } = message;
-    if (index < state.index && leaders !== undefined && leaders.join() !== this.#leaders(state)?.join()) {
+    if (index < state.index && leaders !== undefined && leaders.join() !== this.#possibleLeaders(state)?.join()) {
       this.introduce(state, from);
     }
     // A host may correct its own introduction, whose index may have been wrong, even if that introduction lists it as
     // an agent.
     const corrects = this.#introduced?.from === from && this.#introduced.index > index;
     if (!mayLead(state, this.#conf(), from) || !(corrects || this.mayLead(state, from))) return;
-    const known = corrects ? null : this.#introduced;
-    if (index <= Math.max(state.index, known?.index ?? 0)) return;
+    const previous = corrects ? null : this.#introduced;
+    if (index <= Math.max(state.index, previous?.index ?? 0)) return;
     this.#introduced = { ...message, from };
     this.#introducedAtMs = nowMs;
     this.update(state);
@@ -166,7 +182,7 @@ export class Introductions {
     const { hostId, bootstrapPeers } = this.#options;
     const conf = this.#conf();
     if (this.#introduced !== null && !mayLead(state, conf, this.#introduced.from)) this.#introduced = null;
-    const from = [
+    const inputs = [
       state,
       state.membersVersion,
       conf,
@@ -174,12 +190,12 @@ export class Introductions {
       state.cluster?.commandFormat,
       this.#newerIntroduction(state),
     ];
-    if (from.every((part, at) => part === this.#from[at])) return;
-    this.#from = from;
+    if (inputs.every((part, at) => part === this.#lastInputs[at])) return;
+    this.#lastInputs = inputs;
     const peers = peersOf(state, conf, hostId, bootstrapPeers, this.#introduced);
-    const known = { peers, leaders: this.#leaders(state)?.join() };
-    if (!this.#updateTopology(state) && same(known, this.#known)) return;
-    this.#known = known;
+    const computed = { peers, leaders: this.#possibleLeaders(state)?.join() };
+    if (!this.#updateTopology(state) && same(computed, this.#lastPeers)) return;
+    this.#lastPeers = computed;
     this.#setPeers();
     const { relayed } = this.#topology;
     for (const { id } of peers) if (!relayed.has(id)) this.greet(state, id);
@@ -200,7 +216,7 @@ export class Introductions {
     const isRelayed = relayed.has(to);
     const hosts = isRelayed ? relays.flatMap((id) => state.host(id) ?? []) : state.hosts();
     const members = membersOf(state, this.#conf(), hosts);
-    const leaders = this.#leaders(state);
+    const leaders = this.#possibleLeaders(state);
     this.#transport.send(to, {
       type: 'members',
       index: state.index,

@@ -1,6 +1,7 @@
 /**
- * Runs the leader's controllers. They are pure functions that turn the state, and what this leader knows about its
- * peers, into commands and configuration changes. They are level-triggered, so a lost decision is simply made again.
+ * Runs the leader's controllers. They turn the state, and what this leader knows about its peers, into commands and
+ * configuration changes (changes of the voters and learners). They decide from the current situation, so a lost
+ * decision is simply made again.
  */
 
 import { Arrivals } from '../control/arrivals.ts';
@@ -37,24 +38,30 @@ interface Controller {
 /** The controllers of one host. They work only while it is leader. */
 export class LeaderControl {
   readonly #options: LoopOptions;
-  readonly #own: OwnProposals;
+  readonly #ownProposals: OwnProposals;
   readonly #heard: LastHeard;
   readonly #leases: Leases;
   readonly #overload: Overload;
+  /** Tracks whether admitted hosts have actually joined. */
   readonly #arrivals = new Arrivals();
+  /** Records in the log that the whole cluster was down. */
   readonly #resumption = new Resumption();
   /** They decide in this order. */
   readonly #controllers: readonly Controller[];
   readonly #reachability = new UnreachableSince();
   /** Which hosts keep up with the log. */
   readonly keepingUp = new KeepingUp();
+  /** The agents that the leader hears of only through relays. */
   readonly relayed: RelayedAgents;
+  /** Limits the rate of decisions in a large cluster. */
   readonly #pace = new Pace();
-  #dirty = true;
-  #ticks = 0;
+  #isRunDue = true;
+  #ticksSinceRun = 0;
   #leaderSinceMs: number | null = null;
   #lastRunMs = 0;
+  /** When this leader last resumed after a suspension. */
   #wokeMs: number | undefined;
+  /** The applied voters and learners, and since when this leader has seen them. */
   #conf: { readonly state: ConfState; readonly sinceMs: number } | null = null;
   #transferTriedMs: number | null = null;
   /** Index of the last configuration change that this leader has proposed. */
@@ -62,7 +69,7 @@ export class LeaderControl {
 
   constructor(options: LoopOptions, own: OwnProposals, heard: LastHeard, leases: Leases, overload: Overload) {
     this.#options = options;
-    this.#own = own;
+    this.#ownProposals = own;
     this.#heard = heard;
     this.#leases = leases;
     this.#overload = overload;
@@ -84,7 +91,7 @@ export class LeaderControl {
 
   /** Call this when the applied state has changed. */
   stateChanged(): void {
-    this.#dirty = true;
+    this.#isRunDue = true;
   }
 
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
@@ -97,7 +104,7 @@ export class LeaderControl {
   /** The stream to another host has opened or broken. */
   stream(id: NodeId, isOpen: boolean): void {
     this.#arrivals.stream(id, isOpen);
-    this.#dirty = true;
+    this.#isRunDue = true;
   }
 
   /** Records that a relay has heard from an agent. For a joining agent, this counts as an open stream to the leader. */
@@ -108,11 +115,11 @@ export class LeaderControl {
 
   /** Call this on every tick. Things that depend on time are checked every few ticks. */
   tick(): void {
-    this.#ticks++;
+    this.#ticksSinceRun++;
     const { controlTicks, tickMs } = this.#options;
     // With long ticks, the pause between two runs must not look like a suspension.
-    const isLate = (this.#ticks + 1) * tickMs > CONTROL_OPTIONS.backWithinMs / 2;
-    if (this.#ticks >= controlTicks || isLate) this.#dirty = true;
+    const isLate = (this.#ticksSinceRun + 1) * tickMs > CONTROL_OPTIONS.backWithinMs / 2;
+    if (this.#ticksSinceRun >= controlTicks || isLate) this.#isRunDue = true;
   }
 
   /** Call this when this host stops being leader. */
@@ -131,18 +138,18 @@ export class LeaderControl {
    * latest state. `appliedByMost` is the last entry that most agents have.
    */
   run(state: ClusterState, consensus: Consensus, nowMs: number, wallMs: number, appliedByMost: LogIndex): void {
-    if (!this.#dirty || consensus.applied.term !== consensus.node.term) return;
+    if (!this.#isRunDue || consensus.applied.term !== consensus.node.term) return;
     // Most controllers look at every host. In a large cluster or under load, that must not happen for every change.
-    if (this.#ticks === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
+    if (this.#ticksSinceRun === 0 && (state.hostCount > this.#options.directHosts || consensus.load.isHigh)) return;
     if (!this.#pace.begin(nowMs, { lastIndex: consensus.node.lastIndex, appliedByMost })) return;
-    this.#dirty = false;
-    this.#ticks = 0;
+    this.#isRunDue = false;
+    this.#ticksSinceRun = 0;
     // A leader that was suspended received nothing meanwhile, so the silence of others in that time means nothing.
-    const slept = nowMs - this.#lastRunMs > CONTROL_OPTIONS.backWithinMs;
+    const wasSuspended = nowMs - this.#lastRunMs > CONTROL_OPTIONS.backWithinMs;
     this.#lastRunMs = nowMs;
-    if (slept) this.keepingUp.clear();
-    if (slept && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
-    if (slept || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
+    if (wasSuspended) this.keepingUp.clear();
+    if (wasSuspended && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
+    if (wasSuspended || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     this.relayed.look(state, nowMs);
     const view = this.#view(state, consensus, this.#leaderSinceMs, nowMs, wallMs);
     const isAwaited = (id: NodeId): boolean => this.relayed.isAwaited(state, id, nowMs);
@@ -152,6 +159,10 @@ export class LeaderControl {
     }
   }
 
+  /**
+   * Collects what the controllers need to know beyond the state: each peer's progress and contact, and this leader's
+   * own situation.
+   */
   #view(state: ClusterState, consensus: Consensus, leaderSinceMs: number, nowMs: number, wallMs: number): LeaderView {
     const { matches: progress, committed, leadTransferee } = consensus.node;
     const peers = new Map<NodeId, PeerView>();
@@ -159,6 +170,7 @@ export class LeaderControl {
     const isRelayOverloaded = [...progress.keys()].some(
       (id) => this.#isHeard(id, nowMs) && this.keepingUp.troubleOf(id) === 'load',
     );
+    // Raft tracks no progress for agents behind a relay. Their relays report how far they are.
     for (const id of [...progress.keys(), ...confState.learners.filter((one) => !progress.has(one))]) {
       if (id === this.#options.hostId) continue;
       const match = progress.get(id)?.match ?? this.relayed.applied.get(id) ?? 0;
@@ -166,8 +178,11 @@ export class LeaderControl {
       const isServerOverloaded = this.#overload.isOn || (isRelayOverloaded && !progress.has(id));
       const patience = { isRelayed: !progress.has(id), isServerOverloaded };
       const keepsUp = this.keepingUp.judge(id, match, committed, this.#isHeard(id, nowMs), nowMs, patience);
+      // Why the peer lags: undefined if it keeps up, and `unknown` while that cannot be judged yet.
       const behind = keepsUp === undefined ? 'unknown' : keepsUp ? undefined : this.keepingUp.troubleOf(id);
-      // The host may have reported through a relay in an earlier term, or directly before it became an agent.
+      // A peer counts as relayed if its last contact was a relay's report, or if it could use a relay and has
+      // acknowledged no entry directly. It may have reported through a relay in an earlier term, or directly before it
+      // became an agent.
       const mayBeRelayed = this.relayed.applied.has(id) || state.hostCount > this.#options.directHosts;
       const isRelayed = this.relayed.reportedAt(id) === lastHeardMs || (mayBeRelayed && !progress.get(id)?.match);
       peers.set(id, {
@@ -197,7 +212,7 @@ export class LeaderControl {
       awaitsHost: (vm) => this.relayed.awaitsHost(state, vm, nowMs),
       isInOutage: (id) => this.relayed.isInOutage(state, id, nowMs),
       roomFor: (type) => (this.#isPaced(state) ? this.#pace.roomFor(type, state.hostCount) : Number.POSITIVE_INFINITY),
-      inFlight: this.#own.keys(),
+      inFlight: this.#ownProposals.keys(),
     };
   }
 
@@ -212,11 +227,12 @@ export class LeaderControl {
   #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {
     switch (decision.type) {
       case 'command':
-        if (this.#own.mustWait(decision.key, decision.command, nowMs)) return;
+        if (this.#ownProposals.mustWait(decision.key, decision.command, nowMs)) return;
+        // No failover may lose writes until an outage of the whole cluster is recorded in the log.
         if (decision.command.type === 'vmUseReplica' && this.#resumption.isDue) return;
         if (this.relayed.isTooEarly(state, decision.command, nowMs)) return;
         if (!this.#isPaced(state) || this.#pace.admits(decision.command, state.hostCount))
-          this.#own.offer(decision.key, decision.command, nowMs);
+          this.#ownProposals.offer(decision.key, decision.command, nowMs);
         return;
       case 'confChange':
         this.#confChangeIndex = consensus.proposeConfChange(decision.change) ?? this.#confChangeIndex;

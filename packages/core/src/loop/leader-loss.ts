@@ -24,7 +24,8 @@ export type LossStep = 'forget' | 'campaign';
 /** One host's view of the stream to its leader. */
 export class LeaderLoss {
   readonly #random: Random;
-  #leader: NodeId = NONE;
+  /** The leader whose stream has broken, or `NONE`. */
+  #lostLeader: NodeId = NONE;
   #forgetAtMs = 0;
   #campaignAtMs = 0;
   #forgotten = false;
@@ -35,8 +36,8 @@ export class LeaderLoss {
 
   /** The stream to `peer` has broken. `leader` is the node that this host follows. */
   broke(peer: NodeId, leader: NodeId, nowMs: number): void {
-    if (peer !== leader || peer === this.#leader) return;
-    this.#leader = peer;
+    if (peer !== leader || peer === this.#lostLeader) return;
+    this.#lostLeader = peer;
     this.#forgotten = false;
     this.#forgetAtMs = nowMs + FORGET_MS;
     this.#campaignAtMs = nowMs + CAMPAIGN_MS + this.#random.below(SPREAD_MS);
@@ -44,20 +45,20 @@ export class LeaderLoss {
 
   /** The stream to `peer` is open again. */
   opened(peer: NodeId): void {
-    if (peer === this.#leader) this.#leader = NONE;
+    if (peer === this.#lostLeader) this.#lostLeader = NONE;
   }
 
   /** The step that is due at `nowMs` while `leader` is followed. Each step is returned once. */
   due(leader: NodeId, nowMs: number): LossStep | undefined {
-    if (this.#leader === NONE) return undefined;
+    if (this.#lostLeader === NONE) return undefined;
     // There is another leader by now, or this one was heard again.
-    if (leader !== NONE && (this.#forgotten || leader !== this.#leader)) this.#leader = NONE;
+    if (leader !== NONE && (this.#forgotten || leader !== this.#lostLeader)) this.#lostLeader = NONE;
     else if (!this.#forgotten) {
       if (nowMs < this.#forgetAtMs) return undefined;
       this.#forgotten = true;
       return 'forget';
     } else if (nowMs >= this.#campaignAtMs) {
-      this.#leader = NONE;
+      this.#lostLeader = NONE;
       return 'campaign';
     }
     return undefined;

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { vmSpecSchema } from '../model/vm/vm.ts';
-import { restsOnClock } from './input.ts';
+import { dependsOnClock } from './input.ts';
 import { type TestHost, TestWorld } from './test-world.ts';
 
 const spec = vmSpecSchema.parse({ source: { kind: 'inline' } });
@@ -80,11 +80,11 @@ t.test('the time is needed for ticks, heartbeats and reads, and for nothing else
       from: 2,
       message: { type: 'raft', message: { type, from: 2, to: 1, term: 1, commit: 0, context: '' } },
     }) as const;
-  t.equal(restsOnClock(raft('MsgHeartbeat'), true), true);
-  t.equal(restsOnClock(raft('MsgHeartbeat'), false), false);
-  t.equal(restsOnClock(raft('MsgHeartbeatResp'), true), false);
+  t.equal(dependsOnClock(raft('MsgHeartbeat'), true), true);
+  t.equal(dependsOnClock(raft('MsgHeartbeat'), false), false);
+  t.equal(dependsOnClock(raft('MsgHeartbeatResp'), true), false);
   const renewal = { type: 'received', from: 2, message: { type: 'leaseRenew', bootId: 'b', sequence: 1 } } as const;
-  t.equal(restsOnClock(renewal, false), true);
-  t.equal(restsOnClock({ type: 'tick', nowMs: 0, wallMs: 0 }, false), true);
-  t.equal(restsOnClock({ type: 'peer', id: 2, connected: true }, true), false);
+  t.equal(dependsOnClock(renewal, false), true);
+  t.equal(dependsOnClock({ type: 'tick', nowMs: 0, wallMs: 0 }, false), true);
+  t.equal(dependsOnClock({ type: 'peer', id: 2, connected: true }, true), false);
 });

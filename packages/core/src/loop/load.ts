@@ -4,13 +4,13 @@
  */
 
 /** The load must last for this many ticks in a row, so that one burst delays nothing. */
-const TICKS = 2;
+const BUSY_TICKS_MIN = 2;
 
 /** Counts committed entries and rounds of reads. */
 export class Load {
   readonly #perTick: number;
   #work = 0;
-  #ticks = 0;
+  #busyTicks = 0;
 
   /** `perTick` is the option `loadPerTick` of a loop. */
   constructor(perTick: number) {
@@ -19,7 +19,7 @@ export class Load {
 
   /** Changes only with a tick. */
   get isHigh(): boolean {
-    return this.#ticks >= TICKS;
+    return this.#busyTicks >= BUSY_TICKS_MIN;
   }
 
   add(work: number): void {
@@ -27,7 +27,7 @@ export class Load {
   }
 
   tick(): void {
-    this.#ticks = this.#work >= this.#perTick ? this.#ticks + 1 : 0;
+    this.#busyTicks = this.#work >= this.#perTick ? this.#busyTicks + 1 : 0;
     this.#work = 0;
   }
 }

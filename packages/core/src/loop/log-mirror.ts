@@ -1,12 +1,12 @@
 /**
  * A copy of the durable log in memory, from which the Raft node reads: all entries since the last compaction. It
- * changes only after the storage port has confirmed a write, so everything the node reads here is durable. The snapshot
- * it offers is the current applied state. That always exists, so nothing ever has to be dumped.
+ * changes only after the storage port has confirmed a write, so everything the node reads here is durable. The Raft
+ * snapshot that it offers is the current applied state, so no snapshot ever has to be written in advance.
  */
 import { MemoryStorage } from '../raft/memory-storage.ts';
 import type { ConfState, Entry, HardState, LogIndex, RaftStorage, SnapshotMeta, Term } from '../raft/types.ts';
 
-/** Payload bytes of an entry, for limits. */
+/** Payload bytes of an entry, for limits. A configuration change counts as 64. */
 export function entryBytes(entry: Entry): number {
   return entry.type === 'normal' ? entry.data.length : 64;
 }
@@ -80,10 +80,10 @@ export class LogMirror implements RaftStorage {
   append(entries: readonly Entry[]): void {
     const [first] = entries;
     if (first === undefined) return;
-    const kept = this.firstIndex();
-    for (const entry of this.#entriesIn(Math.max(first.index, kept), this.lastIndex()))
+    const firstKeptIndex = this.firstIndex();
+    for (const entry of this.#entriesIn(Math.max(first.index, firstKeptIndex), this.lastIndex()))
       this.#bytes -= entryBytes(entry);
-    for (const entry of entries) if (entry.index >= kept) this.#bytes += entryBytes(entry);
+    for (const entry of entries) if (entry.index >= firstKeptIndex) this.#bytes += entryBytes(entry);
     this.#log.append(entries);
   }
 

@@ -11,7 +11,10 @@ import type { CompactionOptions } from './compaction.ts';
 export interface LoopOptions extends CompactionOptions {
   /** This host's id in the cluster. */
   readonly hostId: number;
-  /** Distinguishes this run of the daemon from earlier ones in request ids. The shell chooses it at random. */
+  /**
+   * Distinguishes this run of the daemon from earlier ones in request ids. The daemon or the simulator chooses it at
+   * random.
+   */
   readonly bootId: string;
   /**
    * The deadline for which an earlier run of the daemon left the fencing watchdog armed, on the clock of
@@ -51,7 +54,10 @@ export interface LoopOptions extends CompactionOptions {
    * the simulator lowers it.
    */
   readonly directHosts: number;
-  /** Command formats that this build reads. The simulator uses others to act as older and newer builds. */
+  /**
+   * The range of command formats (versions of the log's rules) that this build reads. The simulator uses others to act
+   * as older and newer builds.
+   */
   readonly commandFormats: FormatRange;
 }
 

@@ -10,7 +10,7 @@ const LATE_MAX_MS = 4_000;
 /**
  * Maximum lateness in ms that one tick adds, so that a single pause, such as a suspension, does not count as overload.
  */
-const PAUSE_MS = 1_500;
+const LATE_PER_TICK_MAX_MS = 1_500;
 
 /** The lateness of one loop. It grows while more than half of the ticks are missing. */
 export class Overload {
@@ -33,7 +33,11 @@ export class Overload {
   tick(nowMs: number): void {
     const gapMs = nowMs - (this.#lastMs ?? nowMs);
     this.#lastMs = nowMs;
-    this.#lateMs = Math.min(LATE_MAX_MS, Math.max(0, this.#lateMs + Math.min(PAUSE_MS, gapMs - 2 * this.#tickMs)));
+    // A gap of more than two ticks adds to the lateness, and a shorter one reduces it.
+    this.#lateMs = Math.min(
+      LATE_MAX_MS,
+      Math.max(0, this.#lateMs + Math.min(LATE_PER_TICK_MAX_MS, gapMs - 2 * this.#tickMs)),
+    );
     const isOn = this.#isOn ? this.#lateMs > 0 : this.#lateMs >= OVERLOADED_MS;
     if (isOn === this.#isOn) return;
     this.#isOn = isOn;

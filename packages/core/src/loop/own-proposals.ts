@@ -1,6 +1,7 @@
 /**
- * Commands that the loop itself proposes: reports of its host and decisions of the leader's controllers. They are
- * level-triggered, so nothing waits for them. A lost one is simply decided again, and a refused one may have to wait.
+ * Tracks the commands that the loop itself proposes: reports of its host and decisions of the leader's controllers.
+ * Nothing waits for them, because they follow from the current situation. A lost one is simply decided again, and a
+ * refused one may have to wait.
  */
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
@@ -18,18 +19,15 @@ export interface OwnProposal {
   readonly command: Command;
 }
 
-/**
- * Commands in progress, each with a key that identifies the decision. Limited by the number of different keys offered
- * at the same time.
- */
+/** The commands in progress. Each has a key that identifies its decision, and each key has at most one command. */
 export class OwnProposals {
   readonly refusals: Refusals;
   readonly #prefix: string;
   readonly #limit: number;
-  readonly #keyOf = new Map<string, string>();
-  readonly #underWay = new Map<string, OwnProposal & { readonly sinceMs: number }>();
+  readonly #keyByRequestId = new Map<string, string>();
+  readonly #inProgress = new Map<string, OwnProposal & { readonly sinceMs: number }>();
   #queue: OwnProposal[] = [];
-  #next = 1;
+  #nextSequence = 1;
 
   /** `prefix` makes the request ids unique across hosts and restarts. At most `limit` commands may be in progress. */
   constructor(prefix: string, limit: number) {
@@ -40,21 +38,21 @@ export class OwnProposals {
 
   /** Queues `command` unless it {@link mustWait}. */
   offer(key: string, command: Command, nowMs: number): void {
-    if (this.mustWait(key, command, nowMs) || this.#underWay.size >= this.#limit) return;
-    const requestId = `${this.#prefix}.${this.#next++}`;
-    this.#underWay.set(key, { requestId, command, sinceMs: nowMs });
-    this.#keyOf.set(requestId, key);
+    if (this.mustWait(key, command, nowMs) || this.#inProgress.size >= this.#limit) return;
+    const requestId = `${this.#prefix}.${this.#nextSequence++}`;
+    this.#inProgress.set(key, { requestId, command, sinceMs: nowMs });
+    this.#keyByRequestId.set(requestId, key);
     this.#queue.push({ requestId, command });
   }
 
   /** Whether a command with this key is in progress, or was refused too often just now. */
   mustWait(key: string, command: Command, nowMs: number): boolean {
-    return this.#underWay.has(key) || this.refusals.delays(key, command, nowMs);
+    return this.#inProgress.has(key) || this.refusals.delays(key, command, nowMs);
   }
 
   /** Keys of the commands in progress. */
   keys(): ReadonlySet<string> {
-    return new Set(this.#underWay.keys());
+    return new Set(this.#inProgress.keys());
   }
 
   get hasQueued(): boolean {
@@ -70,12 +68,12 @@ export class OwnProposals {
 
   /** Records that a command was applied. True when it was one of these. */
   applied(requestId: string, result: CommandResult, nowMs: number): boolean {
-    const key = this.#keyOf.get(requestId);
+    const key = this.#keyByRequestId.get(requestId);
     if (key === undefined) return false;
-    const command = this.#underWay.get(key)?.command;
+    const command = this.#inProgress.get(key)?.command;
     if (command !== undefined) this.refusals.record(key, command, result.ok ? undefined : result.error, nowMs);
-    this.#keyOf.delete(requestId);
-    this.#underWay.delete(key);
+    this.#keyByRequestId.delete(requestId);
+    this.#inProgress.delete(key);
     return true;
   }
 
@@ -83,19 +81,19 @@ export class OwnProposals {
    * Forgets commands that were proposed before `beforeMs` and never seen applied, so that they can be decided again.
    */
   expire(beforeMs: number): void {
-    if (this.#underWay.size === 0) return;
-    for (const [key, { requestId, sinceMs }] of this.#underWay) {
+    if (this.#inProgress.size === 0) return;
+    for (const [key, { requestId, sinceMs }] of this.#inProgress) {
       if (sinceMs > beforeMs) continue;
-      this.#underWay.delete(key);
-      this.#keyOf.delete(requestId);
+      this.#inProgress.delete(key);
+      this.#keyByRequestId.delete(requestId);
       this.#queue = this.#queue.filter((proposal) => proposal.requestId !== requestId);
     }
   }
 
   /** Forgets all commands, because leadership or the facts behind them have changed. */
   clear(): void {
-    this.#underWay.clear();
-    this.#keyOf.clear();
+    this.#inProgress.clear();
+    this.#keyByRequestId.clear();
     this.#queue = [];
   }
 }

@@ -1,4 +1,9 @@
-/** The other hosts, and when they were last heard from. */
+/**
+ * Computes which other hosts this host talks to, and tracks when each was last heard from.
+ *
+ * A `ConfState` is Raft's configuration. While the voters change, it has two "halves", the new `voters` and the old
+ * `votersOutgoing`, and a quorum needs a majority of each.
+ */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
 import type { Host } from '../model/host/host.ts';
@@ -34,9 +39,9 @@ function isCutOff(state: ClusterState, conf: ConfState, id: NodeId): boolean {
     const host = state.host(voter);
     return host?.reachable === true && host.removed === undefined;
   };
-  const canSpare = (half: readonly NodeId[]): boolean =>
+  const hasMajorityWithout = (half: readonly NodeId[]): boolean =>
     !half.includes(id) || half.filter(stays).length * 2 > half.length;
-  return removed === 'compromised' && canSpare(conf.voters) && canSpare(conf.votersOutgoing);
+  return removed === 'compromised' && hasMajorityWithout(conf.voters) && hasMajorityWithout(conf.votersOutgoing);
 }
 
 /** Whether a host may act as leader or candidate. A voter that became an agent may, until it has lost its vote. */
@@ -72,8 +77,11 @@ export function peersOf(
 
 /** What is known of the messages from one peer. */
 interface Heard {
+  /** When the last message came. */
   atMs: number;
+  /** Since when messages have come without a gap. */
   sinceMs: number;
+  /** Whether the stream has broken since the last message. */
   isBroken: boolean;
 }
 
@@ -110,7 +118,7 @@ export class LastHeard {
     return this.#peers.get(peer)?.atMs ?? null;
   }
 
-  /** Since when messages from `peer` have come without a gap; null if there was none. */
+  /** Since when messages from `peer` have come without a gap; null if it was never heard from. */
   since(peer: NodeId): number | null {
     return this.#peers.get(peer)?.sinceMs ?? null;
   }

@@ -1,6 +1,6 @@
 /**
- * Unanswered requests of this host's clients: commands on their way through the log, and reads that wait for a quorum.
- * Their number is limited, and each one is answered exactly once.
+ * Tracks the unanswered requests of this host's clients: commands on their way through the log, and reads that wait for
+ * a quorum. Their number is limited, and each one is answered exactly once, unless its client cancels it.
  */
 import type { Command } from '../machine/command.ts';
 import { digestOf, usedTwice } from '../machine/command-digest.ts';
@@ -10,9 +10,11 @@ import type { ClientFailure, ClientPort, ReadOutcome } from '../ports/client.ts'
 
 /** A command that waits for its result. */
 export interface PendingCommand {
+  /** Identifies the client's call. Several calls may share one `requestId`. */
   readonly id: number;
   readonly requestId: string;
   readonly command: Command;
+  /** The sender of the request, and how the request was allowed (`permit`). */
   readonly principal?: string | undefined;
   readonly permit?: Permit | undefined;
   readonly deadlineMs: number;
@@ -23,7 +25,9 @@ export interface PendingCommand {
   queued: boolean;
 }
 
-/** A read that waits for its index. */
+/**
+ * A linearizable read. It waits until the leader has named a log index, and this host has applied the log up to there.
+ */
 export interface PendingRead {
   /** The id by which a client may cancel the read. The loop's own reads have none. */
   readonly id?: number;
@@ -85,6 +89,7 @@ export class PendingCommands {
     const waiting = this.#byRequest.get(pending.requestId);
     if (waiting !== undefined) {
       const [first] = waiting;
+      // A request id may be repeated only with the same command.
       if (first !== undefined && digestOf(first.command) !== digestOf(pending.command)) {
         this.#byId.delete(pending.id);
         const result = usedTwice(pending.requestId, 0);
@@ -186,6 +191,7 @@ export class PendingCommands {
   }
 }
 
+/** Returns why a waiting request must fail now; null if it may keep waiting. */
 function expiryCode(
   pending: { deadlineMs: number; receivedAtMs: number },
   view: ExpiryView,
@@ -196,17 +202,21 @@ function expiryCode(
   return nowMs - Math.max(since, pending.receivedAtMs) >= view.noQuorumGraceMs ? 'noQuorum' : null;
 }
 
-/** Maximum number of attempts at a batch whose answers still count. */
+/**
+ * Maximum number of attempts at a batch whose answers still count. Each attempt has its own `context`, an id that the
+ * answer repeats.
+ */
 const CONTEXTS_MAX = 16;
 
 /**
  * Reads in batches. All reads that arrive while one batch is in progress form the next one, so any number of readers
- * costs one round of heartbeats (thesis section 6.4).
+ * costs one round of heartbeats (Ongaro's Raft thesis, section 6.4).
  */
 export class PendingReads {
   readonly #limit: number;
   #waiting: PendingRead[] = [];
-  #asked: { contexts: string[]; reads: PendingRead[]; askedAtMs: number; again: boolean } | null = null;
+  /** The batch in progress. `again` means that it must be sent again. */
+  #sentBatch: { contexts: string[]; reads: PendingRead[]; askedAtMs: number; again: boolean } | null = null;
   /** Reads that the leader has confirmed at `index`, and that wait until this host has applied it. */
   #confirmed: { index: number; reads: PendingRead[] }[] = [];
 
@@ -215,7 +225,7 @@ export class PendingReads {
   }
 
   get size(): number {
-    let size = this.#waiting.length + (this.#asked?.reads.length ?? 0);
+    let size = this.#waiting.length + (this.#sentBatch?.reads.length ?? 0);
     for (const group of this.#confirmed) size += group.reads.length;
     return size;
   }
@@ -231,14 +241,14 @@ export class PendingReads {
 
   /** Whether a batch can be sent now. */
   get ready(): boolean {
-    return this.#asked === null ? this.#waiting.length > 0 : this.#asked.again;
+    return this.#sentBatch === null ? this.#waiting.length > 0 : this.#sentBatch.again;
   }
 
   /** Records that the next batch, or the last one again, was sent with `context`. */
   ask(context: string, nowMs: number): void {
-    const asked = this.#asked;
+    const asked = this.#sentBatch;
     if (asked === null) {
-      this.#asked = { contexts: [context], reads: this.#waiting, askedAtMs: nowMs, again: false };
+      this.#sentBatch = { contexts: [context], reads: this.#waiting, askedAtMs: nowMs, again: false };
       this.#waiting = [];
       return;
     }
@@ -253,14 +263,14 @@ export class PendingReads {
    * than the retry interval, no read would ever be answered.
    */
   askAgain(beforeMs: number): void {
-    if (this.#asked !== null && this.#asked.askedAtMs <= beforeMs) this.#asked.again = true;
+    if (this.#sentBatch !== null && this.#sentBatch.askedAtMs <= beforeMs) this.#sentBatch.again = true;
   }
 
   /** Handles the leader's answer. Answers to batches that were already answered are ignored. */
   confirmed(context: string, index: number): void {
-    if (this.#asked === null || !this.#asked.contexts.includes(context)) return;
-    this.#confirmed.push({ index, reads: this.#asked.reads });
-    this.#asked = null;
+    if (this.#sentBatch === null || !this.#sentBatch.contexts.includes(context)) return;
+    this.#confirmed.push({ index, reads: this.#sentBatch.reads });
+    this.#sentBatch = null;
   }
 
   /** Records that the state includes everything up to `index`. */
@@ -276,7 +286,7 @@ export class PendingReads {
 
   /** Fails requests that are past their deadline or have waited too long for a quorum. */
   expire(view: ExpiryView): void {
-    if (this.#waiting.length === 0 && this.#asked === null && this.#confirmed.length === 0) return;
+    if (this.#waiting.length === 0 && this.#sentBatch === null && this.#confirmed.length === 0) return;
     const keep = (read: PendingRead): boolean => {
       const code = expiryCode(read, view);
       if (code === null) return true;
@@ -284,7 +294,7 @@ export class PendingReads {
       return false;
     };
     this.#waiting = this.#waiting.filter(keep);
-    this.#keepAsked(keep);
+    this.#filterSentBatch(keep);
     for (const group of this.#confirmed) group.reads = group.reads.filter(keep);
     this.#confirmed = this.#confirmed.filter((group) => group.reads.length > 0);
   }
@@ -293,13 +303,13 @@ export class PendingReads {
   cancel(id: number): void {
     const keep = (read: PendingRead): boolean => read.id !== id;
     this.#waiting = this.#waiting.filter(keep);
-    this.#keepAsked(keep);
+    this.#filterSentBatch(keep);
     for (const group of this.#confirmed) group.reads = group.reads.filter(keep);
   }
 
-  #keepAsked(keep: (read: PendingRead) => boolean): void {
-    if (this.#asked === null) return;
-    this.#asked.reads = this.#asked.reads.filter(keep);
-    if (this.#asked.reads.length === 0) this.#asked = null;
+  #filterSentBatch(keep: (read: PendingRead) => boolean): void {
+    if (this.#sentBatch === null) return;
+    this.#sentBatch.reads = this.#sentBatch.reads.filter(keep);
+    if (this.#sentBatch.reads.length === 0) this.#sentBatch = null;
   }
 }

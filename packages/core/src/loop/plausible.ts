@@ -35,7 +35,7 @@ export function isPlausible(message: PeerMessage, term: Term, index: LogIndex): 
     case 'slowLeader':
     case 'leaseRenew':
     case 'snapshotAck':
-      // The receiver compares it with what it has sent.
+      // These need no limit, because the receiver compares their numbers with what it has sent.
       return true;
   }
 }

@@ -18,11 +18,15 @@ const PROPOSAL_BATCH_BYTES = 1024 * 1024;
 export interface Proposing {
   readonly consensus: Pick<Consensus, 'propose'> & Partial<Pick<Consensus, 'isBusy'>>;
   readonly state: ClusterState;
+  /** Which agents use a relay. That limits the size of an entry. */
   readonly topology: Topology;
   readonly own: OwnProposals;
   readonly commands: PendingCommands;
   readonly encode: (requestId: string, command: Command, principal?: string, permit?: Permit) => Uint8Array;
-  /** Why a command cannot be written in the format in force; undefined when it can. */
+  /**
+   * Why a command cannot be written in the cluster's command format (its version of the log's rules); undefined when it
+   * can.
+   */
   readonly unreadable: (command: Command) => CommandResult | undefined;
   readonly nowMs: number;
   readonly trace?: TracePort | undefined;
@@ -44,7 +48,7 @@ export function propose({
     // Commands of a newer format are dropped. They are decided again until they can be written.
     const readable = own.take().filter(({ command }) => unreadable(command) === undefined);
     const payloads = readable.map(({ requestId, command }) => encode(requestId, command));
-    // Dropped commands are level-triggered, so they are decided again.
+    // If Raft drops the commands, forget them. They are decided again.
     if (payloads.length > 0 && !consensus.propose(payloads)) own.clear();
   }
   if (!commands.hasUnproposed) return;

@@ -12,7 +12,7 @@ import type { ConfState, Entry, LogIndex, Message, MsgApp, MsgHeartbeat, NodeId 
 const HELD_MAX = { bytes: 256 * 1024, messages: 64 };
 
 /** Wake-ups between two checks of the winners. A synced write must fit in between. */
-const CHECK_WAKES = 2;
+const WAKES_PER_CHECK = 2;
 
 /**
  * A race for writes, or for reads. They are separate, because a slow disk delays only writes. `goal` is the index or
@@ -29,6 +29,7 @@ function newRace<Goal>(): Race<Goal> {
   return { winners: [], answered: new Set() };
 }
 
+/** Consecutive appends for one follower, merged into one. `messages` counts them. */
 interface HeldAppend {
   readonly first: MsgApp;
   readonly entries: Entry[];
@@ -43,10 +44,13 @@ export class QuorumFirst {
   readonly #appends = new Map<NodeId, HeldAppend>();
   readonly #heartbeats = new Map<NodeId, MsgHeartbeat>();
   /** Followers at which a client has waited during this tick. Their messages are not held back. */
-  readonly #asking = new Set<NodeId>();
+  readonly #withWaitingClient = new Set<NodeId>();
   /** Wake-ups since the last check. */
   #wakes = 0;
-  /** Undefined while no message is held back. */
+  /**
+   * The races of this tick. `needed` is the number of winners that make a quorum with the leader. Undefined while
+   * holding back is turned off.
+   */
   #races: { voters: readonly NodeId[]; needed: number; writes: Race<LogIndex>; reads: Race<string> } | undefined;
 
   constructor(send: (message: Message) => void) {
@@ -62,8 +66,9 @@ export class QuorumFirst {
   restart(conf?: ConfState): void {
     if (this.#races !== undefined) {
       for (const to of [...this.#appends.keys(), ...this.#heartbeats.keys()]) this.#release(to);
-      this.#asking.clear();
+      this.#withWaitingClient.clear();
     }
+    // There are no races with a single voter, or while the voters are changing (`votersOutgoing`).
     this.#races =
       conf?.votersOutgoing.length === 0 && conf.voters.length > 1
         ? { voters: conf.voters, needed: conf.voters.length >> 1, writes: newRace(), reads: newRace() }
@@ -82,7 +87,8 @@ export class QuorumFirst {
       writes.answered.add(from);
       if (writes.goal !== undefined && message.index >= writes.goal) race = writes;
     } else {
-      this.#asking.add(from);
+      // Any other message, such as a proposal, a read or a rejection, means that the follower waits for an answer.
+      this.#withWaitingClient.add(from);
       this.#release(from);
       return;
     }
@@ -98,11 +104,11 @@ export class QuorumFirst {
       return;
     }
     const { to } = message;
-    const mayWait = ({ winners }: Race<unknown>): boolean =>
-      winners.length === races.needed && !winners.includes(to) && !this.#asking.has(to);
-    if (message.type === 'MsgApp' && mayWait(races.writes)) this.#hold(message);
-    // An answer to the last round counts for all earlier ones.
-    else if (message.type === 'MsgHeartbeat' && message.context !== '' && mayWait(races.reads))
+    const mayHoldBack = ({ winners }: Race<unknown>): boolean =>
+      winners.length === races.needed && !winners.includes(to) && !this.#withWaitingClient.has(to);
+    if (message.type === 'MsgApp' && mayHoldBack(races.writes)) this.#hold(message);
+    // Only the latest heartbeat for a read is kept, because an answer to it counts for all earlier ones.
+    else if (message.type === 'MsgHeartbeat' && message.context !== '' && mayHoldBack(races.reads))
       this.#heartbeats.set(to, message);
     else {
       if (message.type === 'MsgApp' && message.entries.length > 0)
@@ -118,7 +124,7 @@ export class QuorumFirst {
    * longer.
    */
   wake(): void {
-    if (this.#races === undefined || ++this.#wakes < CHECK_WAKES) return;
+    if (this.#races === undefined || ++this.#wakes < WAKES_PER_CHECK) return;
     this.#wakes = 0;
     const { writes, reads } = this.#races;
     const isStuck = ({ winners, answered }: Race<unknown>): boolean => winners.some((id) => !answered.has(id));
@@ -129,6 +135,7 @@ export class QuorumFirst {
   #hold(message: MsgApp): void {
     const { to, index, term, entries, commit } = message;
     const before = this.#appends.get(to);
+    // Merge only appends of one term that follow each other without a gap.
     if (before !== undefined && (before.first.term !== term || before.first.index + before.entries.length !== index))
       this.#release(to);
     const held = this.#appends.get(to) ?? { first: message, entries: [], commit, bytes: 0, messages: 0 };

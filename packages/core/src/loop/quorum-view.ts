@@ -36,8 +36,8 @@ export class QuorumView {
   }
 
   /**
-   * Updates the view. A leader counts only while it hears from a quorum, so that no write goes into a log that nobody
-   * follows. This host or its relay hears from `leader`.
+   * Updates the view. `leader` is the leader that this host or its relay hears from. If this host leads, it counts as a
+   * leader only while it hears from a quorum, so that no write goes into a log that nobody follows.
    */
   update(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
     const hasQuorum = consensus.isLeader

@@ -11,14 +11,17 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { REFUSAL_TEXT_MAX } from '../model/cluster/refusal.ts';
 
-/** Up to this many refusals in a row may be lost races, and cause no delay. */
-const RACES_MAX = 4;
+/**
+ * Up to this many refusals in a row cause no delay, because the command may only have lost a race with another change.
+ */
+const UNDELAYED_REFUSALS_MAX = 4;
+/** The minimum and maximum back-off in ms after further refusals. */
 const DELAYS: BackoffLimits = [250, 10_000];
 /**
  * Maximum delay in ms for a command that differs from the refused one, because its controller may have found another
  * solution.
  */
-const CHANGED_MS = 1_000;
+const CHANGED_DELAY_MAX_MS = 1_000;
 /** After this many refusals in a row, users get a warning. */
 const WARN_AFTER_REFUSALS = 10;
 /** After this many ms without a refusal, the controller is taken to no longer want the command. */
@@ -54,10 +57,10 @@ export class Refusals {
   /** Whether it is too early to propose this command. */
   delays(key: string, command: Command, nowMs: number): boolean {
     const last = this.#refused.get(key);
-    if (last === undefined || last.count <= RACES_MAX) return false;
+    if (last === undefined || last.count <= UNDELAYED_REFUSALS_MAX) return false;
     const waitedMs = nowMs - last.atMs;
-    if (waitedMs >= backoffDelay(last.count - RACES_MAX, DELAYS)) return false;
-    return waitedMs < CHANGED_MS || same(command, last.command);
+    if (waitedMs >= backoffDelay(last.count - UNDELAYED_REFUSALS_MAX, DELAYS)) return false;
+    return waitedMs < CHANGED_DELAY_MAX_MS || same(command, last.command);
   }
 
   /**
@@ -65,17 +68,18 @@ export class Refusals {
    * refusal, or to drop one that has ended.
    */
   review(state: ClusterState, hostId: number, nowMs: number): Command | undefined {
-    const shown = state.host(hostId)?.refusal;
-    if (shown === undefined && this.#refused.size === 0) return undefined;
+    const recorded = state.host(hostId)?.refusal;
+    if (recorded === undefined && this.#refused.size === 0) return undefined;
     for (const [key, { atMs }] of this.#refused) if (nowMs - atMs >= FORGET_MS) this.#refused.delete(key);
+    // `hostRefusal` needs command format 7 (a version of the log's rules).
     if (!inForce(state, 7)) return undefined;
     for (const [key, { count, error }] of this.#refused) {
       if (count < WARN_AFTER_REFUSALS) continue;
       const work = clip(key, REFUSAL_TEXT_MAX);
-      if (shown?.work === work && shown.code === error.code) return undefined;
+      if (recorded?.work === work && recorded.code === error.code) return undefined;
       const refusal = { work, code: error.code, message: clip(error.message, REFUSAL_TEXT_MAX) };
       return { type: 'hostRefusal', hostId, refusal };
     }
-    return shown && { type: 'hostRefusal', hostId };
+    return recorded && { type: 'hostRefusal', hostId };
   }
 }

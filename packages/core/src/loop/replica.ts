@@ -1,6 +1,7 @@
 /**
  * The replicated state of one host. Committed entries go in; changes for the store and for watchers come out. It reads
- * and writes commands in the format in force, and stops before the first entry that it cannot read.
+ * and writes commands in the format in force (the version of the commands that the cluster has agreed on), and stops
+ * before the first entry that it cannot read.
  */
 import { assert } from '../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
@@ -44,6 +45,7 @@ interface CommandToEncode {
   readonly command: Command;
   /** The user behind the command; absent when a host acts on its own. */
   readonly principal?: string | undefined;
+  /** How the API allowed the request, for the audit log and for a second check when the command is applied. */
   readonly permit?: Permit | undefined;
   /** Wall clock of this host. */
   readonly atMs: number;
@@ -58,8 +60,8 @@ export class Replica {
   #state: ClusterState;
   /** Changes that watchers have not received yet. */
   #changes: ObjectChange[] = [];
-  /** The proposals of peers, from their check until they are applied. */
-  readonly #checked = new WeakMap<Uint8Array, DecodedProposal>();
+  /** Caches the proposals of peers, from their check in `readable` until they are applied. */
+  readonly #decodedProposals = new WeakMap<Uint8Array, DecodedProposal>();
 
   constructor(parts: ReplicaParts, index: number, records: Iterable<readonly [string, Uint8Array]>) {
     this.#parts = parts;
@@ -117,7 +119,7 @@ export class Replica {
     const { index, term } = entry;
     if (entry.type === 'confChange') {
       assert(confState !== null, 'a configuration change was applied without its configuration');
-      return this.#take(applyConfState(this.#state, index, confState));
+      return this.#recordChanges(applyConfState(this.#state, index, confState));
     }
     if (entry.data.length === 0) {
       applyEmpty(this.#state, index);
@@ -125,11 +127,11 @@ export class Replica {
     }
     this.#parts.trace?.applying();
     const { commandFormats } = this.#parts.options;
-    const checked = this.#checked.get(entry.data);
-    if (checked !== undefined) this.#checked.delete(entry.data);
+    const checked = this.#decodedProposals.get(entry.data);
+    if (checked !== undefined) this.#decodedProposals.delete(entry.data);
     const decoded = checked ?? this.#parts.codec.proposal(entry.data, commandFormats);
     if (!decoded.ok) {
-      if (decoded.reason === 'unsupportedFormat') stop(index, decoded.format);
+      if (decoded.reason === 'unsupportedFormat') throwUnsupportedFormat(index, decoded.format);
       // Commands are checked before they are proposed, so this is a bug. All hosts skip the entry in the same way.
       this.#parts.journal.log('error', 'loop.commandMalformed', { index, message: decoded.message });
       applyEmpty(this.#state, index);
@@ -137,18 +139,19 @@ export class Replica {
     }
     const { proposal } = decoded;
     const { audit } = this.#parts;
-    const lineOf = audit === undefined ? undefined : auditLineFor(this.#state, proposal);
+    const finishAuditLine = audit === undefined ? undefined : auditLineFor(this.#state, proposal);
     const outcome = applyProposal(this.#state, { index, term }, proposal, commandFormats);
-    if (outcome.type === 'unsupportedFormat') stop(index, outcome.format);
+    if (outcome.type === 'unsupportedFormat') throwUnsupportedFormat(index, outcome.format);
     if (proposal.command.type === 'commandFormatRaise') this.#stopUnlessReadable(this.#state);
-    const line = lineOf?.(outcome);
+    const line = finishAuditLine?.(outcome);
     if (line !== undefined) audit?.applied(line, proposal.atMs);
     this.#parts.trace?.applied({ index, proposal, result: outcome.result, changes: outcome.objectChanges });
     this.#parts.answer(proposal.requestId, outcome.result);
-    return this.#take(outcome);
+    return this.#recordChanges(outcome);
   }
 
-  #take(changes: Changes): readonly ObjectRecordChange[] {
+  /** Queues the changes for watchers, and returns those for the store. */
+  #recordChanges(changes: Changes): readonly ObjectRecordChange[] {
     for (const change of changes.objectChanges) this.#changes.push(change);
     return changes.changes;
   }
@@ -165,20 +168,22 @@ export class Replica {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
     const hasActor = principal !== undefined && format >= ACTOR_SINCE;
-    // Formats before permits have no users. Leaving the permit out there skips no check, only details of the audit log.
+    // Formats before permits have no users, so a proposal without its permit skips no check. The audit log only loses
+    // some details.
     const by = hasActor ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
     return encodeProposal({ format, requestId, atMs, by, command: writtenIn(format, command) });
   }
 
-  /** The error for a client whose command cannot be written now; undefined when it can. */
+  /** Returns the error for a client whose command needs a newer format than the one in force, or else undefined. */
   unreadable(command: Command): CommandResult | undefined {
     return this.#state.cluster === undefined ? undefined : newerFormatError(this.#state, this.#formatInForce, command);
   }
 
   /** A peer's proposal, if this host and every voter can read it. A faulty build might send another format. */
   readable(data: Uint8Array): Proposal | undefined {
-    const decoded = this.#checked.get(data) ?? this.#parts.codec.proposal(data, this.#parts.options.commandFormats);
-    this.#checked.set(data, decoded);
+    const decoded =
+      this.#decodedProposals.get(data) ?? this.#parts.codec.proposal(data, this.#parts.options.commandFormats);
+    this.#decodedProposals.set(data, decoded);
     return decoded.ok && decoded.proposal.format <= this.#formatInForce ? decoded.proposal : undefined;
   }
 
@@ -189,12 +194,12 @@ export class Replica {
   /** Stops before the first entry of a format that came into force while this host was away. */
   #stopUnlessReadable({ cluster, index }: ClusterState): void {
     if (cluster === undefined || supportsFormat(this.#parts.options.commandFormats, cluster.commandFormat)) return;
-    stop(index, cluster.commandFormat);
+    throwUnsupportedFormat(index, cluster.commandFormat);
   }
 }
 
-/** Stops this build, because it would otherwise diverge from the others. */
-function stop(index: number, format: number): never {
+/** Throws `N3X_VERSION` to stop this build, because it would otherwise diverge from the others. */
+function throwUnsupportedFormat(index: number, format: number): never {
   const message = `the log has a command of format ${format}, which this n3xd cannot read: install the version that the other hosts run`;
   throw new N3xError(ERROR_CODES.version, message, { details: { index, format } });
 }

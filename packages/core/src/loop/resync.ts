@@ -1,7 +1,8 @@
 /**
- * Replaces the state of a host that has diverged from the others. The source begins the transfer, because the diverged
- * state may have refused the request for it. The host replays its own log on the received snapshot, and replaces only
- * its records. Raft notices nothing.
+ * Resync: replaces the state of a host that has diverged from the others, after a user has requested it. The source (a
+ * server with a good state) begins the transfer, because the diverged host may have refused the request when it applied
+ * it. The host replays its own log on the received snapshot, and replaces only the records of its state. Raft notices
+ * nothing.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import type { Command } from '../machine/command.ts';
@@ -29,6 +30,7 @@ export interface ResyncParts extends Pick<Ports, 'transport' | 'journal'> {
   readonly replica: Replica;
   /** Whether this host is the relay of another. Undefined if the other needs no relay. */
   isRelayOf(id: NodeId): boolean | undefined;
+  /** Queues a command of this host for the log. `key` identifies it among repeats. */
   offer(key: string, command: Command): void;
   /** The state was replaced. */
   replaced(): void;
@@ -40,7 +42,7 @@ export class ResyncSource {
   readonly #sender: SnapshotSender;
   readonly #attempts = new Map<NodeId, { count: number; nextMs: number }>();
   #nowMs = 0;
-  #searchMs = 0;
+  #nextSearchMs = 0;
 
   constructor(parts: ResyncParts) {
     this.#parts = parts;
@@ -60,27 +62,28 @@ export class ResyncSource {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#attempts.size > 0) this.#sender.tick(nowMs);
-    if (nowMs < this.#searchMs) return;
-    this.#searchMs = nowMs + SEARCH_MS;
+    if (nowMs < this.#nextSearchMs) return;
+    this.#nextSearchMs = nowMs + SEARCH_MS;
     const { state } = this.#parts.replica;
     for (const id of this.#attempts.keys()) {
-      if (this.#serves(state.host(id))) continue;
+      if (this.#isSourceFor(state.host(id))) continue;
       this.#attempts.delete(id);
       this.#sender.cancel(id);
     }
     if (state.host(this.#parts.hostId)?.settings.role === 'agent' || this.#sender.size >= TRANSFERS_MAX) return;
     for (const host of state.hosts()) {
-      if (!this.#serves(host) || nowMs < (this.#attempts.get(host.id)?.nextMs ?? 0)) continue;
+      if (!this.#isSourceFor(host) || nowMs < (this.#attempts.get(host.id)?.nextMs ?? 0)) continue;
       this.#start(host);
       return;
     }
   }
 
   /** Whether this host is the source that must send its state to `host`. */
-  #serves(host: Host | undefined): boolean {
+  #isSourceFor(host: Host | undefined): boolean {
     if (host?.divergence === undefined || !host.reachable) return false;
     const { hostId, replica } = this.#parts;
     const sources = resyncSources(replica.state, host);
+    // A host that needs a relay gets the state from that relay. Any other host gets it from the preferred source.
     return sources.includes(hostId) && (this.#parts.isRelayOf(host.id) ?? sources[0] === hostId);
   }
 
@@ -106,7 +109,7 @@ export class ResyncTarget {
   readonly #parts: ResyncParts;
   #incoming: Incoming | undefined;
   /** Index of the resync request that this host has carried out, until the log records that. */
-  #obeyed: LogIndex | undefined;
+  #doneRequestIndex: LogIndex | undefined;
   #nowMs = 0;
 
   constructor(parts: ResyncParts) {
@@ -119,7 +122,7 @@ export class ResyncTarget {
   }
 
   received(from: NodeId, chunk: SnapshotChunk): void {
-    if (this.#obeyed !== undefined || this.#incoming?.complete) return;
+    if (this.#doneRequestIndex !== undefined || this.#incoming?.complete) return;
     const receiver = this.#incoming?.receiver ?? new SnapshotReceiver();
     const { ack, complete } = receiver.receive(from, chunk);
     if (ack === null) return;
@@ -129,7 +132,7 @@ export class ResyncTarget {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#obeyed !== undefined) this.#report(this.#obeyed);
+    if (this.#doneRequestIndex !== undefined) this.#report(this.#doneRequestIndex);
     if (this.#incoming === undefined) return;
     const { complete, index, heardMs } = this.#incoming;
     const { consensus, journal } = this.#parts;
@@ -157,15 +160,16 @@ export class ResyncTarget {
     if (!resyncSources(fresh.state, self).includes(from)) return 'no request names its sender as a source';
     consensus.replaceRecords(fresh.changes);
     replica.replace(fresh.state);
-    this.#obeyed = self?.divergence?.resync?.index;
+    this.#doneRequestIndex = self?.divergence?.resync?.index;
     journal.log('info', 'resync.taken', { from, index: fresh.state.index });
     this.#parts.replaced();
     return undefined;
   }
 
+  /** Proposes `hostResynced` until the log has cleared the request at `index`. */
   #report(index: LogIndex): void {
     const { hostId, consensus, replica } = this.#parts;
-    if (replica.state.host(hostId)?.divergence?.resync?.index !== index) this.#obeyed = undefined;
+    if (replica.state.host(hostId)?.divergence?.resync?.index !== index) this.#doneRequestIndex = undefined;
     else if (!consensus.isReplacingState) this.#parts.offer('hostResynced', { type: 'hostResynced', hostId, index });
   }
 }

@@ -1,4 +1,8 @@
-/** Checks each message of a peer against what that peer may do, before any other part of the loop sees it. */
+/**
+ * Checks each message of a peer against what that peer may do, before any other part of the loop sees it. A peer that
+ * may lead can send anything but forbidden proposals. Other peers, such as confined agents, can send only what a
+ * follower needs.
+ */
 import type { JournalPort } from '../ports/journal.ts';
 import type { Message, NodeId } from '../raft/types.ts';
 import type { PeerMessage } from '../wire/peer-message.ts';
@@ -8,11 +12,11 @@ import type { Introductions } from './introductions.ts';
 import type { Replica } from './replica.ts';
 
 /** Minimum time in ms between two lines in the journal about the same peer. */
-const QUIET_MS = 10_000;
+const LOG_INTERVAL_MS = 10_000;
 /** Minimum time in ms between two elections that followers without a vote force on this host. */
 const DEPOSE_MS = 60_000;
 /** Maximum step by which such a follower can raise the term. */
-const TERMS_MAX = 1024;
+const TERM_STEP_MAX = 1024;
 
 /** The parts of a loop that the checks need. */
 export interface ScreeningParts {
@@ -30,7 +34,7 @@ export interface Arrived {
 }
 
 function withCappedTerm(message: Message, ownTerm: number): Message {
-  return { ...message, term: Math.min(message.term, ownTerm + TERMS_MAX) };
+  return { ...message, term: Math.min(message.term, ownTerm + TERM_STEP_MAX) };
 }
 
 /** The checks of one host. */
@@ -48,10 +52,10 @@ export class Screening {
     const { from, message } = arrived;
     const { introductions, replica } = this.#parts;
     if (message.type === 'raft' && message.message.type === 'MsgProp') {
-      return this.#proposals(arrived, message.message, nowMs);
+      return this.#screenProposals(arrived, message.message, nowMs);
     }
     if (introductions.mayLead(replica.state, from)) return message;
-    // `Introductions` decides whom it believes.
+    // `Introductions` checks lists of members itself. The other types here are ones that every follower sends.
     if (message.type === 'members' || message.type === 'leaseRenew' || message.type === 'snapshotAck') return message;
     if (message.type === 'subscribe') return message;
     if (message.type === 'resync' && message.message.type === 'snapshotAck') return message;
@@ -67,6 +71,7 @@ export class Screening {
   /** Returns the Raft message if a peer that may not lead is allowed to send it. */
   #screenFollower(from: NodeId, message: Message, nowMs: number): Message | undefined {
     if (message.type === 'MsgReadIndex') {
+      // A peer may ask for a read only in its own name, and without a term.
       return message.from === from && message.term === 0 && message.context.startsWith(`${from}.`)
         ? message
         : undefined;
@@ -88,7 +93,7 @@ export class Screening {
   }
 
   /** Keeps those entries of a proposal that their sender may propose. */
-  #proposals(
+  #screenProposals(
     { from, peerId }: Arrived,
     message: Extract<Message, { type: 'MsgProp' }>,
     nowMs: number,
@@ -104,7 +109,8 @@ export class Screening {
       const proposal = entry.type === 'normal' ? replica.readable(entry.data) : undefined;
       if (proposal === undefined) return false;
       const { command } = proposal;
-      // Only a connection with the new key proves that the host has it. A relay has checked that for its agent.
+      // `hostRekey` changes a host's key. Only a connection with the new key proves that the host has that key. A relay
+      // has checked this for its agent.
       const isProven =
         command.type !== 'hostRekey' ||
         (command.hostId === from && command.to === peerId) ||
@@ -120,7 +126,7 @@ export class Screening {
 
   #log(event: string, from: NodeId, fields: Readonly<Record<string, string | number>>, nowMs: number): void {
     const key = `${event}/${from}`;
-    if (nowMs - (this.#loggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return;
+    if (nowMs - (this.#loggedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < LOG_INTERVAL_MS) return;
     this.#loggedAtMs.set(key, nowMs);
     this.#parts.journal.log('warn', event, { from, ...fields });
   }

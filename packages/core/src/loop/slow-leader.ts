@@ -14,14 +14,14 @@ import type { LoopOptions } from './options.ts';
  * The back-off in ms after a slow leader was replaced, during which the next leader is tolerated even if it is slow. It
  * doubles, because the cause may be the load of leading.
  */
-const REST_MS = [60_000, 3_600_000] as const;
+const TOLERANCE_MS = [60_000, 3_600_000] as const;
 
 /** What a host knows at a tick. */
 export interface SlowLeaderView {
   readonly leader: NodeId;
   readonly term: Term;
   readonly confState: Pick<ConfState, 'voters' | 'votersOutgoing'>;
-  /** Whether its grants are late, although its disk is quick. */
+  /** Whether the leader's grants of this host's lease are late, although this host's disk is quick. */
   readonly isLate: boolean;
   readonly nowMs: number;
 }
@@ -36,13 +36,14 @@ export class SlowLeader {
   readonly #send: Send;
   /** Set while this host wants another leader. */
   #view: SlowLeaderView | undefined;
+  /** The number of the latest poll of the other voters. */
   #round = 0;
   /** The voters that have agreed in this round, including this host. Empty when the round is over. */
   readonly #agreed = new Set<NodeId>();
-  #closesMs = 0;
-  #asksMs = 0;
-  #rests = 0;
-  #restsUntilMs = Number.NEGATIVE_INFINITY;
+  #roundEndsMs = 0;
+  #nextRoundMs = 0;
+  #replacements = 0;
+  #toleratesUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: Options, random: Random, send: Send) {
     this.#options = options;
@@ -59,19 +60,20 @@ export class SlowLeader {
   tick(view: SlowLeaderView): boolean {
     const { hostId, electionTicks, tickMs } = this.#options;
     const { leader, term, confState, nowMs } = view;
-    if (this.#view !== undefined && this.#view.term !== term) this.#rest(nowMs);
+    if (this.#view !== undefined && this.#view.term !== term) this.#startBackoff(nowMs);
     const wasWanted = this.#view !== undefined;
     this.#view = this.#wantsAnother(view) ? view : undefined;
     if (this.#view === undefined) return false;
-    if (!wasWanted || nowMs > this.#closesMs) this.#agreed.clear();
+    if (!wasWanted || nowMs > this.#roundEndsMs) this.#agreed.clear();
     if (confState.voters.filter((id) => this.#agreed.has(id)).length * 2 > confState.voters.length) {
       this.#agreed.clear();
       return true;
     }
-    if (nowMs < this.#asksMs) return false;
-    // With slower answers, the change would take longer than the rest of the leases.
-    this.#closesMs = nowMs + Math.ceil(electionTicks * 0.4) * tickMs;
-    this.#asksMs = this.#closesMs + (1 + this.#random.below(electionTicks)) * tickMs;
+    if (nowMs < this.#nextRoundMs) return false;
+    // A round lasts 40% of an election timeout. If the answers are slower, the leases would end before a new leader
+    // could renew them.
+    this.#roundEndsMs = nowMs + Math.ceil(electionTicks * 0.4) * tickMs;
+    this.#nextRoundMs = this.#roundEndsMs + (1 + this.#random.below(electionTicks)) * tickMs;
     this.#agreed.add(hostId);
     const question = { type: 'slowLeader', term, round: ++this.#round, isAnswer: false } as const;
     for (const id of confState.voters) if (id !== hostId && id !== leader) this.#send(id, question);
@@ -88,15 +90,17 @@ export class SlowLeader {
     } else if (message.round === this.#round && this.#agreed.size > 0) this.#agreed.add(from);
   }
 
-  #rest(nowMs: number): void {
-    this.#rests = nowMs - this.#restsUntilMs > REST_MS[1] ? 1 : this.#rests + 1;
-    this.#restsUntilMs = nowMs + backoffDelay(this.#rests, REST_MS);
+  /** Starts the back-off after a change of term. The doubling starts anew if the last back-off ended long ago. */
+  #startBackoff(nowMs: number): void {
+    this.#replacements = nowMs - this.#toleratesUntilMs > TOLERANCE_MS[1] ? 1 : this.#replacements + 1;
+    this.#toleratesUntilMs = nowMs + backoffDelay(this.#replacements, TOLERANCE_MS);
   }
 
   #wantsAnother({ leader, confState, isLate, nowMs }: SlowLeaderView): boolean {
     const { hostId, reads } = this.#options;
     // Lease-based reads rely on the promise to elect nobody else.
-    if (!isLate || reads === 'lease' || nowMs < this.#restsUntilMs) return false;
+    if (!isLate || reads === 'lease' || nowMs < this.#toleratesUntilMs) return false;
+    // Only a voter that follows a leader may act, and not during a change of the voters.
     return (
       leader !== NONE && leader !== hostId && confState.voters.includes(hostId) && confState.votersOutgoing.length === 0
     );

@@ -6,11 +6,13 @@ import { chunkChecksum } from './snapshot-checksum.ts';
 /** Largest total size of a snapshot's records, in bytes. */
 export const SNAPSHOT_MAX_BYTES = 1024 * 1024 * 1024;
 
+/** A snapshot that has partly arrived. */
 interface Staging {
   readonly from: NodeId;
   readonly term: number;
   readonly snapshot: SnapshotMeta;
   readonly records: (readonly [string, Uint8Array])[];
+  /** The number of the piece that must come next. */
   next: number;
   bytes: number;
 }
@@ -29,27 +31,31 @@ export interface ChunkResult {
   readonly complete: ReceivedSnapshot | null;
 }
 
-/** The snapshot that this host is receiving. There is only one; a newer one from any host replaces it. */
+/**
+ * The snapshot that this host is receiving. There is only one. A newer one from any host replaces it, and so does any
+ * from another relay.
+ */
 export class SnapshotReceiver {
   #staging: Staging | null = null;
   /** Position of the last complete snapshot, so that a repeated last piece is only acknowledged. */
-  #completed: { index: number; term: number; pieces: number } | null = null;
+  #lastCompleted: { index: number; term: number; pieces: number } | null = null;
 
   /** Handles a piece from `from`. */
   receive(from: NodeId, chunk: SnapshotChunk): ChunkResult {
-    const done = this.#completed;
+    const done = this.#lastCompleted;
     if (done !== null && done.index === chunk.snapshot.index && done.term === chunk.term) {
       return { ack: this.#ack(chunk, done.pieces), complete: null };
     }
     let staging = this.#staging;
-    const same =
+    const isSameTransfer =
       staging !== null &&
       staging.from === from &&
       staging.term === chunk.term &&
       staging.snapshot.index === chunk.snapshot.index &&
       staging.snapshot.term === chunk.snapshot.term;
-    if (!same || staging === null) {
-      // An agent takes pieces only from its current relay, which may be behind the former one.
+    if (!isSameTransfer || staging === null) {
+      // Ignore a piece of an older snapshot, unless it comes from another relay: an agent takes pieces only from its
+      // current relay, which may be behind the former one.
       if (
         staging !== null &&
         !(chunk.isRelayed && staging.from !== from) &&
@@ -74,7 +80,7 @@ export class SnapshotReceiver {
     staging.next++;
     if (!chunk.last) return { ack: this.#ack(chunk, staging.next), complete: null };
     this.#staging = null;
-    this.#completed = { index: staging.snapshot.index, term: staging.term, pieces: staging.next };
+    this.#lastCompleted = { index: staging.snapshot.index, term: staging.term, pieces: staging.next };
     return { ack: this.#ack(chunk, staging.next), complete: staging };
   }
 

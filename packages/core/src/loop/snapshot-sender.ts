@@ -14,7 +14,7 @@ export const CHUNK_BYTES = 256 * 1024;
 /** Time in ms after which an unacknowledged piece is sent again, or asked about. */
 export const RESEND_MS = 1_000;
 /** The size of the first piece. */
-const SMALL_BYTES = CHUNK_BYTES / 16;
+const FIRST_CHUNK_BYTES = CHUNK_BYTES / 16;
 /** Maximum number of questions that count as unanswered after a lost piece. Older ones were probably lost with it. */
 const QUESTIONS_IN_FLIGHT = 2;
 /** Time in ms without progress after which a transfer is given up. */
@@ -25,13 +25,17 @@ type Records = readonly (readonly [string, Uint8Array])[];
 interface Transfer {
   readonly term: number;
   readonly snapshot: SnapshotMeta;
+  /** The pieces that have been cut so far. `uncut` yields the others. */
   readonly pieces: Records[];
   readonly uncut: Iterator<Records>;
+  /** When the snapshot was taken. */
   readonly cutAtMs: number;
+  /** The number of the piece that the follower needs. */
   next: number;
   sentAtMs: number;
-  /** Questions about the piece since it was last sent, and earlier ones whose answers may still come. */
+  /** How many questions were asked about the piece since it was last sent. */
   questions: number;
+  /** How many answers to earlier questions may still come. They do not show that the current piece was lost. */
   staleQuestions: number;
   progressAtMs: number;
 }
@@ -49,7 +53,7 @@ export interface SnapshotSenderHost {
  */
 export function* cutPieces(records: Iterable<readonly [string, Uint8Array]>): Generator<Records> {
   let piece: (readonly [string, Uint8Array])[] = [];
-  let bytesLeft = SMALL_BYTES;
+  let bytesLeft = FIRST_CHUNK_BYTES;
   for (const record of records) {
     if (bytesLeft <= 0) {
       yield piece;
@@ -107,11 +111,11 @@ export class SnapshotSender {
 
   /**
    * Starts a transfer with the pieces of a recent one, so that the state is encoded only once for many followers. Returns
-   * its index; undefined if none has reached `leastIndex`.
+   * its index; undefined if none has reached `minIndex`.
    */
-  share(to: NodeId, leastIndex: number, nowMs: number): number | undefined {
+  share(to: NodeId, minIndex: number, nowMs: number): number | undefined {
     for (const other of this.#transfers.values()) {
-      if (other.snapshot.index < leastIndex || nowMs - other.cutAtMs >= GIVE_UP_MS) continue;
+      if (other.snapshot.index < minIndex || nowMs - other.cutAtMs >= GIVE_UP_MS) continue;
       const transfer = { ...other, next: 0, staleQuestions: 0, progressAtMs: nowMs };
       this.#transfers.set(to, transfer);
       this.#sendPiece(to, transfer, nowMs);
@@ -146,6 +150,8 @@ export class SnapshotSender {
       this.#host.finished(from, true);
       return;
     }
+    // A request for another piece is progress. A request for the same piece means that it was lost, but only if it
+    // answers a question that was asked since the piece was last sent.
     if (next !== transfer.next) {
       transfer.next = next;
       transfer.progressAtMs = nowMs;
@@ -163,8 +169,14 @@ export class SnapshotSender {
         this.#host.finished(to, false);
       } else if (nowMs - transfer.sentAtMs >= RESEND_MS) {
         const bytes = pieceOf(transfer, transfer.next)?.reduce((sum, [, value]) => sum + value.length, 0) ?? 0;
-        // Copies of a large piece would fill a thin link. The answer to any copy would look like the loss of the next piece.
-        this.#sendPiece(to, transfer, nowMs, bytes > SMALL_BYTES || pieceOf(transfer, transfer.next + 1) !== undefined);
+        // Only a small last piece is sent again. For any other, ask a question: copies of a large piece would fill a
+        // thin link, and the answer to a copy would look like the loss of the next piece.
+        this.#sendPiece(
+          to,
+          transfer,
+          nowMs,
+          bytes > FIRST_CHUNK_BYTES || pieceOf(transfer, transfer.next + 1) !== undefined,
+        );
       }
     }
   }

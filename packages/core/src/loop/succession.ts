@@ -12,7 +12,9 @@ import { SlowLeader } from './slow-leader.ts';
 
 /** Combines the three cases on one host: a broken stream to the leader, a hand-over, and a slow leader. */
 export class Succession {
+  /** Starts an early election when the stream to the leader breaks. */
   readonly loss: LeaderLoss;
+  /** Passes leadership on when this leader stops or its disk hangs. */
   readonly handOver: HandOver;
   readonly slow: SlowLeader;
   readonly #hostId: number;
@@ -26,20 +28,24 @@ export class Succession {
     this.#journal = journal;
   }
 
-  /** Call this before Raft's own tick. `hasLateGrants` is about this host's lease. */
+  /**
+   * Call this before Raft's own tick. `hasLateGrants` says whether the leader answers the renewals of this host's lease
+   * late.
+   */
   tick(consensus: Consensus, state: ClusterState, hasLateGrants: boolean, nowMs: number): void {
     const { leader, node, applied } = consensus;
     const step = this.loss.due(leader, nowMs);
     if (step !== undefined) consensus.leaderLost(step);
     this.handOver.tick(consensus, nowMs);
     const { term } = node;
+    // Slow leaders are replaced from command format 6 on.
     const isLate = hasLateGrants && !consensus.isDiskSlow && inForce(state, 6);
     // Another voter has campaigned against the slow leader, and this host refused its vote because it got further
     // entries meanwhile. It campaigns itself now, because leases cannot wait for a timeout.
     if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();
     if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;
     this.#journal.log('warn', 'raft.leaderSlow', { name: state.host(leader)?.name, leader, term });
-    // As in a transfer, the others must vote although they hear the leader.
+    // Pretend that the leader has handed over to this host. The others then vote although they still hear the leader.
     node.step({ type: 'MsgTimeoutNow', from: leader, to: this.#hostId, term });
   }
 }

@@ -3,6 +3,7 @@ import { NONE, type NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of a follower. */
 export interface Follower {
+  /** The last index of the log that the follower is known to have. */
   readonly match: number;
   readonly recentActive: boolean;
 }

@@ -1,4 +1,7 @@
-/** The workers of a host. */
+/**
+ * Runs the workers of a host. A worker is a reconciler for one kind of thing, and acts through a driver. A "turn" is
+ * one pass over the workers.
+ */
 
 import { assert } from '../base/assert.ts';
 import { BackupWorker } from '../host/backups/worker.ts';
@@ -42,19 +45,20 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
 ];
 
 /** A run looks at every VM of the host. So the workers pause between runs, for one tick per `vmsPerTick` VMs. */
-const REST = { vmsPerTick: 200, ticksMax: 10 };
+const PAUSE = { vmsPerTick: 200, ticksMax: 10 };
 
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
 export class Workers {
-  readonly #made: AnyWorker[] = [];
+  readonly #allWorkers: AnyWorker[] = [];
   /** The workers that have their driver on this host. */
-  readonly #all: { readonly worker: AnyWorker; readonly ticks: Ticks }[] = [];
-  /** Whether an input or the state may have made any of them due. */
-  #hasNews = true;
+  readonly #active: { readonly worker: AnyWorker; readonly ticks: Ticks }[] = [];
+  /** Whether an input has arrived since the last run. */
+  #hasNewInput = true;
   #isStateNew = false;
   #mayBeDue = true;
   readonly #hostId: number;
-  #restTicks = 0;
+  #pauseTicks = 0;
+  /** The value of `Turn.alone` at the last run. */
   #isAlone: boolean | undefined;
 
   constructor(host: WorkerHost) {
@@ -62,20 +66,21 @@ export class Workers {
     for (const Kind of WORKERS) {
       const worker = new Kind(host, this.find);
       const { needs, ticks } = worker;
-      this.#made.push(worker);
-      if (needs === undefined || host.ports[needs] !== undefined) this.#all.push({ worker, ticks });
+      this.#allWorkers.push(worker);
+      if (needs === undefined || host.ports[needs] !== undefined) this.#active.push({ worker, ticks });
     }
   }
 
+  /** Returns the worker of a class. A constructor can find only the workers before it in `WORKERS`. */
   readonly find: FindWorker = (kind) => {
-    for (const worker of this.#made) if (worker instanceof kind) return worker;
+    for (const worker of this.#allWorkers) if (worker instanceof kind) return worker;
     assert(false, `${kind.name} comes earlier in the list of workers`);
   };
 
   handle(input: DriverInput, nowMs: number): void {
     this.#mayBeDue = true;
-    this.#hasNews = true;
-    for (const { worker } of this.#all) worker.handle(input, nowMs);
+    this.#hasNewInput = true;
+    for (const { worker } of this.#active) worker.handle(input, nowMs);
   }
 
   /** With `mayWait`, the workers see the new state only after the next tick or input. */
@@ -86,7 +91,7 @@ export class Workers {
 
   /** Call this when the lease changes which VMs may run. */
   leaseChanged(): void {
-    this.#restTicks = 0;
+    this.#pauseTicks = 0;
     this.#mayBeDue = true;
     this.find(VmWorker).wake();
   }
@@ -94,37 +99,41 @@ export class Workers {
   /** Call this when the host begins to shut down. */
   goesDown(nowMs: number): void {
     this.#mayBeDue = true;
-    this.find(StopOrderWorker).goesDown(nowMs);
+    this.find(StopOrderWorker).beginShutdown(nowMs);
   }
 
   tick(): void {
-    this.#restTicks = Math.max(0, this.#restTicks - 1);
+    this.#pauseTicks = Math.max(0, this.#pauseTicks - 1);
     this.#mayBeDue = true;
-    for (const { ticks } of this.#all) {
+    for (const { ticks } of this.#active) {
       ticks.sinceRun++;
       ticks.quiet--;
     }
   }
 
-  /** Whether any worker may be due. `alone` is the field of `Turn`. */
+  /**
+   * Whether any worker may be due. `alone` says that the host has had no quorum for a while, and may act on its
+   * unconfirmed state.
+   */
   needsRun(alone: boolean): boolean {
-    return this.#restTicks === 0 && (this.#mayBeDue || alone !== this.#isAlone);
+    return this.#pauseTicks === 0 && (this.#mayBeDue || alone !== this.#isAlone);
   }
 
   /** Runs the workers that are due. Call it only if {@link needsRun} says so. */
   run(turn: WholeTurn): void {
-    this.#restTicks = Math.min(
-      REST.ticksMax,
-      Math.floor(turn.state.indexes.onHost(this.#hostId).size / REST.vmsPerTick),
+    this.#pauseTicks = Math.min(
+      PAUSE.ticksMax,
+      Math.floor(turn.state.indexes.onHost(this.#hostId).size / PAUSE.vmsPerTick),
     );
     this.#mayBeDue = false;
-    const asksAll = this.#hasNews || this.#isStateNew || turn.alone !== this.#isAlone;
-    if (this.#isStateNew) for (const { worker } of this.#all) worker.stateChanged();
-    this.#hasNews = false;
+    const runsAll = this.#hasNewInput || this.#isStateNew || turn.alone !== this.#isAlone;
+    if (this.#isStateNew) for (const { worker } of this.#active) worker.stateChanged();
+    this.#hasNewInput = false;
     this.#isStateNew = false;
     this.#isAlone = turn.alone;
-    // A run may wake a worker that has had its turn.
-    for (const { worker, ticks } of this.#all)
-      if ((asksAll || ticks.quiet <= 0) && worker.run(turn)) this.#mayBeDue = true;
+    // A worker runs if there is news for all, or its quiet ticks are over. Its run may wake an earlier worker, so
+    // another pass may be due.
+    for (const { worker, ticks } of this.#active)
+      if ((runsAll || ticks.quiet <= 0) && worker.run(turn)) this.#mayBeDue = true;
   }
 }

@@ -9,12 +9,12 @@ import type { ClusterCommand } from './cluster/commands.ts';
 import { findProject } from './project/find.ts';
 import { copyOf } from './state/in-order.ts';
 import type { Transaction } from './state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from './verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from './verdict.ts';
 
 /** Maximum length of all keys and values of one object together, in UTF-16 units. */
 export const ANNOTATIONS_TOTAL_MAX = 65_536;
 
-/** Applies the changes to `before`; undefined when nothing changes. */
+/** Applies the changes to `before`, where null removes a key. Returns undefined when nothing changes. */
 function merged(before: Annotations, set: AnnotationChanges): Annotations | undefined {
   let after: Annotations | undefined;
   for (const key in set) {
@@ -44,13 +44,13 @@ function findObject(tx: Transaction, kind: 'vm' | 'host' | 'project', name: stri
   }
 }
 
-/** `annotate`. The generation stays the same, because no host has to act on annotations. */
+/** Applies the command `annotate`. The generation stays the same, because no host has to act on annotations. */
 export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate'>): Verdict {
   const { kind, name, set, ifModifiedIndex } = command;
   const what = kind === 'vm' ? 'VM' : kind;
   const object = findObject(tx, kind, name);
   if (object === undefined) return notFound(what, name, `\`n3xctl ${kind} list\` shows those that do`);
-  const conflict = overtaken(what, object, ifModifiedIndex);
+  const conflict = staleRequestRefusal(what, object, ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const annotations = merged(object.annotations ?? {}, set);
   if (annotations === undefined) return unchanged();

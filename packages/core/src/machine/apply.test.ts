@@ -7,7 +7,7 @@ import { COMMAND_FORMATS, type Command, commandSchema, type Proposal } from './c
 import { checkInvariants, firstDifference } from './invariants.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { SampleCluster, sampleRecords, sampleSpec } from './sample.ts';
-import { hasParts } from './state/in-order.ts';
+import { isObjectOrList } from './state/in-order.ts';
 import { encodeRecord } from './state/record-codec.ts';
 import { ClusterState } from './state/state.ts';
 import { arbitraryConfState, arbitraryStep, type Step, VM_NAMES } from './test-arbitrary.ts';
@@ -29,7 +29,7 @@ t.test('a compiled schema reads each command like the plain one, also with one w
   // Hosts compile at different times, so a difference would make their states diverge.
   const fast = z.compile(commandSchema, { strict: true });
   const places = (value: unknown): [object, string][] =>
-    hasParts(value)
+    isObjectOrList(value)
       ? [
           [value, 'more'],
           ...Object.keys(value).flatMap((key): [object, string][] => [[value, key], ...places(value[key])]),

@@ -24,7 +24,7 @@ import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { settleStreams } from './move/stream.ts';
 import { settlePending } from './pending/settle.ts';
-import { outdated, stillHolds } from './permit.ts';
+import { outdatedPermitResult, stillHolds } from './permit.ts';
 import { settleReservations } from './placement/reservations.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
@@ -38,7 +38,7 @@ type AllRules = { readonly [T in keyof Commands]: Rule<Commands[T]> };
 // Each kind's rules are typed by its own commands. The type checker cannot see that together they cover all commands.
 const RULES = Object.assign({}, ...KINDS.map(({ rules }) => rules)) as AllRules;
 
-function judge<T extends keyof Commands>(tx: Transaction, type: T, command: Commands[T], entry: Entry): Verdict {
+function applyRule<T extends keyof Commands>(tx: Transaction, type: T, command: Commands[T], entry: Entry): Verdict {
   return RULES[type].apply(tx, command, entry);
 }
 
@@ -58,10 +58,12 @@ export type ApplyOutcome =
 function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
   const { cluster } = tx.state;
   if (cluster === undefined) return no(ERROR_CODES.notInitialised, 'there is no cluster yet');
+  // `needs` says who may propose the command.
   const { needs } = RULES[command.type];
   const proposer = needs === 'host' || needs === 'server' ? 'n3x' : 'user';
   const work = (): Verdict => {
-    const byRule = (): Verdict => judge(tx, command.type, command, { cluster, term });
+    const byRule = (): Verdict => applyRule(tx, command.type, command, { cluster, term });
+    // A request of a follow (which tracks a Git branch) also advances that follow.
     const verdict = tx.by?.follow === undefined ? byRule() : applyFollowed(tx, tx.by.follow, command, byRule);
     addCatalogueImages(tx);
     settleStreams(tx);
@@ -70,7 +72,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
     if (verdict.ok && verdict.changed) settleReservations(tx);
     return verdict;
   };
-  // Only this command may lift a protection.
+  // `guarded` refuses a command that would lose a protected VM or its data. Only `vmProtect` may lift a protection.
   return command.type === 'vmProtect' ? work() : guarded(tx, proposer, work);
 }
 
@@ -93,17 +95,18 @@ export function applyProposal(
   // Only commands of users are compared: a script may reuse a request id by mistake, hosts and the leader never do.
   const digest = by && (inForce(state, 8) ? digestOf(command) : digestWithoutUid(command));
   if (seen !== undefined) {
-    const isAnother = digest !== undefined && seen.digest !== undefined && !isDigestOf(seen.digest, command);
+    const isOtherCommand = digest !== undefined && seen.digest !== undefined && !isDigestOf(seen.digest, command);
     return {
       type: 'applied',
-      result: isAnother ? usedTwice(requestId, index) : seen.result,
+      result: isOtherCommand ? usedTwice(requestId, index) : seen.result,
       changes: [],
       objectChanges: [],
     };
   }
-  // The result is not stored, so that the request can be checked again and proposed under the same id.
+  // Refuse the request if the API's decision to allow it is outdated. This result is not stored, so that the request
+  // can be checked again and proposed under the same id.
   if (by !== undefined && !stillHolds(state, by, atMs, command)) {
-    return { type: 'applied', result: outdated(index), changes: [], objectChanges: [] };
+    return { type: 'applied', result: outdatedPermitResult(index), changes: [], objectChanges: [] };
   }
   const tx = new Transaction(state, index, atMs, by);
   const verdict = verdictOn(tx, position.term, command);
@@ -117,7 +120,10 @@ export function applyProposal(
   return { type: 'applied', result, changes, objectChanges };
 }
 
-/** Applies a command of a host to a copy of the state, by the same rules, as a {@link Rehearsal}. Its result is not kept. */
+/**
+ * Makes a dry run ({@link Rehearsal}) of a host's command, by the same rules. `state` must be a copy. The result is not
+ * stored under a request id.
+ */
 export function rehearse(
   state: ClusterState,
   { index, term }: EntryPosition,

@@ -12,10 +12,14 @@ import { inOrder } from './state/in-order.ts';
 import type { ClusterState } from './state/state.ts';
 
 /** Fields that say which object is meant. */
-const NAMING: ReadonlySet<string> = new Set(['type', 'kind', 'name', 'id', 'uid', 'ifModifiedIndex']);
+const IDENTIFYING_FIELDS: ReadonlySet<string> = new Set(['type', 'kind', 'name', 'id', 'uid', 'ifModifiedIndex']);
 /** Request ids of the commands that a loop proposes on its own. */
 const OWN_REQUEST = /^h\d+\./;
 
+/**
+ * Returns who sent a proposal, or undefined for a host's own command. Old formats do not name the user, who is then
+ * `unknown`.
+ */
 function principalOf({ by, command, format, requestId }: Proposal): string | undefined {
   if (by !== undefined) return by.principal;
   if (command.type === 'hostJoin') return `token:${command.tokenId}`;
@@ -55,17 +59,20 @@ function fieldsOf(state: ClusterState, command: Command): string[] {
   if (command.type === 'vmRename') return [`to:${command.to}`, ...(command.force ? ['force'] : [])];
   if (command.type === 'clusterSet') return differingFields('settings', command.settings);
   const fields: string[] = [];
-  for (const field in command) if (!NAMING.has(field) && Reflect.get(command, field) !== undefined) fields.push(field);
+  for (const field in command)
+    if (!IDENTIFYING_FIELDS.has(field) && Reflect.get(command, field) !== undefined) fields.push(field);
   return fields;
 }
 
+/** Returns the name, id or uid of the object that a command is about. */
 function objectOf(command: Command): string | undefined {
   if ('name' in command) return command.name;
   if ('id' in command) return String(command.id);
   return 'uid' in command ? command.uid : undefined;
 }
 
-function projectIn(state: ClusterState, command: Command): string | undefined {
+/** Returns the project that a command concerns, if any. */
+function projectOfCommand(state: ClusterState, command: Command): string | undefined {
   if ('grant' in command) return command.grant?.project;
   const name = objectOf(command);
   if (name !== undefined && /^(vm|image|volumeCreateDetached)/.test(command.type)) return projectOf(name);
@@ -76,7 +83,8 @@ function projectIn(state: ClusterState, command: Command): string | undefined {
 
 /**
  * Call this before a proposal is applied, and call the result with the outcome. Either step returns undefined if the
- * entry has no line: hosts' own commands, repeated requests, outdated permits, renewed locks, and joins without effect.
+ * entry has no line: hosts' own commands, repeated requests, outdated permits (the API must check the request again),
+ * renewed locks, and joins without effect.
  */
 export function auditLineFor(
   state: ClusterState,
@@ -88,9 +96,10 @@ export function auditLineFor(
   const isJoin = command.type === 'hostJoin';
   const fields = isJoin ? [] : fieldsOf(state, command);
   if (fields.length > 1) fields.sort();
-  const project = by?.project ?? projectIn(state, command);
+  const project = by?.project ?? projectOfCommand(state, command);
   const grant = 'grant' in command ? command.grant : undefined;
   return ({ result, objectChanges }) => {
+    // Renewed locks and outdated permits get no line.
     if (result.ok ? command.type === 'lockRenew' : isOutdated(result.error)) return undefined;
     // Non-members can try to join, and must not be able to fill the log of changes.
     if (isJoin && !(result.ok && result.changed)) return undefined;

@@ -29,7 +29,7 @@ export interface BootstrapOptions {
   readonly atMs: number;
   /** Default: {@link DEFAULT_CLUSTER_SETTINGS}. */
   readonly settings?: ClusterSettings;
-  /** 24 random bits. */
+  /** 24 random bits. They are flipped in every allocated MAC, so that clusters on one network differ. */
   readonly macMask?: number;
   readonly host: {
     readonly name: string;

@@ -5,8 +5,9 @@ import type { CommandResult } from './command-result.ts';
 import { recordHash } from './state/record-hash.ts';
 
 /**
- * Returns a hash that is equal for all retries of a command. A volume's uid says what the command changes, so it counts.
- * A restore is the exception: its retry finds another volume under the same name.
+ * Returns a hash that is equal for all retries of a command. The `uid` is left out, because each retry of a creation
+ * draws a new one. In a command about a volume it counts, because it says what the command changes. `volumeRestore` is
+ * the exception: its retry finds another volume under the same name.
  */
 export function digestOf(command: Command): number {
   const namesVolume = command.type.startsWith('volume') && command.type !== 'volumeRestore';
@@ -21,7 +22,8 @@ export function isDigestOf(digest: number, command: Command): boolean {
 /** The digest of all commands before format 8. It leaves out the uid, because each retry of a creation draws a new one. */
 export function digestWithoutUid(command: Command): number {
   if (command.type === 'collectionApply') return command.request;
-  // Every retry encrypts a secret again. The host that takes the request compares the values.
+  // `draft` holds values that differ in each retry, such as a newly encrypted secret. The host that takes the request
+  // compares those itself.
   if ('draft' in command) return recordHash(command.type, { ...command, draft: undefined });
   return recordHash(command.type, 'uid' in command ? { ...command, uid: undefined } : command);
 }

@@ -9,6 +9,7 @@ import type { ClusterState } from './state/state.ts';
 
 /** Returns the error for a command that needs a newer command format than `format`, or undefined if it does not. */
 export function newerFormatError(state: ClusterState, format: number, command: Command): CommandResult | undefined {
+  // `before` says what happens to a field that is too new: it is omitted, or the command is refused.
   const field = newerFields(format, command).find(({ before }) => before === 'refuse');
   if (existsInFormat(format, command) && field === undefined) return undefined;
   const since = Math.max(COMMAND_SINCE.get(command.type) ?? 0, field?.since ?? 0);

@@ -10,7 +10,7 @@ import { writtenIn } from './fields-since.ts';
 import { ClusterState } from './state/state.ts';
 
 /** What a command would do. */
-export interface Tried {
+export interface DryRunResult {
   readonly result: CommandResult;
   /** The copy after the command. */
   readonly state: ClusterState;
@@ -21,7 +21,7 @@ export interface Tried {
  * Applies a command to a copy of `state`, and never changes `state` itself. It reads `state` only before its first
  * yield. The caller checks the permissions.
  */
-export function* tryCommand(state: ClusterState, command: Command, term: number, atMs: number): Steps<Tried> {
+export function* tryCommand(state: ClusterState, command: Command, term: number, atMs: number): Steps<DryRunResult> {
   const { index, cluster } = state;
   assert(cluster !== undefined, 'a dry run needs a cluster');
   const copy = new ClusterState(state.limits);

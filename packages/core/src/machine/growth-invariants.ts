@@ -10,7 +10,7 @@ import type { ClusterState } from './state/state.ts';
 
 /** Remembers what the build of each VM needed so far. */
 export class GrowthCheck {
-  /** By VM name: the VM's uid and the resources it needs. */
+  /** By VM name: the VM's uid, and the vCPUs and memory that its last build showed it to need (`evaluated`). */
   readonly #known = new Map<string, { readonly uid: string; readonly evaluated: VmStatus['evaluated'] }>();
 
   /** Returns a line for each VM that grew in this entry and no longer fits. `state` is the state after the entry. */

@@ -1,4 +1,7 @@
-/** Rules of `apply` that depend on the command format in force. */
+/**
+ * Lets the rules of the state machine depend on the command format in force, which is the version of the commands that
+ * the cluster has agreed on.
+ */
 import type { ClusterState } from './state/state.ts';
 
 /**

@@ -10,13 +10,13 @@ import { RecordHash } from './state/record-hash.ts';
 import type { ClusterState } from './state/state.ts';
 
 function checkHistory(state: ClusterState, found: string[]): void {
-  let before = -1;
+  let previousIndex = -1;
   let ordinal = -1;
   for (const event of state.events()) {
-    if (event.index < before || (event.index === before && event.ordinal <= ordinal)) {
+    if (event.index < previousIndex || (event.index === previousIndex && event.ordinal <= ordinal)) {
       found.push(`event ${event.index}.${event.ordinal} is out of order`);
     }
-    before = event.index;
+    previousIndex = event.index;
     ordinal = event.ordinal;
   }
   if (state.eventCount > state.limits.events) found.push(`${state.eventCount} events are kept`);
@@ -25,11 +25,11 @@ function checkHistory(state: ClusterState, found: string[]): void {
 
 function checkRecords(state: ClusterState, found: string[]): void {
   const hash = new RecordHash();
-  let before = '';
+  let previousKey = '';
   for (const object of state.objects()) {
     const key = recordKey(object);
-    if (key <= before) found.push(`record ${key} follows ${before}`);
-    before = key;
+    if (key <= previousKey) found.push(`record ${key} follows ${previousKey}`);
+    previousKey = key;
     // Objects are encoded as they are, so their keys must already be sorted.
     if (inOrder(object) !== object) found.push(`record ${key} is not in order`);
     hash.set(key, object);

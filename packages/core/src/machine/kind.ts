@@ -23,7 +23,8 @@ export interface Entry {
  * Who may propose a command.
  * - `host`: any host, about itself (`hostId`).
  * - `server`: a host that is not an agent, on its own initiative.
- * - Otherwise a user, through a route of this group of actions or of a stronger group.
+ * - `self`: a user, about their own API keys, as in a login.
+ * - Otherwise a user, through an API route of this group of actions or of a stronger group.
  */
 export type Needs = 'host' | 'server' | 'self' | ActionGroup;
 

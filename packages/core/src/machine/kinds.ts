@@ -21,7 +21,6 @@ import { USER } from './user/kind.ts';
 import { VM } from './vm/kind.ts';
 import { VOLUME } from './volume/kind.ts';
 
-/** Every kind. */
 export const KINDS = [
   CLUSTER,
   HOST,

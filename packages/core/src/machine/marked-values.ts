@@ -1,7 +1,10 @@
-/** Finds the parts of a value that its schema marks with `since`. */
+/**
+ * Finds the parts of a value that are too new for a command format. The function `since` marks such parts in a Zod
+ * schema, and this file walks the schema and the value together.
+ */
 import type { z } from 'zod';
-import { type Before, type Marker, markersOf } from '../model/since.ts';
-import { hasParts } from './state/in-order.ts';
+import { type Marker, markersOf, type OlderFormatHandling } from '../model/since.ts';
+import { isObjectOrList } from './state/in-order.ts';
 
 type Schema = z.core.$ZodType;
 type Key = string | number;
@@ -10,8 +13,10 @@ type Key = string | number;
 export interface MarkedValue {
   /** Names of fields, and positions in lists. */
   readonly path: readonly Key[];
+  /** The command format that added it. */
   readonly since: number;
-  readonly before: Before;
+  /** What happens under an older format: the part is omitted, or its command is refused. */
+  readonly before: OlderFormatHandling;
 }
 
 const defOf = (schema: Schema) => (schema as z.core.$ZodTypes)._zod.def;
@@ -20,11 +25,14 @@ const defOf = (schema: Schema) => (schema as z.core.$ZodTypes)._zod.def;
 function memberFor(union: z.core.$ZodUnionDef & { discriminator?: string }, value: unknown): Schema | undefined {
   const { discriminator, options } = union;
   if (discriminator === undefined) return options.find((option) => (option as z.ZodType).safeParse(value).success);
-  const tag = hasParts(value) ? value[discriminator] : undefined;
+  const tag = isObjectOrList(value) ? value[discriminator] : undefined;
   return options.find((option) => option._zod.propValues?.[discriminator]?.has(tag as z.util.Primitive));
 }
 
-/** The schemas inside `schema` that describe the same value. */
+/**
+ * Returns the schemas inside a wrapper (such as `optional`), a union or a pipe. They describe the same value as
+ * `schema`.
+ */
 function innerSchemas(schema: Schema, value: unknown): readonly (Schema | undefined)[] {
   const def = defOf(schema);
   if ('innerType' in def) return value === null ? [] : [def.innerType];
@@ -57,7 +65,7 @@ export function markedValues(format: number, root: Schema, whole: unknown): Mark
     }
     const inners = innerSchemas(schema, value);
     for (const inner of inners) visit(inner, value, owner, path);
-    if (inners.length > 0 || !hasParts(value)) return;
+    if (inners.length > 0 || !isObjectOrList(value)) return;
     const def = defOf(schema);
     for (const [key, part] of Array.isArray(value) ? value.entries() : Object.entries(value)) {
       if (def.type === 'record') visit(def.keyType, key, value, [...path, key]);
@@ -70,7 +78,7 @@ export function markedValues(format: number, root: Schema, whole: unknown): Mark
 
 /** `value` without the fields and the items of lists at `paths`. Unchanged parts are not copied. */
 export function withoutParts(value: unknown, paths: readonly (readonly Key[])[]): unknown {
-  if (paths.length === 0 || !hasParts(value)) return value;
+  if (paths.length === 0 || !isObjectOrList(value)) return value;
   const kept = Object.entries(value).flatMap(([key, part]) => {
     const inside = paths.filter(([first]) => String(first) === key).map((path) => path.slice(1));
     return inside.some((path) => path.length === 0) ? [] : [[key, withoutParts(part, inside)] as const];

@@ -6,6 +6,7 @@ export class Owners {
   readonly #owners = new Map<string, string>();
   readonly #found: string[];
 
+  /** `what` names the kind of value in messages. Each violation is appended to `found`. */
   constructor(what: string, found: string[]) {
     this.#what = what;
     this.#found = found;

@@ -41,14 +41,14 @@ export function volumeProjects(state: ClusterState, command: Command): string[] 
 
 /**
  * Hashes the stored facts that decide which further permissions a command needs: the things that it deletes, the names
- * of the volumes that it changes, and the size and templates of its sets.
+ * of the volumes that it changes, and the size and templates of its sets. A permit stores this hash as `reach`.
  */
-export function reachOf(state: ClusterState, command: Command): number {
+export function permissionFactsHash(state: ClusterState, command: Command): number {
   if (command.type === 'vmClone' || command.type === 'vmRename') {
     // The generation covers the VM's spec, its power state and its volumes.
     const { uid = '', generation = 0 } = state.vm(command.name) ?? {};
-    const id = command.type === 'vmClone' ? command.snapshot : undefined;
-    return recordHash('', { uid, generation, owner: state.table('snapshot').get(id)?.vm ?? '' });
+    const snapshotId = command.type === 'vmClone' ? command.snapshot : undefined;
+    return recordHash('', { uid, generation, owner: state.table('snapshot').get(snapshotId)?.vm ?? '' });
   }
   if (command.type === 'imageCreate' && command.request.source.type === 'vm') {
     const { vm, snapshot = '' } = command.request.source;
@@ -64,15 +64,19 @@ export function reachOf(state: ClusterState, command: Command): number {
     return set === undefined ? [] : [[set.uid, set.generation, set.current, set.good]];
   });
   const deleted = deletionsOf(state, command).map(({ kind, id }) => [kind, id, volumeName(id)]);
-  const isOfAll = command.type === 'vmSnapshot' || command.type === 'vmRestore';
-  const ofVm = isOfAll ? (state.vm(command.name)?.volumes ?? []).map(({ uid }) => uid) : [];
-  return recordHash('', { deleted, sets, volumes: [...volumesNamed(command), ...ofVm].map(volumeName) });
+  const affectsAllVolumes = command.type === 'vmSnapshot' || command.type === 'vmRestore';
+  const vmVolumeUids = affectsAllVolumes ? (state.vm(command.name)?.volumes ?? []).map(({ uid }) => uid) : [];
+  return recordHash('', { deleted, sets, volumes: [...volumesNamed(command), ...vmVolumeUids].map(volumeName) });
 }
 
-/** Whether the decision behind a permit would be the same now. `atMs` is the time in the proposal. */
+/**
+ * Whether the decision behind a permit would be the same now. `atMs` is the time in the proposal. The permit's
+ * `checkedAt` is the log index of the state from which the host decided.
+ */
 export function stillHolds(state: ClusterState, permit: Permit, atMs: number, command: Command): boolean {
   const { checkedAt } = permit;
   if (checkedAt === undefined) return true;
+  // `accessIndex` is the index of the last change to a policy, or to what a project approves.
   if ((state.cluster?.accessIndex ?? 0) > checkedAt) return false;
   if (permit.user !== undefined) {
     const user = state.table('user').get(permit.user);
@@ -82,17 +86,17 @@ export function stillHolds(state: ClusterState, permit: Permit, atMs: number, co
     const key = state.table('key').get(permit.key);
     if (key === undefined || key.createdIndex > checkedAt || key.expiresAtMs <= atMs) return false;
   }
-  if (permit.reach !== undefined && permit.reach !== reachOf(state, command)) return false;
+  if (permit.reach !== undefined && permit.reach !== permissionFactsHash(state, command)) return false;
   return volumeProjects(state, command).every((project, at) => project === permit.volumesOf?.[at]);
 }
 
 /** The answer to a command whose permit no longer holds. */
-export function outdated(index: number): CommandResult {
+export function outdatedPermitResult(index: number): CommandResult {
   const message = 'permissions changed while the request was in progress, and nothing was done: try again';
   return { ok: false, index, error: { code: ERROR_CODES.conflict, message, details: { permit: 'outdated' } } };
 }
 
-/** Whether an error came from {@link outdated}. The request must then be checked again. */
+/** Whether an error came from {@link outdatedPermitResult}. The request must then be checked again. */
 export function isOutdated(error: { readonly details?: ErrorBody['details'] | undefined }): boolean {
   return error.details?.['permit'] === 'outdated';
 }

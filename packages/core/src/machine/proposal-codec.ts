@@ -1,5 +1,6 @@
 /**
- * Encodes proposals as log entries. The first byte is the format, so that a build can detect entries it cannot read.
+ * Encodes and decodes log entries. Each holds a proposal: a command with its time, its sender (`by`) and its request
+ * id. The first byte is the command format, so that a build can detect entries it cannot read.
  */
 
 import type { z } from 'zod';
@@ -18,7 +19,7 @@ import {
 import { existsInFormat } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
 import { type FormatRange, supportsFormat } from './format-range.ts';
-import { hasParts, inOrder } from './state/in-order.ts';
+import { inOrder, isObjectOrList } from './state/in-order.ts';
 import { decodeValue, encodeShared } from './state/record-codec.ts';
 
 /** Result of decoding a log entry. */
@@ -32,8 +33,12 @@ export type DecodedProposal =
 /** The schema of proposals for each type of command that has occurred, so that only the frequent ones are compiled. */
 const SCHEMAS = new Map<unknown, z.ZodType<Proposal>>();
 
+/**
+ * Returns the schema of proposals with this type of command. The first time, and for an unknown type, it returns the
+ * general schema.
+ */
 function schemaFor(command: unknown): z.ZodType<Proposal> {
-  const type = hasParts(command) ? command['type'] : undefined;
+  const type = isObjectOrList(command) ? command['type'] : undefined;
   const known = SCHEMAS.get(type);
   if (known !== undefined) return compiled(known);
   const option = commandSchema.options.find(({ shape }) => shape.type.value === type);
@@ -66,22 +71,25 @@ export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND
   } catch (error) {
     return { ok: false, reason: 'malformed', message: describeError(error) };
   }
-  if (!hasParts(body) || Array.isArray(body)) {
+  if (!isObjectOrList(body) || Array.isArray(body)) {
     return { ok: false, reason: 'malformed', message: 'not a map' };
   }
   const parsed = schemaFor(body['command']).safeParse(Object.assign(body, { format }));
   if (parsed.success) {
     const { by, command } = parsed.data;
-    // A build of that format skips commands and fields it does not know, so this build must skip them too.
+    // An older build with that format skips commands and fields that it does not know, so this build must skip them
+    // too.
     if (!existsInFormat(format, command)) {
       return { ok: false, reason: 'malformed', message: `${command.type} is not a command of format ${format}` };
     }
     if (by !== undefined && format < ACTOR_SINCE) {
       return { ok: false, reason: 'malformed', message: `proposals of format ${format} do not name a user` };
     }
+    // At first, `by` had only two fields. Any more are a permit, which records how the request was allowed.
     if (by !== undefined && format < PERMIT_SINCE && Object.keys(by).length > 2) {
       return { ok: false, reason: 'malformed', message: `proposals of format ${format} have no permit` };
     }
+    // `reach` is a hash of the objects that the permit covers.
     if (by?.reach !== undefined && format < REACH_SINCE) {
       return { ok: false, reason: 'malformed', message: `permits of format ${format} have no reach` };
     }

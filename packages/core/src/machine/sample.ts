@@ -121,7 +121,7 @@ export class SampleCluster {
     });
   }
 
-  /** Applies a configuration change that leaves these hosts in the group. */
+  /** Applies a change of the Raft configuration, after which exactly these hosts are voters and learners. */
   members(voters: number[], learners: number[] = []): void {
     const confState = { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
     applyConfState(this.state, this.state.index + 1, confState);

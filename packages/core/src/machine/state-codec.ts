@@ -1,6 +1,6 @@
 /**
- * Translates between bytes and values for a host's loop: log entries, and records of its store or a snapshot. The same
- * bytes always give the same value, and values are never modified after reading.
+ * Decodes a host's log entries, and decodes and encodes the records of its store or of a Raft snapshot. The same bytes
+ * always give the same value, and values are never modified after reading.
  */
 import type { FormatRange } from './format-range.ts';
 import { type DecodedProposal, decodeProposal } from './proposal-codec.ts';

@@ -25,7 +25,7 @@ export function no(code: ErrorCode, message: string, details?: Readonly<Record<s
 /**
  * The error when an object has changed since a conditional request was made; undefined when the request may proceed.
  */
-export function overtaken(
+export function staleRequestRefusal(
   what: 'VM' | 'host' | 'project',
   { name, modifiedIndex }: { readonly name: string; readonly modifiedIndex: number },
   expected: number | undefined,

@@ -18,21 +18,21 @@ const SPELLINGS: readonly (readonly [RegExp, number])[] = [
   [/^months?$/, 2_629_800_000],
   [/^(?:y|years?)$/, 31_557_600_000],
 ];
-const PART = /(\d{1,15}(?:\.\d+)?) *([a-z]+) */gy;
+const AMOUNT_AND_UNIT = /(\d{1,15}(?:\.\d+)?) *([a-z]+) */gy;
 
 /** Parses a duration into whole ms. For invalid input, the reason gives valid examples. */
 export function parseDurationMs(text: string): DurationResult {
   const written = text.trim();
   let ms = 0;
-  for (const [, amount, unit = ''] of written.matchAll(PART)) {
+  for (const [, amount, unit = ''] of written.matchAll(AMOUNT_AND_UNIT)) {
     ms += Number(amount) * (SPELLINGS.find(([spelling]) => spelling.test(unit))?.[1] ?? Number.NaN);
   }
-  if (written === '' || written.replace(PART, '') !== '' || Number.isNaN(ms))
+  if (written === '' || written.replace(AMOUNT_AND_UNIT, '') !== '' || Number.isNaN(ms))
     return { ok: false, reason: `"${text}" is not a duration: write for example 90s, 30m, 1h30m or 7d` };
   return { ok: true, ms: Math.round(ms) };
 }
 
-/** A duration for people, in its largest unit and rounded up: `40s`, `15m`, `3h`, `12d`. */
+/** A duration for people, rounded up, in the largest unit of which it has at least two: `40s`, `15m`, `3h`, `12d`. */
 export function roughDuration(ms: number): string {
   const unit = ['d', 'h', 'm'].find((one) => ms >= 2 * (UNIT_MS[one] ?? 0)) ?? 's';
   return `${Math.ceil(ms / (UNIT_MS[unit] ?? 1))}${unit}`;

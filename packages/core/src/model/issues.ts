@@ -32,9 +32,9 @@ export function describeIssues(error: z.core.$ZodError, schema: z.core.$ZodType,
   for (const issue of error.issues) {
     // If a value has the wrong type, report only that. Other issues at the same path, such as its length, add nothing.
     const { path } = issue;
-    const typed = error.issues.find((one) => isMistyped(one) && one.path.join() === path.join());
-    if (typed !== undefined && typed !== issue) continue;
-    found.push(...describe(issue, [], schema, input));
+    const typeIssue = error.issues.find((one) => isMistyped(one) && one.path.join() === path.join());
+    if (typeIssue !== undefined && typeIssue !== issue) continue;
+    found.push(...describeIssue(issue, [], schema, input));
     if (found.length >= MAX_ISSUES) break;
   }
   return found.slice(0, MAX_ISSUES);
@@ -45,16 +45,22 @@ export function issueLine(issues: readonly Issue[]): string {
   return issues.map((issue) => (issue.path === '' ? issue.message : `${issue.path}: ${issue.message}`)).join('; ');
 }
 
-function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.core.$ZodType, input: unknown): Issue[] {
+/** Describes one issue of zod. `prefix` is the path of the union that it is nested in, if any. */
+function describeIssue(
+  issue: RawIssue,
+  prefix: readonly PropertyKey[],
+  schema: z.core.$ZodType,
+  input: unknown,
+): Issue[] {
   const steps = [...prefix, ...issue.path].map((step) => (typeof step === 'number' ? step : String(step)));
   const value = valueAt(input, steps);
-  const one = (message: string, more: Partial<Issue> = {}): Issue[] => [
+  const singleIssue = (message: string, more: Partial<Issue> = {}): Issue[] => [
     { path: pathText(steps), steps, message, ...more },
   ];
   // Never echo this value: the user may have written the password itself instead of its hash.
-  if (steps.at(-1) === 'passwordHash') return one(issue.message);
+  if (steps.at(-1) === 'passwordHash') return singleIssue(issue.message);
   if (steps.at(-1) === 'protected' && value === false)
-    return one('only `n3xctl vm unprotect` ends a protection: run that, and leave this field out');
+    return singleIssue('only `n3xctl vm unprotect` ends a protection: run that, and leave this field out');
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.slice(0, MAX_ISSUES).map((key) => {
@@ -64,31 +70,34 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
         return { path: pathText(place), steps: place, message: `unknown field${hint}`, unknownField: { near } };
       });
     case 'invalid_type':
-      if (value === undefined) return one('is missing');
-      return one(`must be ${kindText(issue.expected)} (got ${show(value)})`, {
+      if (value === undefined) return singleIssue('is missing');
+      return singleIssue(`must be ${kindText(issue.expected)} (got ${valueText(value)})`, {
         mistyped: { expected: issue.expected, value },
       });
     case 'invalid_value':
-      return one(choiceText(issue.values.map(String), value));
+      return singleIssue(choiceText(issue.values.map(String), value));
     case 'too_small':
-      return one(`must ${boundText(issue.origin, 'at least', issue.minimum, issue.inclusive !== false, value)}`);
+      return singleIssue(
+        `must ${boundText(issue.origin, 'at least', issue.minimum, issue.inclusive !== false, value)}`,
+      );
     case 'too_big':
-      return one(`must ${boundText(issue.origin, 'at most', issue.maximum, issue.inclusive !== false, value)}`);
+      return singleIssue(`must ${boundText(issue.origin, 'at most', issue.maximum, issue.inclusive !== false, value)}`);
     case 'invalid_union': {
       if ('discriminator' in issue && typeof issue.discriminator === 'string') {
         const place = issue.path.at(-1) === issue.discriminator ? steps : [...steps, issue.discriminator];
         const options = discriminatorValues(schemaAt(schema, place.slice(0, -1), input), issue.discriminator);
         return [{ path: pathText(place), steps: place, message: choiceText(options, valueAt(input, place)) }];
       }
+      // A union without a discriminator is described by the first problem with its first option.
       const inner = issue.errors[0]?.[0];
-      return inner === undefined ? one(issue.message) : describe(inner, steps, schema, input);
+      return inner === undefined ? singleIssue(issue.message) : describeIssue(inner, steps, schema, input);
     }
     case 'invalid_key': {
       const inner = issue.issues[0];
-      return one(inner === undefined ? issue.message : withFoundValue(inner.message, steps.at(-1)));
+      return singleIssue(inner === undefined ? issue.message : withFoundValue(inner.message, steps.at(-1)));
     }
     default:
-      return one(issue.code === 'custom' ? issue.message : withFoundValue(issue.message, value));
+      return singleIssue(issue.code === 'custom' ? issue.message : withFoundValue(issue.message, value));
   }
 }
 
@@ -117,31 +126,32 @@ function suggestName(word: string, known: readonly string[]): string | undefined
 
 /** Appends the value that was found to the schema's own message. */
 function withFoundValue(message: string, value: unknown): string {
-  return `${message} (got ${show(value)})`;
+  return `${message} (got ${valueText(value)})`;
 }
 
 function choiceText(options: readonly string[], value: unknown): string {
   const wanted = options.length === 1 ? `must be ${options[0]}` : `must be one of ${options.join(', ')}`;
   if (value === undefined) return `is missing: ${wanted}`;
   const near = typeof value === 'string' ? suggestName(value, options) : undefined;
-  return `${wanted} (got ${show(value)}${near === undefined ? '' : `, did you mean "${near}"?`})`;
+  return `${wanted} (got ${valueText(value)}${near === undefined ? '' : `, did you mean "${near}"?`})`;
 }
 
 const EXCLUSIVE = { 'at least': 'more than', 'at most': 'less than' } as const;
 
+/** Words a violated minimum or maximum, to follow "must". `origin` is zod's name for the type of the value. */
 function boundText(
-  origin: string,
+  valueType: string,
   word: keyof typeof EXCLUSIVE,
   bound: number | bigint,
   inclusive: boolean,
   value: unknown,
 ): string {
   const limit = inclusive ? `${word} ${bound}` : `${EXCLUSIVE[word]} ${bound}`;
-  if (origin === 'string') return `have ${limit} characters (has ${typeof value === 'string' ? value.length : 0})`;
-  if (origin === 'array' || origin === 'set')
+  if (valueType === 'string') return `have ${limit} characters (has ${typeof value === 'string' ? value.length : 0})`;
+  if (valueType === 'array' || valueType === 'set')
     return `have ${limit} items (has ${Array.isArray(value) ? value.length : 0})`;
   // Numbers in a query string are still strings here.
-  return `be ${limit} (got ${typeof value === 'string' ? value.slice(0, 60) : show(value)})`;
+  return `be ${limit} (got ${typeof value === 'string' ? value.slice(0, 60) : valueText(value)})`;
 }
 
 function kindText(expected: string): string {
@@ -152,7 +162,7 @@ function kindText(expected: string): string {
 }
 
 /** A value in at most 60 characters. Nested values are only named, since they may be deep. */
-function show(value: unknown): string {
+function valueText(value: unknown): string {
   if (value === undefined) return 'nothing';
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === 'object' && value !== null) return 'an object';
@@ -211,9 +221,9 @@ function schemaAt(
   let current = unwrap(schema);
   for (let depth = 0; ; depth++) {
     const { def } = current._zod;
-    const here = valueAt(input, steps.slice(0, depth));
+    const inputHere = valueAt(input, steps.slice(0, depth));
     if (def.type === 'union' && depth < steps.length + 1) {
-      const chosen = chooseOption(def as z.core.$ZodUnionDef, here);
+      const chosen = chooseOption(def as z.core.$ZodUnionDef, inputHere);
       if (chosen === undefined) return depth === steps.length ? current : undefined;
       current = unwrap(chosen);
     }
@@ -232,6 +242,10 @@ function childOf(schema: z.core.$ZodType, step: string | number): z.core.$ZodTyp
   return shapeOf(schema)[String(step)];
 }
 
+/**
+ * Returns the option of a discriminated union that the input selects. Without the discriminator, that is the option in
+ * which it has a default.
+ */
 function chooseOption(def: z.core.$ZodUnionDef, input: unknown): z.core.$ZodType | undefined {
   const key = 'discriminator' in def ? (def as z.core.$ZodDiscriminatedUnionDef).discriminator : undefined;
   if (key === undefined) return undefined;
@@ -246,6 +260,7 @@ function discriminatorValues(schema: z.core.$ZodType | undefined, key: string): 
   return options.flatMap((option) => literals(shapeOf(unwrap(option))[key]));
 }
 
+/** The values that a literal schema accepts; empty for any other schema. */
 function literals(schema: z.core.$ZodType | undefined): string[] {
   const def = schema && unwrap(schema)._zod.def;
   if (def?.type !== 'literal') return [];

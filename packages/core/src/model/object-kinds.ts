@@ -36,39 +36,39 @@ export interface ObjectKind<Schema extends z.ZodType> {
   readonly inProject?: true;
 }
 
-function named<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
+function namedKind<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
   return { schema, nameOf: ({ name }) => name };
 }
 
-function ofProjects<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
-  return { ...named(schema), inProject: true };
+function projectKind<Schema extends z.ZodType<{ name: string }>>(schema: Schema): ObjectKind<Schema> {
+  return { ...namedKind(schema), inProject: true };
 }
 
 /** Every kind except events, which are about the others. */
 export const OBJECT_KINDS = {
-  cluster: named(clusterSchema),
-  host: named(hostSchema),
-  vm: ofProjects(vmSchema),
-  vmset: ofProjects(vmSetSchema),
-  secret: ofProjects(secretSchema),
-  image: ofProjects(imageSchema),
-  backup: ofProjects(backupJobSchema),
-  backupschedule: ofProjects(backupScheduleSchema),
-  backuptarget: named(backupTargetSchema),
-  channel: named(channelSchema),
-  device: named(deviceSchema),
-  follow: named(followSchema),
-  install: named(installSchema),
-  bootimage: named(bootImageSchema),
+  cluster: namedKind(clusterSchema),
+  host: namedKind(hostSchema),
+  vm: projectKind(vmSchema),
+  vmset: projectKind(vmSetSchema),
+  secret: projectKind(secretSchema),
+  image: projectKind(imageSchema),
+  backup: projectKind(backupJobSchema),
+  backupschedule: projectKind(backupScheduleSchema),
+  backuptarget: namedKind(backupTargetSchema),
+  channel: namedKind(channelSchema),
+  device: namedKind(deviceSchema),
+  follow: namedKind(followSchema),
+  install: namedKind(installSchema),
+  bootimage: namedKind(bootImageSchema),
   token: { schema: tokenSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof tokenSchema>,
-  user: named(userSchema),
+  user: namedKind(userSchema),
   key: { schema: keySchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof keySchema>,
-  policy: named(policySchema),
-  lock: named(lockSchema),
-  mirror: named(mirrorSchema),
-  network: named(networkSchema),
-  project: named(projectSchema),
-  rollout: named(rolloutSchema),
+  policy: namedKind(policySchema),
+  lock: namedKind(lockSchema),
+  mirror: namedKind(mirrorSchema),
+  network: namedKind(networkSchema),
+  project: namedKind(projectSchema),
+  rollout: namedKind(rolloutSchema),
   rollouthost: { schema: rolloutHostSchema, nameOf: rolloutHostName } satisfies ObjectKind<typeof rolloutHostSchema>,
   snapshot: { schema: snapshotSchema, nameOf: ({ id }) => id } satisfies ObjectKind<typeof snapshotSchema>,
   volume: { schema: storedVolumeSchema, nameOf: ({ uid }) => uid } satisfies ObjectKind<typeof storedVolumeSchema>,
@@ -76,7 +76,7 @@ export const OBJECT_KINDS = {
 
 type Kinds = typeof OBJECT_KINDS;
 
-/** The kinds that an event may be about. */
+/** The kinds that an event may be about: its "subjects". */
 export type SubjectKind = keyof Kinds;
 /** Objects by kind. */
 export type Subjects = { [K in SubjectKind]: z.infer<Kinds[K]['schema']> };

@@ -19,6 +19,7 @@ export const KIND_NAMES = [...SUBJECT_KINDS, 'event'] as const;
 /** The schemas of all kinds. */
 export const OBJECT_SCHEMAS = [...SUBJECT_KINDS.map((kind) => OBJECT_KINDS[kind].schema), eventSchema] as const;
 
+/** The same table under a mapped type, so that TypeScript can tie each kind to its own object type. */
 const NAMES: { readonly [K in SubjectKind]: { nameOf(object: Subjects[K]): string } } = OBJECT_KINDS;
 
 /** The object's name, which is unique within its kind. */
@@ -26,6 +27,7 @@ export function nameOf<K extends SubjectKind>(kind: K, object: Subjects[K]): str
   return NAMES[kind].nameOf(object);
 }
 
+/** A change of one object by the log entry at `index`, as watchers see it. */
 export interface ObjectChange {
   readonly index: number;
   readonly kind: ObjectKind;

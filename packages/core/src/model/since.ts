@@ -1,20 +1,24 @@
-/** Marks the parts of a schema that a later command format added. See `docs/internals/decisions/command-format.md`. */
+/**
+ * Marks the parts of a schema that a later command format added. The command format is the version of the log's
+ * commands, and the cluster uses the newest that all its hosts understand. See
+ * `docs/internals/decisions/command-format.md`.
+ */
 import { z } from 'zod';
 
 /**
  * What happens to a new value while the cluster is still on an older command format. `refuse`: its command is refused.
  * `omit`: the command is written without the value.
  */
-export type Before = 'refuse' | 'omit';
+export type OlderFormatHandling = 'refuse' | 'omit';
 
 /** The values that are new: a list, or a test that also gets the object or list that holds the value. */
-type Only<T> = readonly T[] | ((value: T, owner: unknown) => boolean);
+type NewValues<T> = readonly T[] | ((value: T, owner: unknown) => boolean);
 
 /** What {@link since} has noted about a schema. */
 export interface Marker {
   readonly since: number;
-  readonly before: Before;
-  readonly only: Only<unknown> | undefined;
+  readonly before: OlderFormatHandling;
+  readonly only: NewValues<unknown> | undefined;
 }
 
 /** The markers of `schema` itself, and not of the schemas inside it. */
@@ -30,9 +34,9 @@ export function markersOf(schema: z.core.$ZodType): readonly Marker[] {
  */
 export function since<S extends z.ZodType>(
   format: number,
-  before: Before,
+  before: OlderFormatHandling,
   schema: S,
-  only?: Only<Exclude<z.output<S>, undefined>>,
+  only?: NewValues<Exclude<z.output<S>, undefined>>,
 ): S {
   const markers = [...markersOf(schema), { since: format, before, only }];
   return schema.clone(z.util.mergeDefs(schema.def, { markers }));

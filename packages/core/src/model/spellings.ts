@@ -1,7 +1,7 @@
 /** Normalises user input into the form that is stored. Each function returns input that it cannot parse unchanged. */
 
 /** Normalises a URL as a browser would before requesting it. */
-export function plainUrl(text: string): string {
+export function normaliseUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   // A fragment with an `@` is the rest of a password that contains `#`. The parser has then found the wrong host, so
   // leave the input as it is.
@@ -11,7 +11,7 @@ export function plainUrl(text: string): string {
 }
 
 /** A SHA-256 in lower case, without the name of the algorithm. */
-export function plainDigest(text: string): string {
+export function normaliseDigest(text: string): string {
   return text
     .trim()
     .toLowerCase()
@@ -19,11 +19,11 @@ export function plainDigest(text: string): string {
 }
 
 /** A path without doubled slashes, and without one at its end. */
-export function plainFolder(text: string): string {
+export function normaliseFolder(text: string): string {
   return text.replace(/\/+/g, '/').replace(/(?<=.)\/$/, '');
 }
 
 /** A time of the day with two digits for its hour. */
-export function plainTime(text: string): string {
+export function normaliseTime(text: string): string {
   return text.trim().replace(/^\d:/, '0$&');
 }

@@ -41,5 +41,7 @@ export function localDay(timeZone: string, atMs: number): number {
 export function momentOf(timeZone: string, day: number, time: string): number {
   const [hours = 0, minutes = 0, seconds = 0] = time.split(':').map(Number);
   const localMs = day * DAY_MS + ((hours * 60 + minutes) * 60 + seconds) * 1000;
+  // The offset depends on the moment that is being computed. So estimate that moment first, and then use the offset
+  // there.
   return localMs - offsetMs(timeZone, localMs - offsetMs(timeZone, localMs));
 }

@@ -4,7 +4,10 @@ import type { Note } from '../model/note.ts';
 import { bootOf, type VmSpec } from '../model/vm/vm.ts';
 import { smallDiskNotes } from '../model/volume/root-disk.ts';
 
-/** Whether the guest keeps files below this path on a disk. */
+/**
+ * Whether the guest may keep files below this path on a disk: it is image-based, or a volume is mounted at or above the
+ * path.
+ */
 function hasFilesAt(spec: VmSpec, path: string): boolean {
   const isAbove = (mountPoint: string) => `${path}/`.startsWith(mountPoint.replace(/\/?$/, '/'));
   return (
@@ -12,7 +15,9 @@ function hasFilesAt(spec: VmSpec, path: string): boolean {
   );
 }
 
-/** What the new volumes of `after` mean for the files of the guest. */
+/**
+ * Yields notes on the volumes that `after` adds: a root disk that is too small, or a mount that hides existing files.
+ */
 export function* addedVolumeNotes(before: VmSpec, after: VmSpec): Generator<Note> {
   for (const volume of volumeSpecs(after)) {
     const { name, mountPoint } = volume;

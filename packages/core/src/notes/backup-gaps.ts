@@ -12,15 +12,19 @@ import { ROOT_VOLUME } from '../model/vm/boot-limits.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
-import { isExcluded } from '../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../model/volume/protection.ts';
 import { unsavedPlaces } from '../model/volume/vm-data.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of things of one kind that a note names. */
-const NAMED = 4;
+const NAMED_MAX = 4;
 
-function listed(what: string, names: readonly string[]): string[] {
-  return names.length === 0 ? [] : [`${what}${names.length > 1 ? 's' : ''} ${firstFew(names, NAMED)}`];
+/**
+ * Returns one phrase such as "the devices a, b" from a singular noun and names. The list is empty if there are no
+ * names.
+ */
+function phraseFor(noun: string, names: readonly string[]): string[] {
+  return names.length === 0 ? [] : [`${noun}${names.length > 1 ? 's' : ''} ${firstFew(names, NAMED_MAX)}`];
 }
 
 /**
@@ -31,8 +35,8 @@ function outsideVolumes(spec: VmSpec, disks = 0): string[] {
   const shares = sharesOf(spec).map(({ name, mountPoint }) => `${name} (${mountPoint})`);
   const declarer = spec.source.kind === 'flake' ? 'its flake declares' : 'its modules declare';
   return [
-    ...listed('the files in the shared folder', shares),
-    ...listed('any data on the device', claimedDevices(spec)),
+    ...phraseFor('the files in the shared folder', shares),
+    ...phraseFor('any data on the device', claimedDevices(spec)),
     ...(disks === 0 ? [] : [`${disks === 1 ? 'a disk or share' : `${disks} disks or shares`} that ${declarer}`]),
   ];
 }
@@ -43,16 +47,24 @@ function unsavedData(vm: Vm): string[] {
   return [...outsideVolumes(vm.spec), ...(places.length === 0 ? [] : [dataPlacesText(places)])];
 }
 
+/**
+ * Describes the volumes that were detached from this VM. Volumes that are standalone, replaced, being deleted or still
+ * being restored do not count.
+ */
 function detachedVolumes(state: ClusterState, { name }: Vm): string[] {
   const detached = [...state.table('volume').all()].filter(
     (one) => one.formerVm === name && (one.standalone ?? one.replaced ?? one.deleting ?? one.origin) === undefined,
   );
-  return listed(
+  return phraseFor(
     'the detached volume',
     detached.map((one) => `${one.name} (${one.uid})`),
   );
 }
 
+/**
+ * Returns the notes for a `copy` ("backup" or "export") of the VM `name`: that it has no volumes, and which `gaps` the
+ * copy has.
+ */
 function gapNotes(copy: string, name: string, volumes: readonly unknown[], gaps: readonly string[]): Note[] {
   const messages = [
     volumes.length === 0 && `${name} has no volumes, so its ${copy} has only its settings, and none of its files`,
@@ -71,13 +83,14 @@ export function savedGapNotes(state: ClusterState, vm: Vm, copy: 'backup' | 'exp
   const gaps = gapNotes(copy, name, vmVolumes(vm), [
     ...unsavedData(vm),
     ...detachedVolumes(state, vm),
-    ...listed('the CD-ROM image', cdroms),
+    ...phraseFor('the CD-ROM image', cdroms),
     ...(copy === 'export' && spec.secrets !== undefined ? ['the values of its secrets'] : []),
   ]);
-  const excluded = copy === 'backup' ? vmVolumes(vm).filter(isExcluded) : [];
+  const excluded = copy === 'backup' ? vmVolumes(vm).filter(isExcludedFromBackups) : [];
   return [...gaps, ...excludedNotes(excluded, (volumes) => `the backup of ${name} excludes ${volumes}`)];
 }
 
+/** Returns a note whose message `text` builds from the phrase "the volumes a, b". Empty if there are no volumes. */
 function excludedNotes(volumes: readonly { readonly name: string }[], text: (volumes: string) => string): Note[] {
   const names = volumes.map(({ name }) => name).join(', ');
   return names === ''
@@ -88,8 +101,10 @@ function excludedNotes(volumes: readonly { readonly name: string }[], text: (vol
 /** Returns a note if a new or changed VM has volumes that have just been excluded from its backups. */
 export function exclusionNotes(before: Vm | VmSet | undefined, after: Vm | VmSet | undefined): Note[] {
   if (after?.kind !== 'vm') return [];
-  const known = before?.kind === 'vm' ? vmVolumes(before).filter(isExcluded) : [];
-  const added = vmVolumes(after).filter((one) => isExcluded(one) && !known.some(({ uid }) => uid === one.uid));
+  const alreadyExcluded = before?.kind === 'vm' ? vmVolumes(before).filter(isExcludedFromBackups) : [];
+  const added = vmVolumes(after).filter(
+    (one) => isExcludedFromBackups(one) && !alreadyExcluded.some(({ uid }) => uid === one.uid),
+  );
   const losesSystem = bootOf(after.spec.source) !== undefined && added.some(({ name }) => name === ROOT_VOLUME);
   const boot = losesSystem ? ', and a restored VM has no system to boot' : '';
   return excludedNotes(
@@ -126,6 +141,7 @@ function matchesSchedule({ name, settings }: BackupSchedule, vm: Pick<Vm, 'name'
   return projectOf(name) === projectOf(vm.name) && hasLabels(vm, settings.select);
 }
 
+/** Whether the schedule skips VMs without volumes. It does so unless it selects VMs by labels. */
 function skipsWithoutVolumes({ settings }: BackupSchedule): boolean {
   return Object.keys(settings.select).length === 0;
 }
@@ -144,6 +160,7 @@ export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, 
   return gaps.length === 0 ? [] : [{ code: 'BackupLacks', message }];
 }
 
+/** Describes the data that a VM or set keeps outside its volumes. Empty if no backup schedule matches it. */
 function scheduledGaps(state: ClusterState, guest: Vm | VmSet): string[] {
   const spec = specOf(guest);
   const schedules = [...state.table('backupschedule').all()];

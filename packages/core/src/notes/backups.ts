@@ -22,18 +22,20 @@ const VMS_NAMED = 5;
 /** Returns the notes for a new backup target. */
 export function targetNotes(state: ClusterState, { name, settings }: BackupTarget): Note[] {
   const { keyFile, repository, credentialsFile, sshKeyFile } = settings;
-  const login = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
+  const loginText = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
+  // Backups can include the secrets from command format 7 on.
   const secrets = inForce(state, 7)
     ? 'Unless you chose --no-secrets, that key also opens all secrets'
     : `That needs all hosts upgraded, and \`n3xctl backup target set ${name} --secrets\` for the secrets`;
-  const message = `keep a copy of ${keyFile} away from the hosts, with the repository's address${login}: nothing can be restored without them. With them, \`n3xctl cluster restore\` brings a lost cluster back. ${secrets}`;
+  const message = `keep a copy of ${keyFile} away from the hosts, with the repository's address${loginText}: nothing can be restored without them. With them, \`n3xctl cluster restore\` brings a lost cluster back. ${secrets}`;
   const notes: Note[] = [{ code: 'KeepBackupKey', message }];
   if (repository.startsWith('/'))
     notes.push({ code: 'SharedPathNeeded', message: `every host must have the same file system at ${repository}` });
   return notes;
 }
 
-function* endedMaintenance({ settings: old }: BackupSchedule, { settings }: BackupSchedule): Generator<Note> {
+/** Yields notes on what a changed schedule no longer does: backing up to a target, copying, verifying or testing. */
+function* endedDutyNotes({ settings: old }: BackupSchedule, { settings }: BackupSchedule): Generator<Note> {
   if (!targetsOf(settings).includes(old.target))
     yield {
       code: 'BackupsEnd',
@@ -55,17 +57,20 @@ function* endedMaintenance({ settings: old }: BackupSchedule, { settings }: Back
  * Warns about image-based guests whose readiness probe does not work in a test restore. They may have no other way to
  * show that they have booted.
  */
-function* uncheckedBoots(vms: readonly Vm[]): Generator<Note> {
-  const silent = vms.filter(
+function* uncheckedBootNotes(vms: readonly Vm[]): Generator<Note> {
+  const withReplacedProbe = vms.filter(
     ({ spec }) => bootOf(spec.source) && testSpec(spec)?.readiness.type !== spec.readiness.type,
   );
-  if (silent.length === 0) return;
-  const names = silent.map(({ name }) => name);
+  if (withReplacedProbe.length === 0) return;
+  const names = withReplacedProbe.map(({ name }) => name);
   const message = `its tests of ${firstFew(names, VMS_NAMED)} pass only with a serial login or a guest agent`;
   yield { code: 'BootUnchecked', message };
 }
 
-/** Returns a note if a target's key can now open the secrets, or no longer can. */
+/**
+ * Returns a note if a target's key can now open the secrets, or no longer can. A target has a `recipient` only while it
+ * can.
+ */
 export function targetSecretsNotes(before: BackupTarget, { recipient, settings }: BackupTarget): Note[] {
   if (before.recipient === recipient) return [];
   const message =
@@ -77,7 +82,7 @@ export function targetSecretsNotes(before: BackupTarget, { recipient, settings }
 
 /** Returns the notes for a new or changed schedule. */
 export function scheduleNotes(state: ClusterState, before: BackupSchedule | undefined, after: BackupSchedule): Note[] {
-  const notes = before === undefined ? [] : [...endedMaintenance(before, after)];
+  const notes = before === undefined ? [] : [...endedDutyNotes(before, after)];
   if (before !== undefined && keepsFewerBackups(before, after.settings))
     notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];
@@ -89,7 +94,7 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
     const rule = 'a VM is selected once it has started, and without --select it needs a volume';
     notes.push({ code: 'NoVmSelected', message: `it selects no VM of this project yet: ${rule}` });
   }
-  if (after.settings.testDays !== undefined) notes.push(...uncheckedBoots(vms));
+  if (after.settings.testDays !== undefined) notes.push(...uncheckedBootNotes(vms));
   const failing = vms.flatMap((vm): Note[] => {
     const problem = vm.volumes?.map((volume) => liveCopyProblem(state, vm, volume)).find(Boolean);
     if (problem === undefined) return [];
@@ -98,6 +103,10 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
   return [...notes, ...failing.slice(0, VMS_NAMED), ...gapNotes(state, after, all)];
 }
 
+/**
+ * Returns notes on the data that a schedule does not save: in detail for the first few VMs, and one summary for the
+ * rest.
+ */
 function gapNotes(state: ClusterState, schedule: BackupSchedule, vms: readonly Vm[]): Note[] {
   const lacking = vms
     .map((vm) => ({ name: vm.name, notes: scheduleGapNotes(state, schedule, vm) }))

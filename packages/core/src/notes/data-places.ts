@@ -16,7 +16,10 @@ export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   return [{ code: 'DataStays', message }];
 }
 
-/** Returns a note for a released VM whose declared volumes have become plain files again. */
+/**
+ * Returns a note for a VM that n3x has released (stopped managing), and whose declared volumes have become plain files
+ * again.
+ */
 export function givenBackNotes(vm: Vm): Note[] {
   const paths = declaredVolumes(vm).flatMap(({ declared }) => declared?.path ?? []);
   if (paths.length === 0) return [];
@@ -32,6 +35,10 @@ export function adoptionNotes(vm: Vm): Note[] {
   return [...unadoptedNotes(vm), { code: 'DrainsSkip', message }];
 }
 
+/**
+ * Returns a note for each place (an image or share of the guest's configuration) that keeps the VM on its host, and
+ * cannot become a volume.
+ */
 function unadoptedNotes(vm: Vm): Note[] {
   return bindingPlaces(vm).flatMap((place) => {
     const obstacle = volumeObstacle(place, placesOf(vm));

@@ -1,6 +1,9 @@
-/** Notes about manual changes to objects that a follow manages. */
+/**
+ * Notes about manual changes to objects that a follow manages. A follow keeps collections at the newest commit of a Git
+ * branch.
+ */
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
-import { heldFrom } from '../machine/follow/behind.ts';
+import { blockedSpec } from '../machine/follow/behind.ts';
 import { hasDrift } from '../machine/follow/guests.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
@@ -20,7 +23,8 @@ function followOf(state: ClusterState, object: Declarable | undefined): Follow |
 export function followedRollbackNotes(state: ClusterState, guest: Vm | VmSet): Note[] {
   const follow = followOf(state, guest);
   if (follow === undefined || !hasDrift(guest)) return [];
-  const isHeld = inForce(state, UNATTENDED_SINCE) && heldFrom(follow, guest) !== undefined;
+  // Whether the follow refrains from deploying the spec that the guest was rolled back from.
+  const isHeld = inForce(state, UNATTENDED_SINCE) && blockedSpec(follow, guest) !== undefined;
   const effect = isHeld
     ? `this rollback lasts until a commit changes its build, or until \`n3xctl follow resume ${follow.name}\``
     : 'its next commit undoes this rollback';

@@ -7,10 +7,10 @@ import { labelPairs } from '../model/placement/placement.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of objects of one kind that a note names. */
-const NAMED = 5;
+const NAMED_MAX = 5;
 
 function namesOf(objects: readonly { readonly name: string }[]): string {
-  return firstFew(objects.map(({ name }) => name).sort(), NAMED);
+  return firstFew(objects.map(({ name }) => name).sort(), NAMED_MAX);
 }
 
 /**
@@ -33,19 +33,21 @@ export function departureNotes(state: ClusterState, name: string): Note[] {
   if (host === undefined) return [];
   const notes: Note[] = [];
   const secrets = [...state.table('secret').all()].filter(({ hosts }) => hosts !== 'all' && hosts.includes(name));
-  const forgotten = [
+  const lostSettings = [
     secrets.length > 0 && `\`secret deliver\` for ${namesOf(secrets)}`,
-    host.ownLabels && `the labels ${firstFew(labelPairs(host.ownLabels), NAMED)}`,
+    host.ownLabels && `the labels ${firstFew(labelPairs(host.ownLabels), NAMED_MAX)}`,
     host.powerMethod && 'its power method',
     host.netboot && 'its boot from the network',
     host.annotations && 'its annotations',
   ].filter(Boolean);
-  if (forgotten.length > 0) {
-    const message = `if ${name} joins again or another host replaces it, set these up again: ${forgotten.join('; ')}`;
+  if (lostSettings.length > 0) {
+    const message = `if ${name} joins again or another host replaces it, set these up again: ${lostSettings.join('; ')}`;
     notes.push({ code: 'HostSettingsEnd', message });
   }
-  const singles = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
-  const pinned = [...singles, ...state.table('vmset').all()].filter((one) => specOf(one).placement.host === name);
+  const vmsOutsideSets = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
+  const pinned = [...vmsOutsideSets, ...state.table('vmset').all()].filter(
+    (one) => specOf(one).placement.host === name,
+  );
   if (pinned.length > 0) {
     const message = `${namesOf(pinned)} can run only on a host called ${name}: change that with \`n3xctl vm update NAME --host any\``;
     notes.push({ code: 'HostStillNamed', message });

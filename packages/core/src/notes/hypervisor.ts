@@ -1,4 +1,4 @@
-/** Limits of hypervisors and hosts that a user should know. */
+/** Notes about the limits of hypervisors and hosts that a user should know. */
 import { HYPERVISOR_SUPPORT } from '../guest/hypervisor-support.ts';
 import type { Host } from '../model/host/host.ts';
 import type { Note } from '../model/note.ts';
@@ -6,14 +6,18 @@ import { emulatedOn, offersSystem } from '../model/placement/emulation.ts';
 import { missingHyperV } from '../model/vm/hyper-v.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 
-/** Hosts named in one note. */
+/** Maximum number of hosts that one note names. */
 const NAMED_HOSTS = 4;
 
-/** Limits that do not prevent the VM from running, one line each; `hosts` are all hosts of the cluster. */
+/**
+ * Returns notes on the limits that affect a VM but do not prevent it from running. `hosts` are all hosts of the
+ * cluster.
+ */
 export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' | 'facts'>>): Note[] {
   const { source, placement } = spec;
   if (source.kind !== 'inline') return [];
   const { hypervisor, interfaces, boot } = source;
+  // `shutdown` lists the host systems on which this hypervisor can ask a guest to shut down.
   const { shutdown, scriptedInitrd } = HYPERVISOR_SUPPORT[hypervisor];
   const candidates = [...hosts].filter(
     ({ name, facts }) =>
@@ -24,8 +28,11 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
   const notes: Note[] = [];
   const withoutShutdown = candidates.filter(({ facts }) => facts !== undefined && !shutdown.includes(facts.system));
   if (shutdown.length === 0 || withoutShutdown.length > 0) {
+    // The hosts are named only if some of the candidates are not affected.
     const where =
-      shutdown.length === 0 || withoutShutdown.length === candidates.length ? '' : ` on ${named(withoutShutdown)}`;
+      shutdown.length === 0 || withoutShutdown.length === candidates.length
+        ? ''
+        : ` on ${hostNamesText(withoutShutdown)}`;
     notes.push({
       code: 'NoShutdown',
       message: `${hypervisor} cannot ask a guest to shut down${where}: each stop, update and move cuts the guest off like a power failure`,
@@ -37,53 +44,53 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
       message: `guests on ${hypervisor} need NixOS's scripted initrd, which NixOS 26.11 plans to remove: a later --rebuild may need another hypervisor`,
     });
   }
-  const bare = source.volumes.filter(({ mountPoint }) => mountPoint === undefined).map(({ name }) => name);
-  if (bare.length > 0 && boot === undefined) {
+  const unmounted = source.volumes.filter(({ mountPoint }) => mountPoint === undefined).map(({ name }) => name);
+  if (unmounted.length > 0 && boot === undefined) {
     notes.push({
       code: 'NotMounted',
-      message: `the guest gets ${bare.join(', ')} as a disk that is not mounted: a mount point changes that (NAME:SIZE:/PATH)`,
+      message: `the guest gets ${unmounted.join(', ')} as a disk that is not mounted: a mount point changes that (NAME:SIZE:/PATH)`,
     });
   }
-  const without = (...features: string[]) =>
+  const hostsWithout = (...features: string[]) =>
     candidates.filter(({ facts }) => !features.some((feature) => facts?.features.includes(feature)));
-  const bridgeless = without('bridge-helper');
+  const bridgeless = hostsWithout('bridge-helper');
   if (interfaces.some(({ type }) => type === 'bridge') && bridgeless.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${named(bridgeless)}: a network from \`n3xctl network create NAME --bridge BRIDGE\` needs none`,
+      message: `interfaces of type bridge need a setuid qemu-bridge-helper, which is missing on ${hostNamesText(bridgeless)}: a network from \`n3xctl network create NAME --bridge BRIDGE\` needs none`,
     });
   }
-  const slow = boot === undefined ? [] : without('kvm');
-  if (slow.length > 0)
+  const withoutKvm = boot === undefined ? [] : hostsWithout('kvm');
+  if (withoutKvm.length > 0)
     notes.push({
       code: 'Emulated',
-      message: `there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`,
+      message: `there is no KVM on ${hostNamesText(withoutKvm)}, so the guest is emulated there, and very slow`,
     });
   const withoutHyperV =
     boot?.os === 'windows' ? candidates.filter(({ facts }) => missingHyperV(facts?.processor).length > 0) : [];
   if (withoutHyperV.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `Windows runs without some enlightenments that are missing on ${named(withoutHyperV)}: "n3xctl host show" names them`,
+      message: `Windows runs without some enlightenments that are missing on ${hostNamesText(withoutHyperV)}: "n3xctl host show" names them`,
     });
   }
   const emulating = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
   if (emulating.length > 0)
     notes.push({
       code: 'Emulated',
-      message: `the guest is emulated on ${named(emulating)}, so it builds and runs slowly there`,
+      message: `the guest is emulated on ${hostNamesText(emulating)}, so it builds and runs slowly there`,
     });
-  const withoutHostModule = without('microvm');
+  const withoutHostModule = hostsWithout('microvm');
   if (spec.readiness.type === 'notify' && withoutHostModule.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `readiness by notify needs microvm.nix's host module, which is missing on ${named(withoutHostModule)}`,
+      message: `readiness by notify needs microvm.nix's host module, which is missing on ${hostNamesText(withoutHostModule)}`,
     });
   }
   return notes;
 }
 
-function named(hosts: readonly Pick<Host, 'name'>[]): string {
+function hostNamesText(hosts: readonly Pick<Host, 'name'>[]): string {
   const names = hosts.slice(0, NAMED_HOSTS).map(({ name }) => name);
   if (hosts.length > NAMED_HOSTS) names.push(`${hosts.length - NAMED_HOSTS} more`);
   return names.join(', ');

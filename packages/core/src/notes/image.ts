@@ -1,4 +1,4 @@
-/** What an image from a VM contains and lacks, and what a VM from such an image needs. */
+/** Notes on what an image made from a VM contains and lacks, and on what a VM from such an image needs. */
 import { guestDisks, machineOf } from '../machine/image/from-vm.ts';
 import { imageOf } from '../machine/image/uses.ts';
 import { inForce } from '../machine/in-force.ts';
@@ -11,8 +11,12 @@ import { bootOf, type Vm, type VmSpec } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 
 /** The settings without which a system may not boot, with their flags. */
-const NEEDED = { firmware: '--firmware', os: '--os', diskBus: '--disk-bus' } as const;
+const BOOT_FLAGS = { firmware: '--firmware', os: '--os', diskBus: '--disk-bus' } as const;
 
+/**
+ * Yields notes for an image of a VM's system disk: which identity new VMs inherit, and which TPM keys and boot entries
+ * they lack.
+ */
 function* systemDiskNotes({ name, spec }: Vm): Generator<Note> {
   const boot = bootOf(spec.source);
   if (boot === undefined) return;
@@ -27,6 +31,7 @@ function* systemDiskNotes({ name, spec }: Vm): Generator<Note> {
     const message = `the keys in the TPM of ${name} are not copied: an encrypted disk will ask for its recovery key`;
     yield { code: 'MachineStateMissing', message };
   }
+  // A first disk that did not begin as a copy of an image got its system from an installer.
   const isInstalled = volumeSpecs(spec).find((one) => !isMachineVolume(one))?.image === undefined;
   if (boot.firmware !== 'bios' && boot.os !== 'windows' && isInstalled) {
     const message = `the UEFI boot entries of ${name} are not copied, so its disk needs EFI/BOOT/BOOTX64.EFI: "grub-install --removable" writes that`;
@@ -50,9 +55,9 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
     const message = `${vm.name} runs, so the image is only crash-consistent: for its latest writes, stop it first or use --quiesce`;
     yield { code: 'ImageOfRunningVm', message };
   }
-  const [, ...others] = guestDisks(vm).map((one) => one.name);
-  if (source.volume === undefined && others.length > 0) {
-    const message = `an image is one disk, so it lacks the ${others.length === 1 ? 'volume' : 'volumes'} ${others.join(', ')}: --volume chooses another disk, and a clone has all`;
+  const [, ...otherDisks] = guestDisks(vm).map((one) => one.name);
+  if (source.volume === undefined && otherDisks.length > 0) {
+    const message = `an image is one disk, so it lacks the ${otherDisks.length === 1 ? 'volume' : 'volumes'} ${otherDisks.join(', ')}: --volume chooses another disk, and a clone has all`;
     yield { code: 'ImageLacksVolumes', message };
   }
   if (machine !== undefined) yield* systemDiskNotes(vm);
@@ -60,12 +65,12 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
 
 /** Returns a note if a new VM or set differs in firmware, OS or disk bus from the VM that its image was made from. */
 export function otherMachineNotes(state: ClusterState, owner: string, ref: string, spec: VmSpec): Note[] {
-  const made = imageOf(state, owner, ref)?.machine;
-  const own = machineOf(spec);
-  if (made === undefined || own === undefined) return [];
-  const fields = (['firmware', 'os', 'diskBus'] as const).filter((field) => made[field] !== own[field]);
+  const imageMachine = imageOf(state, owner, ref)?.machine;
+  const vmMachine = machineOf(spec);
+  if (imageMachine === undefined || vmMachine === undefined) return [];
+  const fields = (['firmware', 'os', 'diskBus'] as const).filter((field) => imageMachine[field] !== vmMachine[field]);
   if (fields.length === 0) return [];
-  const flags = fields.map((field) => `${NEEDED[field]} ${made[field]}`).join(' ');
+  const flags = fields.map((field) => `${BOOT_FLAGS[field]} ${imageMachine[field]}`).join(' ');
   return [
     { code: 'OtherMachine', message: `the system in image ${ref} ran with ${flags}, and may not boot without that` },
   ];

@@ -6,7 +6,7 @@ import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/host/lease-timing.ts';
 import type { Note } from '../model/note.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
-import { blocksReplicas, poolNames } from '../model/volume/pool.ts';
+import { cannotReplicateLive, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 
 /** Maximum number of hosts that a message names. */
@@ -24,13 +24,13 @@ export function replicaObstacle(state: ClusterState, spec: VmSpec): { text: stri
   const hosts = [...state.hosts()].filter(
     (host) => (placement.host ?? host.name) === host.name && pools.every((pool) => poolNames(host).includes(pool)),
   );
-  const pool = pools.find((one) => hosts.some((host) => blocksReplicas(host, one)));
+  const pool = pools.find((one) => hosts.some((host) => cannotReplicateLive(host, one)));
   if (pool === undefined) return undefined;
-  const names = hosts.filter((host) => blocksReplicas(host, pool)).map(({ name }) => name);
+  const names = hosts.filter((host) => cannotReplicateLive(host, pool)).map(({ name }) => name);
   const where = `${names.slice(0, HOSTS_NAMED).join(', ')}${names.length > HOSTS_NAMED ? ' and others' : ''}`;
   return {
     text: `pool ${pool} of ${where} has no instant snapshots`,
-    everywhere: hosts.every((host) => pools.some((one) => blocksReplicas(host, one))),
+    everywhere: hosts.every((host) => pools.some((one) => cannotReplicateLive(host, one))),
   };
 }
 
@@ -44,6 +44,8 @@ export function graceProblem(state: ClusterState, spec: VmSpec): string | undefi
   const settings = state.cluster?.settings;
   const resetMs = [...state.hosts()].reduce((longest, host) => Math.max(longest, resetWaitMs(settings, host)), 0);
   const leaseSeconds = Math.ceil((leaderLimitMs(leaseTimingOf(settings)) + resetMs) / 1000);
+  // The time that remains for the grace, after the interval between replicas and the wait for the lease and the host's
+  // reset.
   const slackSeconds = maxLossSeconds - longestInterval(maxLossSeconds) - leaseSeconds;
   if (graceSeconds <= slackSeconds) return undefined;
   const effect = graceSeconds + leaseSeconds > maxLossSeconds ? 'never fails' : 'may not fail';

@@ -1,12 +1,13 @@
 /** Notes about networks. */
-import { unmatchedEnd } from '../machine/network/rules.ts';
+import { unmatchedSelector } from '../machine/network/rules.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Network } from '../model/network/network.ts';
 import { ruleText, selectorWords } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
 
-function givenToGuests({ spec }: Network): unknown {
+/** Returns the settings that a guest gets from its network, for comparing two versions of the network. */
+function guestSettings({ spec }: Network): unknown {
   return [spec.dns ?? [], spec.ipv4?.gateway, spec.ipv6?.gateway];
 }
 
@@ -33,7 +34,7 @@ function vlanNotes(state: ClusterState, before: Network | undefined, { name, spe
 /** Returns the notes for a new or changed network. */
 export function networkNotes(state: ClusterState, before: Network | undefined, after: Network): Note[] {
   const notes = vlanNotes(state, before, after);
-  if (before !== undefined && !same(givenToGuests(before), givenToGuests(after)))
+  if (before !== undefined && !same(guestSettings(before), guestSettings(after)))
     notes.push({
       code: 'AddressesStay',
       message: 'existing VMs keep the gateway and name servers that they were given',
@@ -45,7 +46,8 @@ export function networkNotes(state: ClusterState, before: Network | undefined, a
     notes.push({ code: 'OutsideLimited', message });
   }
   // A new network has no VMs that could match.
-  const [unmatched] = before === undefined ? [] : added.flatMap((rule) => unmatchedEnd(state, after.name, rule) ?? []);
+  const [unmatched] =
+    before === undefined ? [] : added.flatMap((rule) => unmatchedSelector(state, after.name, rule) ?? []);
   if (unmatched !== undefined) {
     const message = `no VM on network ${after.name} matches ${selectorWords(unmatched).join(' and ')} yet`;
     notes.push({ code: 'RuleUnmatched', message });

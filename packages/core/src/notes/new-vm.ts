@@ -20,14 +20,14 @@ import { emptyMemberNotes } from './successors.ts';
  * Returns why a VM cannot migrate live, and so restarts whenever it moves. Undefined if it can, or if it has nowhere to
  * move.
  */
-export function whyNeverLive(state: ClusterState, spec: VmSpec): string | undefined {
+export function liveMigrationObstacle(state: ClusterState, spec: VmSpec): string | undefined {
   return state.hostCount > 1 && spec.placement.host === undefined ? specObstacle(spec) : undefined;
 }
 
 /**
  * Yields a note for each new volume that starts empty, although a former VM of the same name has left its data behind.
  */
-function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume[]): Generator<Note> {
+function* emptyVolumeNotes(state: ClusterState, vm: string, volumes: readonly Volume[]): Generator<Note> {
   const fresh = volumes.filter(({ from }) => from === undefined).map(({ name }) => name);
   if (fresh.length === 0) return;
   for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
@@ -40,10 +40,13 @@ function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume
   }
 }
 
+/** Yields notes for an image-based VM whose first disk is an existing volume. */
 function* reusedDiskNotes(volumes: readonly Volume[], boot: Boot): Generator<Note> {
-  const fresh = machineVolumes(boot).filter(({ name }) => !volumes.some((one) => one.name === name && one.from));
-  if (fresh.length > 0) {
-    const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
+  const newMachineVolumes = machineVolumes(boot).filter(
+    ({ name }) => !volumes.some((one) => one.name === name && one.from),
+  );
+  if (newMachineVolumes.length > 0) {
+    const flags = newMachineVolumes.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
     const tpm = boot.tpm ? '' : ', and for a TPM with --tpm --volume name=n3x-tpm,from=UID';
     const message = `the disk comes without its boot entries or TPM keys: to keep them, create the VM with ${flags}${tpm}`;
     yield { code: 'MachineStateMissing', message };
@@ -54,12 +57,13 @@ function* reusedDiskNotes(volumes: readonly Volume[], boot: Boot): Generator<Not
   }
 }
 
+/** Yields notes for an image-based VM whose first disk is empty or missing, so that it probably boots an installer. */
 function* installerNotes(disk: Volume | undefined, { os, diskBus, cdroms }: Boot): Generator<Note> {
-  const isos = cdroms.filter((one) => one !== null).length;
-  if (isos > 0 && disk === undefined)
+  const isoCount = cdroms.filter((one) => one !== null).length;
+  if (isoCount > 0 && disk === undefined)
     yield { code: 'NoDisk', message: 'it has no disk to install to: for that, create it with --disk SIZE' };
   // A second ISO probably has the drivers.
-  if (isos === 1 && os === 'windows' && ['virtio', 'scsi'].includes(disk?.bus ?? diskBus)) {
+  if (isoCount === 1 && os === 'windows' && ['virtio', 'scsi'].includes(disk?.bus ?? diskBus)) {
     const message = 'the installer of Windows finds no disk on virtio: use --disk-bus sata, or add an ISO with drivers';
     yield { code: 'NoVirtioDrivers', message };
   }
@@ -96,13 +100,13 @@ function* imageBasedNotes(
 export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Note[] {
   const { source } = spec;
   if (source.kind !== 'inline') return [...specNotes(state, spec), ...startOrderNotes(state, name, spec)];
-  const notes = [...emptyVolumes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
+  const notes = [...emptyVolumeNotes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
   if (source.boot !== undefined) notes.push(...imageBasedNotes(state, name, spec, source, source.boot));
   notes.push(...specNotes(state, spec), ...startOrderNotes(state, name, spec));
   // User networking is the default, so it is worth a note only to somebody who has asked for high availability.
   const wantsUptime = spec.failover === 'restart' || spec.maxLossSeconds !== undefined;
-  const chosen = source.interfaces.filter(({ type }) => wantsUptime || type !== 'user');
-  const obstacle = whyNeverLive(state, { ...spec, source: { ...source, interfaces: chosen } });
+  const relevantInterfaces = source.interfaces.filter(({ type }) => wantsUptime || type !== 'user');
+  const obstacle = liveMigrationObstacle(state, { ...spec, source: { ...source, interfaces: relevantInterfaces } });
   if (obstacle !== undefined)
     notes.push({ code: 'NoLiveMove', message: `${name} cannot migrate live, because ${obstacle}` });
   return notes;

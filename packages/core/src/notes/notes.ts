@@ -25,15 +25,16 @@ import { changedSpecNotes } from './spec.ts';
 import { emptyMemberNotes } from './successors.ts';
 import { changeNotes, grownVolumeNotes, specOf } from './vm-change.ts';
 
+/** Returns the notes for a new or changed VM or set. */
 function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: Vm | VmSet, rebuild: boolean): Note[] {
   const spec = specOf(after);
   const gaps = newGapNotes(state, before, after);
   if (before === undefined) return [...newVmNotes(state, after.name, spec), ...gaps];
   const grown = grownVolumeNotes(before, after);
   if (!rebuild && same(specOf(before), spec)) return grown;
-  const fixed = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];
+  const fixedFlake = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];
   return [
-    ...fixed,
+    ...fixedFlake,
     ...changeNotes(state, before, after),
     ...grown,
     ...gaps,
@@ -59,6 +60,7 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
     case 'vm': {
       if (before?.kind !== 'vm')
         return [...guestNotes(state, undefined, after, rebuild), ...exclusionNotes(undefined, after)];
+      // Both sides include their pending changes, so that the notes come when a change is requested.
       const earlier = before.pending === undefined ? before : { ...before, spec: wantedSpec(before) };
       return [
         ...pendingNotes(state, before, after),
@@ -68,8 +70,8 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
     }
     case 'vmset': {
       const set = before?.kind === 'vmset' ? before : undefined;
-      const asked = { ...after, template: specOf(after) };
-      const members = set ? emptyMemberNotes(state, asked, set.replicas) : newMemberNotes(state, asked);
+      const withTemplate = { ...after, template: specOf(after) };
+      const members = set ? emptyMemberNotes(state, withTemplate, set.replicas) : newMemberNotes(state, withTemplate);
       return [...guestNotes(state, set, after, rebuild), ...members];
     }
     case 'network':

@@ -11,6 +11,6 @@ export function withoutKnown(notes: readonly Note[], known: readonly Note[]): No
  * Returns the notes to include again in the response to a repeated request: only the warnings, because this may be the
  * only response that the sender sees.
  */
-export function repeatedOf(notes: readonly Note[]): Note[] {
+export function notesToRepeat(notes: readonly Note[]): Note[] {
   return notes.filter(({ code }) => NOTE_LEVELS[code] === 'warning');
 }

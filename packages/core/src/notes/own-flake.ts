@@ -17,6 +17,7 @@ export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
 /** Returns a note if a spec sets vCPUs or memory that the user's own flake overrides. `before` is the previous spec. */
 export function flakeSizeNotes(spec: VmSpec, before?: VmSpec): Note[] {
   if (spec.source.kind !== 'flake') return [];
+  // Whether the user has just set the field: its value is neither the previous one nor the default.
   const isSet = (field: 'memoryMib' | 'vcpu') =>
     spec[field] !== before?.[field] && spec[field] !== vmSpecSchema.shape[field].def.defaultValue;
   const settings = [...(isSet('memoryMib') ? ['memory'] : []), ...(isSet('vcpu') ? ['vcpu'] : [])];
@@ -24,8 +25,8 @@ export function flakeSizeNotes(spec: VmSpec, before?: VmSpec): Note[] {
 }
 
 /**
- * Returns a note for a guest of `microvm.vms` that is released on `host`. It explains how the host's configuration
- * takes the guest back.
+ * Returns a note for a guest of `microvm.vms` that n3x releases (stops managing) on `host`. It explains how the host's
+ * configuration takes the guest back.
  */
 export function releaseNotes({ name, spec: { source }, status }: Vm, host: string): Note[] {
   if (source.kind !== 'flake') return [];

@@ -1,4 +1,7 @@
-/** What a request does to the pending changes of a VM, and what still waits afterwards. */
+/**
+ * Notes on what a request does to the pending changes of a VM (updates that wait for its next start), and on what still
+ * waits afterwards.
+ */
 import { draftPending } from '../machine/pending/start.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { causesText, changedFields } from '../machine/vm/spec-changes.ts';
@@ -31,13 +34,15 @@ export function pendingProblem(state: ClusterState, vm: Vm): string | undefined 
 /** Yields notes for the pending changes that an update has applied or dropped. */
 function* endedNotes(before: Vm, after: Vm): Generator<Note> {
   const { name } = after;
-  const asked = changedFields(wantedSpec(before), wantedSpec(after));
-  const changed = changedFields(before.spec, after.spec);
-  const ended = (before.pending?.fields ?? []).filter((field) => after.pending?.fields.includes(field) !== true);
-  const taken = ended.filter((field) => !asked.includes(field) && changed.includes(field));
-  const dropped = ended.filter((field) => asked.includes(field) && !changed.includes(field));
-  if (taken.length > 0)
-    yield { code: 'PendingTaken', message: `${name} also gets its pending change of ${causesText(taken)}` };
+  const changedByRequest = changedFields(wantedSpec(before), wantedSpec(after));
+  const changedInSpec = changedFields(before.spec, after.spec);
+  const noLongerPending = (before.pending?.fields ?? []).filter(
+    (field) => after.pending?.fields.includes(field) !== true,
+  );
+  const applied = noLongerPending.filter((field) => !changedByRequest.includes(field) && changedInSpec.includes(field));
+  const dropped = noLongerPending.filter((field) => changedByRequest.includes(field) && !changedInSpec.includes(field));
+  if (applied.length > 0)
+    yield { code: 'PendingTaken', message: `${name} also gets its pending change of ${causesText(applied)}` };
   if (dropped.length > 0)
     yield { code: 'PendingDropped', message: `the pending change of ${causesText(dropped)} of ${name} is dropped` };
 }

@@ -1,10 +1,10 @@
-/** What a move to another pool means for a volume's snapshots, replicas and backups. */
+/** Notes on what a move to another pool means for a volume's snapshots, replicas and backups. */
 import { selects } from '../machine/backup/due.ts';
 import { replicaHostProblem } from '../machine/snapshot/failover.ts';
 import type { OwnedVolume } from '../machine/snapshot/find.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
 import { poolProblem } from '../machine/snapshot/request.ts';
-import { keptSnapshots } from '../machine/snapshot/standing.ts';
+import { userAndScheduledSnapshots } from '../machine/snapshot/standing.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
@@ -13,8 +13,15 @@ import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { isPoolInMemory, isThinPool, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume/volume.ts';
 
+/**
+ * Yields notes on the snapshots that stay in other pools, and on scheduled snapshots that end. `moved` is the volume in
+ * its new pool.
+ */
 function* snapshotNotes(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
-  const parts = keptSnapshots(state, volume).flatMap((one) => one.parts.filter(({ line }) => line === lineOf(volume)));
+  // A part is one volume in a snapshot. A line is a volume's identity across restores and failovers.
+  const parts = userAndScheduledSnapshots(state, volume).flatMap((one) =>
+    one.parts.filter(({ line }) => line === lineOf(volume)),
+  );
   const staying = parts.filter(({ pool }) => pool !== moved.pool);
   if (staying.length > 0) {
     const pools = [...new Set(staying.map(({ pool }) => pool))].join(', ');
@@ -31,35 +38,50 @@ function* replicaNotes(state: ClusterState, vm: Vm, moved: VmVolume): Generator<
   const { name } = vm;
   const after = { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === moved.uid ? moved : one)) };
   const others = [...state.hosts()].filter(({ id }) => id !== moved.place?.hostId);
-  const able = others.filter((host) => replicaHostProblem(state, after, host) === undefined);
+  const replicaHosts = others.filter((host) => replicaHostProblem(state, after, host) === undefined);
   const plan = replicaPlan(state, after);
-  const why =
+  // Replicas end if the new pool asks for none, cannot make them, or exists on no other suitable host.
+  const whyReplicasEnd =
     plan === undefined
       ? `the pool ${moved.pool} asks for none: \`n3xctl volume set ${moved.uid} replicate=5m\` keeps them`
       : (poolProblem(state, moved, true) ??
-        (able.length === 0 ? `no other host has a pool ${moved.pool} that can hold them` : undefined));
-  if (why !== undefined) return yield { code: 'ReplicasEnd', message: `${name} gets no more replicas, because ${why}` };
-  if (able.length < (plan?.count ?? 0)) {
-    const message = `only ${able.map((host) => host.name).join(', ')} can hold its replicas in a pool ${moved.pool}`;
+        (replicaHosts.length === 0 ? `no other host has a pool ${moved.pool} that can hold them` : undefined));
+  if (whyReplicasEnd !== undefined)
+    return yield { code: 'ReplicasEnd', message: `${name} gets no more replicas, because ${whyReplicasEnd}` };
+  if (replicaHosts.length < (plan?.count ?? 0)) {
+    const message = `only ${replicaHosts.map((host) => host.name).join(', ')} can hold its replicas in a pool ${moved.pool}`;
     yield { code: 'TooFewReplicas', message };
   }
   const message = `${name} gets no replicas during the move, and the next one is a full copy. Until then, a failover has the data from before the move`;
   yield { code: 'ReplicasWait', message };
 }
 
+/**
+ * Yields the other notes for the volume's VM: on its backups, its UEFI and TPM volumes, a restart, its possible hosts
+ * and its collection.
+ */
 function* vmNotes(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Generator<Note> {
   const { name } = vm;
   if ([...state.table('backupschedule').all()].some((one) => selects(one, vm))) {
     const message = `backups of ${name} wait for the end of the move, and the next one reads all of ${volume.name}`;
     yield { code: 'BackupsWait', message };
   }
-  const small = vmVolumes(vm).filter((one) => one !== volume && isMachineVolume(one) && one.pool === volume.pool);
-  for (const one of isMachineVolume(volume) ? [] : small.filter(({ poolMove }) => poolMove === undefined)) {
+  const machineVolumesInPool = vmVolumes(vm).filter(
+    (one) => one !== volume && isMachineVolume(one) && one.pool === volume.pool,
+  );
+  for (const one of isMachineVolume(volume)
+    ? []
+    : machineVolumesInPool.filter(({ poolMove }) => poolMove === undefined)) {
     const message = `${one.name} stays in the pool ${one.pool}: \`n3xctl volume move ${one.uid} --pool ${pool}\` moves it too`;
     yield { code: 'PoolLeftBehind', message };
   }
-  const own = state.host(volume.place?.hostId);
-  if (vm.power === 'running' && own !== undefined && isThinPool(own, pool) && !isThinPool(own, volume.pool)) {
+  const volumeHost = state.host(volume.place?.hostId);
+  if (
+    vm.power === 'running' &&
+    volumeHost !== undefined &&
+    isThinPool(volumeHost, pool) &&
+    !isThinPool(volumeHost, volume.pool)
+  ) {
     const message = `restart ${name} after the move, when you can. Until then, a full pool ${pool} may give the guest I/O errors instead of pausing it`;
     yield { code: 'PoolNeedsRestart', message };
   }
@@ -95,9 +117,9 @@ export function poolMoveNotes(state: ClusterState, owned: OwnedVolume, pool: str
 /** Returns a note for each volume that a file still declares in a pool that the volume has left. */
 export function formerPoolNotes(vm: Vm, declared: VmSpec): Note[] {
   return volumeSpecs(declared).flatMap(({ name, from, pool = DEFAULT_POOL }): Note[] => {
-    const real = vmVolumes(vm).find((one) => one.name === name);
-    if (real === undefined || real.pool === pool || from !== undefined) return [];
-    const message = `volume ${name} is in the pool ${real.pool}, and stays there: name that pool in the file, or run \`n3xctl volume move ${real.uid} --pool ${pool}\``;
+    const recorded = vmVolumes(vm).find((one) => one.name === name);
+    if (recorded === undefined || recorded.pool === pool || from !== undefined) return [];
+    const message = `volume ${name} is in the pool ${recorded.pool}, and stays there: name that pool in the file, or run \`n3xctl volume move ${recorded.uid} --pool ${pool}\``;
     return [{ code: 'PoolDiffers', message }];
   });
 }

@@ -5,7 +5,10 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import type { Project } from '../model/project/project.ts';
 
-/** For a new or changed project. */
+/**
+ * Returns the notes for a new or changed project: the risks of newly approved sources, and that a disk quota does not
+ * limit snapshots.
+ */
 export function projectNotes(state: ClusterState, before: Project | undefined, after: Project): Note[] {
   const { name, quotas, approved } = after;
   const notes: Note[] = [];
@@ -19,8 +22,8 @@ export function projectNotes(state: ClusterState, before: Project | undefined, a
         message: `everybody who sees the project can read the password in ${shown}`,
       });
   }
-  const disk = quotas.diskMib?.maximum;
-  const limitsDisk = disk !== undefined && disk !== before?.quotas.diskMib?.maximum;
+  const diskQuotaMib = quotas.diskMib?.maximum;
+  const limitsDisk = diskQuotaMib !== undefined && diskQuotaMib !== before?.quotas.diskMib?.maximum;
   if (limitsDisk && quotas.snapshotMib === undefined && inForce(state, 6)) {
     const message = `disk= does not limit snapshots: "n3xctl project set ${name} snapshots=SIZE" does`;
     notes.push({ code: 'SnapshotsUnlimited', message });

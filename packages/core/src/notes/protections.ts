@@ -7,7 +7,7 @@ import { firstFew } from '../base/first-few.ts';
 import { hasLabels, selects } from '../machine/backup/due.ts';
 import { givesUpData } from '../machine/deletion/risks.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
-import { keptSnapshots } from '../machine/snapshot/standing.ts';
+import { userAndScheduledSnapshots } from '../machine/snapshot/standing.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { interfacesOf } from '../machine/vm/reallocation.ts';
@@ -21,12 +21,12 @@ import { isDisposable, isHostBound } from '../model/volume/vm-data.ts';
 import { lineOf, type VmVolume } from '../model/volume/volume.ts';
 
 /** Maximum number of labels or selectors that a note names. */
-const NAMED = 4;
+const NAMED_MAX = 4;
 
 function labelsText(labels: readonly (readonly [string, string])[]): string {
   return firstFew(
     labels.map((pair) => pair.join('=')),
-    NAMED,
+    NAMED_MAX,
   );
 }
 
@@ -45,21 +45,22 @@ function* endedBackups(state: ClusterState, name: string, before: Vm, after: Vm)
  * the other end may be in another project.
  */
 function* endedRules(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
-  const isLost = (selector: GuestSelector) => fits(before, selector) && !fits(after, selector);
+  const stopsMatching = (selector: GuestSelector) => fits(before, selector) && !fits(after, selector);
   const networksOf = (vm: Vm) => new Set(interfacesOf(vm.spec).flatMap((one) => one.network ?? []));
-  const kept = networksOf(after);
-  for (const network of new Set([...networksOf(before), ...kept])) {
+  const networksAfter = networksOf(after);
+  for (const network of new Set([...networksOf(before), ...networksAfter])) {
     const { rules = [] } = state.table('network').get(network)?.spec ?? {};
-    const isLimited = (vm: Vm) => rules.some(({ from, outside }) => outside !== undefined && fits(vm, from));
-    if (!kept.has(network)) {
+    const hasOutsideLimit = (vm: Vm) => rules.some(({ from, outside }) => outside !== undefined && fits(vm, from));
+    if (!networksAfter.has(network)) {
       const message = `${name} leaves network ${network}, whose rules limited its connections to the outside`;
-      if (isLimited(before)) yield { code: 'RulesEnd', message };
+      if (hasOutsideLimit(before)) yield { code: 'RulesEnd', message };
       continue;
     }
-    const lost = rules.flatMap(({ from, to }) => [from, to]).filter(isLost);
+    const lost = rules.flatMap(({ from, to }) => [from, to]).filter(stopsMatching);
     if (lost.length === 0) continue;
-    const selectors = firstFew([...new Set(lost.map((one) => selectorWords(one).join(' and ')))], NAMED);
-    const opened = isLimited(before) && !isLimited(after) ? ', so nothing limits its connections to the outside' : '';
+    const selectors = firstFew([...new Set(lost.map((one) => selectorWords(one).join(' and ')))], NAMED_MAX);
+    const opened =
+      hasOutsideLimit(before) && !hasOutsideLimit(after) ? ', so nothing limits its connections to the outside' : '';
     yield {
       code: 'RulesEnd',
       message: `the rules of network ${network} for ${selectors} do not apply to ${name}${opened}`,
@@ -71,18 +72,23 @@ function* endedRules(state: ClusterState, name: string, before: Vm, after: Vm): 
 function* endedPlacement(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   const lost = labelPairs(before.spec.labels).filter((pair) => !hasPair(after.spec.labels, pair));
   if (lost.length === 0) return;
-  const counted = new Set<string>();
+  const labelsInRules = new Set<string>();
   for (const vm of vmsOfProject(state, projectOf(before.name))) {
-    const isChanged = (vm.memberOf ?? vm).uid === (before.memberOf ?? before).uid;
-    const { near = [], apart = [], limits = [] } = (isChanged ? after : vm).spec.placement;
-    for (const pair of [...near, ...apart, ...limits.map(({ label }) => label)]) counted.add(pair);
+    // For the changed VM and the other members of its set, the rules of the new spec count.
+    const getsNewSpec = (vm.memberOf ?? vm).uid === (before.memberOf ?? before).uid;
+    const { near = [], apart = [], limits = [] } = (getsNewSpec ? after : vm).spec.placement;
+    for (const pair of [...near, ...apart, ...limits.map(({ label }) => label)]) labelsInRules.add(pair);
   }
-  const labels = lost.filter((pair) => counted.has(pair));
+  const labels = lost.filter((pair) => labelsInRules.has(pair));
   if (labels.length === 0) return;
-  const message = `the rules --near, --apart and --at-most for ${firstFew(labels, NAMED)} do not count ${name}`;
+  const message = `the rules --near, --apart and --at-most for ${firstFew(labels, NAMED_MAX)} do not count ${name}`;
   yield { code: 'PlacementEnds', message };
 }
 
+/**
+ * Yields notes on the backups and snapshots that each volume loses: because it is detached, has no schedule any more,
+ * or is exchanged for another.
+ */
 function* endedForVolumes(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   for (const old of vmVolumes(before)) {
     const next = vmVolumes(after).find((one) => one.name === old.name);
@@ -95,7 +101,8 @@ function* endedForVolumes(state: ClusterState, name: string, before: Vm, after: 
       const message = `volume ${old.name} of ${name} gets no scheduled snapshots: \`n3xctl volume set\` turns them on`;
       yield { code: 'SnapshotsEnd', message };
     }
-    if (lineOf(old) !== lineOf(next) && keptSnapshots(state, old).length > 0) {
+    // A line is a volume's identity across restores and failovers. A new line means a different volume.
+    if (lineOf(old) !== lineOf(next) && userAndScheduledSnapshots(state, old).length > 0) {
       const message = `the snapshots of ${old.name} stay with the detached volume ${old.uid}, so ${name} cannot roll back to them`;
       yield { code: 'SnapshotsStay', message };
     }
@@ -116,11 +123,12 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
     yield { code: 'DataDisposable', message: `${name} loses its data whenever it gets another host` };
   const failsOver = (vm: Vm) =>
     isFenced(vm.spec) && (vm.spec.maxLossSeconds !== undefined || needsNoReplica(state, vm));
+  // A note is due only if the VM stops being fenced, or stops being able to fail over automatically.
   if (!(isFenced(before.spec) && !isFenced(after.spec)) && !(failsOver(before) && !failsOver(after))) return;
-  const ended = `${name} no longer starts on another host by itself when its host is lost`;
+  const endedText = `${name} no longer starts on another host by itself when its host is lost`;
   const wayOut = `because its volumes are only there. On a pool with snapshots, \`n3xctl vm update ${name} --max-loss 15m\` replicates them for a failover`;
   const isForVolumes = needsNoReplica(state, before) && !needsNoReplica(state, after);
-  yield { code: 'FailoverEnds', message: isForVolumes ? `${ended}, ${wayOut}` : ended };
+  yield { code: 'FailoverEnds', message: isForVolumes ? `${endedText}, ${wayOut}` : endedText };
 }
 
 /**

@@ -8,9 +8,9 @@ import type { VmSpec } from '../model/vm/vm.ts';
 import { VM_LISTS } from '../model/vm/vm-lists.ts';
 
 /** Maximum number of items that a note names. */
-const NAMED = 4;
+const NAMED_MAX = 4;
 /** The flags whose replaced lists have their own note. */
-const TOLD_ELSEWHERE = ['device', 'share'];
+const FLAGS_WITH_OWN_NOTE = ['device', 'share'];
 
 /**
  * Formats the items of `before` if a non-empty list has replaced all of them. Otherwise undefined: a user who has
@@ -18,26 +18,27 @@ const TOLD_ELSEWHERE = ['device', 'share'];
  */
 function lostText(before: readonly string[], after: readonly string[]): string | undefined {
   if (before.length === 0 || after.length === 0 || after.some((one) => before.includes(one))) return undefined;
-  return firstFew(before, NAMED);
+  return firstFew(before, NAMED_MAX);
 }
 
 /** Like {@link lostText}, for labels. A label whose value changes counts as neither repeated nor lost. */
 function lostLabels(before: VmSpec['labels'], after: VmSpec['labels']): string | undefined {
   if (lostText(labelPairs(before), labelPairs(after)) === undefined) return undefined;
   const lost = Object.entries(before).filter(([key]) => !Object.hasOwn(after, key));
-  return lost.length === 0 ? undefined : firstFew(labelPairs(Object.fromEntries(lost)), NAMED);
+  return lost.length === 0 ? undefined : firstFew(labelPairs(Object.fromEntries(lost)), NAMED_MAX);
 }
 
 /** Returns a note for each list that a change of a VM or set has replaced. */
 export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): Note[] {
   return VM_LISTS.flatMap(({ flag, noun, names }) => {
+    // The two lists of labels are compared with their values, and all others by the names of their items.
     const lost =
       flag === 'label'
         ? lostLabels(before.labels, after.labels)
         : flag === 'require'
           ? lostLabels(before.placement.requireLabels, after.placement.requireLabels)
           : lostText(names(before), names(after));
-    if (lost === undefined || TOLD_ELSEWHERE.includes(flag)) return [];
+    if (lost === undefined || FLAGS_WITH_OWN_NOTE.includes(flag)) return [];
     const message = `${name} loses its ${noun} (${lost}): --${flag} replaces the list, while --add-${flag} keeps the others`;
     return { code: 'ListReplaced', message };
   });

@@ -30,6 +30,7 @@ export function laterVolumeNotes(vm: Vm, snapshot: Snapshot): Note[] {
  * build already.
  */
 export function rolledBackFor(state: ClusterState, vm: Vm, { of }: Snapshot): Vm | undefined {
+  // `of.build` is the generation of the build that the VM had at the snapshot.
   const past = vm.revisions?.find(({ generation }) => generation === of?.build && generation !== vm.revision?.restores);
   const draft = past && draftUpdate(new Transaction(state, state.index, 0), vm, { spec: past.spec, restores: past });
   return draft !== undefined && 'vm' in draft ? draft.vm : undefined;

@@ -39,7 +39,7 @@ function* exposedSecrets(spec: VmSpec): Generator<Note> {
   }
 }
 
-/** Pools that no host has. Such a host may still join, so this is no error. */
+/** Returns a note for each pool of the spec that no host has. A host with it may still join, so this is no error. */
 function missingPools(state: ClusterState, { volumes }: InlineSource): Note[] {
   const asked = new Set(volumes.flatMap(({ pool }) => pool ?? []));
   if (asked.size === 0) return [];
@@ -52,7 +52,10 @@ function missingPools(state: ClusterState, { volumes }: InlineSource): Note[] {
     }));
 }
 
-/** Pools that a host of the VM would empty in a reboot. */
+/**
+ * Yields a note for each pool of the spec that a reboot of a possible host would empty. `pinned` is the only host
+ * allowed, if any.
+ */
 function* poolsInMemory(state: ClusterState, { volumes }: InlineSource, pinned?: string): Generator<Note> {
   for (const pool of new Set(volumes.map((volume) => volume.pool ?? DEFAULT_POOL))) {
     const hosts = [...state.hosts()].filter(
@@ -65,8 +68,8 @@ function* poolsInMemory(state: ClusterState, { volumes }: InlineSource, pinned?:
   }
 }
 
-/** Interfaces that get an address of a network, but no connection to its other VMs. */
-function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] {
+/** Returns notes on the interfaces that get an address of a network, but no connection to its other VMs. */
+function unconnectedNotes(state: ClusterState, { interfaces }: InlineSource): Note[] {
   const messages = new Set<string>();
   for (const one of interfaces) {
     if (one.type === 'user' || one.network === undefined) continue;
@@ -89,7 +92,7 @@ function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] 
  * Yields a note when a spec newly sets `failover: stay`. Many VMs also default to `stay`, but only the explicit setting
  * keeps a VM on its host in a drain.
  */
-function* boundByStay(state: ClusterState, spec: VmSpec, before?: VmSpec): Generator<Note> {
+function* failoverStayNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): Generator<Note> {
   const { failover, placement } = spec;
   if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
   if (placement.host !== undefined || placement.strategy === 'manual') return;
@@ -105,7 +108,7 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
   const { source } = spec;
   const notes = hypervisorNotes(spec, state.hosts());
   if (source.kind === 'inline') {
-    notes.push(...unconnected(state, source), ...missingPools(state, source));
+    notes.push(...unconnectedNotes(state, source), ...missingPools(state, source));
     notes.push(...poolsInMemory(state, source, spec.placement.host));
   }
   if (portClaims(spec).length > 0 && parseAddress(state.cluster?.settings.address ?? '')?.family !== 'ipv4') {
@@ -124,7 +127,7 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
     const message = 'with --failover restart, a VM runs under a lease: it is frozen while the cluster has no quorum';
     notes.push({ code: 'RunsUnderLease', message });
   }
-  notes.push(...boundByStay(state, spec, before), ...maxLossNotes(state, spec));
+  notes.push(...failoverStayNotes(state, spec, before), ...maxLossNotes(state, spec));
   if ((spec.hostLossGraceSeconds ?? 0) > 0 && !isFenced(spec)) {
     const message = '--host-loss-grace has no effect, because the VM stays with its host: it needs --failover restart';
     notes.push({ code: 'GraceUnused', message });
@@ -132,8 +135,11 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
   return notes;
 }
 
-/** The settings that a note is about, where its message does not name their values. */
-const SUBJECTS: Partial<Record<NoteCode, (spec: VmSpec) => unknown>> = {
+/**
+ * Selects, by note code, the settings that the note is about, for notes whose message does not name their values. A
+ * change of these settings shows the note again.
+ */
+const SETTINGS_OF_NOTE: Partial<Record<NoteCode, (spec: VmSpec) => unknown>> = {
   SecretExposed: (spec) => [
     flakeRefs(spec),
     spec.source.kind === 'inline' && spec.source.modules,
@@ -151,6 +157,6 @@ const SUBJECTS: Partial<Record<NoteCode, (spec: VmSpec) => unknown>> = {
  * others.
  */
 export function changedSpecNotes(state: ClusterState, spec: VmSpec, before: VmSpec): Note[] {
-  const isUntouched = ({ code }: Note) => same(SUBJECTS[code]?.(spec), SUBJECTS[code]?.(before));
+  const isUntouched = ({ code }: Note) => same(SETTINGS_OF_NOTE[code]?.(spec), SETTINGS_OF_NOTE[code]?.(before));
   return withoutKnown(specNotes(state, spec, before), specNotes(state, before, before).filter(isUntouched));
 }

@@ -16,8 +16,9 @@ import { endedProtections } from './protections.ts';
 import { returningKeyNotes } from './vm-change.ts';
 
 /** Maximum number of commands or hosts that a note lists. */
-const NAMED = 6;
+const NAMED_MAX = 6;
 
+/** Returns the VM as it would be with all its volumes on this host. */
 function placedOn(state: ClusterState, vm: Vm, hostId: number | undefined): Vm {
   const host = state.host(hostId);
   if (host === undefined) return vm;
@@ -41,15 +42,24 @@ export function relocationNotes(state: ClusterState, vm: Vm, hostId: number | un
  * Returns notes on what a copy restored from a backup lacks on its host, compared with the original VM `of`, if that
  * still exists.
  */
-export function copyNotes(state: ClusterState, of: string, name: string, spec: VmSpec, hostId: number): Note[] {
-  const original = state.vm(of);
+export function copyNotes(
+  state: ClusterState,
+  originalName: string,
+  name: string,
+  spec: VmSpec,
+  hostId: number,
+): Note[] {
+  const original = state.vm(originalName);
   if (original === undefined) return [];
   const copy = placedOn(state, { ...original, name, spec, volumes: volumesWithoutSettings(original) }, hostId);
   const notes = [...returningKeyNotes(name, original.spec, spec), ...endedProtections(state, name, original, copy)];
   if (original.protected === true)
-    notes.push({ code: 'StaysWithOriginal', message: `unlike ${of}, ${name} is not protected against deletion` });
+    notes.push({
+      code: 'StaysWithOriginal',
+      message: `unlike ${originalName}, ${name} is not protected against deletion`,
+    });
   if (hasFixedAddress(original.spec)) {
-    const message = `the fixed addresses and ports stay with ${of}: to give that VM the data instead, restore with --in-place`;
+    const message = `the fixed addresses and ports stay with ${originalName}: to give that VM the data instead, restore with --in-place`;
     notes.push({ code: 'StaysWithOriginal', message });
   }
   return notes;
@@ -64,32 +74,36 @@ export function deletionNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   const next = { ...vm, volumes: volumesWithoutSettings(vm) };
   const notes = endedProtections(state, `the next ${vm.name}`, vm, next);
   if (replicaPlan(state, next) === undefined) return notes;
-  const without = [...state.hosts()].filter(({ id }) => replicaPlan(state, placedOn(state, next, id)) === undefined);
-  if (without.length === 0) return notes;
-  const names = without.map(({ name }) => name);
-  const message = `the next ${vm.name} gets no replicas if it starts on one of ${firstFew(names, NAMED)}, whose pools ask for none`;
+  const hostsWithoutReplicas = [...state.hosts()].filter(
+    ({ id }) => replicaPlan(state, placedOn(state, next, id)) === undefined,
+  );
+  if (hostsWithoutReplicas.length === 0) return notes;
+  const names = hostsWithoutReplicas.map(({ name }) => name);
+  const message = `the next ${vm.name} gets no replicas if it starts on one of ${firstFew(names, NAMED_MAX)}, whose pools ask for none`;
   return [...notes, { code: 'ReplicasUncertain', message }];
 }
 
 /**
- * Returns a note if a set that grows from `had` members to `replicas` gets empty volumes, although earlier members have
+ * Returns a note if a set that grows from `formerCount` members to `replicas` gets empty volumes, although earlier members have
  * left theirs behind.
  */
 export function emptyMemberNotes(
   state: ClusterState,
   { name, template, replicas }: { readonly name: string; readonly template: VmSpec; readonly replicas: number },
-  had = 0,
+  formerCount = 0,
 ): Note[] {
-  const members = new Set(Array.from({ length: replicas - had }, (_, at) => memberName(name, had + at)));
-  const fresh = volumeSpecs(template).flatMap((one) => (one.from === undefined ? one.name : []));
+  const members = new Set(
+    Array.from({ length: replicas - formerCount }, (_, at) => memberName(name, formerCount + at)),
+  );
+  const emptyVolumeNames = volumeSpecs(template).flatMap((one) => (one.from === undefined ? one.name : []));
   const kept = [...state.table('volume').all()]
-    .filter((one) => members.has(one.formerVm) && fresh.includes(one.name))
+    .filter((one) => members.has(one.formerVm) && emptyVolumeNames.includes(one.name))
     .filter(({ deleting, replaced, recreatedAs }) => (deleting ?? replaced ?? recreatedAs) === undefined)
     .sort((a, b) => a.createdAtMs - b.createdAtMs || a.modifiedIndex - b.modifiedIndex);
   // Keep only the newest volume for each member and name, because a second `volume attach` would undo the first.
   const newest = new Map(kept.map((one) => [`${one.formerVm}/${one.name}`, one]));
   const commands = [...newest.values()].map(({ uid, formerVm }) => `\`n3xctl volume attach ${uid} ${formerVm}\``);
   if (commands.length === 0) return [];
-  const message = `new VMs of ${name} start with empty volumes. For the last data of the former ones, stop each, and run ${firstFew(commands, NAMED)}`;
+  const message = `new VMs of ${name} start with empty volumes. For the last data of the former ones, stop each, and run ${firstFew(commands, NAMED_MAX)}`;
   return [{ code: 'VolumeStartsEmpty', message }];
 }

@@ -1,4 +1,4 @@
-/** Notes about an existing volume that a VM takes. They need the state before that change. */
+/** Notes about an existing volume that is attached to a VM. They need the state before that change. */
 
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -35,13 +35,14 @@ export function takenVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, 
   const volume = state.table('volume').get(uid);
   if (volume === undefined) return [];
   const notes: Note[] = [];
-  const by = volume.replaced ? `a ${volume.replaced.by}` : volume.recreatedAs && '`vm recreate-volumes`';
-  // A file keeps its `from` when its VM gets another name.
-  if (by !== undefined && (volume.formerVm === vm || volumeSpecs(spec).some(({ from }) => from === uid))) {
-    const message = `${by} has replaced volume ${uid}: it has the writes until then, and lacks those of its successor${volume.formerVm === vm ? '' : `. From now on it is not listed as data of ${volume.formerVm}, so note its uid if you may go back to it`}`;
+  const replacedBy = volume.replaced ? `a ${volume.replaced.by}` : volume.recreatedAs && '`vm recreate-volumes`';
+  // The spec counts too, because a declaration in a file keeps its `from` when its VM is renamed.
+  if (replacedBy !== undefined && (volume.formerVm === vm || volumeSpecs(spec).some(({ from }) => from === uid))) {
+    const message = `${replacedBy} has replaced volume ${uid}: it has the writes until then, and lacks those of its successor${volume.formerVm === vm ? '' : `. From now on it is not listed as data of ${volume.formerVm}, so note its uid if you may go back to it`}`;
     notes.push({ code: 'ReplacedVolume', message });
   }
   const member = state.vm(vm);
+  // A member of a set exchanges its volume of the same name for the attached one.
   const old = member?.memberOf && vmVolumes(member).find(({ name }) => name === (as ?? volume.name));
   if (old !== undefined) return [...notes, ...exchangeNotes(vm, spec, old)];
   if (mayBeBooted(spec, volume)) {
@@ -52,10 +53,10 @@ export function takenVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, 
 }
 
 /**
- * Returns the notes for a VM whose volumes a user has chosen after a recovery. `kept` has the uids of the volumes that
+ * Returns the notes for a VM whose volumes a user has chosen after a recovery. `unchosenUids` has the uids of the volumes that
  * were not chosen, separated by commas.
  */
-export function resolvedNotes(before: Vm, { name: vm, spec, volumes = [] }: Vm, kept: string): Note[] {
+export function resolvedNotes(before: Vm, { name: vm, spec, volumes = [] }: Vm, unchosenUids: string): Note[] {
   const added = volumeSpecs(spec).filter((one) => !volumeSpecs(before.spec).some((old) => same(old, one)));
   const notes = added
     .filter(({ fsType }) => fsType !== 'none')
@@ -68,6 +69,6 @@ export function resolvedNotes(before: Vm, { name: vm, spec, volumes = [] }: Vm, 
     const message = `${former.host} deletes its image of volume ${name} once ${vm} has run: copy what you need before you start it`;
     notes.push({ code: 'OldImageGoes', message });
   }
-  const message = `the other data stays as ${kept.replaceAll(',', ', ')}, until you run \`n3xctl volume delete\``;
-  return kept === '' ? notes : [...notes, { code: 'DataKept', message }];
+  const message = `the other data stays as ${unchosenUids.replaceAll(',', ', ')}, until you run \`n3xctl volume delete\``;
+  return unchosenUids === '' ? notes : [...notes, { code: 'DataKept', message }];
 }

@@ -37,14 +37,14 @@ export function changedKeyNotes(state: ClusterState, secret: Secret): Note[] {
  * only to `hosts`.
  */
 export function withdrawnFileNotes(state: ClusterState, secret: Secret, hosts: Secret['hosts']): Note[] {
-  const losers = [...state.hosts()]
+  const hostsLosingFile = [...state.hosts()]
     .map(({ name }) => name)
     .filter((name) => isDeliveredTo(secret.hosts, name) && !isDeliveredTo(hosts, name));
-  if (losers.length === 0) return [];
+  if (hostsLosingFile.length === 0) return [];
   return [...state.table('backuptarget').all()]
     .filter((target) => usesSecret(target, secret))
     .map(({ name }) => ({
       code: 'BackupFileWithdrawn',
-      message: `backup target ${name} needs this secret as a file, so its backups and restores fail on ${firstFew(losers, 4)}: deliver the secret again, or name another file with \`n3xctl backup target set ${name}\``,
+      message: `backup target ${name} needs this secret as a file, so its backups and restores fail on ${firstFew(hostsLosingFile, 4)}: deliver the secret again, or name another file with \`n3xctl backup target set ${name}\``,
     }));
 }

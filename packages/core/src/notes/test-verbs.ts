@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
-import { keptSnapshots } from '../machine/snapshot/standing.ts';
+import { userAndScheduledSnapshots } from '../machine/snapshot/standing.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
 import { mapVolumes, type VmSpec } from '../model/vm/vm.ts';
@@ -79,7 +79,7 @@ export function rollbackSet(shop: Shop): Note[] {
 
 /** `vm rollback --with-data`. */
 export function rollbackWithData(shop: Shop): Note[] {
-  const { id } = needed(keptSnapshots(shop.state, shop.data).at(-1));
+  const { id } = needed(userAndScheduledSnapshots(shop.state, shop.data).at(-1));
   shop.stop();
   const before = shop.db;
   ask(shop, { type: 'vmRestore', name: shop.name, snapshot: id, ...(!shop.set && { withBuild: true }) });

@@ -37,12 +37,12 @@ export function specOf(object: Vm | VmSet): VmSpec {
  */
 function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec): Note {
   const removed = keysWithout(keysOf(before), keysOf(after));
-  const stay = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;
-  const inside = `a guest that has booted ${stay}: change its authorized_keys from within`;
+  const keepsText = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;
+  const manualAdvice = `a guest that has booted ${keepsText}: change its authorized_keys from within`;
   if (!setsKeysAtBoot(after))
-    return { code: 'KeysStay', message: `only Linux with cloud-init gets new keys at a start, so ${inside}` };
-  if (!inForce(state, 7)) return { code: 'KeysStay', message: `not all hosts are upgraded, so ${inside}` };
-  const message = `a guest whose qemu-guest-agent may run commands gets the keys immediately. Any other guest ${stay} until cloud-init runs at its next start: \`n3xctl vm show ${vm}\` says what the guest has confirmed`;
+    return { code: 'KeysStay', message: `only Linux with cloud-init gets new keys at a start, so ${manualAdvice}` };
+  if (!inForce(state, 7)) return { code: 'KeysStay', message: `not all hosts are upgraded, so ${manualAdvice}` };
+  const message = `a guest whose qemu-guest-agent may run commands gets the keys immediately. Any other guest ${keepsText} until cloud-init runs at its next start: \`n3xctl vm show ${vm}\` says what the guest has confirmed`;
   return { code: 'KeysDelayed', message };
 }
 
@@ -80,6 +80,7 @@ function* imageGuestNotes(
   const vm = kind === 'vm' ? name : memberName(name, 0);
   if (!haveSameKeys(before, after)) yield keysNote(state, vm, before, after);
   if (setsKeysAtBoot(before) && !setsKeysAtBoot(after)) yield* unremovedKeyNotes(state.vm(vm), before);
+  // A change that is an object is itself a note.
   for (const { change } of specChanges(before, after)) if (typeof change === 'object') yield change;
   if (old.firmware !== 'secure' && next.firmware === 'secure') {
     const message = `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${vm} --volume n3x-efi\``;
@@ -98,10 +99,10 @@ function* imageGuestNotes(
 
 /** Warns when an update both adds and removes devices or folders, because the user may have meant only to add them. */
 function replacedDeviceNotes(name: string, before: VmSpec, after: VmSpec): Note[] {
-  const had = usedDevices(before);
-  const has = usedDevices(after);
-  const lost = had.filter((one) => !has.includes(one));
-  if (lost.length === 0 || has.every((one) => had.includes(one))) return [];
+  const devicesBefore = usedDevices(before);
+  const devicesAfter = usedDevices(after);
+  const lost = devicesBefore.filter((one) => !devicesAfter.includes(one));
+  if (lost.length === 0 || devicesAfter.every((one) => devicesBefore.includes(one))) return [];
   const message = `${name} loses ${lost.join(', ')}: --device and --share replace their lists, while --add-device and --add-share keep the others`;
   return [{ code: 'DevicesReplaced', message }];
 }
@@ -115,6 +116,8 @@ function keptFailoverNotes(before: Vm | VmSet, spec: VmSpec): Note[] {
   const old = specOf(before);
   if (before.kind === 'vm' && before.assignment === null) return [];
   const kept = vmFailover(spec);
+  // A note is due only if the old spec left the mode to its default, the mode stays the same, and the new default
+  // differs from it.
   if (old.failover !== undefined || kept !== vmFailover(old) || kept === vmFailover(others)) return [];
   const message = `${before.name} keeps --failover ${failover}, although its new settings have another default`;
   return [{ code: 'FailoverKept', message }];
@@ -172,19 +175,21 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
   const hasGuests = before.kind === 'vm' ? before.assignment !== null : before.replicas > 0;
   if (!hasGuests || before.power === 'stopped' || after.power === 'stopped')
     return [{ code: 'AtNextStart', message: 'takes effect at the next start' }];
-  const pace = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
-  const restarts = (why: string): Note[] => [
-    { code: 'GuestRestarts', message: `rebuilds and restarts${pace}, ${why}` },
+  const paceText = after.kind === 'vmset' ? ` its VMs, ${after.maxUnavailable} at a time` : '';
+  const restartNotes = (why: string): Note[] => [
+    { code: 'GuestRestarts', message: `rebuilds and restarts${paceText}, ${why}` },
   ];
+  // Without `switch`, every new build needs a restart. With it, the guest changes in place unless something below
+  // prevents that.
   if (next.switch !== true)
-    return restarts(causes.length === 0 ? 'if the new build differs' : `because of ${causesText(causes)}`);
-  const fixed = rebootCauses(old, next);
-  if (fixed.length > 0) return restarts(`because of ${causesText(fixed)}`);
+    return restartNotes(causes.length === 0 ? 'if the new build differs' : `because of ${causesText(causes)}`);
+  const causesOfReboot = rebootCauses(old, next);
+  if (causesOfReboot.length > 0) return restartNotes(`because of ${causesText(causesOfReboot)}`);
   const obstacle = switchObstacle(next) ?? (before.kind === 'vm' ? guestObstacle(before) : undefined);
-  if (obstacle !== undefined) return restarts(`because ${obstacle}`);
+  if (obstacle !== undefined) return restartNotes(`because ${obstacle}`);
   if (causes.includes('source.nixpkgs'))
-    return restarts('unless the other nixpkgs has the same kernel, initrd and QEMU');
-  const message = `rebuilds and switches${pace || ' in place'}, and restarts only for another kernel, initrd, mount or machine`;
+    return restartNotes('unless the other nixpkgs has the same kernel, initrd and QEMU');
+  const message = `rebuilds and switches${paceText || ' in place'}, and restarts only for another kernel, initrd, mount or machine`;
   return [{ code: 'GuestSwitches', message }];
 }
 
@@ -229,9 +234,9 @@ export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] 
 
 /** Warns if an earlier spec, from a rollback or a backup, brings back ssh keys that were removed since. */
 export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): Note[] {
-  const back = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
-  if (back.length === 0) return [];
-  const message = `the ssh login for ${keysText(back)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``;
+  const returningKeys = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
+  if (returningKeys.length === 0) return [];
+  const message = `the ssh login for ${keysText(returningKeys)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``;
   return [{ code: 'KeysReturn', message }];
 }
 
@@ -239,7 +244,7 @@ export function returningKeyNotes(name: string, present: VmSpec | undefined, ear
  * Lists the settings that a snapshot restore rolls back. The user thinks of the data, and may not expect memory or
  * ports to change.
  */
-export function restoredHardwareNotes(before: Vm, after: Vm | undefined): Note[] {
+export function restoredSettingsNotes(before: Vm, after: Vm | undefined): Note[] {
   const causes = after === undefined ? [] : buildCauses(before.spec, after.spec);
   if (causes.length === 0) return [];
   return [

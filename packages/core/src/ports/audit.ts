@@ -1,7 +1,7 @@
 /** The port through which the loop writes the audit log of its host. */
 import type { AuditedChange } from '../model/user/audit.ts';
 
-/** What a shell implements to record changes. */
+/** What the shell (the daemon or simulator around the loop) implements to record changes. */
 export interface AuditPort {
   /**
    * Records an applied change. Called in index order. After a restart, the entries after the stored state are reported

@@ -4,11 +4,11 @@
  * has at most one action at a time, but several jobs may use the same target at once.
  *
  * A step is an intermediate restic snapshot of a long backup, on which the next run builds. A slice is one of the parts
- * in which a check reads a repository.
+ * in which a check reads a repository. A template is an image that was made from a VM.
  */
 import type { Cursor, Manifest } from '../model/backup/backup-job.ts';
 import type { BackupTarget, Slices, StateResult } from '../model/backup/backup-target.ts';
-import type { Listing, Stored } from '../model/backup/stored-backup.ts';
+import type { Listing, StoredBackup } from '../model/backup/stored-backup.ts';
 import type { Image } from '../model/image/image.ts';
 import type { Snapshot } from '../model/snapshot/snapshot.ts';
 import type { HostVolume, VmVolume } from '../model/volume/volume.ts';
@@ -20,11 +20,14 @@ interface CapturedVm {
   readonly snapshot: Snapshot | undefined;
 }
 
-/** A volume that a job fills. The device of a `mirror` is open for epoch 0. Without `origin`, it has its data already. */
+/**
+ * A volume that a job fills with data. If it has a `mirror`, that device is open for epoch 0, before any VM has used
+ * it. Without `origin`, it has its data already.
+ */
 export type FilledVolume = HostVolume & Pick<VmVolume, 'mirror' | 'origin'>;
 
 /** What a repository records about a backup, apart from its manifest. */
-export type BackupFacts = Pick<Stored, 'cluster' | 'order' | 'schedule' | 'scheduleIndex'>;
+export type BackupFacts = Pick<StoredBackup, 'cluster' | 'order' | 'schedule' | 'scheduleIndex'>;
 
 /** One action of the job `job`. */
 export type BackupAction = { readonly job: string } & (
@@ -35,7 +38,7 @@ export type BackupAction = { readonly job: string } & (
       readonly facts: BackupFacts;
       /** Whether to store the cluster's state after the VM. */
       readonly withState?: boolean;
-      /** Images of this host to store after the VM, unless the target already has them. */
+      /** Templates on this host to store after the VM, unless the target already has them. */
       readonly templates?: readonly Image[];
       /** Whether hosts of earlier releases must be able to restore it. */
       readonly isForOldHosts?: true;
@@ -66,10 +69,14 @@ export type BackupAction = { readonly job: string } & (
       /** An earlier action has read the backup up to here. */
       readonly from?: Cursor | undefined;
     }
-  /** With `checks`, it first checks the structure of the repository. */
+  /** List the contents of a repository. With `checks`, first check its structure. */
   | { readonly type: 'list'; readonly target: BackupTarget; readonly checks?: boolean }
+  // Store the cluster's state, and these templates.
   | { readonly type: 'saveState'; readonly target: BackupTarget; readonly templates?: readonly Image[] }
-  /** Copy these snapshots of `source`, and then list `target`. Success does not say that they arrived. */
+  /**
+   * Copy these restic snapshots from `source` to `target`, and then list `target`. Success does not say that they
+   * arrived.
+   */
   | {
       readonly type: 'copy';
       readonly target: BackupTarget;
@@ -94,7 +101,7 @@ export type BackupActionOf<T extends BackupAction['type']> = Extract<BackupActio
 
 /** The result of a successful action. */
 export interface BackupResult {
-  /** After `save`. `addedBytes` are the bytes that the repository did not have. */
+  /** The new backup, after `save`. `addedBytes` are the bytes that the repository did not have. */
   readonly made?: { readonly id: string; readonly addedBytes: number; readonly hasSteps: boolean };
   /** After `saveState`, and `save` with the state. Its failure does not fail the action. */
   readonly state?: StateResult;
@@ -111,9 +118,9 @@ export interface BackupResult {
   };
   /** After a `verify` of one slice: the progress of the check, including that slice. */
   readonly slices?: Slices;
-  /** After `list` and `copy`. */
+  /** The contents of `target`, after `list` and `copy`. */
   readonly listing?: Listing;
-  /** After a `copy` without ids. */
+  /** The contents of `source`, after a `copy` without ids. */
   readonly sourceListing?: Listing;
   /** After `copy`: its ids, and why one of them has failed. */
   readonly tried?: { readonly ids: readonly string[]; readonly failure?: string | undefined };
@@ -129,6 +136,7 @@ export type BackupOutcome =
       readonly message: string;
       readonly isPoolFull?: true;
       readonly isTargetFull?: true;
+      /** Set if stored data was wrong or missing. */
       readonly isUnreadable?: true;
       /** Marks a failure that may be transient. Set unless the cause is known to be permanent. */
       readonly isPassing?: true;

@@ -22,7 +22,7 @@ export type ReadOutcome =
   | { readonly type: 'ready'; readonly index: number }
   | { readonly type: 'failure'; readonly failure: ClientFailure };
 
-/** What the shell must implement to serve clients. */
+/** What the shell (the daemon or simulator around the loop) must implement to serve clients. */
 export interface ClientPort {
   /** Called once for each `command` input. */
   commandDone(id: number, outcome: CommandOutcome): void;

@@ -15,7 +15,7 @@ import type { HeldRunner } from './standby.ts';
 import type { ObservedSystem, SystemOutcome } from './system.ts';
 import type { FoundVolumes, VolumeOutcome } from './volumes.ts';
 
-/** The end of an action, or an observation. */
+/** The end of an action, its progress, or an observation. `token` identifies the action, as given to `perform`. */
 export type DriverInput =
   | { readonly type: 'driverDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** The driver's observation: all VMs on the host. */
@@ -26,6 +26,7 @@ export type DriverInput =
   /** All snapshots in the host's pools, as far as these can be read. */
   | { readonly type: 'snapshotsObserved'; readonly snapshots: readonly ObservedSnapshot[] }
   | {
+      /** The progress of a backup action. */
       readonly type: 'backupMoved';
       readonly token: number;
       /** The bytes of volume data that the action has read or written so far. `totalBytes` is the amount at its end. */
@@ -33,6 +34,7 @@ export type DriverInput =
       readonly totalBytes?: number;
       /** For work that counts no bytes: how much of it is done, from 0 to 1. */
       readonly share?: number;
+      /** The position in the backup that the action has reached. */
       readonly cursor?: Cursor;
     }
   | { readonly type: 'backupDone'; readonly token: number; readonly bytes: number; readonly outcome: BackupOutcome }

@@ -1,7 +1,10 @@
 /**
- * The microVM driver of one host. Actions are messages: `perform` returns immediately, and the outcome comes back to
- * the loop as a `driverDone` input. Every action is idempotent: it succeeds if its work is already done. An `observed`
- * input that shows the effect of an action comes before its `driverDone`.
+ * The port for the microVM driver of one host. Actions are messages: `perform` returns immediately, and the outcome
+ * comes back to the loop as a `driverDone` input. Every action is idempotent: it succeeds if its work is already done.
+ * An `observed` input that shows the effect of an action comes before its `driverDone`.
+ *
+ * `current` is the link to the runner for a VM's next start. A pin is a flake reference with the exact version that it
+ * resolved to. To stamp a volume is to record the epoch of its writer next to its image.
  */
 
 import type { NamedMapping } from '../model/device/device.ts';
@@ -10,7 +13,7 @@ import type { SeenAddress } from '../model/network/vm-address.ts';
 import type { BootIdentity } from '../model/vm/boot.ts';
 import type { Built, Pin } from '../model/vm/built.ts';
 import type { UnitsReport } from '../model/vm/console-signs.ts';
-import type { Keyed, WantedKeys } from '../model/vm/guest-keys.ts';
+import type { KeySettings, WantedKeys } from '../model/vm/guest-keys.ts';
 import type { Killed } from '../model/vm/killed.ts';
 import type { Evaluated } from '../model/vm/revision.ts';
 import type { Allocation, InlineSource, Power, VmSpec } from '../model/vm/vm.ts';
@@ -42,7 +45,7 @@ export interface DriverVm {
   readonly generation: number;
   readonly spec: VmSpec;
   readonly allocation: Allocation;
-  /** For probes and connections to its guest. */
+  /** The guest's last known addresses on networks with a bridge, for probes and connections to it. */
   readonly seenAddresses?: readonly SeenAddress[] | undefined;
   /** Counts requested rebuilds of the same source. A changed number requires a new build. */
   readonly rebuilds: number;
@@ -57,14 +60,18 @@ export interface DriverVm {
   /** The result of this build on the VM's previous host. The same result must run here. */
   readonly made?: Built & { readonly evaluated?: Evaluated };
   /**
-   * Replaces `made` if only an agent host vouches for the build. This host must then build from these sources itself.
+   * A build that only an agent host has reported, and no server vouches for. It replaces `made`, and this host must
+   * build from these sources itself.
    */
   readonly claimed?: Pick<Built, 'runner' | 'pins'>;
   /** The version of a user's own flake that the leader has found for a new build. */
   readonly flakePin?: Pin;
   /** Set for a live migration: even a runner that n3xd writes itself must be the one in `made`. */
   readonly isExact?: true;
-  /** With `isExact`: the runner that a switched guest has booted. If this host can get it, it becomes `oldRunner`. */
+  /**
+   * With `isExact`: the runner that the guest has booted, if it has since switched to another system in place. If this
+   * host can get that runner, it becomes `oldRunner`.
+   */
   readonly booted?: string;
   /**
    * Source versions for the flake that n3x writes. They come from the previous build, the VM's set or the cluster. If a
@@ -87,12 +94,19 @@ export interface DriverVm {
   readonly detachedPaths?: readonly string[];
   /** The hardware revision that it was created with; see `hardwareOf`. */
   readonly hardware?: number;
-  /** For the runner and the seed that n3x writes. */
+  /**
+   * The values by which an image-based guest recognises its machine. They go into the runner and the seed (cloud-init's
+   * data) that n3x writes.
+   */
   readonly identity?: BootIdentity;
-  readonly keyChange?: Keyed['keyChange'];
+  /** The last change of an image-based guest's ssh keys: its generation, and the removed keys. */
+  readonly keyChange?: KeySettings['keyChange'];
   /** Whether its guest must stop executing when the host's fencing watchdog fires. */
   readonly fenced: boolean;
-  /** Set while `fenced` may change for a guest that runs. {@link ObservedVm.fenceIndex} confirms it. */
+  /**
+   * Identifies a step in turning failover on or off for a running guest, during which `fenced` may change.
+   * {@link ObservedVm.fenceIndex} confirms the step.
+   */
   readonly fenceIndex?: number;
   /**
    * With `fenced`: the watchdog freezes the VM's process instead of killing it. Set only in calls of
@@ -102,8 +116,8 @@ export interface DriverVm {
   /** With `freezes`: it runs on for this many ms after the watchdog has fired. */
   readonly graceMs?: number;
   /**
-   * For a stop that waits for the guest. `expired`: kill the guest now. `held`: the time limit is suspended, and
-   * restarts afterwards. Set only in calls of {@link DriverPort.watch}.
+   * Overrides the time limit of a stop that waits for the guest. `expired`: kill the guest now. `held`: the time limit
+   * is suspended, and restarts afterwards. Set only in calls of {@link DriverPort.watch}.
    */
   readonly stopLimit?: 'expired' | 'held' | undefined;
   /**
@@ -141,11 +155,15 @@ export type DriverAction =
       readonly bootState?: BootState;
       /** The CPU for its guest, and the processor of this host. Only `spec.cpu` overrides a runner's own model. */
       readonly cpu?: { readonly booted: BootState; readonly here: Processor };
+      /** Set if the process is the receiver of a live migration. */
       readonly incoming?: Incoming;
     }
   | LiveAction
   | SwitchAction
-  /** Begin to set the keys of its running guest through the agent. This waits for no guest: `ObservedVm.keys` has the result. */
+  /**
+   * Begin to set the ssh keys of its running guest through the guest agent. This does not wait for the guest:
+   * `ObservedVm.keys` has the result.
+   */
   | { readonly type: 'keys'; readonly name: string; readonly uid: string; readonly wanted: WantedKeys }
   /** Change the CD-ROMs of its process, if it has one. The images are on this host. */
   | { readonly type: 'insert'; readonly name: string; readonly uid: string; readonly cdroms: Cdroms }
@@ -210,7 +228,7 @@ export interface ObservedVm {
   /** The identity that n3x wrote next to the VM; absent for a VM that n3x does not manage and leaves alone. */
   readonly managed?: {
     readonly uid: string;
-    /** The host that last created or adopted it. Absent if an older build created it. */
+    /** The cluster and host that last created or adopted it. Absent if an older version of n3x created it. */
     readonly mark?: Mark;
     readonly epoch: number;
     /** Generation that `currentRunner` was built for. Zero before the first build. */
@@ -231,6 +249,7 @@ export interface ObservedVm {
   readonly bootedRunner?: string;
   /** The runner before `currentRunner`, which is protected from garbage collection too. Only given without a process. */
   readonly oldRunner?: string;
+  /** The last attempt to update the guest of its process in place, without a reboot. */
   readonly lastSwitch?: ObservedSwitch;
   /** The hypervisor's process. It was verified that the driver started it. */
   readonly process?: { readonly pid: number; readonly startedAtMs: number };
@@ -246,7 +265,7 @@ export interface ObservedVm {
   readonly evaluated?: Evaluated;
   /** Inputs of `currentRunner`, if known. */
   readonly built?: Built;
-  /** What n3x has last put into its drives. The guest may have opened them since. */
+  /** The images that n3x has last put into its CD-ROM drives. The guest may have ejected them since. */
   readonly cdroms?: Cdroms;
   /** The result of the last `keys` action on this process, as far as this run of the daemon knows. */
   readonly keys?: ObservedKeys;
@@ -262,7 +281,10 @@ export interface ObservedVm {
   readonly killed?: Killed;
   /** The fencing watchdog has frozen the VM's process. Only {@link DriverPort.thaw} resumes it. */
   readonly frozen?: true;
-  /** The `fenceIndex` of the watched VM, once the watchdog treats its process as `fenced` says. A frozen one stays fenced. */
+  /**
+   * Repeats {@link DriverVm.fenceIndex}, once the watchdog treats the process as `fenced` says. A frozen process stays
+   * fenced.
+   */
   readonly fenceIndex?: number;
   /**
    * When the VM's process was last thawed, or resumed from a paused `runState`, as far as this run of the daemon knows.
@@ -274,12 +296,16 @@ export interface ObservedVm {
   readonly bootState?: BootState;
   /** Set if its process runs without KVM. */
   readonly emulated?: true;
-  /** Set if its agent could not set its clock after the last pause, as far as this run of the daemon knows. */
+  /**
+   * Set if the guest agent could not set the guest's clock after the last pause, as far as this run of the daemon
+   * knows.
+   */
   readonly clockNotSet?: true;
   /** Its console shows that the boot has stopped in emergency mode. */
   readonly emergency?: true;
   /** What the guest of its process has last reported about its units. */
   readonly units?: UnitsReport;
+  /** This host's side of a live migration of the VM. */
   readonly transfer?: Transfer;
   /** The I/O backends of its disks and network cards. */
   readonly io?: VmIo;
@@ -314,7 +340,10 @@ export interface UsedVolume {
  */
 export interface ObservedKeys {
   readonly generation: number;
-  /** `confirmed`: the guest has said that it has them. `noAgent` becomes `failed` when an agent appears. */
+  /**
+   * `confirmed`: the guest has said that it has the keys. `noAgent`: it has no guest agent. That becomes `failed` when
+   * one appears.
+   */
   readonly state: 'asked' | 'confirmed' | 'noAgent' | 'failed';
 }
 
@@ -331,7 +360,9 @@ export interface LastExit {
   readonly crashed?: string | undefined;
 }
 
-/** The sources of guests that the host keeps. Each is named by the `stored` field of its pin. */
+/**
+ * The sources of guests (flakes in the Nix store) that the host keeps. Each is named by the `stored` field of its pin.
+ */
 export interface KeptSources {
   /** Protect these from garbage collection, and release all others. */
   readonly keep: readonly string[];

@@ -1,6 +1,9 @@
-/** What a follow needs outside of the loop: Git, Nix, and requests to the API with its key. Only the leader uses it. */
+/**
+ * The port for a follow, which keeps the cluster at the newest commit of a Git branch. It offers what a follow needs
+ * outside of the loop: Git, Nix, and requests to the API with the follow's key. Only the leader uses it.
+ */
 import type { ErrorBody } from '../base/errors.ts';
-import type { Changing, CommitPlan, Follow, NamedCommit } from '../model/follow/follow.ts';
+import type { CommitPlan, DeployingFollow, Follow, NamedCommit } from '../model/follow/follow.ts';
 
 /**
  * An action for a follow. Each carries the follow's record as the leader saw it. A request takes effect only while that
@@ -12,11 +15,14 @@ export type FollowAction =
   /** Evaluate a commit, and plan it. Changes nothing. */
   | { readonly type: 'plan'; readonly follow: Follow; readonly commit: string }
   /** Request the plan of a rollout, or the apply of the next step. */
-  | { readonly type: 'rollout' | 'apply'; readonly follow: Changing };
+  | { readonly type: 'rollout' | 'apply'; readonly follow: DeployingFollow };
 
-/** The head of a branch. */
+/** The newest commit of a branch. */
 export interface FetchedHead extends NamedCommit {
-  /** Whether it is the follow's `base`, or descends from it. True without a base. */
+  /**
+   * Whether it is the follow's `base` (the last commit whose deployment has begun), or descends from it. True without a
+   * base.
+   */
   readonly descends: boolean;
   /** Whether one of the follow's signers has signed it. False without signers. */
   readonly isSigned: boolean;

@@ -28,7 +28,10 @@ export type ImageAction =
       readonly source: Exclude<ImageSource, { type: 'vm' }> | ({ readonly type: 'snapshot' } & PartRef);
       readonly format?: ImageRequest['format'];
     }
-  /** Copy the image from `sourceId`. An interrupted attempt is resumed. It becomes whole only with the right digest. */
+  /**
+   * Copy the image from the host `sourceId`. An interrupted attempt is resumed. The image is complete only with the
+   * right digest.
+   */
   | {
       readonly type: 'fetch';
       readonly id: string;
@@ -52,7 +55,7 @@ export type ImageAction =
 export interface ObservedImage {
   readonly id: string;
   readonly pool: string;
-  /** Present when it is whole and durable. */
+  /** Describes its data. Present only when the image is complete and durable. */
   readonly content?: ImageContent;
   /** The cluster and host that created it. Several clusters may have left images with the same id. */
   readonly mark?: Mark;
@@ -61,6 +64,7 @@ export interface ObservedImage {
 /** What the driver tells the loop. */
 export type ImageInput =
   | { readonly type: 'imageDone'; readonly token: number; readonly outcome: DriverOutcome }
+  // The progress of an action.
   | { readonly type: 'imageMoved'; readonly token: number; readonly progress: ImageProgress }
   /** All images in the host's pools, as far as these can be read. */
   | { readonly type: 'imagesObserved'; readonly images: readonly ObservedImage[] };

@@ -1,4 +1,4 @@
-/** Structured log lines from the core. The shell formats them. */
+/** The port for structured log lines from the core. The daemon or simulator around it formats them. */
 
 /** Severity of a line. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';

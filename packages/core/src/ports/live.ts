@@ -14,12 +14,16 @@ import type { PartRef } from './snapshots.ts';
  */
 export interface Incoming {
   readonly sourceId: number;
-  /** Set for a guest that has switched to the system of `current`. The process starts from this runner, which is `oldRunner`. */
+  /**
+   * Set for a guest that has switched in place to the system of the `current` runner: the runner that it had booted.
+   * The process starts from this one, which is `oldRunner`.
+   */
   readonly booted?: string | undefined;
   /** By volume uid: the space that the volume uses, and a snapshot on this host that can be the base of its copy. */
   readonly copies: Readonly<Record<string, { readonly usedBytes: number; readonly base: PartRef | undefined }>>;
 }
 
+/** Identifies a VM and one of its migrations. */
 interface MoveRef {
   readonly name: string;
   readonly uid: string;
@@ -36,8 +40,8 @@ export type LiveAction =
       readonly mibPerSecond?: number | undefined;
     })
   /**
-   * End this host's transfer, and let its guest execute. A receiver's copies become the volumes, and `isReady` replaces the
-   * first probe. Does nothing without a process of this move.
+   * End this host's transfer, and let its guest execute. On a receiver, the copies become the volumes, and `isReady`
+   * replaces the first probe. Does nothing if the VM has no process that belongs to this migration.
    */
   | (MoveRef & { readonly type: 'resume'; readonly volumes: readonly AttachedVolume[]; readonly isReady: boolean });
 
@@ -57,7 +61,7 @@ export interface Transfer {
    */
   readonly phase: 'copying' | 'letGo' | 'whole' | 'broken' | 'resumed';
   readonly progress?: LiveProgress | undefined;
-  /** With `letGo`: its time on the boot clock. */
+  /** With `letGo`: when that phase began, on the boot clock. */
   readonly sinceMs?: number | undefined;
   /** With `broken`: the cause, in one line. */
   readonly problem?: string | undefined;
@@ -69,6 +73,6 @@ export interface Transfer {
  * Whether a live migration is in progress, so that the guest may be paused for it. Only `resume` may then unpause the
  * guest.
  */
-export function isUnderWay(transfer: Pick<Transfer, 'phase'> | undefined): boolean {
+export function isMigrationUnderWay(transfer: Pick<Transfer, 'phase'> | undefined): boolean {
   return transfer !== undefined && transfer.phase !== 'resumed';
 }

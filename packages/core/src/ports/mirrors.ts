@@ -28,35 +28,39 @@ export type MirrorSource = { readonly image: string } | { readonly snapshot: str
 export interface DrbdSetup {
   readonly minor: number;
   readonly port: number;
+  /** Raft index at which the two hosts were chosen. */
   readonly pairedAt: number;
   /** The node id of this host: 0 or 1. The peer has the other one. */
   readonly node: number;
   readonly address: string;
   readonly peerAddress: string;
-  /** Set once all hosts can compare images. */
+  /** Set once all hosts of the cluster support the `compare` action. */
   readonly compares?: true | undefined;
 }
 
 /** What an action does. */
 export type MirrorWork =
   /**
-   * DRBD: create a blank image unless there is one, configure the resource, and attach the image. With `isSpare`, the log says
-   * that the other image has all data, so a doubtful one may be filled again.
+   * DRBD: create a blank image unless there is one, configure the resource, and attach the image. With `isSpare`, the
+   * log says that the peer's image has all data, so this host's image may be filled again if it is in doubt.
    */
   | { readonly type: 'setUp'; readonly setup: DrbdSetup; readonly isSpare?: true }
   /** DRBD: declare two blank, connected images equal. */
   | { readonly type: 'begin' }
-  /** DRBD: look for the peer. With `discards`, this host loses a split brain. */
+  /**
+   * DRBD: look for the peer. With `discards`, this host gives up its own writes if the images have diverged (a split
+   * brain).
+   */
   | { readonly type: 'connect'; readonly discards: boolean }
   /** DRBD: drop the connection without notifying the peer, as if the link had failed. */
   | { readonly type: 'disconnect' }
-  /** DRBD: note that the image has all data of this epoch. */
+  /** DRBD: record that the image has all data of this epoch. */
   | { readonly type: 'stamp'; readonly epoch: number }
-  /** DRBD: grant or refuse the request to continue without the peer. */
+  /** DRBD: grant or refuse DRBD's request to continue without the peer. `ask` is from {@link ObservedDrbd.ask}. */
   | { readonly type: 'answer'; readonly ask: string; readonly isGranted: boolean }
   /**
-   * Become primary, or map the image, and stamp the epoch. Never by force. Ceph: first shut out `formerClients`, and create
-   * the image if it `isNew`. DRBD: with `isSecond`, first allow two primaries.
+   * Become primary (DRBD) or map the image (Ceph), and record the epoch. Never by force. Ceph: first shut out
+   * `formerClients`, and create the image if it `isNew`. DRBD: with `isSecond`, first allow two primaries.
    */
   | {
       readonly type: 'open';
@@ -75,7 +79,10 @@ export type MirrorWork =
   | { readonly type: 'enlarge' }
   /** Give the open device the size of the mirror. DRBD stops at the smaller image. */
   | { readonly type: 'grow' }
-  /** DRBD: begin to compare a part of both images. Without `toMib`, that is the rest. DRBD marks the blocks that differ. */
+  /**
+   * DRBD: begin to compare a range of both images. Without `toMib`, it reaches to their end. DRBD marks the blocks that
+   * differ.
+   */
   | { readonly type: 'compare'; readonly fromMib: number; readonly toMib?: number }
   /** DRBD: drop the connection, so that the next one copies the marked blocks from this host to its peer. */
   | { readonly type: 'repair' }
@@ -103,22 +110,28 @@ export interface ObservedDrbd {
   readonly link: 'alone' | 'searching' | 'blank' | 'unequal' | 'equal';
   /** Set from a `compare` until its end. A lost connection ends it too. */
   readonly isComparing?: true;
-  /** Set after that, if this host has read as much as it was asked to compare. The reads of a guest count too. */
+  /**
+   * Set after a comparison has ended, if this host has read as much as it was asked to compare. The reads of a guest
+   * count too.
+   */
   readonly hasCompared?: true;
-  /** The size of the marked blocks, while the link is `equal` and there are any. */
+  /** The size of the blocks that DRBD has marked as different, while the link is `equal` and there are any. */
   readonly differingKib?: number;
-  /** MiB of the file below the device. A reboot takes back an `enlarge` that DRBD has not used yet. */
+  /** MiB of the file below the device. A reboot undoes an `enlarge` that DRBD has not used yet. */
   readonly imageMib?: number;
   /**
-   * Set on a primary whose disk has failed while it filled its peer. DRBD has acknowledged the last writes because that peer took
-   * them, and forgets them when the image is attached again.
+   * Set on a primary whose disk has failed while it was resynchronising its peer. DRBD has acknowledged the last writes
+   * because the peer received them, and forgets them when the image is attached again.
    */
   readonly hasLostWrites?: true;
   /** Set when the ends have connected, and have not begun their resynchronisation for a minute. */
   readonly isStuck?: true;
   /** Set while the connected peer is primary. */
   readonly isPeerOpen?: true;
-  /** Set while it allows two primaries. A connected peer gets each change of that. Two hosts that differ in it do not connect. */
+  /**
+   * Set while it allows two primaries. Each change of this setting also reaches a connected peer. Two hosts with
+   * different settings do not connect.
+   */
   readonly allowsSecond?: true;
   /** Identifies a pending request to continue without the peer. DRBD acknowledges no write until it is granted. */
   readonly ask?: string;

@@ -1,9 +1,12 @@
-/** The work of a boot server. Actions are messages, and idempotent. At most one build runs at a time. */
+/** The port for the work of a boot server. Actions are messages, and idempotent. At most one build runs at a time. */
 
 import type { BuiltImage } from '../model/netboot/boot-image.ts';
 import type { BuiltInstall, DiskLayout } from '../model/netboot/install.ts';
 
-/** A build from the first of `configurations` that the flake has. `root` names the link that keeps its result. */
+/**
+ * Builds the first of `configurations` that the flake has: as an `image` to boot from the network, or as a system to
+ * `install` on a disk. `root` names the link that protects the result from garbage collection.
+ */
 export interface NetbootBuild {
   readonly type: 'image' | 'install';
   readonly root: string;
@@ -27,7 +30,7 @@ export type NetbootOutcome =
 /** What the netboot driver tells the loop. */
 export type NetbootInput =
   | { readonly type: 'netbootDone'; readonly token: number; readonly outcome: NetbootOutcome }
-  /** An accepted installer has reported. */
+  /** The installer with this key, which a user has accepted, has contacted the boot server. */
   | { readonly type: 'installerHeard'; readonly peerId: string };
 
 /** What a boot server must implement. */

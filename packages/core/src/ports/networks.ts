@@ -4,7 +4,7 @@
  */
 
 import type { HostFacts } from '../model/host/host.ts';
-import type { OwnProfile, Shape } from '../model/host/link-profile.ts';
+import type { BuiltInShape, CustomProfile } from '../model/host/link-profile.ts';
 import type { BridgeVlans } from '../model/network/bridge.ts';
 import type { Carrier } from '../model/network/network.ts';
 import type { NetworkRule } from '../model/network/network-rule.ts';
@@ -16,10 +16,10 @@ export interface GuestLink {
   /** Name of its tap. The tap exists only while the VM runs. */
   readonly tap: string;
   readonly mac: string;
-  /** The addresses that it may use. On a {@link HostLan} it may use others, and this is its known lease. */
+  /** The addresses that it may use. On a {@link HostLan} it may use others, and this is its known DHCP lease. */
   readonly addresses: readonly string[];
-  /** The profile of both directions, in place of the network's. */
-  readonly shape?: Shape | OwnProfile;
+  /** The link profile that shapes its traffic in both directions, in place of the network's. */
+  readonly shape?: BuiltInShape | CustomProfile;
   /** All that it may reach outside its network. Undefined: everything. */
   readonly outside?: readonly OutsideTraffic[];
   /**
@@ -46,6 +46,7 @@ export interface AllowedTraffic {
   readonly ports: NetworkRule['ports'];
 }
 
+/** A network that n3x connects between hosts by a VXLAN or VLAN, as one host has it. */
 export interface HostNetwork {
   readonly name: string;
   /** Distinguishes it from an earlier network of the same name. */
@@ -66,13 +67,16 @@ export interface HostNetwork {
   readonly dns: readonly string[];
   /** What guests may do. Undefined: everything. */
   readonly allowed?: readonly AllowedTraffic[];
-  /** The profile for packets to its guests. So a packet between two guests is shaped once. */
-  readonly shape?: Shape | OwnProfile;
+  /**
+   * The link profile that shapes packets to its guests. Packets from guests are not shaped, so a packet between two
+   * guests is shaped once.
+   */
+  readonly shape?: BuiltInShape | CustomProfile;
   /** Set if a router is the gateway. `gateways` is empty then. */
   readonly external?: ExternalGateway;
 }
 
-/** A network on a bridge that the host has without n3x. The port only adds its own ports to it. */
+/** A network on a bridge that the host has without n3x. n3x only attaches its own interfaces to that bridge. */
 export interface HostLan
   extends BridgeVlans,
     Pick<HostNetwork, 'name' | 'createdIndex' | 'guests' | 'allowed' | 'shape'> {
@@ -83,7 +87,10 @@ export interface HostLan
   readonly members?: readonly string[];
 }
 
-/** A port of the cluster's address. Every host has it, so that it works as soon as the address arrives. */
+/**
+ * A TCP or UDP port of the cluster's virtual IP. Every host sets it up, so that it works as soon as the host takes that
+ * address over.
+ */
 export interface ClusterPort {
   readonly address: string;
   readonly protocol: 'tcp' | 'udp';
@@ -120,6 +127,7 @@ export interface NetworkName {
   readonly addresses: readonly string[];
 }
 
+/** All that a host must set up for the cluster's networks. */
 export interface HostNetworks {
   readonly networks: readonly HostNetwork[];
   readonly lans?: readonly HostLan[];
@@ -136,17 +144,17 @@ export interface HostNetworks {
 /** A host without networks. */
 export const NO_NETWORKS: HostNetworks = { networks: [], local: undefined, peers: [], ports: [], names: [] };
 
-/** The networks of both kinds. */
+/** Returns the networks that n3x connects, and those on the host's own bridges. */
 export function allNetworks({ networks, lans = [] }: HostNetworks): readonly (HostNetwork | HostLan)[] {
   return [...networks, ...lans];
 }
 
 /** Whether the host needs no links and no firewall tables. */
-export function needsNothing(wanted: HostNetworks): boolean {
+export function needsNoNetworking(wanted: HostNetworks): boolean {
   return allNetworks(wanted).length === 0 && (wanted.clusterPorts ?? []).length === 0;
 }
 
-/** IPv4 addresses in the recent packets of a tap. */
+/** The IPv4 addresses that were seen in the recent packets of a guest's tap. */
 export interface Sighting {
   readonly tap: string;
   /** From the latest answer of a DHCP server. */
@@ -161,7 +169,7 @@ export interface ObservedNetwork {
   readonly createdIndex: number;
   /** Why guests cannot use it yet. Empty when they can. */
   readonly problem: string;
-  /** Only on a {@link HostLan}. */
+  /** The addresses that its guests were seen to use. Only on a {@link HostLan}. */
   readonly sightings?: readonly Sighting[];
 }
 

@@ -57,5 +57,6 @@ export interface Ports {
   readonly random: Random;
   /** Without it, the loop computes no audit lines. */
   readonly audit?: AuditPort;
+  /** Records traces of commands. It has no effect on the loop. */
   readonly trace?: TracePort;
 }

@@ -1,6 +1,7 @@
 /**
  * The port for the cryptography and the files of secrets. No plain value, data key or private key passes through it. A
- * wrap is a secret's data key, encrypted so that only one reader, such as a host, can open it.
+ * wrap is a secret's data key, encrypted so that only one reader, such as a host, can open it. A recipient is the
+ * public half of a seal key. `valueIndex` is the Raft index at which a secret's value was set.
  */
 import type { Secret, Wrap } from '../model/secret/secret.ts';
 
@@ -27,8 +28,8 @@ export type SecretAction =
   | { readonly type: 'removeFiles' | 'removeDisks'; readonly names: readonly string[] };
 
 /**
- * The lane (queue) of each action type. The worker runs one action per lane at a time. The write of a VM's disk never
- * overtakes its removal.
+ * The lane (queue) of each action type. The worker runs one action per lane at a time. A VM's disk with secrets is
+ * never written ahead of an earlier removal of it.
  */
 export const SECRET_LANES = {
   look: 'look',
@@ -45,7 +46,7 @@ export const SECRET_LANES = {
 export interface FoundSecrets {
   /** The recipients of its seal keys, newest first. Undefined until they were read. */
   readonly keys: readonly string[] | undefined;
-  /** The host's own files. `valueIndex` is undefined for a file of an earlier n3xd. */
+  /** The secrets that the host itself has as files. `valueIndex` is undefined for a file that an earlier n3xd wrote. */
   readonly files: readonly { readonly name: string; readonly valueIndex: number | undefined }[];
   /** The VMs that have a disk with secrets. The VM driver has that disk written at each start. */
   readonly disks: readonly string[];
@@ -62,7 +63,9 @@ export interface Wrapped {
 export interface SecretOutcome {
   /** One line about the first thing that has failed. */
   readonly failure?: string | undefined;
-  /** Of `wrap`: the secrets that could be opened. A reader is left out only if its recipient is not valid. */
+  /**
+   * After a `wrap` action: the secrets that could be opened. A reader is left out only if its recipient is not valid.
+   */
   readonly wrapped?: readonly Wrapped[];
 }
 

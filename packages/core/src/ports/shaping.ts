@@ -1,4 +1,7 @@
-/** Shapes the traffic between this host and the other hosts, in both directions. */
+/**
+ * The port that shapes the traffic between this host and the other hosts, in both directions. Shaping imitates a worse
+ * link, with latency, loss or less bandwidth.
+ */
 import type { LinkFigures } from '../model/host/link-profile.ts';
 
 /** The shortest `forMs`. */
@@ -12,7 +15,9 @@ export type ShapingAction =
    */
   | {
       readonly type: 'begin';
+      /** Identifies this shaping. {@link ShapingInput} repeats it. */
       readonly index: number;
+      /** The latency, bandwidth, loss and so on to imitate. */
       readonly links: LinkFigures;
       /** IP addresses of the other hosts. */
       readonly peers: readonly string[];

@@ -33,11 +33,13 @@ export const DISK_FULL = 'DiskFull';
 /** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow the others. */
 export type SnapshotAction =
   /**
-   * Take a snapshot of volumes of this host. No guest writes between two of them, even if it is just starting. It
-   * fails unless every volume is here, with a stamp of at least `writer`. A whole snapshot with this id stays as it is;
-   * the rest of an interrupted attempt is deleted first. The guest continues whatever happens, even if n3xd dies.
+   * Take a snapshot of volumes of this host. No guest writes between the snapshots of two volumes, even if it is just
+   * starting. The action fails unless every volume is here, and the epoch recorded next to its image is at least
+   * `writer`. A complete snapshot with this id stays as it is; the remains of an interrupted attempt are deleted first.
+   * The guest continues whatever happens, even if n3xd dies.
    *
-   * Where snapshots are full copies, the moment is the end of the copy. The take fails if the guest ends before that.
+   * Where snapshots are full copies, they have the data as of the end of the copy. The action fails if the guest ends
+   * before that.
    */
   | {
       readonly type: 'take';
@@ -46,8 +48,9 @@ export type SnapshotAction =
       readonly volumes: readonly (SnapshotVolume & { readonly writer: number; readonly mirror?: OpenMirror })[];
       /** The VM that may be writing to them. */
       readonly vm?: string;
+      /** Ask the guest to freeze its file systems for the snapshot. */
       readonly quiesce?: true;
-      /** Uids of the volumes that its process was started without, and may not have. */
+      /** Uids of the volumes that were added after the VM's process had started, and that it may not have. */
       readonly late?: readonly string[];
       /** Set if the VM should run. If it does not, a full copy would delay its start, so the take fails instead. */
       readonly shouldRun?: true;
@@ -78,11 +81,13 @@ export interface ObservedSnapshot {
   readonly isWhole: boolean;
   /** Set for a view until its `release`. It is whole only while it can be read, and is never durable. */
   readonly isView?: true;
-  /** Bytes of an unfinished fetch that are durable. It only has to grow while a fetch makes progress. */
+  /**
+   * Bytes of an unfinished fetch that are durable. It need not be exact, but must grow while a fetch makes progress.
+   */
   readonly copiedBytes: number;
-  /** For a whole replica: how far the comparison by slices is. */
+  /** For a complete replica: the progress of its gradual comparison with its source, in percent. */
   readonly comparedPercent?: number;
-  /** Present when it is whole and this host took it. */
+  /** When and how consistently it was taken. Present when it is complete and this host took it. */
   readonly moment?: Moment;
   /** MiB of data in each volume. Present with `moment`, if the host has measured them. */
   readonly used?: readonly { readonly uid: string; readonly mib: number }[];

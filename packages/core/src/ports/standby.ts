@@ -1,7 +1,7 @@
 /**
  * The port for the runners that a host holds in advance: for VMs of other hosts, and for a Git commit that waits to be
- * applied. Actions are messages, and idempotent. A `standbyObserved` input that shows the effect of an action comes
- * before its `standbyDone`.
+ * applied. A "hold" is the action that fetches and keeps such a runner. Actions are messages, and idempotent. A
+ * `standbyObserved` input that shows the effect of an action comes before its `standbyDone`.
  */
 
 import type { DriverVm } from './driver.ts';
@@ -19,7 +19,7 @@ export const NOT_BUILT = 'NotBuilt';
 export interface HeldRunner {
   /** Name of the VM. */
   readonly name: string;
-  /** Its store path. After a `build`, the commit that it stands for. */
+  /** Its store path. After a `build` action, the id of the commit that it was built from instead. */
   readonly runner: string;
 }
 
@@ -33,13 +33,14 @@ export function isBuiltAhead(runner: string | undefined): boolean {
 /** One action. Each VM has at most one in progress, and each host at most one `hold` and one `build`. */
 export type StandbyAction =
   /**
-   * Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. With `vm`, build it if
-   * it is only `claimed`, or if no trusted host has it. The result then stands for `runner`, even if it has another path.
+   * Copy what is missing from other hosts, and hold the runner in place of the VM's previous one. With `vm`, build it
+   * instead if only an agent vouches for it (`vm.claimed`), or if no trusted host has it. The result is then reported
+   * as `runner`, even if it has another path.
    */
   | ({ readonly type: 'hold'; readonly vm?: DriverVm } & HeldRunner)
   /**
-   * Build a VM as a commit declares it, and hold the result in place of the VM's previous one. It stands for `runner`,
-   * which is that commit. The VM will need the space anyway, so no limit applies.
+   * Build a VM as a commit declares it, and hold the result in place of the VM's previous one. `runner` is the id of
+   * that commit, and the result is reported under it. The VM will need the space anyway, so no limit applies.
    */
   | ({ readonly type: 'build'; readonly vm: DriverVm } & HeldRunner)
   /** Leave the VM's runner to the garbage collector. */

@@ -18,6 +18,7 @@ export interface StorageWrite {
   readonly snapshot?: { readonly meta: SnapshotMeta; readonly records: Iterable<readonly [string, Uint8Array]> };
   /** Appended to the log. Existing entries from the first new index on are deleted. */
   readonly entries?: readonly Entry[];
+  /** Raft's term, vote and commit index. */
   readonly hardState?: HardState;
   /**
    * Changes of the applied state, up to and including the entry at `index`, in their order. Results of requests are added

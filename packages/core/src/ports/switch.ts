@@ -28,11 +28,14 @@ export interface SwitchTimes {
  */
 export type SwitchAction =
   /**
-   * Begin to switch the guest to the system of `current`, in place of any earlier switch. `probes` are asked once the activation
-   * has ended.
+   * Begin to switch the guest to the system of the `current` runner, in place of any earlier switch. `probes` run once
+   * the activation has ended.
    */
   | (SwitchRef & { readonly type: 'switch'; readonly probes: readonly Probe[] } & SwitchTimes)
-  /** Record that this switch may stay. The driver then cancels the guest's timer, also after a restart of the daemon. */
+  /**
+   * Approve this switch. The driver then cancels the guest's timer, so that the guest does not revert. It does so also
+   * after a restart of the daemon.
+   */
   | (SwitchRef & { readonly type: 'keep' });
 
 /**

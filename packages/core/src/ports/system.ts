@@ -17,8 +17,10 @@ export interface SystemChange {
   readonly token: number;
   /** Raft index at which its rollout was created. */
   readonly createdIndex: number;
+  /** The store paths of the previous and the new system. */
   readonly from: string;
   readonly to: string;
+  /** How the new system is activated: `live`, or with a `reboot`. */
   readonly way: RolloutMode;
   readonly checks: readonly RolloutCheck[];
   readonly timeoutSeconds: number;
@@ -34,7 +36,7 @@ export const INTERRUPTIONS = ['aborted', 'restarted', 'changed'] as const;
 export type Interruption = (typeof INTERRUPTIONS)[number];
 
 /** What the hooks of a host need to know about its turn. */
-export type HookedTurn = Pick<SystemChange, 'token' | 'createdIndex' | 'way' | 'timeoutSeconds'>;
+export type TurnForHooks = Pick<SystemChange, 'token' | 'createdIndex' | 'way' | 'timeoutSeconds'>;
 
 /** One action. The host has at most one in progress; only `back` may interrupt `activate` and `check`, which then end. */
 export type SystemAction =
@@ -60,7 +62,7 @@ export type SystemAction =
   /** Decide `back`, unless `keep` was decided, and return to the previous system. The timer does the same. */
   | { readonly type: 'back'; readonly token: number; readonly reason: string; readonly interrupted?: Interruption }
   /** Run a hook of the host to its end. `before` first notes the turn on the disk, so that `after` is never forgotten. */
-  | { readonly type: 'hook'; readonly hook: 'before' | 'after'; readonly turn: HookedTurn }
+  | { readonly type: 'hook'; readonly hook: 'before' | 'after'; readonly turn: TurnForHooks }
   /** Remove the note of a turn. */
   | { readonly type: 'forgetTurn' }
   /**
@@ -76,10 +78,11 @@ export interface BuiltSystem {
   readonly createdIndex: number;
   /** The system that it was compared with. */
   readonly from?: string;
-  /** Null when the build has failed for good, or several times. */
+  /** The store path of the built system. Null when the build has failed for good, or several times. */
   readonly to: string | null;
   /** Set if the cause of the build's failure may be transient. */
   readonly retriable?: true;
+  /** How it must be activated: `live`, or with a `reboot`. */
   readonly way: RolloutMode;
   /** What differs, or why the build failed. */
   readonly message: string;
@@ -92,7 +95,7 @@ export interface LockedFlake {
   readonly flake: string;
 }
 
-/** The outcome of one part of a change. */
+/** The outcome of an activation, of the checks, or of a hook. */
 export interface PartOutcome {
   readonly ok: boolean;
   /** One line for people. */
@@ -104,6 +107,7 @@ export interface PartOutcome {
 /** The change on a host's disk. */
 export interface ObservedChange {
   readonly token: number;
+  /** `open`: neither `keep` nor `back` has been decided yet. */
   readonly decision: 'open' | 'keep' | 'back';
   /** Whether the timer is armed. A reboot disarms it, except into the new system. */
   readonly armed: boolean;
@@ -113,7 +117,7 @@ export interface ObservedChange {
   readonly checked?: PartOutcome;
   /** The decision has taken full effect: the host runs the system that was decided on, also after a reboot. */
   readonly isOver: boolean;
-  /** Why it went back. Empty when a rollout only tried the system. */
+  /** Why it returned to the previous system. Empty when a rollout only tried the new one. */
   readonly message: string;
   /** Set when it was not kept, without a fault of the new system. */
   readonly interrupted?: Interruption;
@@ -123,7 +127,7 @@ export interface ObservedChange {
  * A turn whose first hook has begun. The outcomes are only in this daemon's memory, so the hooks run again after a
  * restart of the daemon.
  */
-export interface ObservedTurn extends HookedTurn {
+export interface ObservedTurn extends TurnForHooks {
   readonly before?: PartOutcome;
   readonly after?: PartOutcome;
 }

@@ -1,5 +1,6 @@
 /**
- * The port that traces commands on their path through a loop. The loop reports the steps, and the shell adds the times.
+ * The port that traces commands on their path through a loop. The loop reports the steps, and the shell (the daemon or
+ * simulator around it) adds the times.
  */
 import type { Proposal } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';

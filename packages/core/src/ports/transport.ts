@@ -5,12 +5,12 @@ import type { PeerAddress, PeerMessage } from '../wire/peer-message.ts';
 export type { PeerAddress };
 
 /**
- * The first and the last back-off between an agent's dials, in ms per host. They spread out the handshakes when a
- * server comes back.
+ * The first and the last back-off between an agent's dials, in ms for each host of the cluster. They spread out the
+ * handshakes when a server comes back.
  */
-export const CROWD_MS = { first: 10, last: 30 } as const;
+export const BACKOFF_PER_HOST_MS = { first: 10, last: 30 } as const;
 
-/** Limits the streams of a host in a large cluster. */
+/** Limits which peers a host in a large cluster connects to. */
 export interface Dialling {
   /** The peers to connect to. */
   readonly only: ReadonlySet<NodeId>;

@@ -74,9 +74,9 @@ export type VolumeAction =
       readonly guest?: PoolWriter;
     }
   /**
-   * Turn the copy from `copyToPool` into an image of the volume, stamped with `move`, and switch the guest to it. The
-   * guest never runs between these two steps, even if the daemon dies. Fails unless the copy has all writes. The old
-   * image stays.
+   * Turn the copy from `copyToPool` into an image of the volume, stamped with `move` (the Raft index of the pool move),
+   * and switch the guest to it. The guest never runs between these two steps, even if the daemon dies. Fails unless the
+   * copy has all writes. The old image stays.
    */
   | { readonly type: 'switch'; readonly volume: HostVolume; readonly move: number; readonly guest?: PoolWriter }
   /** Delete the copy and nothing else. It first ends a `copyToPool`. An interrupted `switch` may finish instead. */
@@ -98,7 +98,7 @@ export interface ObservedVolume {
   readonly isNearlyFull?: true | undefined;
   /** Raft index of the move that brought it into this pool. Absent when it was created there. */
   readonly move?: number;
-  /** The last transfer for which it was released. */
+  /** Raft index of the last transfer for which the `release` action has put its data back into the VM's directory. */
   readonly released?: number;
   /** Who created it. Several clusters or hosts may have left volumes with the same uid. Absent when unknown. */
   readonly mark?: Mark;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { N3xError } from '../base/errors.ts';
 import type { ConfState } from '../raft/types.ts';
-import { assess, commonUpTo, isQuorum, moreAdvanced } from './compare.ts';
+import { assess, isMoreAdvanced, isQuorum, lastCommonIndex } from './compare.ts';
 import { plainConfState, type RecoveryReport } from './report.ts';
 
 const CLUSTER = 'ab'.repeat(16);
@@ -160,7 +160,7 @@ function elect({ logs, terms, leads }: Group, leader: number, reached: number): 
   const term = terms[leader] ?? 0;
   const next = term + 1;
   const voters = logs.flatMap((other, i) =>
-    i === leader || (((reached >> i) & 1) === 1 && (terms[i] ?? 0) < next && !moreAdvanced(last(other), last(log)))
+    i === leader || (((reached >> i) & 1) === 1 && (terms[i] ?? 0) < next && !isMoreAdvanced(last(other), last(log)))
       ? [i]
       : [],
   );
@@ -249,7 +249,7 @@ function wrong(
     if (entries.some(({ index, term }) => committed[index - 1] === term)) return 'discards what was committed';
   }
   for (const other of reports) {
-    const common = commonUpTo(reports.find(({ host }) => host.id === best.host.id) ?? best, other);
+    const common = lastCommonIndex(reports.find(({ host }) => host.id === best.host.id) ?? best, other);
     const theirs = logs[other.host.id - 1] ?? [];
     const same = Math.max(
       own.findIndex((term, i) => theirs[i] !== term),

@@ -1,8 +1,9 @@
 /**
- * Compares the survivors of a cluster: which one knows most, and what is known about lost data.
+ * Compares the survivors of a cluster (the hosts that remain after it has lost its quorum for good): which one knows
+ * most, and what is known about lost data.
  *
- * The most advanced survivor is found by the rule for electing a Raft leader (Ongaro's thesis, section 3.6.1): the
- * highest term of the last entry, then the highest index. Its log has every entry that any survivor knows to be
+ * The most advanced survivor is found by the rule for electing a Raft leader (Ongaro's thesis on Raft, section 3.6.1):
+ * the highest term of the last entry, then the highest index. Its log has every entry that any survivor knows to be
  * committed, for the same reason that an elected leader's log does (leader completeness, section 3.6.3). The leader of
  * its last entry's term had everything committed in earlier terms. And within one term there is only one log, of which
  * this survivor has the longest part.
@@ -16,6 +17,7 @@ import type { RecoveryReport, ReportEntry, ReportHost } from './report.ts';
 /** Entries that only this survivor has. They were never committed, so no client was told that they took effect. */
 export interface Discarded {
   readonly host: string;
+  /** The indexes of the first and the last of them. */
   readonly from: number;
   readonly to: number;
   readonly entries: readonly ReportEntry[];
@@ -37,6 +39,7 @@ export interface Assessment {
    * take effect.
    */
   readonly kept: readonly ReportEntry[];
+  /** Number of further such entries that the report does not describe, and `kept` therefore lacks. */
   readonly keptOmitted: number;
   readonly discarded: readonly Discarded[];
   /** Whether the missing hosts may have committed and acknowledged entries that no survivor has. */
@@ -48,7 +51,7 @@ export interface Assessment {
 }
 
 /** Whether log position `a` is more advanced than `b`: a higher term, or the same term and a higher index. */
-export function moreAdvanced(a: RecoveryReport['last'], b: RecoveryReport['last']): boolean {
+export function isMoreAdvanced(a: RecoveryReport['last'], b: RecoveryReport['last']): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
 
@@ -64,7 +67,7 @@ function termAt(report: RecoveryReport, index: number): number | undefined {
 }
 
 /** The last index up to which the logs of two survivors are identical (log matching, thesis section 3.5). */
-export function commonUpTo(a: RecoveryReport, b: RecoveryReport): number {
+export function lastCommonIndex(a: RecoveryReport, b: RecoveryReport): number {
   const bothCommitted = Math.min(a.commit, b.commit, a.last.index, b.last.index);
   for (let index = Math.min(a.last.index, b.last.index); index > bothCommitted; index--) {
     const inA = termAt(a, index);
@@ -112,13 +115,16 @@ function checkReports(reports: readonly RecoveryReport[]): void {
  */
 export function assess(reports: readonly RecoveryReport[], here?: NodeId): Assessment {
   checkReports(reports);
-  const votes = (report: RecoveryReport): boolean => report.confStates.at(-1)?.voters.includes(report.host.id) === true;
+  const isVoter = (report: RecoveryReport): boolean =>
+    report.confStates.at(-1)?.voters.includes(report.host.id) === true;
   const ranking = [...reports].sort((a, b) => {
-    if (moreAdvanced(a.last, b.last)) return -1;
-    if (moreAdvanced(b.last, a.last)) return 1;
-    const sound = Number(stateDiffers(a)) - Number(stateDiffers(b));
-    const first = Number(b.host.id === here) - Number(a.host.id === here);
-    return sound || first || Number(votes(b)) - Number(votes(a)) || a.host.id - b.host.id;
+    if (isMoreAdvanced(a.last, b.last)) return -1;
+    if (isMoreAdvanced(b.last, a.last)) return 1;
+    // Among equally advanced hosts, prefer one whose state does not differ, then this host, then a voter, then the
+    // lowest id.
+    const bySoundState = Number(stateDiffers(a)) - Number(stateDiffers(b));
+    const byThisHost = Number(b.host.id === here) - Number(a.host.id === here);
+    return bySoundState || byThisHost || Number(isVoter(b)) - Number(isVoter(a)) || a.host.id - b.host.id;
   });
   const [best] = ranking;
   assert(best !== undefined, 'there is at least one report');
@@ -143,7 +149,7 @@ export function assess(reports: readonly RecoveryReport[], here?: NodeId): Asses
     kept,
     keptOmitted: Math.max(0, best.last.index - committed - kept.length),
     discarded: ranking.slice(1).flatMap((other) => discardedOf(best, other)),
-    mayBeLost: best.confStates.some((one) => isQuorum(one, absentees(one, reported))),
+    mayBeLost: best.confStates.some((one) => isQuorum(one, unreportedVoters(one, reported))),
     voters,
     missingVoters: voters.filter((id) => !reported.has(id)),
     warnings: warningsOf(best, reports),
@@ -151,13 +157,13 @@ export function assess(reports: readonly RecoveryReport[], here?: NodeId): Asses
 }
 
 /** Returns the voters of `conf` that have no report. */
-function absentees(conf: ConfState, reported: ReadonlySet<NodeId>): ReadonlySet<NodeId> {
+function unreportedVoters(conf: ConfState, reported: ReadonlySet<NodeId>): ReadonlySet<NodeId> {
   return new Set([...conf.voters, ...conf.votersOutgoing].filter((id) => !reported.has(id)));
 }
 
 /** Returns the entries of `other` that the log of `best` lacks, and that the recovery therefore discards. */
 function discardedOf(best: RecoveryReport, other: RecoveryReport): Discarded[] {
-  const from = commonUpTo(best, other) + 1;
+  const from = lastCommonIndex(best, other) + 1;
   if (from > other.last.index) return [];
   const entries = other.tail.filter((entry) => entry.index >= from);
   return [{ host: other.host.name, from, to: other.last.index, entries }];

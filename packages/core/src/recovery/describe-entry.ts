@@ -30,12 +30,12 @@ function describeCommand(command: Command, hostName: (id: number) => string): st
     case 'hostLeave':
       return `host ${command.name} leaves`;
     default:
-      return `${words(command.type)}${objectOf(command)}`;
+      return `${splitCamelCase(command.type)}${objectOf(command)}`;
   }
 }
 
 /** Splits a camel-case name into words: `vmUnplaceable` becomes `vm unplaceable`. */
-function words(type: string): string {
+function splitCamelCase(type: string): string {
   return type.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 

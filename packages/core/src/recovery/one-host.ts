@@ -3,7 +3,15 @@
  * them off that host. A drop is one such change of a spec. The drops of a set's member also apply to the set's
  * templates.
  */
-import { type Drop, dropCdrom, dropHost, dropPool, dropped, dropsFor, reportsOf } from '../machine/backup/left-out.ts';
+import {
+  applyDrops,
+  type Drop,
+  dropCdrom,
+  dropHost,
+  dropPool,
+  dropsFor,
+  reportsOf,
+} from '../machine/backup/left-out.ts';
 import { restoredMachine } from '../machine/backup/restored-vm.ts';
 import { type Misfit, misfits } from '../machine/placement/fit.ts';
 import { ClusterState } from '../machine/state/state.ts';
@@ -23,16 +31,19 @@ import { poolNames } from '../model/volume/pool.ts';
  */
 const DROPPABLE_RULES: readonly Drop['rule'][] = ['require', 'feature', 'apart', 'at-most', 'max-loss', 'failover'];
 
-/** Returns the drops for what the VM names but the host lacks: a pin to another host, pools and CD-ROM images. */
+/**
+ * Returns the drops for what the VM names but the host lacks: another host that the VM must run on, pools and CD-ROM
+ * images.
+ */
 function missingDrops(state: ClusterState, vm: Vm, host: Host): Drop[] {
   const pools = poolNames(host).sort((a, b) => (freeMib(state, host, b) ?? 0) - (freeMib(state, host, a) ?? 0));
-  // One host cannot fill a DRBD pool.
-  const other = pools.find((pool) => poolEngine(host, pool) !== 'drbd') ?? pools[0];
+  // The replacement is the pool with the most free space. A DRBD pool needs two hosts, so it is the last choice.
+  const replacementPool = pools.find((pool) => poolEngine(host, pool) !== 'drbd') ?? pools[0];
   const { host: pinned = host.name } = vm.spec.placement;
   const drops = pinned === host.name ? [] : [dropHost(pinned, `host ${pinned} is lost`)];
   for (const { name, pool } of vmVolumes(vm)) {
     const why = `${host.name} has no pool ${pool}`;
-    if (!pools.includes(pool) && other !== undefined) drops.push(dropPool(name, pool, other, why));
+    if (!pools.includes(pool) && replacementPool !== undefined) drops.push(dropPool(name, pool, replacementPool, why));
   }
   for (const { ref } of specImages(vm.spec, () => false)) {
     const image = state.table('image').get(imageNameFor(vm.name, ref));
@@ -43,7 +54,7 @@ function missingDrops(state: ClusterState, vm: Vm, host: Host): Drop[] {
 
 /** Returns the VM with the drops applied to its spec and to the pools of its volumes. */
 function withDrops(vm: Vm, drops: readonly Drop[]): Vm {
-  const spec = dropped(vm.spec, drops);
+  const spec = applyDrops(vm.spec, drops);
   if (!drops.some(({ rule }) => rule === 'pool')) return { ...vm, spec };
   const newPool = (name: string) => drops.find(({ moves }) => moves?.volume === name)?.moves?.pool;
   const volumes = vmVolumes(vm).map((one) => ({ ...one, pool: newPool(one.name) ?? one.pool }));
@@ -52,19 +63,21 @@ function withDrops(vm: Vm, drops: readonly Drop[]): Vm {
 
 /** Returns the drops that each VM needs, assuming that all the other VMs are already on the host. */
 function dropsOf(state: ClusterState, vms: readonly Vm[], host: Host): Map<Vm, Drop[]> {
-  const crowded = ClusterState.fromRecords(state.index, [...state.records()]);
+  const stateWithAllVms = ClusterState.fromRecords(state.index, [...state.records()]);
   const assignment = { hostId: host.id, epoch: state.index };
-  for (const vm of vms) crowded.put({ ...vm, assignment });
-  // The host may still be testing its fencing watchdog.
-  const isKnown = ({ rule }: Misfit) => rule !== 'fence' || host.facts?.fence !== undefined;
+  for (const vm of vms) stateWithAllVms.put({ ...vm, assignment });
+  // The host may still be testing its fencing watchdog. Until it reports the result, a misfit about fencing does not
+  // count.
+  const isCertain = ({ rule }: Misfit) => rule !== 'fence' || host.facts?.fence !== undefined;
   const found = new Map<Vm, Drop[]>();
   for (const vm of vms) {
     const missing = missingDrops(state, vm, host);
-    const asked = withDrops(vm, missing);
-    crowded.put(vm);
-    const against = misfits(asked, host, crowded.indexes).filter(isKnown);
-    crowded.put({ ...vm, assignment });
-    const drops = against.flatMap((one) => dropsFor(one, asked.spec, host));
+    const adjustedVm = withDrops(vm, missing);
+    // The VM is unassigned for its own check, so that it does not count against itself.
+    stateWithAllVms.put(vm);
+    const against = misfits(adjustedVm, host, stateWithAllVms.indexes).filter(isCertain);
+    stateWithAllVms.put({ ...vm, assignment });
+    const drops = against.flatMap((one) => dropsFor(one, adjustedVm.spec, host));
     found.set(vm, [...missing, ...drops.filter(({ rule }) => DROPPABLE_RULES.includes(rule))]);
   }
   return found;
@@ -79,11 +92,16 @@ export function fitOnto(tx: Transaction, host: Host): string[] {
   const notes = new Set<string>();
   for (const [vm, drops] of dropsOf(tx.state, vms, host)) {
     const machine = restoredMachine(vm, host);
+    // The identity of an image-based VM is replaced only if this host needs a different machine, which the notes then
+    // say.
     const identity = machine !== undefined && machine.notes.length > 0 ? { identity: machine.identity } : {};
     tx.put({ ...withDrops(vm, drops), ...identity });
     const set = tx.state.table('vmset').get(vm.memberOf?.set);
     if (set !== undefined)
-      tx.put({ ...set, revisions: set.revisions.map((one) => ({ ...one, template: dropped(one.template, drops) })) });
+      tx.put({
+        ...set,
+        revisions: set.revisions.map((one) => ({ ...one, template: applyDrops(one.template, drops) })),
+      });
     const { name } = set ?? vm;
     for (const message of [...reportsOf(name, vm.spec, drops).map((one) => one.message), ...(machine?.notes ?? [])]) {
       tx.event({ kind: 'vm', name: vm.name }, 'RestoredWithout', message, 'warning');

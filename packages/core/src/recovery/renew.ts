@@ -4,7 +4,7 @@
  */
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { pauseFollows } from '../machine/follow/follow.ts';
-import { putRescued, type Rescued } from '../machine/secret/wraps.ts';
+import { putRescued, type RescuedSecrets } from '../machine/secret/wraps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { type Cluster, RECOVERIES_MAX, type Recovery } from '../model/cluster/cluster.ts';
@@ -13,7 +13,7 @@ import { restartLimits } from '../model/host/restart-lease.ts';
 import type { Restarting } from '../model/host/restarting.ts';
 import type { SnapshotMeta, Term } from '../raft/types.ts';
 import { fitOnto } from './one-host.ts';
-import { adoptTarget, giveUpHosts, imageNotes, type Source } from './total-loss.ts';
+import { adoptTarget, giveUpHosts, imageNotes, type RepositorySource } from './total-loss.ts';
 
 /**
  * Distance between the last index of the old cluster and the first index of the successor. If the old cluster did more
@@ -40,12 +40,12 @@ export type NewHost = Omit<
 
 /** All hosts are lost, and the state comes from a repository. They are removed instead of waited for. */
 export interface TotalLoss {
-  readonly source: Source;
+  readonly source: RepositorySource;
   /** The id of the state in that repository. */
   readonly state: string;
   /** Whether the new host has the disks of the former host of the same name, and so replaces that host. */
   readonly keepsPlace: boolean;
-  /** Whether all VMs must run on the new host. */
+  /** Whether all VMs must run on the new host, so that settings which keep them off it are dropped. */
   readonly isAlone: boolean;
 }
 
@@ -63,11 +63,12 @@ export interface RenewOptions {
   readonly successor: Successor;
   /** VMs on the successor's host that must not start automatically, each with the reason. */
   readonly holdBack?: ReadonlyMap<string, string>;
-  readonly secrets?: Rescued | undefined;
+  /** Secrets whose keys were wrapped for the successor's host, so that it can open them. */
+  readonly secrets?: RescuedSecrets | undefined;
   readonly totalLoss?: TotalLoss;
 }
 
-/** The first snapshot of the successor. */
+/** The first Raft snapshot of the successor. */
 export interface Renewed {
   readonly hostId: number;
   readonly meta: SnapshotMeta;
@@ -86,7 +87,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   const index = Math.max(state.index, options.lastIndex) + INDEX_GAP;
   state.advance(index);
   const tx = new Transaction(state, index, options.atMs);
-  // All hosts of the new cluster begin with this state.
+  // All hosts of the new cluster begin with this state, so none differs from the others any more.
   for (const { divergence, ...host } of [...state.hosts()]) if (divergence !== undefined) tx.put(host);
   const { successor, totalLoss } = options;
   const notes: string[] = [];
@@ -94,25 +95,36 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
     const former = totalLoss.keepsPlace ? state.hostByName(successor.host.name) : undefined;
     notes.push(...giveUpHosts(tx, { ...successor.host, id: former?.id ?? 0 }));
   }
-  const own = putSuccessor(tx, state.cluster ?? cluster, options);
-  if (totalLoss?.isAlone) notes.push(...fitOnto(tx, own));
-  const lost = markOthersLost(tx, own);
-  if (successor.type === 'new') forgetVolumeReports(tx, own);
-  holdBack(tx, own, options.holdBack ?? new Map());
+  const successorHost = putSuccessor(tx, state.cluster ?? cluster, options);
+  if (totalLoss?.isAlone) notes.push(...fitOnto(tx, successorHost));
+  const lost = markOthersLost(tx, successorHost);
+  if (successor.type === 'new') forgetVolumeReports(tx, successorHost);
+  holdBack(tx, successorHost, options.holdBack ?? new Map());
   notes.push(...pauseFollows(tx));
-  if (options.secrets !== undefined) putRescued(tx, own, options.secrets);
-  // Tokens name the old cluster, and by now anybody could have one.
+  if (options.secrets !== undefined) putRescued(tx, successorHost, options.secrets);
+  // Join tokens name the old cluster, and by now anybody could have one.
   for (const token of [...state.table('token').all()]) tx.delete(token);
-  const from = totalLoss && { target: adoptTarget(tx, totalLoss.source), state: totalLoss.state };
+  const backupSource = totalLoss && { target: adoptTarget(tx, totalLoss.source), state: totalLoss.state };
   if (totalLoss !== undefined) notes.push(...imageNotes(state));
-  tx.put(renewedCluster(state.cluster ?? cluster, from, index, options));
+  tx.put(renewedCluster(state.cluster ?? cluster, backupSource, index, options));
   const what = options.cause === 'restored' ? 'restored from a backup' : 'recovered after the loss of its quorum';
-  const without = lost.length === 0 ? '' : `; lost until they join again: ${lost.join(', ')}`;
-  const message = `${what} on ${own.name}, as of index ${options.lastIndex} of cluster ${cluster.id}${without}`;
+  const lostHostsText = lost.length === 0 ? '' : `; lost until they join again: ${lost.join(', ')}`;
+  const message = `${what} on ${successorHost.name}, as of index ${options.lastIndex} of cluster ${cluster.id}${lostHostsText}`;
   tx.event({ kind: 'cluster', name: cluster.name }, 'ClusterRecovered', message, 'warning');
   tx.finish();
-  const confState = { voters: [own.id], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-  return { hostId: own.id, meta: { index, term: options.term, confState }, records: [...state.records()], notes };
+  const confState = {
+    voters: [successorHost.id],
+    votersOutgoing: [],
+    learners: [],
+    learnersNext: [],
+    autoLeave: false,
+  };
+  return {
+    hostId: successorHost.id,
+    meta: { index, term: options.term, confState },
+    records: [...state.records()],
+    notes,
+  };
 }
 
 /** Returns the cluster's record with its new id, the gap in VM ordinals, and an entry for this recovery. */
@@ -134,14 +146,14 @@ function renewedCluster(
 
 /** Stores the successor's host as a reachable voter, and returns its record. */
 function putSuccessor(tx: Transaction, cluster: Cluster, { successor, atMs }: RenewOptions): Host {
-  const up = { membership: 'voter', reachable: true, reachableSinceMs: atMs } as const;
+  const reachableVoter = { membership: 'voter', reachable: true, reachableSinceMs: atMs } as const;
   if (successor.type === 'member') {
     const host = tx.state.host(successor.hostId);
     if (host === undefined || host.removed === 'compromised') {
       throw new N3xError(ERROR_CODES.refused, 'this host had been removed from the cluster: recover on another one');
     }
     const { removed: _, inOutage: __, ...kept } = host;
-    return tx.put({ ...kept, ...up, settings: { ...host.settings, role: votingRole(host) } });
+    return tx.put({ ...kept, ...reachableVoter, settings: { ...host.settings, role: votingRole(host) } });
   }
   const { host } = successor;
   const known = tx.state.hostByName(host.name);
@@ -150,7 +162,7 @@ function putSuccessor(tx: Transaction, cluster: Cluster, { successor, atMs }: Re
   if (known === undefined) tx.put({ ...cluster, nextHostId: id + 1 });
   const settings = { ...host.settings, role: votingRole(host) };
   const base = { kind: 'host', id, generation: 1, modifiedIndex: tx.index, createdAtMs: atMs } as const;
-  return tx.put({ ...(vcpuOvercommit && { vcpuOvercommit }), ...known, ...base, ...host, ...up, settings });
+  return tx.put({ ...(vcpuOvercommit && { vcpuOvercommit }), ...known, ...base, ...host, ...reachableVoter, settings });
 }
 
 /** The role of the only host. It must vote, whatever its configuration says. */
@@ -159,10 +171,10 @@ function votingRole({ settings }: Pick<Host, 'settings'>): Host['settings']['rol
 }
 
 /** Marks all other hosts as lost and unreachable. Returns their names. */
-function markOthersLost(tx: Transaction, own: Host): string[] {
+function markOthersLost(tx: Transaction, successorHost: Host): string[] {
   const lost: string[] = [];
   for (const { inOutage: _, ...host } of [...tx.state.hosts()]) {
-    if (host.id === own.id) continue;
+    if (host.id === successorHost.id) continue;
     lost.push(host.name);
     if (host.membership === 'lost') continue;
     // A host that was leaving is still leaving.
@@ -175,8 +187,8 @@ function markOthersLost(tx: Transaction, own: Host): string[] {
 }
 
 /**
- * Returns the restart lease to assume for a lost host, because the unknown part of the old log may have promised it
- * one.
+ * Returns the restart lease to assume for a lost host, because the unknown part of the old log may have granted it one.
+ * Such a lease lets a host's fenced VMs keep running during a restart of n3xd.
  */
 function assumedRestartLease(tx: Transaction, { restarting }: Host): Restarting | undefined {
   const limits = restartLimits(tx.state.cluster?.settings);
@@ -189,15 +201,15 @@ function assumedRestartLease(tx: Transaction, { restarting }: Host): Restarting 
  * Clears the reported usage of the host's volumes, so that they count as unseen until it reports them. A new machine
  * may lack the volumes of the host that it replaces.
  */
-function forgetVolumeReports(tx: Transaction, own: Host): void {
-  for (const vm of [...tx.state.vmsOnHost(own.id)]) {
+function forgetVolumeReports(tx: Transaction, successorHost: Host): void {
+  for (const vm of [...tx.state.vmsOnHost(successorHost.id)]) {
     if (vm.volumes !== undefined) tx.put({ ...vm, volumes: vm.volumes.map(({ usedBytes: _, ...volume }) => volume) });
   }
 }
 
 /** Sets the power of the host's VMs in `reasons` to stopped, and records each reason as a warning event. */
-function holdBack(tx: Transaction, own: Host, reasons: ReadonlyMap<string, string>): void {
-  for (const vm of [...tx.state.vmsOnHost(own.id)]) {
+function holdBack(tx: Transaction, successorHost: Host, reasons: ReadonlyMap<string, string>): void {
+  for (const vm of [...tx.state.vmsOnHost(successorHost.id)]) {
     const reason = reasons.get(vm.name);
     if (reason === undefined || vm.power === 'stopped' || vm.deleting) continue;
     tx.put({ ...vm, power: 'stopped', generation: vm.generation + 1 });

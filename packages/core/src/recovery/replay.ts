@@ -12,7 +12,9 @@ import type { ConfChange, ConfState } from '../raft/types.ts';
 /** A state with the whole log applied. */
 export interface Replayed {
   readonly state: ClusterState;
-  /** The applied configuration, then the one after each later change. Never empty. */
+  /**
+   * The Raft configurations (voters and learners): the applied one, then the one after each later change. Never empty.
+   */
   readonly confStates: readonly ConfState[];
   readonly last: { readonly index: number; readonly term: number };
 }
@@ -36,13 +38,14 @@ export function replayLog(stored: StoredState): Replayed {
       continue;
     }
     const decoded = entry.data.length === 0 ? undefined : decodeProposal(entry.data);
-    if (decoded?.ok === false && decoded.reason === 'unsupportedFormat') throw newerFormat(index, decoded.format);
+    if (decoded?.ok === false && decoded.reason === 'unsupportedFormat') throw newerFormatError(index, decoded.format);
+    // An empty or undecodable entry only advances the index.
     if (decoded?.ok !== true) {
       applyEmpty(state, index);
       continue;
     }
     const outcome = applyProposal(state, { index, term }, decoded.proposal);
-    if (outcome.type === 'unsupportedFormat') throw newerFormat(index, outcome.format);
+    if (outcome.type === 'unsupportedFormat') throw newerFormatError(index, outcome.format);
   }
   return { state, confStates, last };
 }
@@ -60,7 +63,7 @@ export function configurationAfter(before: ConfState, change: ConfChange): ConfS
   return tracker.confState();
 }
 
-function newerFormat(index: number, format: number): N3xError {
+function newerFormatError(index: number, format: number): N3xError {
   const message = `entry ${index} of the log has command format ${format}, which this n3xd cannot read: install the version that the other hosts ran`;
   return new N3xError(ERROR_CODES.version, message, { details: { index, format } });
 }

@@ -1,6 +1,7 @@
 /**
- * The report of one survivor: a small document that an operator can carry from host to host. It shows which survivor
- * knows most, what may be lost, and which hosts to ask. It contains no secrets.
+ * The report of one survivor (a host that remains after its cluster has lost its quorum for good): a small document
+ * that an operator can carry from host to host. It shows which survivor knows most, what may be lost, and which hosts
+ * to ask. It contains no secrets.
  */
 import { z } from 'zod';
 import { hostRoleSchema, membershipSchema } from '../model/host/host.ts';
@@ -10,17 +11,17 @@ import type { ConfState } from '../raft/types.ts';
 /** Format of the document. */
 export const REPORT_FORMAT = 1;
 
-/** Maximum number of entries that are described one by one. If there are more, the last ones are. */
+/** Maximum number of entries that are described one by one. If there are more, only the last ones are described. */
 export const REPORT_TAIL_MAX = 500;
 
 const index = z.int().min(0);
-const nodes = z.array(z.int().min(1)).max(4_096);
+const hostIdsSchema = z.array(z.int().min(1)).max(4_096);
 
 const confStateSchema = z.strictObject({
-  voters: nodes,
-  votersOutgoing: nodes,
-  learners: nodes,
-  learnersNext: nodes,
+  voters: hostIdsSchema,
+  votersOutgoing: hostIdsSchema,
+  learners: hostIdsSchema,
+  learnersNext: hostIdsSchema,
   autoLeave: z.boolean(),
 });
 
@@ -55,7 +56,7 @@ export const recoveryReportSchema = z.strictObject({
   terms: z.array(z.strictObject({ term: index, from: index })).max(1_000_000),
   /** Raft configurations: the applied one, then the one after each later change. */
   confStates: z.array(confStateSchema).min(1),
-  /** The hosts after the whole log. */
+  /** The hosts as they are once the whole log is applied. */
   hosts: z
     .array(
       z.strictObject({

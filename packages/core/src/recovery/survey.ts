@@ -1,4 +1,4 @@
-/** Creates the report of a survivor from its store. */
+/** Creates the recovery report of a surviving host from its store. */
 import type { StoredState } from '../ports/storage.ts';
 import { describeEntry } from './describe-entry.ts';
 import { replayLog } from './replay.ts';
@@ -23,7 +23,7 @@ function termRuns(stored: StoredState): { term: number; from: number }[] {
 }
 
 /** The report of a survivor. Throws the same errors as {@link replayLog}. */
-export function survey(stored: StoredState, of: SurveyedHost): RecoveryReport {
+export function survey(stored: StoredState, surveyed: SurveyedHost): RecoveryReport {
   const { state, confStates, last } = replayLog(stored);
   const commit = Math.max(stored.hardState.commit, stored.applied.index);
   const hostName = (id: number): string => state.host(id)?.name ?? `with id ${id}`;
@@ -34,11 +34,11 @@ export function survey(stored: StoredState, of: SurveyedHost): RecoveryReport {
   return {
     kind: 'n3x-recovery-report',
     format: REPORT_FORMAT,
-    n3xVersion: of.n3xVersion,
-    madeAtMs: of.nowMs,
-    clusterId: of.clusterId,
+    n3xVersion: surveyed.n3xVersion,
+    madeAtMs: surveyed.nowMs,
+    clusterId: surveyed.clusterId,
     clusterName: state.cluster?.name ?? null,
-    host: { id: of.hostId, name: of.name, peerId: of.peerId },
+    host: { id: surveyed.hostId, name: surveyed.name, peerId: surveyed.peerId },
     hardState: { ...stored.hardState },
     last,
     commit,

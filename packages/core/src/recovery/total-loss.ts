@@ -19,20 +19,23 @@ import type { Transaction } from '../machine/state/transaction.ts';
 import { removeVm } from '../machine/vm/vm.ts';
 import { unsettleVolumes, withVolumes } from '../machine/volume/volumes.ts';
 import { type BackupTarget, serverOf, type TargetSettings } from '../model/backup/backup-target.ts';
-import type { Stored } from '../model/backup/stored-backup.ts';
+import type { StoredBackup } from '../model/backup/stored-backup.ts';
 import { TARGETS_MAX } from '../model/backup/vm-backups.ts';
 import type { Host } from '../model/host/host.ts';
 import { canTakeOver } from '../model/mirror/mirror.ts';
 import { withoutMove } from '../model/move/move.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../model/vm/vm.ts';
-import { isExcluded } from '../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../model/volume/protection.ts';
 import { leavesDataBehind } from '../model/volume/vm-data.ts';
 import { type VmVolume, withoutPoolMove } from '../model/volume/volume.ts';
 
 /** Maximum number of objects that a note names. */
 const NAMED_MAX = 12;
 
-/** The machine that continues the cluster. Its id is 0, unless it has the disks of a former host. */
+/**
+ * The machine that continues the cluster. Its id is 0, unless it has the disks of a former host and so takes that
+ * host's id.
+ */
 export type Spare = Pick<Host, 'id' | 'name' | 'settings'>;
 
 /**
@@ -70,6 +73,7 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
     decision: _d,
     ...kept
   } = withoutMove(vm);
+  // The origin `outside` makes a volume wait for its data from a backup.
   const volumes = vmVolumes(vm).map(
     (one): VmVolume => (isDataLost(spare, one) ? { ...forgetImage(tx, one), origin: { type: 'outside' } } : one),
   );
@@ -84,12 +88,13 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
 }
 
 /**
- * Updates the volumes that have no VM and were lost. Returns those that a user has kept: their records stay, in case
- * their host returns. The records of the others are deleted.
+ * Updates the lost volumes that have no VM. Returns the names and uids of those that a user has kept: their records
+ * stay, in case their host returns. The records of the others are deleted.
  */
 function loseDetached(tx: Transaction, spare: Spare): string[] {
   const kept: string[] = [];
   for (const volume of [...tx.state.table('volume').all()]) {
+    // Handle a volume only if its data is lost, or it is being deleted on a lost host.
     if (!isDataLost(spare, volume) && !(volume.deleting && volume.place?.hostId !== spare.id)) continue;
     const record = tx.put(forgetImage(tx, volume));
     if ((volume.deleting ?? volume.replaced ?? volume.origin) !== undefined) tx.delete(record);
@@ -117,14 +122,14 @@ function loseSnapshots(tx: Transaction, spare: Spare): string[] {
  * key of a backup target.
  */
 function removeHosts(tx: Transaction, spare: Spare, hosts: readonly Host[]): void {
-  const delivered = [...tx.state.table('secret').all()].flatMap(({ name, hosts: to }) =>
+  const deliveriesByName = [...tx.state.table('secret').all()].flatMap(({ name, hosts: to }) =>
     to === 'all' ? [] : { name, to },
   );
   for (const host of hosts) {
     tx.put({ ...host, membership: 'leaving' });
     assert(applyHostRemoved(tx, { type: 'hostRemoved', hostId: host.id }).ok, 'a host without VMs can be removed');
   }
-  for (const { name, to } of delivered) {
+  for (const { name, to } of deliveriesByName) {
     const secret = tx.state.table('secret').get(name);
     if (secret === undefined || !to.includes(spare.name)) continue;
     tx.put({
@@ -143,11 +148,13 @@ export function noteOn(names: readonly string[], text: (list: string) => string)
 /** Removes all hosts but the spare. Returns notes about what no backup brings back. */
 export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   const { state } = tx;
-  // These jobs may have succeeded after the state was stored, so none counts as a failure of a VM or a schedule.
+  // These jobs may have succeeded after the state was stored, so none counts as a failure of a VM or a schedule. Only a
+  // job that creates a VM or replaces its data is ended as failed. The others are deleted.
   for (const { schedule: _, ...job } of activeJobs(state)) {
     if ((job.creates ?? job.replaces) === undefined) tx.delete(job);
     else endJob(tx, job, { ok: false, message: 'the cluster was lost' });
   }
+  // Forget the volumes that a guest was found to use on a lost host.
   for (const { foundVolumes, ...vm } of [...state.vms()])
     if (foundVolumes !== undefined && state.hostByName(foundVolumes.host)?.id !== spare.id) tx.put(vm);
   const vms = [...state.vms()].filter(({ assignment }) => assignment?.hostId !== spare.id);
@@ -158,7 +165,9 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   for (const { cordonedSinceMs: _, drain: __, ...host } of [...state.hosts()]) tx.put(host);
   const hosts = [...state.hosts()].filter(({ id }) => id !== spare.id);
   const excluded = vms.flatMap((vm) =>
-    vmVolumes(vm).flatMap((one) => (isExcluded(one) && isDataLost(spare, one) ? `${vm.name}/${one.name}` : [])),
+    vmVolumes(vm).flatMap((one) =>
+      isExcludedFromBackups(one) && isDataLost(spare, one) ? `${vm.name}/${one.name}` : [],
+    ),
   );
   const names = (objects: readonly { readonly name: string }[]) => objects.map(({ name }) => name);
   removeHosts(tx, spare, hosts);
@@ -176,17 +185,22 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   ];
 }
 
-/** A repository, as the spare reaches it. */
-export interface Source {
+/** A backup repository, as the spare reaches it. */
+export interface RepositorySource {
   readonly settings: TargetSettings;
-  /** Identifies the repository even if it has moved to another address. */
+  /**
+   * A public key that is derived from the repository. It identifies the repository even if that has moved to another
+   * address.
+   */
   readonly recipient: string;
-  readonly stored: readonly Stored[];
-  readonly templates?: readonly Stored[] | undefined;
+  /** The backups of VMs in it. */
+  readonly stored: readonly StoredBackup[];
+  /** The backups of templates (images made from VMs) in it. */
+  readonly templates?: readonly StoredBackup[] | undefined;
 }
 
 /** Finds the backup target of a repository: by address, else by recipient, else the only target. */
-function targetFor(state: ClusterState, { settings, recipient }: Source): BackupTarget | undefined {
+function targetFor(state: ClusterState, { settings, recipient }: RepositorySource): BackupTarget | undefined {
   const all = [...state.table('backuptarget').all()];
   const found = all.find((one) => one.settings.repository === settings.repository);
   return found ?? all.find((one) => one.recipient === recipient) ?? (all.length === 1 ? all[0] : undefined);
@@ -196,7 +210,7 @@ function targetFor(state: ClusterState, { settings, recipient }: Source): Backup
  * Records each VM's newest whole backup in the repository as its last good one on `target`. The restored state may lack
  * it: a state is stored before its own backup is recorded, and it records no copies.
  */
-function noteLastBackups(tx: Transaction, target: string, stored: readonly Stored[]): void {
+function recordLastBackups(tx: Transaction, target: string, stored: readonly StoredBackup[]): void {
   const own = newestFirst(tx.state, stored).filter((one) => one.isWhole && isOwn(tx.state, one));
   const ofVms = Map.groupBy(own, ({ vmUid }) => vmUid);
   for (const vm of [...tx.state.vms()]) {
@@ -209,10 +223,11 @@ function noteLastBackups(tx: Transaction, target: string, stored: readonly Store
 }
 
 /**
- * Returns the target's settings with the given repository address. The given files exist only on the spare, so the
- * target keeps its own. The given login is used only if the repository is on a different server.
+ * Returns the target's settings with the repository address from `given`, the settings that the spare uses. The files
+ * in `given` exist only on the spare, so the target keeps its own. It takes the login from `given` only if the
+ * repository is on a different server.
  */
-function adoptedSettings({ settings: own }: BackupTarget, given: TargetSettings): TargetSettings {
+function mergedSettings({ settings: own }: BackupTarget, given: TargetSettings): TargetSettings {
   const { repository } = given;
   return serverOf(own.repository) === serverOf(repository)
     ? { ...own, repository }
@@ -222,11 +237,11 @@ function adoptedSettings({ settings: own }: BackupTarget, given: TargetSettings)
 /** Notes on the images that only the lost hosts had. Call this after {@link adoptTarget}. */
 export function imageNotes(state: ClusterState): string[] {
   const lost = [...state.table('image').all()].filter(({ copies }) => !copies.some(({ hostId }) => state.host(hostId)));
-  const names = (isSaved: boolean) =>
+  const lostNames = (isSaved: boolean) =>
     lost.flatMap(({ name, backups }) => (isSaved === (backups !== undefined) ? name : []));
   return [
-    ...noteOn(names(true), (list) => `the templates ${list} come back from their backups`),
-    ...noteOn(names(false), (list) => `no backup has the images ${list}: add them again before you create VMs`),
+    ...noteOn(lostNames(true), (list) => `the templates ${list} come back from their backups`),
+    ...noteOn(lostNames(false), (list) => `no backup has the images ${list}: add them again before you create VMs`),
   ];
 }
 
@@ -234,7 +249,7 @@ export function imageNotes(state: ClusterState): string[] {
  * Points the repository's backup target to the address at which the spare reaches it, or adds a target. Returns the
  * target's name.
  */
-export function adoptTarget(tx: Transaction, source: Source): string {
+export function adoptTarget(tx: Transaction, source: RepositorySource): string {
   const name = `restored-${(tx.state.cluster?.recoveries?.length ?? 0) + 1}`;
   const added: BackupTarget = {
     kind: 'backuptarget',
@@ -246,8 +261,8 @@ export function adoptTarget(tx: Transaction, source: Source): string {
   // No target has a state of the new cluster yet.
   for (const { state: _, ...target } of [...tx.state.table('backuptarget').all()]) tx.put(target);
   const known = targetFor(tx.state, source) ?? added;
-  const target = tx.put({ ...known, settings: adoptedSettings(known, source.settings) }).name;
+  const target = tx.put({ ...known, settings: mergedSettings(known, source.settings) }).name;
   noteTemplates(tx, target, savedTemplates(tx.state, source.templates ?? []));
-  noteLastBackups(tx, target, source.stored);
+  recordLastBackups(tx, target, source.stored);
   return target;
 }

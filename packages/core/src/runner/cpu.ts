@@ -7,17 +7,17 @@ import { CPU_FEATURES, ENLIGHTENMENTS } from '../model/placement/cpu-names.ts';
 import { BASIC_HYPER_V } from '../model/vm/hyper-v.ts';
 import { bootOf, type VmSpec } from '../model/vm/vm.ts';
 
-/** Returns the CPU model that exposes the whole processor, for a guest without a named model. */
+/** Returns the CPU model that exposes the host's whole processor, for a guest without a named model. */
 function wholeProcessor({ processor }: BootState, { source }: VmSpec): string {
   if (processor === EMULATED) return 'max';
   // As in microvm.nix's runners: QEMU aborts if a microVM gets SGX.
   return bootOf(source) === undefined ? 'host,+x2apic,-sgx' : 'host';
 }
 
-/** Returns the Hyper-V enlightenment flags for the guest. */
+/** Returns the Hyper-V enlightenment flags for the guest: the paravirtual features that speed up Windows. */
 function enlightenments({ processor, hyperV }: BootState, { source }: VmSpec): string[] {
-  const ofRunner = bootOf(source)?.os === 'windows' && processor !== EMULATED ? BASIC_HYPER_V : [];
-  const flags = hyperV === undefined ? ofRunner : [...ENLIGHTENMENTS.unpack(hyperV)];
+  const runnerDefaults = bootOf(source)?.os === 'windows' && processor !== EMULATED ? BASIC_HYPER_V : [];
+  const flags = hyperV === undefined ? runnerDefaults : [...ENLIGHTENMENTS.unpack(hyperV)];
   // The number of tries after which a vCPU says that it waits for a lock.
   return flags.map((flag) => (flag === 'hv-spinlocks' ? `${flag}=0x1fff` : flag));
 }
@@ -28,17 +28,18 @@ function enlightenments({ processor, hyperV }: BootState, { source }: VmSpec): s
  */
 export function cpuValue(booted: BootState, spec: VmSpec, here: Processor): string | undefined {
   const { cpu, flags = [], features, without, hyperV } = booted;
-  const on = cpu === undefined ? [] : [...flags, ...CPU_FEATURES.unpack(features)];
-  const off = [
+  const enabledFlags = cpu === undefined ? [] : [...flags, ...CPU_FEATURES.unpack(features)];
+  const disabledFlags = [
     // QEMU refuses even to turn off a feature that it does not know.
     ...[...CPU_FEATURES.unpack(without)].filter((flag) => offersFlag(here, flag)),
+    // Also turn off what this processor has beyond the one that the guest has booted on.
     ...surplusOf(booted, here).filter((flag) => isNameable(flag, spec)),
   ];
-  if ((spec.cpu ?? cpu ?? hyperV) === undefined && off.length === 0) return undefined;
+  if ((spec.cpu ?? cpu ?? hyperV) === undefined && disabledFlags.length === 0) return undefined;
   return [
     cpu ?? wholeProcessor(booted, spec),
-    ...on.map((flag) => `+${flag}`),
-    ...off.map((flag) => `-${flag}`),
+    ...enabledFlags.map((flag) => `+${flag}`),
+    ...disabledFlags.map((flag) => `-${flag}`),
     ...enlightenments(booted, spec),
     ...parseCpu(spec.cpu ?? '').settings,
   ].join();

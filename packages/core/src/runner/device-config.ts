@@ -3,6 +3,7 @@
  * devices by address, so **slots must not change**.
  */
 
+/** One function of a PCI device on the host. `id` is `VENDOR:DEVICE`. */
 interface PciFunction {
   readonly address: string;
   readonly id: string;
@@ -13,11 +14,11 @@ export function isIntelGraphics({ address, id }: PciFunction): boolean {
   return address === '0000:00:02.0' && id.startsWith('8086:');
 }
 
-/** What a host has prepared, each in the order of the spec. */
+/** The devices and folders that a host has prepared for a start, each list in the order of the spec. */
 export interface PreparedDevices {
-  /** A ROM belongs to the first function. */
+  /** The functions of each PCI device. Its option ROM belongs to the first function. */
   readonly pci: readonly { readonly functions: readonly PciFunction[]; readonly rom?: string | undefined }[];
-  /** The node of each USB device. */
+  /** The path of each USB device's node on the host. */
   readonly usb: readonly string[];
   readonly shares: readonly { readonly tag: string; readonly socket: string }[];
   /**
@@ -38,11 +39,14 @@ function section(group: string, id: string, properties: Properties): string {
 }
 
 /** Returns the properties that put a device at a PCI slot and function number. */
-function pciAddress(slot: number, at = 0): Properties {
-  return { addr: `${slot.toString(16)}.${at}`, multifunction: 'on' };
+function pciAddress(slot: number, functionNumber = 0): Properties {
+  return { addr: `${slot.toString(16)}.${functionNumber}`, multifunction: 'on' };
 }
 
-/** The USB device at a position. After a replug it gets the same port in the guest. */
+/**
+ * Returns QEMU's id and properties for the USB device at this position of the spec. After a replug it gets the same
+ * port in the guest.
+ */
 export function usbDevice(at: number, node: string): { readonly id: string; readonly properties: Properties } {
   return {
     id: `n3x-usb${at}`,
@@ -69,6 +73,7 @@ function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<s
     });
   }
   if (usb.length > 0)
+    // `p2` and `p3` are the numbers of USB 2 and USB 3 ports.
     yield section('device', 'n3x-usb', { driver: 'qemu-xhci', p2: 8, p3: 8, ...pciAddress(SLOTS.usb) });
   for (const { id, properties } of usb.map((node, at) => usbDevice(at, node))) yield section('device', id, properties);
   for (const [at, { functions, rom }] of pci.entries()) {

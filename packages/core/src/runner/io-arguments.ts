@@ -14,7 +14,7 @@ type StartedVm = Pick<Vm, 'uid' | 'spec' | 'allocation' | 'hardware'> & {
   readonly restoredVolumes?: readonly string[];
 };
 
-/** What the image of a volume allows. Each reason is a text to follow "because". */
+/** Which I/O modes the image of a volume allows. Each reason is a text to follow "because". */
 export interface VolumeSupport {
   readonly name: string;
   readonly pool: string;
@@ -24,7 +24,7 @@ export interface VolumeSupport {
   readonly isThin?: boolean;
 }
 
-/** What a host has for one start. */
+/** The I/O features that a host offers for one start. */
 export interface IoSupport {
   /** Whether this guest runs with KVM. */
   readonly kvm: boolean;
@@ -46,14 +46,16 @@ const MIB = 1_048_576;
 /** The id and the file of each drive in a runner's script. */
 const DRIVE = /-drive'? ['"]?id=([\w-]+),[^\s'"]*\bfile=([^\s'",]+)/g;
 
-function set(group: 'drive' | 'netdev' | 'device', id: string, option: string): string[] {
+function setOption(group: 'drive' | 'netdev' | 'device', id: string, option: string): string[] {
   return ['-set', `${group}.${id}.${option}`];
 }
 
 /**
- * The options of a volume's drive. Without direct I/O, a full block device loses writes: the page cache takes them, and
- * only the flush fails. By default QEMU pauses a guest only for ENOSPC, but ZFS at a quota and LVM with full metadata
- * report EIO (`errno_to_bi_status` in OpenZFS, `get_pool_io_error_code` in Linux).
+ * Returns the options of a volume's drive. It uses direct I/O where possible. Without that, a full block device loses
+ * writes: the page cache takes them, and only the flush fails.
+ *
+ * A thin device pauses the guest at every write error. By default QEMU does so only for ENOSPC, but ZFS at a quota and
+ * LVM with full metadata report EIO (`errno_to_bi_status` in OpenZFS, `get_pool_io_error_code` in Linux).
  */
 export function driveOptions(settings: DiskSettings, volume: VolumeSupport): string[] {
   const { diskCache, diskMibPerSecond, diskIops } = settings;
@@ -84,7 +86,7 @@ function driveArguments(source: InlineSource, script: string, support: IoSupport
     const volume = support.volumes.find(({ name }) => file === `${name}.img`);
     if (volume === undefined) continue;
     const options = driveOptions(source, volume);
-    result.words.push(...options.flatMap((option) => set('drive', id, option)));
+    result.words.push(...options.flatMap((option) => setOption('drive', id, option)));
     if (options.includes('cache.direct=on')) result.uses.push('direct-io');
     if (options.includes('aio=io_uring')) result.uses.push('io_uring');
     const fallback = fallbackOf(volume);
@@ -108,7 +110,8 @@ function ioThreadArguments(vm: StartedVm, source: InlineSource, script: string, 
 
 /**
  * Returns the arguments that set the bridge helper and vhost-net for the network cards. Cards of the first hardware
- * revision get no vhost-net: they offer a feature that it may lack, so their running guests could not move to it.
+ * revision get no vhost-net: they offer a feature that vhost-net may lack, so their running guests could not migrate to
+ * a process that uses it.
  */
 function networkCardArguments(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
   const { kvm, bridgeHelper = BRIDGE_HELPER, whyNoVhostNet } = support;
@@ -116,14 +119,18 @@ function networkCardArguments(vm: StartedVm, source: InlineSource, script: strin
   const result: IoArguments = { words: [], uses: [], fallbacks: [] };
   for (const id of vm.allocation.interfaceNames) {
     const isBridged = script.includes(`bridge,id=${id},`);
-    if (isBridged && bridgeHelper !== BRIDGE_HELPER) result.words.push(...set('netdev', id, `helper=${bridgeHelper}`));
+    if (isBridged && bridgeHelper !== BRIDGE_HELPER)
+      result.words.push(...setOption('netdev', id, `helper=${bridgeHelper}`));
     if (!wantsVhost || !(isBridged || script.includes(`tap,id=${id},`))) continue;
     if (whyNoVhostNet !== undefined) {
       result.fallbacks.push(`no vhost-net, because ${whyNoVhostNet}`);
       continue;
     }
     // The backend `bridge` has no vhost. A tap takes the same helper.
-    result.words.push(...(isBridged ? set('netdev', id, 'type=tap') : []), ...set('netdev', id, 'vhost=on'));
+    result.words.push(
+      ...(isBridged ? setOption('netdev', id, 'type=tap') : []),
+      ...setOption('netdev', id, 'vhost=on'),
+    );
     result.uses.push('vhost-net');
   }
   return result;
@@ -135,9 +142,10 @@ function networkCardArguments(vm: StartedVm, source: InlineSource, script: strin
  */
 function guestVisibleArguments(vm: StartedVm, source: InlineSource, script: string): string[] {
   if (script.includes(`vmgenid,id=${GENERATION_DEVICE}`)) {
-    // A clone and a restored backup have a new uid. A new disk must not count: a domain controller would discard data.
+    // The generation id changes with the VM's uid (a clone, a restored backup) and with each restored volume. A new
+    // disk must not change it: a Windows domain controller would discard data.
     const history = [vm.uid, ...(vm.restoredVolumes ?? []).toSorted()];
-    return set('device', GENERATION_DEVICE, `guid=${machineIdOf(history.join(' '))}`);
+    return setOption('device', GENERATION_DEVICE, `guid=${machineIdOf(history.join(' '))}`);
   }
   // microvm.nix opens a queue for each vCPU, but only lets cards on PCI use them.
   const backends = script.match(/-netdev'? \S+/g) ?? [];

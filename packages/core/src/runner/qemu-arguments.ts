@@ -26,6 +26,7 @@ export interface Machine {
   readonly machineType: string;
   /** Its hardware revision. */
   readonly hardware: number;
+  /** cloud-init's instance id. The machine's UUID is derived from it, unless the spec sets one. */
   readonly instanceId: string;
   readonly isClone?: boolean;
 }
@@ -37,7 +38,10 @@ export type QemuOption = readonly [flag: string, value?: string];
 export const SEED_DIRECTORY = 'seed';
 export const CONTROL_SOCKET = 'qmp.sock';
 export const TPM_SOCKET = 'tpm.sock';
-/** Slots of the root bus. Disks use the functions of two. Network cards are where Proxmox has them on i440fx. */
+/**
+ * Slots of the root bus. Disks use the PCI functions of two slots. `late` is the bridge for hot-plugged disks. Network
+ * cards are where Proxmox has them on i440fx.
+ */
 const SLOTS = {
   vga: 2,
   usb: 3,
@@ -76,7 +80,7 @@ export function tapQueues({ boot, spec, hardware }: Machine): number {
   return boot.netQueues ?? (hasSeveral ? Math.min(spec.vcpu, DEFAULT_QUEUES_MAX) : 1);
 }
 
-function address(slot: number): string {
+function slotAddress(slot: number): string {
   return `addr=0x${slot.toString(16)}`;
 }
 
@@ -90,6 +94,7 @@ export function disksOf({ volumes }: InlineSource): (Volume & { readonly serial:
   return volumes.filter((one) => !isMachineVolume(one)).map((one) => ({ ...one, serial: diskSerial(one.name) }));
 }
 
+/** Returns the `bootindex` option for the device number `at` of this type. Empty if the boot order lacks the type. */
 function bootIndex({ order }: Boot, device: Boot['order'][number], at: number): string {
   return order.includes(device) ? `,bootindex=${order.indexOf(device) * 100 + at + 1}` : '';
 }
@@ -98,20 +103,21 @@ function bootIndex({ order }: Boot, device: Boot['order'][number], at: number): 
  * Returns the address of one of the four positions on the chipset's IDE controller. Disks get the first two, and
  * CD-ROMs the others.
  */
-function idePlace({ machineType }: Machine, place: number): string {
+function ideAddress({ machineType }: Machine, place: number): string {
   return chipsetOf(machineType) === 'q35' ? `bus=ide.${place}` : `bus=ide.${Math.floor(place / 2)},unit=${place % 2}`;
 }
 
+/** Returns the start of the `-device` value for the disk at position `place` on this bus. */
 function diskDevice(machine: Machine, bus: Boot['diskBus'], place: number): string {
   switch (bus) {
     case 'virtio':
-      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`;
+      return `virtio-blk-pci,${slotAddress(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`;
     case 'scsi':
       return `scsi-hd,bus=scsi.0,scsi-id=${place}`;
     case 'sata':
       return `ide-hd,bus=sata.${place}`;
     case 'ide':
-      return `ide-hd,${idePlace(machine, place)}`;
+      return `ide-hd,${ideAddress(machine, place)}`;
   }
 }
 
@@ -130,7 +136,7 @@ type Device = { readonly id: string } & Readonly<Record<string, string>>;
  * Returns the drive and the devices that hot-plug a volume into a running guest. At the guest's next start, the disk
  * gets its usual address.
  */
-export function lateDisk(
+export function hotPlugDisk(
   source: InlineSource,
   { uid, name }: { readonly uid: string; readonly name: string },
   { options, hasIoThread }: { readonly options: readonly string[]; readonly hasIoThread: boolean },
@@ -148,7 +154,7 @@ export function lateDisk(
   };
 }
 
-function* drives(machine: Machine): Generator<QemuOption> {
+function* driveAndDiskOptions(machine: Machine): Generator<QemuOption> {
   const { boot, source, spec } = machine;
   const used = { virtio: 0, scsi: 0, sata: 0, ide: 0 };
   for (const [at, { name, serial, bus = boot.diskBus }] of disksOf(source).entries()) {
@@ -156,9 +162,9 @@ function* drives(machine: Machine): Generator<QemuOption> {
     if (place === 0 && bus === 'scsi')
       yield [
         '-device',
-        `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`,
+        `virtio-scsi-pci,id=scsi,${slotAddress(SLOTS.scsi)}${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`,
       ];
-    if (place === 0 && bus === 'sata') yield ['-device', `ahci,id=sata,${address(SLOTS.sata)}`];
+    if (place === 0 && bus === 'sata') yield ['-device', `ahci,id=sata,${slotAddress(SLOTS.sata)}`];
     yield ['-drive', `${driveOf(`disk${at}`, name)}${unlessFirstHardware(machine, ',cache.direct=on')}`];
     yield [
       '-device',
@@ -167,28 +173,33 @@ function* drives(machine: Machine): Generator<QemuOption> {
   }
   for (let at = 0; at < CDROMS; at += 1) {
     const { id } = cdromNames(at);
+    // The runner's script sets a shell variable, named like the drive, to the options of the inserted image.
     yield ['-drive', `id=medium${at},if=none,media=cdrom,readonly=on$${id}`];
-    yield ['-device', `ide-cd,id=${id},${idePlace(machine, 2 + at)},drive=medium${at}${bootIndex(boot, 'cdrom', at)}`];
+    yield [
+      '-device',
+      `ide-cd,id=${id},${ideAddress(machine, 2 + at)},drive=medium${at}${bootIndex(boot, 'cdrom', at)}`,
+    ];
   }
-  // The kernels of cloud images may have no driver but virtio. As a floppy, the file system has no partition table.
+  // The seed is on virtio, because the kernels of cloud images may have no other driver. As a floppy, its file system
+  // has no partition table.
   if (boot.cloudInit) {
     yield ['-drive', `id=seed,if=none,readonly=on,driver=vvfat,dir=${SEED_DIRECTORY},floppy=on,label=CIDATA`];
-    yield ['-device', `virtio-blk-pci,${address(SLOTS.seed)},drive=seed,serial=n3x_seed`];
+    yield ['-device', `virtio-blk-pci,${slotAddress(SLOTS.seed)},drive=seed,serial=n3x_seed`];
   }
   if (spec.secrets !== undefined) {
     yield ['-drive', `id=secrets,if=none,readonly=on,format=raw,file=${SECRETS_DISK}`];
-    yield ['-device', `virtio-blk-pci,${address(SLOTS.secrets)},drive=secrets,serial=${SECRETS_SERIAL}`];
+    yield ['-device', `virtio-blk-pci,${slotAddress(SLOTS.secrets)},drive=secrets,serial=${SECRETS_SERIAL}`];
   }
 }
 
 /** The serial number of the disk with secrets. No volume can have it. */
 export const SECRETS_SERIAL = 'n3x_secrets';
 
-function* firmware({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
+function* firmwareOptions({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
   if (kind !== 'bios') {
     yield ['-drive', 'if=pflash,unit=0,format=raw,readonly=on,file=$firmware'];
     yield ['-drive', `if=pflash,unit=1,format=raw,size=${VARIABLES_BYTES},file=${EFI_VOLUME.name}.img`];
-    // With that protocol, older boot loaders crash (tianocore/edk2, issue 10918).
+    // Remove UEFI's memory attribute protocol, with which older boot loaders crash (tianocore/edk2, issue 10918).
     yield ['-fw_cfg', 'name=opt/org.tianocore/UninstallMemAttrProtocol,string=y'];
   }
   // Only the firmware may write its keys.
@@ -201,18 +212,20 @@ function* firmware({ firmware: kind, tpm }: Boot): Generator<QemuOption> {
 }
 
 function virtioCardOptions(machine: Machine, position: number, queues: number): string {
-  const isSince = (version: string) => versionRank(machine.machineType) >= versionRank(version);
+  const isMachineAtLeast = (version: string) => versionRank(machine.machineType) >= versionRank(version);
   const mtu = machine.allocation.addresses?.find((one) => one.position === position)?.mtu;
   const options = [
     ',rx_queue_size=1024',
     // Windows ignores the MTU that DHCP names.
     mtu === undefined ? '' : `,host_mtu=${mtu}`,
-    ...Object.entries(RARE_CARD_FEATURES).map(([feature, version]) => (isSince(version) ? `,${feature}=off` : '')),
+    ...Object.entries(RARE_CARD_FEATURES).map(([feature, version]) =>
+      isMachineAtLeast(version) ? `,${feature}=off` : '',
+    ),
   ];
   return `${queues > 1 ? `,mq=on,vectors=${2 * queues + 2}` : ''}${unlessFirstHardware(machine, options.join(''))}`;
 }
 
-function* network(machine: Machine, ports: readonly Port[]): Generator<QemuOption> {
+function* networkOptions(machine: Machine, ports: readonly Port[]): Generator<QemuOption> {
   const { boot } = machine;
   const model = boot.nic === 'virtio' ? 'virtio-net-pci' : boot.nic;
   for (const [at, port] of ports.entries()) {
@@ -221,7 +234,7 @@ function* network(machine: Machine, ports: readonly Port[]): Generator<QemuOptio
     const queues = port.type === 'tap' ? tapQueues(machine) : 1;
     const options = boot.nic === 'virtio' ? virtioCardOptions(machine, at, queues) : '';
     yield ['-netdev', backend(port, machine, queues)];
-    yield ['-device', `${model},${address(SLOTS.nics + at)},netdev=${port.id},mac=${port.mac}${rom}${options}`];
+    yield ['-device', `${model},${slotAddress(SLOTS.nics + at)},netdev=${port.id},mac=${port.mac}${rom}${options}`];
   }
   if (boot.firmware !== 'bios' && !boot.order.includes('net')) {
     for (const family of ['IPv4', 'IPv6']) yield ['-fw_cfg', `name=opt/org.tianocore/${family}PXESupport,string=no`];
@@ -233,22 +246,23 @@ function* network(machine: Machine, ports: readonly Port[]): Generator<QemuOptio
 
 /** The device through which a host reaches ssh in a guest on a network that the host is not on. */
 export function vsockDevice({ allocation }: Machine): string {
-  return `vhost-vsock-pci,${address(SLOTS.vsock)},guest-cid=${allocation.cid}`;
+  return `vhost-vsock-pci,${slotAddress(SLOTS.vsock)},guest-cid=${allocation.cid}`;
 }
 
 /**
  * Yields the devices and options that hardware revisions after the first add, apart from the options of disks and
  * network cards.
  */
-function* laterDevices({ hardware, boot, machineType }: Machine): Generator<QemuOption> {
+function* newerHardwareOptions({ hardware, boot, machineType }: Machine): Generator<QemuOption> {
   if (hardware === FIRST_HARDWARE) return;
   yield ['-object', `iothread,id=${IO_THREAD}`];
-  yield ['-device', `virtio-balloon-pci,${BALLOON},${address(SLOTS.balloon)}`];
+  yield ['-device', `virtio-balloon-pci,${BALLOON},${slotAddress(SLOTS.balloon)}`];
   yield ['-device', `vmgenid,id=${GENERATION_DEVICE}`];
-  // QEMU emulates this timer outside of the kernel, which is costly. Other systems may need it.
+  // QEMU emulates the HPET timer outside of the kernel, which is costly. Only systems other than Linux and Windows may
+  // need it.
   if (boot.os !== 'other') yield ['-machine', 'hpet=off'];
-  // Windows has no driver for it.
-  if (boot.os !== 'windows') yield ['-device', `i6300esb,${address(SLOTS.watchdog)}`];
+  // Windows has no driver for this watchdog.
+  if (boot.os !== 'windows') yield ['-device', `i6300esb,${slotAddress(SLOTS.watchdog)}`];
   // A guest may choose the chipset's own watchdog, which machine types before 8.0 never let expire.
   if (chipsetOf(machineType) === 'q35') yield ['-global', 'ICH9-LPC.noreboot=off'];
   // After a reset within QEMU, nobody would learn that the guest had hung.
@@ -262,7 +276,7 @@ function* laterDevices({ hardware, boot, machineType }: Machine): Generator<Qemu
 /** All arguments but those of the processor. */
 export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOption[] {
   const { name, spec, boot, machineType, instanceId } = machine;
-  const power = chipsetOf(machineType) === 'q35' ? 'ICH9-LPC' : 'PIIX4_PM';
+  const powerDevice = chipsetOf(machineType) === 'q35' ? 'ICH9-LPC' : 'PIIX4_PM';
   return [
     ['-name', name],
     ['-machine', `${machineType}${boot.firmware === 'secure' ? ',smm=on' : ''}`],
@@ -275,28 +289,28 @@ export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOptio
     ['-no-user-config'],
     ['-boot', 'strict=on,reboot-timeout=5000'],
     // A guest that sleeps would not answer a shutdown.
-    ['-global', `${power}.disable_s3=1`],
-    ['-global', `${power}.disable_s4=1`],
+    ['-global', `${powerDevice}.disable_s3=1`],
+    ['-global', `${powerDevice}.disable_s4=1`],
     ['-qmp', `unix:${CONTROL_SOCKET},server=on,wait=off`],
     ['-chardev', 'stdio,id=console,signal=off'],
     ['-serial', 'chardev:console'],
     ['-display', 'none'],
     // Otherwise one viewer could lock out all others.
     ['-vnc', 'unix:vnc.sock,share=ignore'],
-    ['-device', `VGA,${address(SLOTS.vga)}`],
-    ['-device', `qemu-xhci,${address(SLOTS.usb)}`],
+    ['-device', `VGA,${slotAddress(SLOTS.vga)}`],
+    ['-device', `qemu-xhci,${slotAddress(SLOTS.usb)}`],
     ['-device', 'usb-tablet'],
-    ['-device', `virtio-serial-pci,${address(SLOTS.agent)}`],
+    ['-device', `virtio-serial-pci,${slotAddress(SLOTS.agent)}`],
     ['-chardev', 'socket,id=agent,path=agent.sock,server=on,wait=off'],
     ['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
-    ['-device', `virtio-rng-pci,${address(SLOTS.rng)}`],
+    ['-device', `virtio-rng-pci,${slotAddress(SLOTS.rng)}`],
     // The root bus of q35 does not support hot-plug. With `shpc`, the firmware reserves resources for devices behind
     // the bridge.
-    ['-device', `pci-bridge,id=late,chassis_nr=30,shpc=on,${address(SLOTS.late)}`],
-    ...laterDevices(machine),
-    ...firmware(boot),
-    ...drives(machine),
-    ...network(machine, ports),
+    ['-device', `pci-bridge,id=late,chassis_nr=30,shpc=on,${slotAddress(SLOTS.late)}`],
+    ...newerHardwareOptions(machine),
+    ...firmwareOptions(boot),
+    ...driveAndDiskOptions(machine),
+    ...networkOptions(machine, ports),
     ...(machine.source.shares === undefined ? [] : sharedMemory(spec.memoryMib)),
     ...(usedDevices(spec).length === 0 ? [] : [['-readconfig', DEVICES_FILE] as const]),
   ];

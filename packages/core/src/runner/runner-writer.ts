@@ -48,7 +48,7 @@ export function programsText(programs: HostPrograms): string {
  * Shell code that fills a blank EFI volume with the initial UEFI variables. It writes the first block last, so that a
  * start after a power cut finds all of the variables or none.
  */
-const FIRST_VARIABLES = `first=$(od -An -v -tx1 -N64 ${EFI_VOLUME.name}.img)
+const INIT_EFI_VARIABLES = `first=$(od -An -v -tx1 -N64 ${EFI_VOLUME.name}.img)
 case $first in *[1-9a-f]*) ;; *)
   dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 skip=1 seek=1 conv=notrunc,fsync status=none
   dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 count=1 conv=notrunc,fsync status=none ;;
@@ -91,12 +91,15 @@ done
  */
 const DROP_LOST_TICKS = '[ "$accelerator" != kvm ] || set -- "$@" -global kvm-pit.lost_tick_policy=discard\n';
 
-/** Presses the power button. A guest that reboots does so inside QEMU, and uses up no restart. */
+/**
+ * The script that presses the guest's power button. A guest that reboots does so inside QEMU, and uses up no restart.
+ */
 const SHUTDOWN = `#!/bin/sh
 PATH=$PATH:${PATH}
 { echo '{"execute":"qmp_capabilities"}{"execute":"system_powerdown"}'; sleep 1; } | socat - UNIX-CONNECT:${CONTROL_SOCKET} >/dev/null
 `;
 
+/** Puts an argument into double quotes, in which the shell still expands variables. */
 function quoted(value: string): string {
   assert(!/["`\\\n(]/.test(value), `a plain argument, not ${value}`);
   return `"${value}"`;
@@ -107,28 +110,29 @@ export function writeRunner(machine: Machine): Record<string, string> {
   const { boot, source, allocation } = machine;
   const ports = portsOf(machine, 1);
   const hasVsock = boot.os === 'linux' && !source.interfaces.some(({ type }) => type === 'user');
-  const media = Array.from({ length: CDROMS }, (_, at) => cdromNames(at)).map(
+  // Shell lines that set a variable for each CD-ROM drive to the options of its image, or to nothing.
+  const cdromLines = Array.from({ length: CDROMS }, (_, at) => cdromNames(at)).map(
     ({ id, link }) => `if [ -L ${link} ]; then ${id}=,format=raw,file=${link}; else ${id}=; fi\n`,
   );
   const options = qemuOptions(machine, ports).map(
     ([flag, value]) => ` \\\n  ${flag}${value ? ` ${quoted(value)}` : ''}`,
   );
-  const run = [
+  const runScript = [
     `#!/bin/sh\nset -eu\nPATH=\${PATH:+$PATH:}${PATH}\n. ./${PROGRAMS_FILE}\n`,
     `if [ "$accelerator" = kvm ]; then cpu=host${boot.os === 'windows' ? HYPER_V : ''}; else cpu=max; fi\n`,
     'set -- -accel "$accelerator" -cpu "$cpu"\n',
     hasVsock ? `[ ! -w /dev/vhost-vsock ] || set -- "$@" -device ${vsockDevice(machine)}\n` : '',
     boot.os === 'windows' && machine.hardware !== FIRST_HARDWARE ? DROP_LOST_TICKS : '',
-    ...media,
+    ...cdromLines,
     usedDevices(machine.spec).length === 0 ? '' : devicesComment(machine.spec),
     ...machineVolumes(boot).map((volume) => allocateBlocks(machine, volume)),
-    boot.firmware === 'bios' ? '' : FIRST_VARIABLES,
+    boot.firmware === 'bios' ? '' : INIT_EFI_VARIABLES,
     boot.tpm ? START_TPM : '',
     openMacvtaps(ports),
     `exec "$qemu" "$@"${options.join('')} \\\n  $(cat ${START_ARGUMENTS} 2>/dev/null)\n`,
   ];
   return {
-    'bin/microvm-run': run.join(''),
+    'bin/microvm-run': runScript.join(''),
     'bin/microvm-shutdown': SHUTDOWN,
     'share/microvm/hypervisor': 'qemu\n',
     ...(hasVsock && { 'share/microvm/vsock-cid': `${allocation.cid}\n` }),

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { identityNotes } from '../machine/backup/identity-notes.ts';
 import { SampleCluster } from '../machine/sample.ts';
-import { firstIdentity } from '../machine/vm/identity.ts';
+import { initialIdentity } from '../machine/vm/identity.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { commonMachine, type QemuFacts, qemuProblem } from '../model/host/qemu.ts';
@@ -124,7 +124,7 @@ t.test('a VM from an image counts as a clone, because the image may have booted'
   const identityWith = (root: object) => {
     const cluster = new SampleCluster();
     const { spec } = machine({}, { volumes: [disk('root', root)] });
-    return firstIdentity(cluster.state, spec)?.identity;
+    return initialIdentity(cluster.state, spec)?.identity;
   };
   t.same([{}, { image: 'base' }, { from: 'v1-0' }].map(identityWith), [
     undefined,

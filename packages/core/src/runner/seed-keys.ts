@@ -3,7 +3,7 @@
  * runs it at every boot, and the guest agent runs it after a change. It records on the guest's disk which keys n3x
  * added, so it can tell them from the user's keys, even in a copy of the disk.
  */
-import { type Keyed, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/vm/guest-keys.ts';
+import { type KeySettings, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/vm/guest-keys.ts';
 
 /** Exit code of the script while cloud-init may still write the keys of its seed. */
 export const KEYS_TOO_EARLY = 75;
@@ -11,10 +11,15 @@ export const KEYS_TOO_EARLY = 75;
 const DIRECTORY = '/var/lib/n3x';
 
 /**
- * Filters one authorized_keys (sshd(8)). Root gets every wanted key. Another account gets the new ones if it had a key
- * from n3x, as the image's default user does. They inherit options, as from `disable_root`: the shortest among the
- * keys that they replace, or else among the remaining keys.
- * A key with a forced command in another account is the user's, for example for git.
+ * An awk program that filters one authorized_keys (sshd(8)). Root gets every wanted key. Another account gets the new
+ * ones if it had a key from n3x, as the image's default user does. New keys inherit options, as from `disable_root`:
+ * the shortest among the keys that they replace, or else among the remaining keys. A key with a forced command in
+ * another account is the user's, for example for git.
+ *
+ * Its variables:
+ * - `wanted`: the keys of the spec. `given`: those that n3x has set before. `removed`: those that updates have removed.
+ * - `blob`: the base64 part of a key. `own`: the options on its line. `goes`: the key must be removed.
+ * - `holds`: the file has a key from n3x. `replaces`: `options` come from a key that is removed.
  */
 const FILTER = String.raw`
 function blobs(text, into,  lines, words, at) {
@@ -58,11 +63,13 @@ sync "$file.n3x"
 mv -f "$file.n3x" "$file"
 sync "$(dirname "$file")"`;
 
+/** The start of every script. It defines `fail`, and `record`, which writes a file atomically. */
 const PRELUDE = String.raw`export PATH="$PATH:/usr/sbin:/usr/bin:/sbin:/bin"
 fail() { echo "n3x: $1" >&2; exit 1; }
 record() { mkdir -p ${DIRECTORY} && printf '%s\n' "$2" >"$1.new" && sync "$1.new" && mv -f "$1.new" "$1"; }
 failed=`;
 
+/** Shell code that filters the authorized_keys of every account, and then records the keys that n3x has set. */
 const SET_KEYS = `given=$(cat ${DIRECTORY}/ssh-keys 2>/dev/null)
 export wanted removed given filter account file
 [ -n "$wanted$removed$given" ] || exit 0
@@ -88,7 +95,7 @@ done </etc/passwd
  * Notes whether cloud-init's init stage is still running. This must run before the files change, because cloud-init may
  * write a removed key and finish meanwhile.
  */
-const NOTE_STAGE = `early=$(sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep '"finished": null')`;
+const CHECK_CLOUD_INIT_STAGE = `early=$(sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep '"finished": null')`;
 
 /**
  * Fails the script unless sshd reads keys only from these files, and cloud-init is past the stage that writes them. The
@@ -111,6 +118,7 @@ function quoted(text: string): string {
   return `'${text.replace(/[^\n -~]/g, '?').replaceAll("'", "'\\''")}'`;
 }
 
+/** Returns a subshell that sets the variables for these keys, and then runs `steps`. */
 function script({ keys, removed }: WantedKeys, steps: readonly string[]): string {
   const values = { wanted: keys.join('\n'), removed: removed.join('\n'), filter: FILTER, rewrite: REWRITE };
   const assignments = Object.entries(values).map(([name, value]) => `${name}=${quoted(value)}`);
@@ -121,7 +129,7 @@ function script({ keys, removed }: WantedKeys, steps: readonly string[]): string
  * Returns the seed's boot hook that sets the keys, if the VM has one. The hook does nothing if the guest agent has set
  * newer keys, because a guest that reboots inside QEMU still has its old seed.
  */
-export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
+export function keysHook(vm: KeySettings & { readonly uid?: string }): string[] {
   if (!setsKeysAtBoot(vm.spec)) return [];
   const wanted = wantedKeys(vm);
   const unlessOutdated = `set -- $(cat ${DIRECTORY}/ssh-keys-generation 2>/dev/null) none 0
@@ -129,9 +137,12 @@ export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
   return [`#!/bin/sh\n${script(wanted, [unlessOutdated, SET_KEYS])}\n`];
 }
 
-/** The input for a shell that the agent starts. Exit code 0 confirms the keys. Otherwise its last error says why. */
+/**
+ * Returns the input for a shell that the guest agent starts. Exit code 0 confirms the keys. Otherwise the last line of
+ * its errors says why.
+ */
 export function keysScript(uid: string, wanted: WantedKeys): string {
   // The generation is recorded first, so that the old seed does not undo a change that has reached only some accounts.
-  const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || failed=${DIRECTORY}`;
-  return `${script(wanted, [stamp, NOTE_STAGE, SET_KEYS, CONFIRM])}\n`;
+  const recordGeneration = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || failed=${DIRECTORY}`;
+  return `${script(wanted, [recordGeneration, CHECK_CLOUD_INIT_STAGE, SET_KEYS, CONFIRM])}\n`;
 }

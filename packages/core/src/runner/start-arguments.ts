@@ -1,4 +1,7 @@
-/** The arguments that a runner gets at its start, after its own. Of two values for one option, QEMU takes the later. */
+/**
+ * The arguments that a runner gets at its start, after its own. If an option is given twice, QEMU takes the later
+ * value.
+ */
 
 import type { BootState } from '../model/move/live.ts';
 
@@ -9,8 +12,8 @@ import type { BootState } from '../model/move/live.ts';
 export const MOVE_SOCKET = 'move.sock';
 
 /**
- * The memory in KiB of an emulated guest. QEMU 7.2 without KVM misses writes during a migration if the memory is a multiple
- * of 64 pages, and the guest crashes on its new host.
+ * Returns the memory in KiB of an emulated guest: two pages more than requested. QEMU 7.2 without KVM misses writes
+ * during a migration if the memory is a multiple of 64 pages, and the guest crashes on its new host.
  */
 export function emulatedMemoryKib(memoryMib: number): number {
   return memoryMib * 1024 + 8;

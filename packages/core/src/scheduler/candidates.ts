@@ -11,13 +11,13 @@ import { usedDevices } from '../model/device/device-uses.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
 import { isConnected } from '../model/network/vm-address.ts';
 import { hasPair, type Strategy } from '../model/placement/placement.ts';
-import { NEXT_BEST } from '../model/placement/weighing.ts';
+import { RUNNERS_UP } from '../model/placement/weighing.ts';
 import { isFenced, type Vm, vmResources, vmVolumes } from '../model/vm/vm.ts';
 import { DEFAULT_PROJECT, projectOf } from '../model/vm/vm-name.ts';
 import { HostHeap, HostRanks } from './host-heap.ts';
 import type { HostList } from './host-list.ts';
 import type { PassLoads } from './loads.ts';
-import { hostPoints, kvmRank, partNames, prefersReady, readyPoints, zonePoints } from './score.ts';
+import { hostPoints, kvmRank, partNames, prefersStandbyHosts, readyPoints, zonePoints } from './score.ts';
 import { type Excluded, Exclusions } from './weighing.ts';
 
 /** Finds the best host for one VM after the other. All VMs must have the same {@link kindOf}. */
@@ -26,17 +26,17 @@ export interface Candidates {
   best(vm: Vm): Host | undefined;
   /**
    * The runners-up to `chosen`, which must be the latest result of `best` for `vm`, before the VM is placed on it.
-   * Returns up to {@link NEXT_BEST} hosts, best first, and fewer if a few checks find no more.
+   * Returns up to {@link RUNNERS_UP} hosts, best first, and fewer if a few checks find no more.
    */
   next(vm: Vm, chosen: Host): Host[];
   /** Counts of the hosts known to be excluded for all VMs of the kind. */
   readonly excluded: Excluded | undefined;
-  /** Names of the parts of this kind's score. */
+  /** Names of the parts (the summands) of this kind's score, such as the strategy and each preference. */
   readonly parts: string[];
 }
 
 /** Maximum number of hosts that are checked to find the runners-up. */
-const NEXT_LOOKS = 8;
+const RUNNER_UP_CHECKS_MAX = 8;
 
 /**
  * Returns the key of a VM's kind. VMs of the same kind fit on the same hosts, except for ports and for rules of VMs
@@ -46,9 +46,10 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   const { placement, labels, source } = vm.spec;
   const { vcpu, memoryMib } = vmResources(vm);
   const { limits = [], near = [] } = placement;
-  let has = '';
-  for (const { label } of limits) has += hasPair(labels, label) ? '+' : '-';
-  for (const label of near) has += hasPair(labels, label) ? '+' : '-';
+  // For each label that its rules name: whether the VM has that label itself.
+  let ownLabelFlags = '';
+  for (const { label } of limits) ownLabelFlags += hasPair(labels, label) ? '+' : '-';
+  for (const label of near) ownLabelFlags += hasPair(labels, label) ? '+' : '-';
   let ports = '';
   if (source.kind === 'inline') {
     for (const { protocol, hostPort } of source.forwards)
@@ -62,11 +63,11 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   const boot = source.kind === 'inline' ? source.boot : undefined;
   const machine = boot === undefined ? '' : `${boot.firmware} ${boot.tpm} ${boot.machine} ${vm.identity?.machineType} `;
   const project = projectOf(vm.name);
-  const whose = project === DEFAULT_PROJECT ? '' : `${project} `;
+  const projectKey = project === DEFAULT_PROJECT ? '' : `${project} `;
   const fenced = isFenced(vm.spec) ? '' : 'unfenced ';
   // The score of a VM with standby hosts has one more part.
-  const standby = prefersReady(vm) ? 'standby ' : '';
-  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${vm.spec.cpu ?? ''}${dataKey(vm)}${JSON.stringify(placement)}`;
+  const standby = prefersStandbyHosts(vm) ? 'standby ' : '';
+  return `${projectKey}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${ownLabelFlags} ${ports} ${networks}${machine}${vm.spec.cpu ?? ''}${dataKey(vm)}${JSON.stringify(placement)}`;
 }
 
 /**
@@ -75,7 +76,7 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
  * own kind.
  */
 function dataKey(vm: Vm): string {
-  // A former claim reserves a device for a single VM, so a VM with devices forms its own kind.
+  // A device can stay reserved for the one VM whose process last had it, so a VM with devices forms its own kind.
   if (usedDevices(vm.spec).length > 0) return `devices of ${vm.name} `;
   const volumes = vmVolumes(vm);
   if (vm.home !== undefined || volumes.some(({ created }) => created)) return `data of ${vm.name} `;
@@ -93,6 +94,7 @@ function excludesKind(vm: Vm, misfit: Misfit): boolean {
     case 'hostPort':
       return false;
     case 'apart':
+      // `asked` is true if the anti-affinity is this VM's own, and so that of its whole kind.
       return misfit.asked;
     case 'limit':
       return vm.spec.placement.limits?.some(({ label, per }) => label === misfit.label && per === misfit.per) === true;
@@ -102,14 +104,14 @@ function excludesKind(vm: Vm, misfit: Misfit): boolean {
 }
 
 /** A host with its points. */
-interface Weighed {
+interface ScoredHost {
   readonly host: Host;
   readonly points: number;
 }
 
-/** Returns the {@link NEXT_BEST} hosts with the most points, best first. */
-function bestFew(weighed: Weighed[]): Weighed[] {
-  return weighed.sort((a, b) => b.points - a.points || a.host.id - b.host.id).slice(0, NEXT_BEST);
+/** Returns the {@link RUNNERS_UP} hosts with the most points, best first. */
+function bestFew(weighed: ScoredHost[]): ScoredHost[] {
+  return weighed.sort((a, b) => b.points - a.points || a.host.id - b.host.id).slice(0, RUNNERS_UP);
 }
 
 /** Ranks hosts by points. It starts empty; every host must be offered once before the first call of `best`. */
@@ -119,7 +121,7 @@ class ByPoints implements Candidates {
   readonly #loads: PassLoads;
   /** Requirements of the VM that was checked last. They are nearly the same for all VMs of a kind, but not quite. */
   #needs: Needs;
-  /** The remaining hosts, with their points as of `#seen`. */
+  /** The points and heap positions of the remaining hosts, as of `#placementsSeen`. */
   readonly #ranks: HostRanks;
   /** One heap per zone if preferences refer to zones, otherwise a single one. */
   readonly #heaps = new Map<string, HostHeap>();
@@ -128,8 +130,8 @@ class ByPoints implements Candidates {
   readonly #offered = new Map<string, number[]>();
   readonly #excluded = new Exclusions();
   readonly parts: string[];
-  /** How much of the pass's log is included in the points. */
-  #seen: number;
+  /** How many of the pass's placements (`loads.log`) are included in the points. */
+  #placementsSeen: number;
 
   constructor(vm: Vm, strategy: Strategy, hosts: HostList, loads: PassLoads) {
     this.#needs = needsOf(vm);
@@ -139,7 +141,7 @@ class ByPoints implements Candidates {
     this.#ranks = new HostRanks(hosts.all.length);
     const { spread, pack } = vm.spec.placement;
     this.#byZone = [...(spread ?? []), ...(pack ?? [])].some(({ per }) => per === 'zone');
-    this.#seen = loads.log.length;
+    this.#placementsSeen = loads.log.length;
     this.parts = partNames(strategy, vm);
   }
 
@@ -153,9 +155,9 @@ class ByPoints implements Candidates {
    */
   offer(position: number, host: Host, load: Occupancy): void {
     const { vm } = this.#needs;
-    const against = misfitsOf(this.#needs, host, this.#loads, load);
-    if (against.length > 0 && against.some((misfit) => excludesKind(vm, misfit))) {
-      this.#excluded.add(against);
+    const hostMisfits = misfitsOf(this.#needs, host, this.#loads, load);
+    if (hostMisfits.length > 0 && hostMisfits.some((misfit) => excludesKind(vm, misfit))) {
+      this.#excluded.add(hostMisfits);
       return;
     }
     this.#ranks.points[position] = hostPoints(this.#strategy, this.#needs, host, load);
@@ -180,23 +182,24 @@ class ByPoints implements Candidates {
     this.#offered.clear();
     this.#needs = needsOf(vm);
     this.#catchUp();
-    const aside: { heap: HostHeap; position: number }[] = [];
+    // Hosts that do not fit this VM, but may fit others of its kind. They return to their heaps afterwards.
+    const skipped: { heap: HostHeap; position: number }[] = [];
     let found: Host | undefined;
     for (;;) {
       const heap = this.#bestHeap(vm);
       const position = heap?.top;
       if (heap === undefined || position === undefined) break;
       const host = this.#host(position);
-      const against = this.#misfits(host);
-      if (against.length === 0) {
+      const hostMisfits = this.#misfits(host);
+      if (hostMisfits.length === 0) {
         found = host;
         break;
       }
       heap.pop();
-      if (against.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(against);
-      else aside.push({ heap, position });
+      if (hostMisfits.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(hostMisfits);
+      else skipped.push({ heap, position });
     }
-    for (const { heap, position } of aside) heap.push(position);
+    for (const { heap, position } of skipped) heap.push(position);
     return found;
   }
 
@@ -211,23 +214,23 @@ class ByPoints implements Candidates {
     };
     if (!this.#byZone) {
       const [heap] = this.#heaps.values();
-      return heap?.first(NEXT_BEST, NEXT_LOOKS, accept).map((position) => this.#host(position)) ?? [];
+      return heap?.first(RUNNERS_UP, RUNNER_UP_CHECKS_MAX, accept).map((position) => this.#host(position)) ?? [];
     }
-    const found: Weighed[] = [];
+    const found: ScoredHost[] = [];
     for (const [zone, heap] of this.#heaps) {
-      const more = zonePoints(vm, zone, this.#loads);
-      for (const position of heap.first(NEXT_BEST, NEXT_LOOKS, accept)) {
-        found.push({ host: this.#host(position), points: (this.#ranks.points[position] ?? 0) + more });
+      const pointsOfZone = zonePoints(vm, zone, this.#loads);
+      for (const position of heap.first(RUNNERS_UP, RUNNER_UP_CHECKS_MAX, accept)) {
+        found.push({ host: this.#host(position), points: (this.#ranks.points[position] ?? 0) + pointsOfZone });
       }
     }
     return bestFew(found).map(({ host }) => host);
   }
 
-  /** Updates the points of hosts that have received VMs since. */
+  /** Updates the points of the hosts that have received VMs since the last call. */
   #catchUp(): void {
     const { log } = this.#loads;
-    for (; this.#seen < log.length; this.#seen++) {
-      const position = this.#hosts.positionOf(log[this.#seen] ?? 0);
+    for (; this.#placementsSeen < log.length; this.#placementsSeen++) {
+      const position = this.#hosts.positionOf(log[this.#placementsSeen] ?? 0);
       if (position === undefined) continue;
       const host = this.#host(position);
       const points = hostPoints(this.#strategy, this.#needs, host, this.#loads.of(host.id));
@@ -238,16 +241,17 @@ class ByPoints implements Candidates {
   /** The heap whose top is the best host overall. */
   #bestHeap(vm: Vm): HostHeap | undefined {
     let winner: HostHeap | undefined;
-    let most = Number.NEGATIVE_INFINITY;
-    let first = 0;
+    let bestPoints = Number.NEGATIVE_INFINITY;
+    let bestPosition = 0;
     for (const [zone, heap] of this.#heaps) {
       const { top } = heap;
       if (top === undefined) continue;
       const points = (this.#ranks.points[top] ?? 0) + (this.#byZone ? zonePoints(vm, zone, this.#loads) : 0);
-      if (winner !== undefined && (points < most || (points === most && top > first))) continue;
+      // With equal points, the host that comes first in the list wins.
+      if (winner !== undefined && (points < bestPoints || (points === bestPoints && top > bestPosition))) continue;
       winner = heap;
-      most = points;
-      first = top;
+      bestPoints = points;
+      bestPosition = top;
     }
     return winner;
   }
@@ -256,8 +260,8 @@ class ByPoints implements Candidates {
 /** Lets hosts take turns in the order of their ids. Hosts without KVM have a turn only when no other host fits. */
 class ByTurn implements Candidates {
   readonly #loads: PassLoads;
-  /** By {@link kvmRank}. */
-  readonly #ranks: readonly [Host[], Host[], Host[]] = [[], [], []];
+  /** The remaining hosts, in one list for each {@link kvmRank}, each sorted by id. */
+  readonly #hostsByKvmRank: readonly [Host[], Host[], Host[]] = [[], [], []];
   readonly #excluded = new Exclusions();
   readonly parts: string[];
 
@@ -266,9 +270,9 @@ class ByTurn implements Candidates {
     this.parts = partNames(strategy, vm);
     const needs = needsOf(vm);
     for (const host of hosts) {
-      const against = misfitsOf(needs, host, loads, loads.of(host.id));
-      if (against.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(against);
-      else this.#ranks[kvmRank(vm, host)].push(host);
+      const hostMisfits = misfitsOf(needs, host, loads, loads.of(host.id));
+      if (hostMisfits.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(hostMisfits);
+      else this.#hostsByKvmRank[kvmRank(vm, host)].push(host);
     }
   }
 
@@ -278,11 +282,11 @@ class ByTurn implements Candidates {
 
   /** The hosts whose turn comes next. */
   next(vm: Vm, chosen: Host): Host[] {
-    const hosts = this.#ranks[kvmRank(vm, chosen)];
+    const hosts = this.#hostsByKvmRank[kvmRank(vm, chosen)];
     const found: Host[] = [];
     const start = hosts.indexOf(chosen);
-    const most = Math.min(NEXT_LOOKS, hosts.length - 1);
-    for (let ahead = 1; ahead <= most && found.length < NEXT_BEST; ahead++) {
+    const maxChecks = Math.min(RUNNER_UP_CHECKS_MAX, hosts.length - 1);
+    for (let ahead = 1; ahead <= maxChecks && found.length < RUNNERS_UP; ahead++) {
       const host = hosts[(start + ahead) % hosts.length];
       if (host !== undefined && misfits(vm, host, this.#loads).length === 0) found.push(host);
     }
@@ -290,20 +294,25 @@ class ByTurn implements Candidates {
   }
 
   best(vm: Vm): Host | undefined {
-    return this.#turn(vm, this.#ranks[0]) ?? this.#turn(vm, this.#ranks[1]) ?? this.#turn(vm, this.#ranks[2]);
+    return (
+      this.#nextInTurn(vm, this.#hostsByKvmRank[0]) ??
+      this.#nextInTurn(vm, this.#hostsByKvmRank[1]) ??
+      this.#nextInTurn(vm, this.#hostsByKvmRank[2])
+    );
   }
 
   /**
    * Returns the first fitting host after the one that had the last turn, wrapping around. Removes hosts that are
    * excluded for the whole kind from `hosts`.
    */
-  #turn(vm: Vm, hosts: Host[]): Host | undefined {
-    const after = this.#loads.lastTurn;
+  #nextInTurn(vm: Vm, hosts: Host[]): Host | undefined {
+    const lastTurnId = this.#loads.lastTurn;
+    // A binary search for the first host with a higher id.
     let low = 0;
     let high = hosts.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((hosts[middle]?.id ?? 0) <= after) low = middle + 1;
+      if ((hosts[middle]?.id ?? 0) <= lastTurnId) low = middle + 1;
       else high = middle;
     }
     let at = low;
@@ -311,11 +320,11 @@ class ByTurn implements Candidates {
       if (at >= hosts.length) at = 0;
       const host = hosts[at];
       if (host === undefined) return undefined;
-      const against = misfits(vm, host, this.#loads);
-      if (against.length === 0) return host;
-      if (against.some((misfit) => excludesKind(vm, misfit))) {
+      const hostMisfits = misfits(vm, host, this.#loads);
+      if (hostMisfits.length === 0) return host;
+      if (hostMisfits.some((misfit) => excludesKind(vm, misfit))) {
         hosts.splice(at, 1);
-        this.#excluded.add(against);
+        this.#excluded.add(hostMisfits);
       } else at += 1;
     }
     return undefined;
@@ -323,7 +332,7 @@ class ByTurn implements Candidates {
 }
 
 /** The misfits of a host that has none of the VMs that a VM must be near. */
-const ALONE: readonly Misfit[] = [{ rule: 'near', label: '' }];
+const NOT_NEAR_MISFITS: readonly Misfit[] = [{ rule: 'near', label: '' }];
 
 /** Checks every host each time. Used for VMs with an affinity, since any placement may open up a host for them. */
 class ByLooking implements Candidates {
@@ -355,10 +364,10 @@ class ByLooking implements Candidates {
     for (const host of this.#hosts) {
       // Most hosts lack the VMs that this one must be near, and one cheap check shows it.
       const load = this.#loads.of(host.id);
-      const isAlone = affinityLabel !== undefined && load.count(affinityLabel) === 0;
-      const against = isAlone ? ALONE : misfitsOf(needs, host, this.#loads, load);
-      if (against.length === 0) this.#fitting.push(host);
-      else this.#excluded.add(against);
+      const lacksNearVms = affinityLabel !== undefined && load.count(affinityLabel) === 0;
+      const hostMisfits = lacksNearVms ? NOT_NEAR_MISFITS : misfitsOf(needs, host, this.#loads, load);
+      if (hostMisfits.length === 0) this.#fitting.push(host);
+      else this.#excluded.add(hostMisfits);
     }
     return bestOf(vm, this.#strategy, this.#fitting, this.#loads, this.#loads.lastTurn);
   }
@@ -368,7 +377,7 @@ class ByLooking implements Candidates {
     if (this.#strategy === 'round-robin') {
       const later = others.filter(({ id }) => id > chosen.id);
       const earlier = others.filter(({ id }) => id < chosen.id);
-      return [...later, ...earlier].slice(0, NEXT_BEST);
+      return [...later, ...earlier].slice(0, RUNNERS_UP);
     }
     const needs = needsOf(vm);
     const points = (host: Host) =>
@@ -389,21 +398,22 @@ export function bestOf(
   lastTurn: number,
 ): Host | undefined {
   if (strategy === 'round-robin') {
-    const best = hosts.reduce((least, host) => Math.min(least, kvmRank(vm, host)), Number.POSITIVE_INFINITY);
-    const inTurn = hosts.filter((host) => kvmRank(vm, host) === best);
+    const bestKvmRank = hosts.reduce((least, host) => Math.min(least, kvmRank(vm, host)), Number.POSITIVE_INFINITY);
+    const inTurn = hosts.filter((host) => kvmRank(vm, host) === bestKvmRank);
+    // Standby hosts that hold the VM's runner come first.
     const ready = inTurn.filter((host) => readyPoints(vm, host) > 0);
-    const first = ready.length > 0 ? ready : inTurn;
-    return first.find(({ id }) => id > lastTurn) ?? first[0];
+    const preferred = ready.length > 0 ? ready : inTurn;
+    return preferred.find(({ id }) => id > lastTurn) ?? preferred[0];
   }
   let winner: Host | undefined;
-  let most = Number.NEGATIVE_INFINITY;
+  let bestPoints = Number.NEGATIVE_INFINITY;
   const needs = needsOf(vm);
   for (const host of hosts) {
-    const usual = hostPoints(strategy, needs, host, loads.of(host.id)) + zonePoints(vm, hostZone(host), loads);
-    const points = usual + readyPoints(vm, host);
-    if (points <= most) continue;
+    const basePoints = hostPoints(strategy, needs, host, loads.of(host.id)) + zonePoints(vm, hostZone(host), loads);
+    const points = basePoints + readyPoints(vm, host);
+    if (points <= bestPoints) continue;
     winner = host;
-    most = points;
+    bestPoints = points;
   }
   return winner;
 }

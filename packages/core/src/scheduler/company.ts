@@ -29,7 +29,7 @@ export interface NoCompany {
 }
 
 /** Why another VM cannot move along; undefined when it can. */
-function whyNotAlong(state: ClusterState, vm: Vm, cause: MoveCause): string | undefined {
+function whyCannotMoveAlong(state: ClusterState, vm: Vm, cause: MoveCause): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is already moving elsewhere';
   return whyMustStay(state, vm, cause)?.message;
@@ -43,25 +43,26 @@ export function companyOf(state: ClusterState, vm: Vm, cause: MoveCause): Compan
   const hostId = vm.assignment?.hostId;
   if (hostId === undefined || (vm.spec.placement.near ?? []).length === 0) return undefined;
   const project = projectOf(vm.name);
-  const there = [...state.vmsOnHost(hostId)]
+  const projectVmsOnHost = [...state.vmsOnHost(hostId)]
     .filter((other) => projectOf(other.name) === project)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const vms = [vm];
   const labels = new Set<string>();
+  // The list grows during the loop. Each affinity that no VM in it satisfies adds one VM that can move along.
   for (let at = 0; at < vms.length; at++) {
     const one = vms[at];
     for (const label of one?.spec.placement.near ?? []) {
-      const others = there.filter((other) => other.name !== one?.name && hasPair(other.spec.labels, label));
+      const others = projectVmsOnHost.filter((other) => other.name !== one?.name && hasPair(other.spec.labels, label));
       if (others.length === 0) continue;
       labels.add(label);
       if (others.some((other) => vms.includes(other))) continue;
-      const [along] = others.filter((other) => whyNotAlong(state, other, cause) === undefined);
-      if (along === undefined) {
+      const [companion] = others.filter((other) => whyCannotMoveAlong(state, other, cause) === undefined);
+      if (companion === undefined) {
         const [first] = others;
-        const why = first === undefined ? '' : `, and ${first.name} ${whyNotAlong(state, first, cause)}`;
+        const why = first === undefined ? '' : `, and ${first.name} ${whyCannotMoveAlong(state, first, cause)}`;
         return { message: `can only move together with ${first?.name} (near ${label})${why}` };
       }
-      vms.push(along);
+      vms.push(companion);
       if (vms.length > TOGETHER_MAX) {
         return { message: `can only move together with more than ${TOGETHER_MAX - 1} others that are near each other` };
       }
@@ -71,8 +72,8 @@ export function companyOf(state: ClusterState, vm: Vm, cause: MoveCause): Compan
 }
 
 /**
- * The hosts that fit the whole group, with the resource usage that each VM sees there. Otherwise the reason, as text to
- * follow the first VM's name.
+ * Returns the hosts on which the whole group fits. If there are none, returns the reason, as text to follow the first
+ * VM's name.
  */
 export function hostsTogether(
   state: ClusterState,
@@ -81,22 +82,22 @@ export function hostsTogether(
   loads: Loads,
 ): { readonly hosts: readonly Host[] } | { readonly message: string } {
   const sourceId = vms[0]?.assignment?.hostId ?? 0;
-  const against = hosts.map((host) => {
+  const misfitsByHost = hosts.map((host) => {
     const loadsOf = loadsBeside(state, loads, vms, sourceId, host.id);
     const found = vms.flatMap((vm) => misfits(vm, host, loadsOf(vm)).map((misfit) => ({ vm, misfit })));
     return { host, found };
   });
-  const fitting = against.filter(({ found }) => found.length === 0).map(({ host }) => host);
+  const fitting = misfitsByHost.filter(({ found }) => found.length === 0).map(({ host }) => host);
   if (fitting.length > 0) return { hosts: fitting };
   const others = vms.slice(1).map(({ name }) => name);
-  const head = `can only move together with ${others.join(', ')} (near ${labels.join(', ')})`;
-  const [closest] = [...against].sort((a, b) => a.found.length - b.found.length);
-  if (closest === undefined) return { message: `${head}, but there is no other host` };
-  const reasons = against.map(({ host, found }) => {
+  const intro = `can only move together with ${others.join(', ')} (near ${labels.join(', ')})`;
+  const [closest] = [...misfitsByHost].sort((a, b) => a.found.length - b.found.length);
+  if (closest === undefined) return { message: `${intro}, but there is no other host` };
+  const reasons = misfitsByHost.map(({ host, found }) => {
     const [first] = found;
     return first === undefined ? host.name : `${host.name} ${describeMisfit(first.misfit)} (for ${first.vm.name})`;
   });
   const shown = reasons.length > 4 ? [...reasons.slice(0, 4), `and ${reasons.length - 4} more hosts`] : reasons;
   const advice = remediesText({ host: closest.host, misfits: closest.found.map(({ misfit }) => misfit) });
-  return { message: `${head}, but they fit on no other host: ${shown.join('; ')}. To make them fit: ${advice}` };
+  return { message: `${intro}, but they fit on no other host: ${shown.join('; ')}. To make them fit: ${advice}` };
 }

@@ -1,4 +1,4 @@
-/** A limit for the work of one pass. A long pass would hold up the leader's heartbeats. */
+/** A limit for the work of one pass (one run of the scheduler). A long pass would hold up the leader's heartbeats. */
 import type { ClusterState } from '../machine/state/state.ts';
 
 /** Maximum number of pairs of a VM and a host in one pass. */

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { SampleCluster } from '../machine/sample.ts';
 import { decodeRecord, encodeRecord } from '../machine/state/record-codec.ts';
-import { ALL_KEPT_UP_TO, weighingSchema } from '../model/placement/weighing.ts';
+import { MAX_HOSTS_RECORDED, weighingSchema } from '../model/placement/weighing.ts';
 import { explainPlacement } from './explain.ts';
 import { explainDecision } from './explain-decision.ts';
 import { schedule } from './schedule.ts';
@@ -200,14 +200,14 @@ t.test('without a record it says that there is none', (t) => {
 });
 
 t.test('the longest record there can be is bounded', (t) => {
-  const cluster = fleet(ALL_KEPT_UP_TO);
+  const cluster = fleet(MAX_HOSTS_RECORDED);
   const rules = Array.from({ length: 16 }, (_, i) => ({ label: `l${i}=yes`, weight: 1000, per: 'zone' as const }));
   const placement = { spread: rules, pack: rules, prefer: rules.map(({ per: _, ...rest }) => rest), costWeight: 9 };
   cluster.create('wishful', { placement });
   pass(cluster);
   const { decision } = vmOf(cluster, 'wishful');
   t.ok(weighingSchema.safeParse(decision?.weighing).success);
-  t.match(decision?.weighing, { parts: { length: 50 }, ranked: { length: 51 * ALL_KEPT_UP_TO } });
+  t.match(decision?.weighing, { parts: { length: 50 }, ranked: { length: 51 * MAX_HOSTS_RECORDED } });
   t.ok(encodeRecord(vmOf(cluster, 'wishful')).length < 16_384);
   t.end();
 });

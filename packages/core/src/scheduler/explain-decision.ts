@@ -16,8 +16,9 @@ export interface DecisionFacts {
   readonly index: number;
   /** Wall clock of the decision maker, ms since 1970. */
   readonly atMs: number;
+  /** What made the decision, such as the scheduler, a user or a move. */
   readonly maker: PlacementDecision['maker'];
-  /** Name of the host that compared the others; null when none were compared. */
+  /** Name of the host that made the comparison; null when no hosts were compared. */
   readonly by: string | null;
   /** Index of the state that the comparison was based on; null when there was none. */
   readonly from: number | null;
@@ -35,7 +36,7 @@ export interface DecisionExplanation extends PlacementExplanation {
   readonly decision: DecisionFacts | null;
 }
 
-const MOVED: Readonly<Record<MoveCause, string>> = {
+const MOVE_CAUSE_TEXTS: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host was drained',
   evacuate: 'because its host was evacuated',
   migrate: 'as a user asked',
@@ -47,8 +48,9 @@ function nameOf(state: ClusterState, hostId: number): string {
 }
 
 /** The recorded hosts that the VM fitted on, best first. */
-function fitting(state: ClusterState, vm: Vm, { parts, ranked }: Weighing): HostOpinion[] {
+function fittingHosts(state: ClusterState, vm: Vm, { parts, ranked }: Weighing): HostOpinion[] {
   const found: HostOpinion[] = [];
+  // `ranked` is a flat list: each host's id, followed by its points for each part of the score.
   for (let at = 0; at < ranked.length; at += parts.length + 1) {
     const hostId = ranked[at] ?? 0;
     const points = ranked.slice(at + 1, at + 1 + parts.length);
@@ -82,29 +84,30 @@ function summary(state: ClusterState, vm: Vm, decision: PlacementDecision): stri
   const { hostId, maker, cause, weighing, message } = decision;
   if (hostId === undefined) return `was given no host: ${message ?? 'no host could take it'}`;
   const host = nameOf(state, hostId);
-  const left = vm.assignment === null ? '; it has no host now' : '';
-  const named = weighing === undefined ? ': other hosts were not considered' : '';
+  const noHostNow = vm.assignment === null ? '; it has no host now' : '';
+  const notCompared = weighing === undefined ? ': other hosts were not considered' : '';
   switch (maker) {
     case 'scheduler':
-      return `was placed on ${host}${weighing === undefined ? ': the comparison of hosts was not recorded' : ''}${left}`;
+      return `was placed on ${host}${weighing === undefined ? ': the comparison of hosts was not recorded' : ''}${noHostNow}`;
     case 'user':
-      return `was placed on ${host} at a user's request${named}${left}`;
+      return `was placed on ${host} at a user's request${notCompared}${noHostNow}`;
     case 'move':
-      return `was moved to ${host} ${cause === undefined ? 'as planned' : MOVED[cause]}${named}${left}`;
+      return `was moved to ${host} ${cause === undefined ? 'as planned' : MOVE_CAUSE_TEXTS[cause]}${notCompared}${noHostNow}`;
     case 'adoption':
-      return `was adopted on ${host}${named}${left}`;
+      return `was adopted on ${host}${notCompared}${noHostNow}`;
     case 'replica':
-      return `continued on ${host} from its replica${left}`;
+      return `continued on ${host} from its replica${noHostNow}`;
     case 'attachment':
-      return `stayed on ${host} when a volume from there was attached${named}${left}`;
+      return `stayed on ${host} when a volume from there was attached${notCompared}${noHostNow}`;
   }
 }
 
+/** Summarises a decision. `listed` is the number of hosts that the explanation lists individually. */
 function facts(state: ClusterState, decision: PlacementDecision, listed: number): DecisionFacts {
   const { index, atMs, maker, weighing } = decision;
   const excluded = Object.entries(weighing?.excluded ?? {}).map(([rule, hosts]) => ({ rule, hosts }));
   const considered = weighing?.hosts ?? 0;
-  const known = excluded.reduce((sum, { hosts }) => sum + hosts, listed);
+  const accountedFor = excluded.reduce((sum, { hosts }) => sum + hosts, listed);
   return {
     index,
     atMs,
@@ -113,7 +116,7 @@ function facts(state: ClusterState, decision: PlacementDecision, listed: number)
     excluded,
     by: weighing === undefined ? null : nameOf(state, weighing.by),
     from: weighing?.from ?? null,
-    others: Math.max(0, considered - known),
+    others: Math.max(0, considered - accountedFor),
   };
 }
 
@@ -130,7 +133,7 @@ export function explainDecision(state: ClusterState, vm: Vm): DecisionExplanatio
     return { ...base, strategy, choice: null, summary: message, hosts: [], decision: null };
   }
   const { weighing } = decision;
-  const hosts = weighing === undefined ? [] : [...fitting(state, vm, weighing), ...ruledOut(state, vm, weighing)];
+  const hosts = weighing === undefined ? [] : [...fittingHosts(state, vm, weighing), ...ruledOut(state, vm, weighing)];
   return {
     ...base,
     strategy: weighing?.strategy ?? strategy,

@@ -10,13 +10,13 @@ import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster/cluster.ts';
 import type { Host } from '../model/host/host.ts';
-import { displacedBy, moveTargetId } from '../model/move/move.ts';
+import { moveTargetId, preemptedBy } from '../model/move/move.ts';
 import type { Strategy } from '../model/placement/placement.ts';
 import { withRoom } from '../model/placement/reservation.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { bestOf } from './candidates.ts';
-import { explainUnplaceable, placedByHand } from './feasible.ts';
+import { explainUnplaceable, manualPlacementReason } from './feasible.ts';
 import { planPreemption } from './preemption.ts';
 import { differInKvm, type ScorePart, scoreParts, shownPoints } from './score.ts';
 
@@ -74,19 +74,19 @@ function opinion(vm: Vm, host: Host, strategy: Strategy, loads: Loads, withKvm: 
 }
 
 /** Explains one VM, whether it exists or not. The cost grows with the number of hosts. */
-export function explainPlacement(state: ClusterState, asked: Vm): PlacementExplanation {
-  const loads = asked.assignment === null ? state.indexes : loadsWithout(state, asked);
-  // For a stopped VM, the question is where it could start.
-  const vm = withRoom(asked);
+export function explainPlacement(state: ClusterState, storedVm: Vm): PlacementExplanation {
+  const loads = storedVm.assignment === null ? state.indexes : loadsWithout(state, storedVm);
+  // For a stopped VM, the question is where it could start, so it is checked with its full vCPUs and memory.
+  const vm = withRoom(storedVm);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const hosts = [...state.hosts()];
   const withKvm = differInKvm(vm, hosts);
   const opinions = hosts.map((host) => opinion(vm, host, strategy, loads, withKvm));
-  const byHand = strategy === 'manual' && vm.spec.placement.host === undefined;
+  const isManual = strategy === 'manual' && vm.spec.placement.host === undefined;
   const fitting = hosts.filter((_, at) => opinions[at]?.fits);
-  const best = byHand ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? 0);
+  const best = isManual ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? 0);
   const current = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
-  const mayDisplace = vm.assignment === null && best === undefined && !byHand;
+  const mayDisplace = vm.assignment === null && best === undefined && !isManual;
   const preemption = mayDisplace ? planPreemption(state, vm, hosts, loads, new Set()) : undefined;
   const displaces = preemption?.victims.map(({ name }) => name) ?? [];
   const choice = best ?? preemption?.host;
@@ -96,7 +96,7 @@ export function explainPlacement(state: ClusterState, asked: Vm): PlacementExpla
 
   function summary(): string {
     if (current !== undefined) {
-      const preemptor = displacedBy(vm);
+      const preemptor = preemptedBy(vm);
       if (preemptor !== undefined) return `is on ${current.name}, but is being preempted for ${preemptor}`;
       const target = state.host(moveTargetId(vm));
       if (target !== undefined) return `is on ${current.name} and is moving to ${target.name}`;
@@ -106,13 +106,13 @@ export function explainPlacement(state: ClusterState, asked: Vm): PlacementExpla
         ? `is on ${current.name}, which would be chosen again`
         : `is on ${current.name}; ${choice.name} would be chosen now, but an assigned VM stays where it is`;
     }
-    const waits = state.indexes.roomMadeOn(vm.name).map((id) => state.host(id)?.name ?? `host ${id}`);
-    if (best === undefined && waits.length > 0) return `waits for capacity on ${waits.join(', ')}`;
-    if (byHand) return placedByHand(vm).message;
+    const preemptingHosts = state.indexes.preemptingOn(vm.name).map((id) => state.host(id)?.name ?? `host ${id}`);
+    if (best === undefined && preemptingHosts.length > 0) return `waits for capacity on ${preemptingHosts.join(', ')}`;
+    if (isManual) return manualPlacementReason(vm).message;
     if (choice === undefined) return explainUnplaceable(vm, hosts, loads)?.message ?? 'fits nowhere';
-    const first = displaces.length === 0 ? '' : `, after preempting ${displaces.join(', ')}`;
+    const afterPreempting = displaces.length === 0 ? '' : `, after preempting ${displaces.join(', ')}`;
     return vm.power === 'running'
-      ? `will be placed on ${choice.name}${first}`
-      : `would be placed on ${choice.name}, if it were started${first}`;
+      ? `will be placed on ${choice.name}${afterPreempting}`
+      : `would be placed on ${choice.name}, if it were started${afterPreempting}`;
   }
 }

@@ -10,7 +10,7 @@ import { type Vm, vmResources, vmVolumes } from '../model/vm/vm.ts';
 
 /** Longest message in a status. */
 const MESSAGE_MAX = 1024;
-/** Longest list of remedies. */
+/** Maximum length of the text with the remedies, in characters. */
 const REMEDY_MAX = 256;
 
 /** Why a VM is pending. */
@@ -27,10 +27,10 @@ export interface Unplaceable {
 }
 
 /** Stands between the two parts of a message. */
-const BETWEEN = '. To make it fit: ';
+const REMEDY_SEPARATOR = '. To make it fit: ';
 
 function unplaceable(reason: string, cause: string, remedy: string): Unplaceable {
-  return { reason, message: `${cause}${BETWEEN}${remedy}`, parts: { cause, remedy } };
+  return { reason, message: `${cause}${REMEDY_SEPARATOR}${remedy}`, parts: { cause, remedy } };
 }
 
 /** Every reason that {@link Unplaceable} can have. */
@@ -42,7 +42,7 @@ export const UNPLACEABLE_REASONS: ReadonlySet<string> = new Set([
 ]);
 
 /** The reason of a VM with manual placement. */
-export function placedByHand({ name }: Vm): Unplaceable {
+export function manualPlacementReason({ name }: Vm): Unplaceable {
   return { reason: 'Manual', message: `waits for manual placement: n3xctl vm place ${name} --host HOST` };
 }
 
@@ -52,7 +52,7 @@ interface HostMisfits {
 }
 
 /** The resources that the VM needs and some host lacks, as in `needs 64G of memory and 4 vcpu`. */
-function needs(vm: Vm, rules: ReadonlySet<string>): string {
+function neededResourcesText(vm: Vm, rules: ReadonlySet<string>): string {
   const need = vmResources(vm);
   const parts: string[] = [];
   if (rules.has('memory')) parts.push(`${formatSizeMib(need.memoryMib)} of memory`);
@@ -87,10 +87,10 @@ export function remediesText({ host, misfits: against }: HostMisfits): string {
  * Suggests migrating an unassigned VM with its volumes, if their host is reachable. Otherwise returns an empty string.
  */
 function migrationText(vm: Vm, hosts: readonly Host[]): string {
-  const isThere = vmVolumes(vm).some(({ place }) =>
+  const isDataReachable = vmVolumes(vm).some(({ place }) =>
     hosts.some(({ id, reachable }) => reachable && id === place?.hostId),
   );
-  return vm.assignment === null && isThere ? `. To move it with its data: n3xctl vm migrate ${vm.name}` : '';
+  return vm.assignment === null && isDataReachable ? `. To move it with its data: n3xctl vm migrate ${vm.name}` : '';
 }
 
 /** Why the VM fits on no host, host by host; undefined when it fits on one. */
@@ -108,11 +108,13 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
     for (const { rule } of against) rules.add(rule);
     verdicts.push({ host, misfits: against });
   }
-  const awaited = vm.volumes?.find(({ origin }) => origin?.type === 'outside')?.place;
-  if (awaited !== undefined && !all.some(({ id }) => id === awaited.hostId)) {
-    const ways = `repeat n3xctl cluster restore, or restore one from n3xctl backup list ${vm.name} with --in-place. Without a backup: n3xctl vm recreate-volumes ${vm.name}`;
-    return unplaceable(reason, `its data was lost with the former ${awaited.host}`, ways);
+  // After a cluster restore, a volume may wait for a backup while its former host no longer exists.
+  const awaitedPlace = vm.volumes?.find(({ origin }) => origin?.type === 'outside')?.place;
+  if (awaitedPlace !== undefined && !all.some(({ id }) => id === awaitedPlace.hostId)) {
+    const remedies = `repeat n3xctl cluster restore, or restore one from n3xctl backup list ${vm.name} with --in-place. Without a backup: n3xctl vm recreate-volumes ${vm.name}`;
+    return unplaceable(reason, `its data was lost with the former ${awaitedPlace.host}`, remedies);
   }
+  // The remedies are given for the host on which they take the least work.
   let closest = verdicts[0];
   if (closest === undefined) {
     return pinnedTo === undefined
@@ -121,26 +123,27 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
   }
   for (const verdict of verdicts) if (remedyEffort(verdict.misfits) < remedyEffort(closest.misfits)) closest = verdict;
   const hasData = rules.has('data');
-  const without =
+  const fallbackAdvice =
     vm.replication === undefined
       ? 'give up its data: n3xctl vm recreate-volumes'
       : 'continue from its replica: n3xctl vm failover';
   // A mirrored VM with a host has lost no data. It just cannot move.
   const staysWithData = vm.assignment !== null && vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
-  const anew =
-    hasData && !staysWithData ? `${migrationText(vm, all)}. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
-  const remedy = `${remediesText(closest)}${anew}`;
-  const lengthLeft = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
-  let message = needs(vm, rules);
-  let named = 0;
+  const dataAdvice =
+    hasData && !staysWithData ? `${migrationText(vm, all)}. To ${fallbackAdvice} ${vm.name}${restoreAdvice(vm)}` : '';
+  const remedy = `${remediesText(closest)}${dataAdvice}`;
+  const lengthLeft =
+    MESSAGE_MAX - REMEDY_SEPARATOR.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
+  let message = neededResourcesText(vm, rules);
+  let hostsNamed = 0;
   for (const { host, misfits: against } of verdicts) {
     const part = `${host.name} ${against.map(explainMisfit).join(' and ')}`;
     const next = message === '' ? part : `${message}; ${part}`;
     if (next.length > lengthLeft) break;
     message = next;
-    named += 1;
+    hostsNamed += 1;
   }
-  const more = verdicts.length - named;
+  const more = verdicts.length - hostsNamed;
   if (more > 0) message = `${message}; and ${more} more host${more === 1 ? '' : 's'}`;
   return unplaceable(hasData ? 'WaitsForData' : reason, message, remedy);
 }

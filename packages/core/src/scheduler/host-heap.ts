@@ -11,7 +11,7 @@ const NOWHERE = -1;
 export class HostRanks {
   /** Points of each host. */
   readonly points: Float64Array;
-  /** Place of each host in its heap. */
+  /** The index of each host in its heap's array. */
   readonly places: Int32Array;
 
   /** Creates the arrays for `count` hosts. */
@@ -32,7 +32,7 @@ export class HostHeap {
     this.#hosts = hosts;
     this.#points = points;
     this.#places = places;
-    for (let at = 0; at < hosts.length; at++) this.#put(hosts[at] ?? 0, at);
+    for (let index = 0; index < hosts.length; index++) this.#put(hosts[index] ?? 0, index);
     for (let at = (hosts.length >> 1) - 1; at >= 0; at--) this.#sink(at);
   }
 
@@ -68,25 +68,25 @@ export class HostHeap {
   }
 
   /**
-   * The best hosts that `accept` allows, up to `count`, best first. Checks at most `looks` hosts and removes none.
+   * The best hosts that `accept` allows, up to `count`, best first. Checks at most `maxChecks` hosts and removes none.
    */
-  first(count: number, looks: number, accept: (host: number) => boolean): number[] {
+  first(count: number, maxChecks: number, accept: (host: number) => boolean): number[] {
     const found: number[] = [];
     // The next best host is always directly below a host that was already checked.
-    const edge: number[] = this.#hosts.length === 0 ? [] : [0];
-    for (let looked = 0; looked < looks && found.length < count; looked++) {
+    const frontier: number[] = this.#hosts.length === 0 ? [] : [0];
+    for (let looked = 0; looked < maxChecks && found.length < count; looked++) {
       let next = -1;
       let best: number | undefined;
-      for (let at = 0; at < edge.length; at++) {
-        const other = this.#hosts[edge[at] ?? -1];
+      for (let at = 0; at < frontier.length; at++) {
+        const other = this.#hosts[frontier[at] ?? -1];
         if (other === undefined || (best !== undefined && !this.#isBetter(other, best))) continue;
         best = other;
         next = at;
       }
       if (best === undefined) break;
-      const below = 2 * (edge[next] ?? 0) + 1;
-      edge[next] = below;
-      edge.push(below + 1);
+      const below = 2 * (frontier[next] ?? 0) + 1;
+      frontier[next] = below;
+      frontier.push(below + 1);
       if (accept(best)) found.push(best);
     }
     return found;
@@ -108,11 +108,11 @@ export class HostHeap {
     if (host === undefined) return;
     let at = from;
     while (at > 0) {
-      const above = (at - 1) >> 1;
-      const parent = this.#hosts[above];
+      const parentIndex = (at - 1) >> 1;
+      const parent = this.#hosts[parentIndex];
       if (parent === undefined || !this.#isBetter(host, parent)) break;
       this.#put(parent, at);
-      at = above;
+      at = parentIndex;
     }
     this.#put(host, at);
   }
@@ -122,17 +122,17 @@ export class HostHeap {
     if (host === undefined) return;
     let at = from;
     for (;;) {
-      let below = 2 * at + 1;
-      let child = this.#hosts[below];
+      let childIndex = 2 * at + 1;
+      let child = this.#hosts[childIndex];
       if (child === undefined) break;
-      const other = this.#hosts[below + 1];
+      const other = this.#hosts[childIndex + 1];
       if (other !== undefined && this.#isBetter(other, child)) {
         child = other;
-        below += 1;
+        childIndex += 1;
       }
       if (!this.#isBetter(child, host)) break;
       this.#put(child, at);
-      at = below;
+      at = childIndex;
     }
     this.#put(host, at);
   }

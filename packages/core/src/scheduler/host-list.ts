@@ -1,4 +1,4 @@
-/** The hosts that one pass chooses from. */
+/** The hosts that one pass (one run of the scheduler) chooses from. */
 import type { Host } from '../model/host/host.ts';
 
 /** Hosts sorted by id. A pass refers to them by position, so that it can keep its data in flat arrays. */

@@ -1,4 +1,4 @@
-/** Resource usage during a pass, including the VMs that it has already placed. */
+/** Resource usage during a pass (one run of the scheduler), including the VMs that it has already placed. */
 import { LabelCounts } from '../machine/state/label-counts.ts';
 import { type Loads, Occupancy } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -13,7 +13,8 @@ export class PassLoads implements Loads {
   readonly #zones = new Map<string, Occupancy>();
   /** Label counts of the hosts. */
   readonly #labels = new LabelCounts();
-  readonly #everywhere = new Occupancy('zone');
+  /** The VMs that this pass has placed, on all hosts together. */
+  readonly #placedAnywhere = new Occupancy('zone');
   readonly #placed: number[] = [];
   #lastTurn: number;
 
@@ -31,7 +32,7 @@ export class PassLoads implements Loads {
   }
 
   placed(pair: LabelPair): number {
-    return this.#state.indexes.placed(pair) + this.#everywhere.count(pair);
+    return this.#state.indexes.placed(pair) + this.#placedAnywhere.count(pair);
   }
 
   stored(hostId: number, pool: string): number {
@@ -64,10 +65,10 @@ export class PassLoads implements Loads {
     return this.#lastTurn;
   }
 
-  /** Places `vm` on a host. */
+  /** Places `vm` on a host. `takesTurn` is true if that counts as the host's turn in `round-robin`. */
   place(vm: Vm, hostId: number, takesTurn: boolean): void {
     this.reserve(vm, hostId);
-    this.#everywhere.add(vm);
+    this.#placedAnywhere.add(vm);
     if (takesTurn) this.#lastTurn = hostId;
   }
 

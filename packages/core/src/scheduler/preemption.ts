@@ -19,7 +19,7 @@ export interface Preemption {
   readonly victims: readonly Vm[];
 }
 
-/** Up to this many candidate VMs, all pairs are tried. Above it, a good pair is found only by luck. */
+/** Up to this many candidate VMs, all pairs are tried. With more, the search goes straight to its greedy step. */
 const ALL_PAIRS_UP_TO = 48;
 
 /** Sorts by harm: stopped VMs first, then the least important, then the youngest. */
@@ -60,6 +60,7 @@ function fewestVictims(
       }
     }
   }
+  // The greedy step: add the least harmful VMs until they free enough.
   let chosen: Vm[] = [];
   for (const vm of movable) {
     if (chosen.length >= PREEMPT_MAX) break;
@@ -78,7 +79,7 @@ function fewestVictims(
 }
 
 /**
- * The VMs to preempt for `vm`, all on one host; undefined when even that would not help. `spared` are the names of VMs
+ * The VMs to preempt for `vm`, all on one host; undefined when even that would not help. `alreadyChosen` are the names of VMs
  * that are already being preempted for others.
  */
 export function planPreemption(
@@ -86,20 +87,21 @@ export function planPreemption(
   vm: Vm,
   hosts: Iterable<Host>,
   loads: Loads,
-  spared: ReadonlySet<string>,
+  alreadyChosen: ReadonlySet<string>,
 ): Preemption | undefined {
   const priority = vmPriority(vm);
   if (state.indexes.lowestPriority() >= priority) return undefined;
   let best: Preemption | undefined;
-  const alreadyPreempted = [...spared].map((name) => state.vm(name)).filter((other) => other !== undefined);
+  const alreadyPreempted = [...alreadyChosen].map((name) => state.vm(name)).filter((other) => other !== undefined);
   const mayPreempt = (victims: readonly Vm[]) =>
     protectingGuarantee(state, vm, victims, alreadyPreempted) === undefined;
   for (const host of hosts) {
+    // Skip a host that no preemption can make fit.
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];
     for (const other of state.vmsOnHost(host.id)) {
       if (awaitsTakeOver(other)) continue;
-      const isDeparting = other.deleting || other.moving !== undefined || spared.has(other.name);
+      const isDeparting = other.deleting || other.moving !== undefined || alreadyChosen.has(other.name);
       if (!isDeparting && vmPriority(other) < priority && isDisposable(other) && mayPreempt([other]))
         movable.push(other);
     }

@@ -127,25 +127,32 @@ export function mayMove(state: ClusterState, vm: Vm): boolean {
 }
 
 /**
- * Returns the best move of one VM; undefined when none gains enough. The VM must fit into `held`, the usage with
- * planned moves counted on both hosts. Scores use `later`, the usage after those moves.
+ * Returns the best move of one VM; undefined when none gains enough. The VM must fit into `reservedLoads`, the usage with
+ * planned moves counted on both hosts. Scores use `loadsAfterMoves`, the usage after those moves.
  */
-function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[], held: Loads, later: Loads) {
+function bestMove(
+  state: ClusterState,
+  vm: Vm,
+  from: Host,
+  hosts: readonly Host[],
+  reservedLoads: Loads,
+  loadsAfterMoves: Loads,
+) {
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const at = { hostId: from.id, zone: hostZone(from) };
-  const fit = withoutVm(held, vm, at);
-  const weigh = withoutVm(later, vm, at);
+  const loadsForFit = withoutVm(reservedLoads, vm, at);
+  const loadsForScore = withoutVm(loadsAfterMoves, vm, at);
   const needs = needsOf(vm);
   const points = (host: Host) =>
-    hostPoints(strategy, needs, host, weigh.of(host.id)) + zonePoints(vm, hostZone(host), weigh);
-  const here = points(from);
+    hostPoints(strategy, needs, host, loadsForScore.of(host.id)) + zonePoints(vm, hostZone(host), loadsForScore);
+  const currentPoints = points(from);
   const failing = failingHosts(state, vm, 'rebalance');
   let best: { readonly to: Host; readonly gain: number } | undefined;
   for (const to of hosts) {
     if (to.id === from.id || failing.has(to.id)) continue;
-    const gain = shownPoints(points(to) - here);
+    const gain = shownPoints(points(to) - currentPoints);
     if (gain < GAIN_MIN || (best !== undefined && gain <= best.gain)) continue;
-    if (misfits(vm, to, fit).length === 0) best = { to, gain };
+    if (misfits(vm, to, loadsForFit).length === 0) best = { to, gain };
   }
   return best;
 }
@@ -164,21 +171,22 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
     .filter(({ reachable, drain }) => reachable && drain === undefined)
     .map((host) => ({ host, taken: usedShare(state, host) }))
     .sort((a, b) => b.taken - a.taken || a.host.id - b.host.id);
-  const held = new PassLoads(state);
-  const later = new Later(state.indexes);
+  const reservedLoads = new PassLoads(state);
+  const loadsAfterMoves = new Later(state.indexes);
   let pairs = 0;
   let considered = 0;
-  const isDue = (vm: Vm) => vm.moving !== undefined || moves.some(({ name }) => name === vm.name);
+  const isAboutToMove = (vm: Vm) => vm.moving !== undefined || moves.some(({ name }) => name === vm.name);
   for (const { host: from } of sources) {
     for (const vm of [...state.vmsOnHost(from.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
       if (moves.length >= max || pairs >= PAIRS_MAX) return { moves, considered };
       if (vm.assignment === null || !mayMove(state, vm)) continue;
       pairs += hosts.length;
       considered += 1;
-      const best = bestMove(state, vm, from, hosts, held, later);
-      if (best === undefined || spareBlocker(state, [vm], isDue) !== undefined) continue;
-      held.reserve(vm, best.to.id);
-      later.move(vm, from, best.to);
+      const best = bestMove(state, vm, from, hosts, reservedLoads, loadsAfterMoves);
+      // Skip a VM whose set cannot do without it now.
+      if (best === undefined || spareBlocker(state, [vm], isAboutToMove) !== undefined) continue;
+      reservedLoads.reserve(vm, best.to.id);
+      loadsAfterMoves.move(vm, from, best.to);
       const { name, uid, assignment } = vm;
       const gain = Math.round(best.gain * 10) / 10;
       const { to } = best;

@@ -27,9 +27,14 @@ import { weighAll } from './weighing.ts';
 
 /** What can be done with a VM that should leave its host. */
 export type Relocation =
-  /** It can move to `host`. `weigh` returns the comparison of hosts, as recorded by the deciding host `by`. */
+  /**
+   * It can move to `host`. `weigh` returns the record of how the hosts compared, given the id of the host that decides.
+   */
   | { readonly type: 'to'; readonly host: Host; readonly weigh: (by: number) => Weighing }
-  /** It can only move together with others. It is the first of `vms`, and `weigh` answers in their order. */
+  /**
+   * It can only move together with others. It is the first of `vms`, and `weigh` returns one record for each, in their
+   * order.
+   */
   | {
       readonly type: 'together';
       readonly host: Host;
@@ -58,8 +63,8 @@ function withoutPreferences(vm: Vm): Vm {
  * loads of the state. The cost grows with the number of hosts.
  */
 export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: Loads): Relocation {
-  const stays = whyMustStay(state, vm, cause);
-  if (stays !== undefined) return { type: 'stuck', ...stays };
+  const reasonToStay = whyMustStay(state, vm, cause);
+  if (reasonToStay !== undefined) return { type: 'stuck', ...reasonToStay };
   const sourceId = vm.assignment?.hostId;
   const source = state.host(sourceId);
   const { placement } = vm.spec;
@@ -72,44 +77,53 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
     const message = `has manual placement: n3xctl vm migrate ${vm.name} --to HOST`;
     return { type: 'stuck', reason: 'Manual', message };
   }
-  const free = loadsWithout(state, vm, loads);
+  const loadsWithoutVm = loadsWithout(state, vm, loads);
   const others = [...state.hosts()].filter(({ id }) => id !== sourceId);
   const failing = failingHosts(state, vm, cause);
-  const open = others.filter(({ id }) => !failing.has(id));
-  const taking = open.filter((host) => misfits(vm, host, free).length === 0);
+  const allowedHosts = others.filter(({ id }) => !failing.has(id));
+  const hostsThatFit = allowedHosts.filter((host) => misfits(vm, host, loadsWithoutVm).length === 0);
   // An idle VM uses no capacity now. It prefers a host on which it could also start.
-  const roomy = isIdle(vm) ? taking.filter((host) => misfits(withRoom(vm), host, free).length === 0) : [];
-  const fitting = roomy.length > 0 ? roomy : taking;
-  const wanted = cause === 'evacuate' ? withoutPreferences(vm) : vm;
-  const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
+  const hostsWithRoomToStart = isIdle(vm)
+    ? hostsThatFit.filter((host) => misfits(withRoom(vm), host, loadsWithoutVm).length === 0)
+    : [];
+  const fitting = hostsWithRoomToStart.length > 0 ? hostsWithRoomToStart : hostsThatFit;
+  const scoredVm = cause === 'evacuate' ? withoutPreferences(vm) : vm;
+  const scoringStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   // Hosts that allow a live migration are preferred, because no higher score is worth a restart.
   const live = cause === 'evacuate' ? [] : fitting.filter((host) => liveObstacle(state, vm, host) === undefined);
   const host = bestOf(
-    wanted,
-    wantedStrategy,
+    scoredVm,
+    scoringStrategy,
     live.length > 0 ? live : fitting,
-    free,
+    loadsWithoutVm,
     state.cluster?.lastTurnHostId ?? 0,
   );
   if (host !== undefined) {
-    const question = { vm: wanted, strategy: wantedStrategy, hosts: open, loads: free, from: state.index };
+    const question = {
+      vm: scoredVm,
+      strategy: scoringStrategy,
+      hosts: allowedHosts,
+      loads: loadsWithoutVm,
+      from: state.index,
+    };
     return { type: 'to', host, weigh: (by) => weighAll({ ...question, by }, host) };
   }
   // Only a VM without data on its host may leave without a target.
   if (vm.power === 'stopped' && volumesToCopy(vm, 0).length === 0) return { type: 'release' };
   if (others.length === 0)
     return { type: 'stuck', reason: 'NoHostFits', message: 'cannot move: there is no other host' };
-  const along = relocateTogether(state, vm, cause, open, loads);
-  for (const other of along?.type === 'together' ? [] : others) {
+  const groupMove = relocateTogether(state, vm, cause, allowedHosts, loads);
+  // If the VM would fit on a host that is only blocked for now, report that it waits.
+  for (const other of groupMove?.type === 'together' ? [] : others) {
     const why = failing.get(other.id);
     if (why === undefined) continue;
-    const fits = misfits(vm, other, free).length === 0;
+    const fits = misfits(vm, other, loadsWithoutVm).length === 0;
     if (fits || relocateTogether(state, vm, cause, [other], loads)?.type === 'together') {
       return { type: 'stuck', reason: 'NoHostFits', message: `waits, because ${why}` };
     }
   }
-  if (along !== undefined) return along;
-  const why = explainUnplaceable(vm, others, free);
+  if (groupMove !== undefined) return groupMove;
+  const why = explainUnplaceable(vm, others, loadsWithoutVm);
   const nowhere = (text = 'it fits on no other host'): string => `fits nowhere else: ${text}`;
   const parts = why?.parts && { parts: { ...why.parts, cause: nowhere(why.parts.cause) } };
   return { type: 'stuck', reason: 'NoHostFits', message: nowhere(why?.message), ...parts };
@@ -121,19 +135,20 @@ export function relocateTogether(
   vm: Vm,
   cause: MoveCause,
   others: readonly Host[],
-  known?: Loads,
+  passLoads?: Loads,
 ): Relocation | undefined {
-  const loads = known ?? state.indexes;
+  const loads = passLoads ?? state.indexes;
+  // A VM without an assignment is "parked", and moves alone.
   const company = isParked(state, vm) ? undefined : companyOf(state, vm, cause);
   if (company === undefined) return undefined;
   if ('message' in company) return { type: 'stuck', reason: 'NoHostFits', message: company.message };
   const found = hostsTogether(state, company, others, loads);
   if ('message' in found) return { type: 'stuck', reason: 'NoHostFits', message: found.message };
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
-  const wanted = cause === 'evacuate' ? withoutPreferences(vm) : vm;
-  const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
-  const free = loadsWithout(state, vm, known);
-  const host = bestOf(wanted, wantedStrategy, [...found.hosts], free, state.cluster?.lastTurnHostId ?? 0);
+  const scoredVm = cause === 'evacuate' ? withoutPreferences(vm) : vm;
+  const scoringStrategy = cause === 'evacuate' ? 'most-available' : strategy;
+  const loadsWithoutVm = loadsWithout(state, vm, passLoads);
+  const host = bestOf(scoredVm, scoringStrategy, [...found.hosts], loadsWithoutVm, state.cluster?.lastTurnHostId ?? 0);
   if (host === undefined) return undefined;
   const { vms, labels } = company;
   const loadsOf = loadsBeside(state, loads, vms, vm.assignment?.hostId ?? 0, host.id);

@@ -1,6 +1,7 @@
 /**
- * The scheduler turns the state into placement commands. It is pure: `schedule(state, limits)` considers every pending
- * VM, the most important first and then the oldest, and takes into account what it has already placed in the same pass.
+ * The scheduler turns the state into placement commands. It is pure: `schedule` considers every pending VM, the most
+ * important first and then the oldest, and takes into account what it has already placed in the same pass (one call).
+ * VMs of one "kind" have the same requirements, and share their ranking of hosts.
  *
  * The hard rules are in `machine/placement/fit.ts`, where `apply` uses them too. `score.ts` computes points,
  * `candidates.ts` ranks hosts, `preemption.ts` chooses victims, `feasible.ts` gives reasons, and `explain.ts` presents
@@ -11,7 +12,7 @@ import { rotated } from '../base/in-turn.ts';
 import { type Steps, stride } from '../base/steps.ts';
 import type { Command } from '../machine/command.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
-import { byReturn, hasComeBack, misfitsOfReturn } from '../machine/placement/return.ts';
+import { compareReturnOrder, hasComeBack, misfitsOfReturn } from '../machine/placement/return.ts';
 import { findProject } from '../machine/project/find.ts';
 import { readyHosts } from '../machine/standby/readiness.ts';
 import { vmSlot } from '../machine/state/indexes.ts';
@@ -19,17 +20,17 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster/cluster.ts';
 import type { Host } from '../model/host/host.ts';
 import type { Strategy } from '../model/placement/placement.ts';
-import { ALL_KEPT_UP_TO, type Weighing } from '../model/placement/weighing.ts';
+import { MAX_HOSTS_RECORDED, type Weighing } from '../model/placement/weighing.ts';
 import { formerEpoch } from '../model/vm/frozen.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
-import { explainUnplaceable, placedByHand, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
+import { explainUnplaceable, manualPlacementReason, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
 import { HostList } from './host-list.ts';
 import { PassLoads } from './loads.ts';
 import { portionOf } from './portion.ts';
 import { planPreemption } from './preemption.ts';
-import { type Question, weighAll, weighBest } from './weighing.ts';
+import { type WeighingInput, weighAll, weighBest } from './weighing.ts';
 
 /** A decision about one VM. */
 export type PlacementCommand = Extract<Command, { type: 'vmAssign' | 'vmPreempt' | 'vmUnplaceable' }>;
@@ -49,19 +50,20 @@ export const SCHEDULE_LIMITS: ScheduleLimits = { assignments: 1024, explanations
 
 /** The host from which the VM was taken when that host's lease ended, if it is reachable again. */
 function formerHost(state: ClusterState, { takenFrom }: Vm): Host | undefined {
+  // Without `load`, the record is from an older command format, and does not count.
   const host = takenFrom?.load && state.host(takenFrom.hostId);
   return host?.reachable === true ? host : undefined;
 }
 
 /** Pending VMs: those that may return to their hosts first, then the most important, then the oldest. */
-function queue(state: ClusterState): Vm[] {
+function pendingQueue(state: ClusterState): Vm[] {
   const waiting: Vm[] = [];
   for (const name of state.waiting) {
     const vm = state.vm(name);
     if (vm !== undefined) waiting.push(vm);
   }
   waiting.sort((a, b) => vmPriority(b) - vmPriority(a) || vmSlot(a) - vmSlot(b));
-  const returning = new Set(waiting.filter((vm) => formerHost(state, vm) !== undefined).sort(byReturn));
+  const returning = new Set(waiting.filter((vm) => formerHost(state, vm) !== undefined).sort(compareReturnOrder));
   return returning.size === 0 ? waiting : [...returning, ...waiting.filter((vm) => !returning.has(vm))];
 }
 
@@ -71,7 +73,7 @@ class Pass {
   readonly #limits: ScheduleLimits;
   readonly #hosts: HostList;
   readonly #loads: PassLoads;
-  readonly #kinds = new Map<string, Candidates>();
+  readonly #candidatesByKind = new Map<string, Candidates>();
   /** Kinds of the VMs that were prepared in advance. */
   readonly #kindOf = new Map<Vm, string>();
   /** Reasons by kind of VM. VMs of the same kind get the same reason. */
@@ -79,20 +81,20 @@ class Pass {
   /**
    * VMs that found no host, with their kinds. They get their reasons at the end, when it is known what the others took.
    */
-  readonly #left: { readonly vm: Vm; readonly kind: string }[] = [];
+  readonly #unplaced: { readonly vm: Vm; readonly kind: string }[] = [];
   /** Names of VMs that this pass preempts. */
   readonly #victims = new Set<string>();
   /** Kinds and priorities for which preemption does not help. */
-  readonly #noRoom = new Set<string>();
+  readonly #preemptionFutile = new Set<string>();
   readonly #commands: PlacementCommand[] = [];
   /** The host that decides. Without one, assignments have no weighing. */
-  readonly #by: number | undefined;
+  readonly #deciderId: number | undefined;
   #assignments = 0;
   #explanations = 0;
   #preemptions = 0;
 
   constructor(state: ClusterState, limits: ScheduleLimits, by: number | undefined) {
-    this.#by = by;
+    this.#deciderId = by;
     this.#state = state;
     this.#limits = limits;
     this.#hosts = new HostList(state.hosts());
@@ -119,7 +121,7 @@ class Pass {
     const found = candidates([...kinds.values()], this.#hosts, this.#loads);
     for (const [i, kind] of [...kinds.keys()].entries()) {
       const one = found[i];
-      if (one !== undefined) this.#kinds.set(kind, one);
+      if (one !== undefined) this.#candidatesByKind.set(kind, one);
     }
   }
 
@@ -130,27 +132,29 @@ class Pass {
     const { placement } = vm.spec;
     const strategy = this.#strategyOf(vm);
     const isManual = strategy === 'manual' && placement.host === undefined;
-    const former = this.#returnHost(vm);
-    if (former !== undefined && (isManual || hasComeBack(vm, former))) {
-      this.#sendBack(vm, former);
+    const returnHost = this.#returnHost(vm);
+    // The VM returns at once if it needs manual placement, or if its former host was unreachable and has come back.
+    // Otherwise that host is only the fallback.
+    if (returnHost !== undefined && (isManual || hasComeBack(vm, returnHost))) {
+      this.#sendBack(vm, returnHost);
       return;
     }
     if (isManual) {
-      this.#explain(vm, placedByHand(vm));
+      this.#explain(vm, manualPlacementReason(vm));
       return;
     }
     const kind = this.#kindOf.get(vm) ?? kindOf(vm, strategy);
     const found = placement.host === undefined ? this.#candidates(vm, strategy, kind) : undefined;
     const host = placement.host === undefined ? this.#best(vm, strategy, found) : this.#pinnedHost(vm, placement.host);
     if (host !== undefined) {
-      const weighing = this.#by === undefined ? undefined : this.#weigh(vm, strategy, host, found);
+      const weighing = this.#deciderId === undefined ? undefined : this.#weigh(vm, strategy, host, found);
       this.#loads.place(vm, host.id, strategy === 'round-robin');
-      this.#commands.push({ type: 'vmAssign', ...base(vm), hostId: host.id, weighing });
+      this.#commands.push({ type: 'vmAssign', ...commandBase(vm), hostId: host.id, weighing });
       this.#assignments += 1;
       return;
     }
-    if (former !== undefined) this.#sendBack(vm, former);
-    else if (!this.#waitsForRoom(vm) && !this.#makeRoom(vm, kind)) this.#left.push({ vm, kind });
+    if (returnHost !== undefined) this.#sendBack(vm, returnHost);
+    else if (!this.#waitsForRoom(vm) && !this.#tryPreemption(vm, kind)) this.#unplaced.push({ vm, kind });
   }
 
   /** The VM's former host, if the VM can continue there unchanged. */
@@ -162,7 +166,7 @@ class Pass {
 
   #sendBack(vm: Vm, { id: hostId }: Host): void {
     this.#loads.place(vm, hostId, this.#strategyOf(vm) === 'round-robin');
-    this.#commands.push({ type: 'vmAssign', ...base(vm), hostId });
+    this.#commands.push({ type: 'vmAssign', ...commandBase(vm), hostId });
     this.#assignments += 1;
   }
 
@@ -172,14 +176,14 @@ class Pass {
    */
   finish(): PlacementCommand[] {
     const isReported = ({ status }: Vm) => UNPLACEABLE_REASONS.has(status.reason);
-    const reported = this.#left.filter(({ vm }) => isReported(vm));
-    const unreported = this.#left.filter(({ vm }) => !isReported(vm));
+    const reported = this.#unplaced.filter(({ vm }) => isReported(vm));
+    const unreported = this.#unplaced.filter(({ vm }) => !isReported(vm));
     for (const { vm, kind } of [...unreported, ...rotated(reported, this.#state.index)]) {
       if (!this.#reasons.has(kind)) {
         if (this.#reasons.size >= this.#limits.explanations) continue;
         const why = explainUnplaceable(vm, this.#hosts.all, this.#loads);
         const strategy = this.#strategyOf(vm);
-        this.#reasons.set(kind, why && { why, weighing: weighAll(this.#question(vm, strategy)) });
+        this.#reasons.set(kind, why && { why, weighing: weighAll(this.#weighingInput(vm, strategy)) });
       }
       const reason = this.#reasons.get(kind);
       if (reason !== undefined) this.#explain(vm, reason.why, reason.weighing);
@@ -191,22 +195,29 @@ class Pass {
     return strategyOf(this.#state.cluster, findProject(this.#state, projectOf(vm.name)), vm.spec.placement);
   }
 
-  #question(vm: Vm, strategy: Strategy): Question {
-    return { vm, strategy, hosts: this.#hosts.all, loads: this.#loads, from: this.#state.index, by: this.#by ?? 0 };
+  #weighingInput(vm: Vm, strategy: Strategy): WeighingInput {
+    return {
+      vm,
+      strategy,
+      hosts: this.#hosts.all,
+      loads: this.#loads,
+      from: this.#state.index,
+      by: this.#deciderId ?? 0,
+    };
   }
 
   /** The record of choosing `host`. Call this before the VM is placed there. */
   #weigh(vm: Vm, strategy: Strategy, host: Host, found: Candidates | undefined): Weighing {
-    const question = this.#question(vm, strategy);
-    if (found === undefined || this.#hosts.all.length <= ALL_KEPT_UP_TO) return weighAll(question, host);
+    const question = this.#weighingInput(vm, strategy);
+    if (found === undefined || this.#hosts.all.length <= MAX_HOSTS_RECORDED) return weighAll(question, host);
     return weighBest(question, [host, ...found.next(vm, host)], found.excluded, found.parts);
   }
 
   #candidates(vm: Vm, strategy: Strategy, kind: string): Candidates | undefined {
-    let found = this.#kinds.get(kind);
+    let found = this.#candidatesByKind.get(kind);
     if (found === undefined) {
       [found] = candidates([{ vm, strategy }], this.#hosts, this.#loads);
-      if (found !== undefined) this.#kinds.set(kind, found);
+      if (found !== undefined) this.#candidatesByKind.set(kind, found);
     }
     return found;
   }
@@ -229,7 +240,7 @@ class Pass {
 
   /** Whether other VMs are already being preempted for this VM. If so, reserves the capacity that they free for it. */
   #waitsForRoom(vm: Vm): boolean {
-    for (const hostId of this.#state.indexes.roomMadeOn(vm.name)) {
+    for (const hostId of this.#state.indexes.preemptingOn(vm.name)) {
       const host = this.#state.host(hostId);
       if (host === undefined || misfits(vm, host, this.#loads).some(isLasting)) continue;
       this.#loads.reserve(vm, hostId);
@@ -239,16 +250,16 @@ class Pass {
   }
 
   /** Tries to preempt other VMs for this VM. Returns whether it has added such a command. */
-  #makeRoom(vm: Vm, kind: string): boolean {
+  #tryPreemption(vm: Vm, kind: string): boolean {
     const { host } = vm.spec.placement;
     const hosts = host === undefined ? this.#hosts.all : this.#hosts.all.filter(({ name }) => name === host);
     if (this.#preemptions >= this.#limits.preemptions) return false;
     // If preemption does not help one VM, it does not help the next of its kind: hosts only get fuller during a pass.
     const tried = `${vmPriority(vm)} ${kind}`;
-    if (this.#noRoom.has(tried)) return false;
+    if (this.#preemptionFutile.has(tried)) return false;
     const plan = planPreemption(this.#state, vm, hosts, this.#loads, this.#victims);
     if (plan === undefined) {
-      this.#noRoom.add(tried);
+      this.#preemptionFutile.add(tried);
       return false;
     }
     const victims: { name: string; uid: string; epoch: number }[] = [];
@@ -257,27 +268,31 @@ class Pass {
       this.#victims.add(name);
     }
     this.#loads.reserve(vm, plan.host.id);
-    this.#commands.push({ type: 'vmPreempt', ...base(vm), hostId: plan.host.id, victims });
+    this.#commands.push({ type: 'vmPreempt', ...commandBase(vm), hostId: plan.host.id, victims });
     this.#preemptions += 1;
     return true;
   }
 
+  /**
+   * Adds a command that records why the VM is pending, unless the VM has that reason already or the limit is reached.
+   */
   #explain(vm: Vm, { reason, message }: Unplaceable, weighing?: Weighing): void {
     if (vm.status.reason === reason && vm.status.message === message) return;
     if (this.#explanations >= this.#limits.explanations) return;
     const seen = weighing === undefined ? {} : { weighing };
-    this.#commands.push({ type: 'vmUnplaceable', ...base(vm), reason, message, ...seen });
+    this.#commands.push({ type: 'vmUnplaceable', ...commandBase(vm), reason, message, ...seen });
     this.#explanations += 1;
   }
 }
 
-function base({ name, uid, modifiedIndex }: Vm): { name: string; uid: string; baseIndex: number } {
+/** The fields that identify a VM and the version of its record in a placement command. */
+function commandBase({ name, uid, modifiedIndex }: Vm): { name: string; uid: string; baseIndex: number } {
   return { name, uid, baseIndex: modifiedIndex };
 }
 
 /**
  * Placement decisions for the pending VMs, made by the host with the id `by`. A VM whose reason has not changed gets no
- * command. With a `seed`, a very long queue is examined only in part.
+ * command, nor does one that `isLeftOut`. With a `seed`, a very long queue is examined only in part.
  */
 export function schedule(
   state: ClusterState,
@@ -287,7 +302,7 @@ export function schedule(
   isLeftOut?: (vm: Vm) => boolean,
 ): PlacementCommand[] {
   if (state.waiting.size === 0) return [];
-  const waiting = queue(state).filter((vm) => isLeftOut?.(vm) !== true);
+  const waiting = pendingQueue(state).filter((vm) => isLeftOut?.(vm) !== true);
   return scheduleThese(state, seed === undefined ? waiting : portionOf(state, waiting, seed), by, limits);
 }
 
@@ -312,15 +327,15 @@ export function scheduleThese(
 /** Like {@link schedule}, in short steps and with no weighing of assignments. The state must not change meanwhile. */
 export function* scheduleInSteps(state: ClusterState, limits: ScheduleLimits): Steps<PlacementCommand[]> {
   if (state.waiting.size === 0) return [];
-  const waiting = queue(state);
+  const waiting = pendingQueue(state);
   const pass = new Pass(state, limits, undefined);
   yield;
   pass.prepare(waiting.slice(0, limits.assignments));
   yield;
-  const isStep = stride(8);
+  const isTimeToYield = stride(8);
   for (const vm of waiting) {
     if (pass.isFull) break;
-    if (isStep()) yield;
+    if (isTimeToYield()) yield;
     pass.consider(vm);
   }
   return pass.finish();

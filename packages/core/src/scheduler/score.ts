@@ -10,6 +10,7 @@ import { hasPair, type LabelPreference, type Strategy } from '../model/placement
 import { PARTS_MAX } from '../model/placement/weighing.ts';
 import { type Vm, vmResources } from '../model/vm/vm.ts';
 
+/** One summand of a host's score. */
 export interface ScorePart {
   /** The rule behind it: `most-available`, `prefer ssd=yes`, `spread app=web per zone`, `cost`. */
   readonly part: string;
@@ -25,6 +26,7 @@ const READY_WEIGHT = 5_000;
 /** Points per unit of weight. They are integers, so that sums do not depend on the order. */
 const SCALE = 10_000;
 
+/** Returns the points for a rule with this weight that is satisfied to the degree `share`, where 1 means fully. */
 function points(weight: number, share: number): number {
   return Math.round(weight * share * SCALE);
 }
@@ -34,31 +36,31 @@ export function shownPoints(value: number): number {
   return value / SCALE;
 }
 
-function share(free: number, capacity: number): number {
+function freeShare(free: number, capacity: number): number {
   return capacity <= 0 ? 0 : Math.min(1, Math.max(0, free / capacity));
 }
 
 /** The share of the host's scarcer resource that is still free after placing the VM, from 0 to 1. */
-function leftAfter(need: Resources, host: Host, load: Occupancy): number {
+function freeShareAfter(need: Resources, host: Host, load: Occupancy): number {
   const capacity = hostCapacity(host);
   return Math.min(
-    share(capacity.vcpu - load.vcpu - need.vcpu, capacity.vcpu),
-    share(capacity.memoryMib - load.memoryMib - need.memoryMib, capacity.memoryMib),
+    freeShare(capacity.vcpu - load.vcpu - need.vcpu, capacity.vcpu),
+    freeShare(capacity.memoryMib - load.memoryMib - need.memoryMib, capacity.memoryMib),
   );
 }
 
 function strategyPoints(strategy: Strategy, need: Resources, host: Host, load: Occupancy): number {
   if (strategy === 'round-robin' || strategy === 'manual') return 0;
-  const left = leftAfter(need, host, load);
+  const left = freeShareAfter(need, host, load);
   return points(STRATEGY_WEIGHT, strategy === 'most-available' ? left : 1 - left);
 }
 
-function spreadPoints({ weight }: LabelPreference, there: number): number {
-  return points(weight, 1 / (1 + there));
+function spreadPoints({ weight }: LabelPreference, matchingVms: number): number {
+  return points(weight, 1 / (1 + matchingVms));
 }
 
-function packPoints({ weight }: LabelPreference, there: number): number {
-  return points(weight, there / (1 + there));
+function packPoints({ weight }: LabelPreference, matchingVms: number): number {
+  return points(weight, matchingVms / (1 + matchingVms));
 }
 
 function costPoints(weight: number, host: Host): number {
@@ -81,13 +83,16 @@ function kvmPoints(vm: Vm, host: Host): number {
 }
 
 /** Whether the VM prefers hosts that hold its runner: it has lost its host, and has standby hosts. */
-export function prefersReady({ assignment, standbyHosts }: Vm): boolean {
+export function prefersStandbyHosts({ assignment, standbyHosts }: Vm): boolean {
   return assignment === null && standbyHosts !== undefined;
 }
 
-/** Points for holding the runner. They differ between VMs of one kind, so {@link hostPoints} does not include them. */
+/**
+ * Points for holding the VM's runner as a standby host. They differ between VMs that otherwise share a ranking of
+ * hosts, so {@link hostPoints} does not include them.
+ */
 export function readyPoints(vm: Vm, host: Host): number {
-  return prefersReady(vm) && isReadyOn(vm, host.id) ? points(READY_WEIGHT, 1) : 0;
+  return prefersStandbyHosts(vm) && isReadyOn(vm, host.id) ? points(READY_WEIGHT, 1) : 0;
 }
 
 /**
@@ -95,8 +100,9 @@ export function readyPoints(vm: Vm, host: Host): number {
  * out if the preferences use them up.
  */
 function showsReady(vm: Vm): boolean {
-  if (!prefersReady(vm)) return false;
+  if (!prefersStandbyHosts(vm)) return false;
   const { prefer = [], spread = [], pack = [] } = vm.spec.placement;
+  // The other two parts are the strategy and the cost.
   return prefer.length + spread.length + pack.length + 2 < PARTS_MAX;
 }
 
@@ -109,11 +115,12 @@ export function hostPoints(strategy: Strategy, needs: Needs, host: Host, load: O
     for (const { label, weight } of prefer) if (hasPair(hostLabels(host), label)) sum += points(weight, 1);
   }
   if (spread !== undefined) {
-    for (const wish of spread)
-      if (wish.per === 'host') sum += spreadPoints(wish, load.count(inProject(vm, wish.label)));
+    for (const preference of spread)
+      if (preference.per === 'host') sum += spreadPoints(preference, load.count(inProject(vm, preference.label)));
   }
   if (pack !== undefined) {
-    for (const wish of pack) if (wish.per === 'host') sum += packPoints(wish, load.count(inProject(vm, wish.label)));
+    for (const preference of pack)
+      if (preference.per === 'host') sum += packPoints(preference, load.count(inProject(vm, preference.label)));
   }
   return costWeight === undefined ? sum : sum + costPoints(costWeight, host);
 }
@@ -123,10 +130,10 @@ export function zonePoints(vm: Vm, zone: string, loads: Loads): number {
   const { spread, pack } = vm.spec.placement;
   const load = loads.zone(zone);
   let sum = 0;
-  for (const wish of spread ?? [])
-    if (wish.per === 'zone') sum += spreadPoints(wish, load.count(inProject(vm, wish.label)));
-  for (const wish of pack ?? [])
-    if (wish.per === 'zone') sum += packPoints(wish, load.count(inProject(vm, wish.label)));
+  for (const preference of spread ?? [])
+    if (preference.per === 'zone') sum += spreadPoints(preference, load.count(inProject(vm, preference.label)));
+  for (const preference of pack ?? [])
+    if (preference.per === 'zone') sum += packPoints(preference, load.count(inProject(vm, preference.label)));
   return sum;
 }
 
@@ -166,10 +173,11 @@ export function addPartPoints(
   if (prefer !== undefined) {
     for (const { label, weight } of prefer) found.push(hasPair(hostLabels(host), label) ? points(weight, 1) : 0);
   }
-  const there = ({ per, label }: LabelPreference) =>
+  const countMatching = ({ per, label }: LabelPreference) =>
     (per === 'host' ? load : loads.zone(hostZone(host))).count(inProject(vm, label));
-  if (spread !== undefined) for (const wish of spread) found.push(spreadPoints(wish, there(wish)));
-  if (pack !== undefined) for (const wish of pack) found.push(packPoints(wish, there(wish)));
+  if (spread !== undefined)
+    for (const preference of spread) found.push(spreadPoints(preference, countMatching(preference)));
+  if (pack !== undefined) for (const preference of pack) found.push(packPoints(preference, countMatching(preference)));
   if (costWeight !== undefined) found.push(costPoints(costWeight, host));
   if (showsReady(vm)) found.push(readyPoints(vm, host));
   if (withKvm) found.push(kvmPoints(vm, host));

@@ -28,25 +28,25 @@ export function placeTogether(state: ClusterState, vms: readonly Vm[], by: numbe
   const waiting = vms.filter((vm) => vm.assignment === null);
   const limits = { assignments: waiting.length, explanations: waiting.length, preemptions: waiting.length };
   const decided = new Map(scheduleThese(state, waiting, by, limits).map((command) => [command.name, command]));
-  const named = (hostId: number): string => state.host(hostId)?.name ?? `host ${hostId}`;
+  const hostName = (hostId: number): string => state.host(hostId)?.name ?? `host ${hostId}`;
   return vms.map((vm) => {
     const { name, assignment } = vm;
     if (assignment !== null) {
-      const host = named(assignment.hostId);
+      const host = hostName(assignment.hostId);
       return { name, host, choice: host, displaces: [], summary: isLeaving(vm) ? `leaves ${host}` : `is on ${host}` };
     }
     const command = decided.get(name);
-    const first = vm.power === 'running' ? 'will be placed' : 'would be placed';
-    const then = vm.power === 'running' ? '' : ', if it were started';
+    const verb = vm.power === 'running' ? 'will be placed' : 'would be placed';
+    const condition = vm.power === 'running' ? '' : ', if it were started';
     switch (command?.type) {
       case 'vmAssign': {
-        const choice = named(command.hostId);
-        return { name, host: null, choice, displaces: [], summary: `${first} on ${choice}${then}` };
+        const choice = hostName(command.hostId);
+        return { name, host: null, choice, displaces: [], summary: `${verb} on ${choice}${condition}` };
       }
       case 'vmPreempt': {
-        const choice = named(command.hostId);
+        const choice = hostName(command.hostId);
         const displaces = command.victims.map((victim) => victim.name);
-        const summary = `${first} on ${choice}${then}, after preempting ${displaces.join(', ')}`;
+        const summary = `${verb} on ${choice}${condition}, after preempting ${displaces.join(', ')}`;
         return { name, host: null, choice, displaces, summary };
       }
       case 'vmUnplaceable':

@@ -24,6 +24,7 @@ import { hostPoints, zonePoints } from './score.ts';
  */
 type Availability = 'now' | 'room' | 'back' | 'never';
 
+/** When a host that breaks this rule could take the VM. */
 const BY_RULE: Readonly<Record<Misfit['rule'], Availability>> = {
   pinned: 'never',
   leaving: 'never',
@@ -57,15 +58,15 @@ const WORST_FIRST: readonly Availability[] = ['never', 'back', 'room'];
 
 /** Judges hosts for one VM, as if its own host were lost. */
 class StandbyJudge {
-  readonly #home: Host;
+  readonly #vmHost: Host;
   readonly #needs: Needs;
   readonly #state: ClusterState;
   readonly #vm: Vm;
-  #without: Loads | undefined;
+  #cachedLoads: Loads | undefined;
 
   /** `home` is the host of `vm`. */
   constructor(state: ClusterState, vm: Vm, home: Host) {
-    this.#home = home;
+    this.#vmHost = home;
     this.#needs = needsOf({ ...vm, assignment: null });
     this.#state = state;
     this.#vm = vm;
@@ -73,16 +74,18 @@ class StandbyJudge {
 
   /** The loads without the VM itself. They are costly to compute, so this happens on first use. */
   get #loads(): Loads {
-    this.#without ??= loadsWithout(this.#state, this.#vm);
-    return this.#without;
+    this.#cachedLoads ??= loadsWithout(this.#state, this.#vm);
+    return this.#cachedLoads;
   }
 
+  /** Returns when `host` could take the VM: the worst availability among the rules that it breaks. */
   takes(host: Host): Availability {
     const { facts } = host;
     // A runner is made for the architecture of the host that built it.
-    if (host.id === this.#home.id || facts === undefined || facts.system !== this.#home.facts?.system) return 'never';
+    if (host.id === this.#vmHost.id || facts === undefined || facts.system !== this.#vmHost.facts?.system)
+      return 'never';
     if (facts.commandFormats[1] < STANDBY_SINCE) return 'never';
-    // The usual case: it fits even beside itself.
+    // The usual case: it fits even while the loads still count the VM on its own host.
     if (misfitsOf(this.#needs, host, this.#state.indexes, this.#state.load(host.id)).length === 0) return 'now';
     const against = misfitsOf(this.#needs, host, this.#loads, this.#loads.of(host.id));
     const found = against.map(({ rule }) => (rule === 'data' && this.#getsData(host) ? 'now' : BY_RULE[rule]));
@@ -97,8 +100,8 @@ class StandbyJudge {
   }
 
   /**
-   * The scheduler's points without the strategy. Standby hosts reserve nothing, so the strategy would give all
-   * VMs the same ones.
+   * The scheduler's points without the strategy. Standby hosts reserve nothing, so the strategy would give all VMs the
+   * same standby hosts.
    */
   points(host: Host): number {
     const load = this.#loads.of(host.id);
@@ -118,7 +121,7 @@ function tieBreaker(vm: Vm, { id }: Host): number {
 }
 
 /** Returns the VM that `vm` will follow to another host because of its affinity. Two VMs never follow each other. */
-function followed(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
+function followedVm(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
   const label = vm.spec.placement.near?.[0];
   if (label === undefined) return undefined;
   let first: Vm | undefined;
@@ -139,11 +142,14 @@ export interface ChosenHosts {
   readonly looks: number;
 }
 
-interface Judged {
+/** A standby host, or a candidate, as it is judged for one VM. */
+interface JudgedHost {
   readonly id: number;
   /** Whether the host would take the VM now, and has not reported that it cannot get the runner. */
   readonly isGood: boolean;
+  /** Whether it holds the runner. */
   readonly isReady: boolean;
+  /** Whether it has reported that it cannot get the runner. */
   readonly refuses: boolean;
 }
 
@@ -151,23 +157,26 @@ interface Judged {
  * A search ends when it has found this many hosts that would take the VM. Each VM begins its search at a different
  * host.
  */
-const GOOD_ENOUGH = 32;
+const GOOD_HOSTS_MAX = 32;
 
-/** Hosts that are not chosen yet, best first. */
-function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge, kept: readonly Judged[]) {
+/**
+ * Returns the best hosts that are not chosen yet, best first, and the number of hosts examined. Hosts that fit now come
+ * first, then those with more points, then those in another zone.
+ */
+function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge, kept: readonly JudgedHost[]) {
   const found: { id: number; isGood: boolean; points: number; isApart: boolean; lot: number }[] = [];
   let looks = 0;
   let good = 0;
   for (const host of rotated([...state.hosts()], tieBreaker(vm, home))) {
-    if (good >= GOOD_ENOUGH) break;
+    if (good >= GOOD_HOSTS_MAX) break;
     looks += 1;
-    const takes = kept.some(({ id }) => id === host.id) ? 'never' : judge.takes(host);
-    if (takes === 'never' || takes === 'back') continue;
-    if (takes === 'now') good += 1;
+    const availability = kept.some(({ id }) => id === host.id) ? 'never' : judge.takes(host);
+    if (availability === 'never' || availability === 'back') continue;
+    if (availability === 'now') good += 1;
     const isApart = hostZone(host) !== hostZone(home);
     found.push({
       id: host.id,
-      isGood: takes === 'now',
+      isGood: availability === 'now',
       points: judge.points(host),
       isApart,
       lot: tieBreaker(vm, host),
@@ -181,10 +190,10 @@ function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge
       a.lot - b.lot,
   );
   const best = found.slice(0, STANDBY_WANTED);
-  return { looks, hosts: best.map(({ id, isGood }): Judged => ({ id, isGood, isReady: false, refuses: false })) };
+  return { looks, hosts: best.map(({ id, isGood }): JudgedHost => ({ id, isGood, isReady: false, refuses: false })) };
 }
 
-function idsOf(hosts: readonly Judged[]): number[] {
+function idsOf(hosts: readonly JudgedHost[]): number[] {
   return hosts.map(({ id }) => id).sort((a, b) => a - b);
 }
 
@@ -197,22 +206,25 @@ export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | u
   // have most of what the next build will need.
   if (home?.reachable !== true || runner === undefined) return undefined;
   const judge = new StandbyJudge(state, vm, home);
-  const takes = (id: number): Availability => {
+  const availabilityOfId = (id: number): Availability => {
     const host = state.host(id);
     return host === undefined ? 'never' : judge.takes(host);
   };
   let looks = 1 + STANDBY_WANTED + (vm.spec.placement.near === undefined ? 0 : state.indexes.onHost(home.id).size);
-  const shared = followed(state, vm, home)?.standbyHosts?.filter(({ hostId }) => takes(hostId) !== 'never') ?? [];
+  // A VM that follows another by affinity uses that VM's standby hosts.
+  const shared =
+    followedVm(state, vm, home)?.standbyHosts?.filter(({ hostId }) => availabilityOfId(hostId) !== 'never') ?? [];
   if (shared.length > 0) return { hostIds: shared.map(({ hostId }) => hostId), looks };
 
-  let kept = (vm.standbyHosts ?? []).flatMap((entry): Judged[] => {
-    const when = takes(entry.hostId);
+  let kept = (vm.standbyHosts ?? []).flatMap((entry): JudgedHost[] => {
+    const when = availabilityOfId(entry.hostId);
     const refuses = problemWith(entry, runner) !== undefined;
     const isReady = holdsRunner(entry, runner);
     return when === 'never' ? [] : [{ id: entry.hostId, isGood: when === 'now' && !refuses, isReady, refuses }];
   });
+  // Surplus hosts are dropped once a good one holds the runner.
   if (kept.length > STANDBY_WANTED && kept.some(({ isGood, isReady }) => isGood && isReady)) {
-    const merit = ({ isGood, isReady }: Judged): number => 2 * Number(isGood) + Number(isReady);
+    const merit = ({ isGood, isReady }: JudgedHost): number => 2 * Number(isGood) + Number(isReady);
     kept = kept.sort((a, b) => merit(b) - merit(a)).slice(0, STANDBY_WANTED);
   }
   const hasGood = kept.some(({ isGood }) => isGood);
@@ -221,9 +233,10 @@ export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | u
   const { hosts: others, looks: more } = candidates(state, vm, home, judge, kept);
   looks += more;
   if (kept.length < STANDBY_WANTED) return { hostIds: idsOf([...kept, ...others].slice(0, STANDBY_WANTED)), looks };
+  // The list is full, but has no good host. Add the best candidate if that is good.
   const [best] = others;
   if (best?.isGood !== true) return { hostIds: idsOf(kept), looks };
   // Hosts that refuse stay in the list. Otherwise they would be chosen again, and refuse again, without end.
-  const spare = kept.length < STANDBY_MAX ? undefined : kept.find(({ refuses }) => !refuses);
-  return { hostIds: idsOf([...kept.filter((one) => one !== spare), best].slice(0, STANDBY_MAX)), looks };
+  const hostToDrop = kept.length < STANDBY_MAX ? undefined : kept.find(({ refuses }) => !refuses);
+  return { hostIds: idsOf([...kept.filter((one) => one !== hostToDrop), best].slice(0, STANDBY_MAX)), looks };
 }

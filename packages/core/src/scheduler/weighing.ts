@@ -7,7 +7,13 @@ import { describeMisfit } from '../machine/placement/fit-text.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
 import type { Host } from '../model/host/host.ts';
 import type { Strategy } from '../model/placement/placement.ts';
-import { ALL_KEPT_UP_TO, NEXT_BEST, PARTS_MAX, RULE_TEXT_MAX, type Weighing } from '../model/placement/weighing.ts';
+import {
+  MAX_HOSTS_RECORDED,
+  PARTS_MAX,
+  RULE_TEXT_MAX,
+  RUNNERS_UP,
+  type Weighing,
+} from '../model/placement/weighing.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { addPartPoints, differInKvm, partNames, partPoints } from './score.ts';
 
@@ -17,26 +23,26 @@ export type Excluded = Readonly<Record<string, number>>;
 /** Counts excluded hosts. */
 export class Exclusions {
   readonly #counts = new Map<string, number>();
-  #shown: Excluded | undefined;
+  #cachedCounts: Excluded | undefined;
 
   /** Counts a host that these rules exclude. An empty list counts nothing. */
   add(against: readonly Misfit[]): void {
     const [first] = against;
     if (first === undefined) return;
     this.#counts.set(first.rule, (this.#counts.get(first.rule) ?? 0) + 1);
-    this.#shown = undefined;
+    this.#cachedCounts = undefined;
   }
 
   /** The current counts; undefined when there are none. Returns the same object until a count changes. */
   get counts(): Excluded | undefined {
     if (this.#counts.size === 0) return undefined;
-    this.#shown ??= Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
-    return this.#shown;
+    this.#cachedCounts ??= Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
+    return this.#cachedCounts;
   }
 }
 
 /** The input of a decision. */
-export interface Question {
+export interface WeighingInput {
   readonly vm: Vm;
   readonly strategy: Strategy;
   /** The hosts that were considered. */
@@ -57,31 +63,33 @@ function showsKvm(vm: Vm, names: readonly string[], hosts: readonly Host[]): boo
 }
 
 /** The record when every host was examined. `chosen` comes first, because `round-robin` does not follow the scores. */
-export function weighAll({ vm, strategy, hosts, loads, from, by }: Question, chosen?: Host): Weighing {
-  const found: { readonly id: number; readonly points: readonly number[]; readonly sum: number }[] = [];
+export function weighAll({ vm, strategy, hosts, loads, from, by }: WeighingInput, chosen?: Host): Weighing {
+  const fitting: { readonly id: number; readonly points: readonly number[]; readonly sum: number }[] = [];
   const against: { hostId: number; rules: { rule: string; text: string }[] }[] = [];
   const excluded = new Exclusions();
   const needs = needsOf(vm);
-  const isSmall = hosts.length <= ALL_KEPT_UP_TO;
+  const isSmall = hosts.length <= MAX_HOSTS_RECORDED;
   const withKvm = showsKvm(vm, partNames(strategy, vm), hosts);
   for (const host of hosts) {
-    const broken = misfitsOf(needs, host, loads, loads.of(host.id));
-    if (broken.length === 0) {
+    const hostMisfits = misfitsOf(needs, host, loads, loads.of(host.id));
+    if (hostMisfits.length === 0) {
       const points = partPoints(strategy, vm, host, loads, withKvm);
-      found.push({ id: host.id, points, sum: points.reduce((sum, more) => sum + more, 0) });
+      fitting.push({ id: host.id, points, sum: points.reduce((sum, more) => sum + more, 0) });
     } else if (isSmall) {
-      const rules = broken.map((misfit) => ({
+      const rules = hostMisfits.map((misfit) => ({
         rule: misfit.rule,
         text: describeMisfit(misfit).slice(0, RULE_TEXT_MAX),
       }));
       against.push({ hostId: host.id, rules });
     } else {
-      excluded.add(broken);
+      excluded.add(hostMisfits);
     }
   }
-  const isFirst = ({ id }: { readonly id: number }) => Number(id === chosen?.id);
-  found.sort((a, b) => isFirst(b) - isFirst(a) || b.sum - a.sum || a.id - b.id);
-  const ranked = found.slice(0, isSmall ? ALL_KEPT_UP_TO : 1 + NEXT_BEST).flatMap(({ id, points }) => [id, ...points]);
+  const isChosen = ({ id }: { readonly id: number }) => Number(id === chosen?.id);
+  fitting.sort((a, b) => isChosen(b) - isChosen(a) || b.sum - a.sum || a.id - b.id);
+  const ranked = fitting
+    .slice(0, isSmall ? MAX_HOSTS_RECORDED : 1 + RUNNERS_UP)
+    .flatMap(({ id, points }) => [id, ...points]);
   const counts = excluded.counts;
   return {
     ...(against.length === 0 ? {} : { against }),
@@ -97,10 +105,10 @@ export function weighAll({ vm, strategy, hosts, loads, from, by }: Question, cho
 
 /**
  * The record of a choice among many hosts: `best`, with the chosen host first, and the counts of hosts known to be
- * excluded.
+ * excluded. `names` are the names of the score's parts.
  */
 export function weighBest(
-  { vm, strategy, hosts, loads, from, by }: Question,
+  { vm, strategy, hosts, loads, from, by }: WeighingInput,
   best: readonly Host[],
   excluded: Excluded | undefined,
   names: string[],

@@ -86,10 +86,13 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
   }
 }
 
-/** Returns the optional trailing fields of a lease renewal. Empty if none is set. */
+/**
+ * Returns the optional trailing fields of a lease renewal. Empty if none is set. The decoder tells them apart by their
+ * number.
+ */
 function optionalRenewalFields({ isDiskSlow, isOverloaded, stateHash }: LeaseRenewMessage): readonly Field[] {
-  const later = [...(stateHash ? [stateHash.index, stateHash.hash] : []), ...(isOverloaded ? [true] : [])];
-  return isDiskSlow || later.length > 0 ? [isDiskSlow === true, ...later] : [];
+  const afterDiskFlag = [...(stateHash ? [stateHash.index, stateHash.hash] : []), ...(isOverloaded ? [true] : [])];
+  return isDiskSlow || afterDiskFlag.length > 0 ? [isDiskSlow === true, ...afterDiskFlag] : [];
 }
 
 function raftFields(m: Message): readonly Field[] {
@@ -116,9 +119,9 @@ function raftFields(m: Message): readonly Field[] {
     case 'MsgSnap':
       return [MESSAGE_CODES.MsgSnap, m.from, m.to, m.term, snapshotFields(m.snapshot)];
     case 'MsgHeartbeat':
-      return [MESSAGE_CODES.MsgHeartbeat, m.from, m.to, m.term, m.commit, m.context, ...sentAt(m)];
+      return [MESSAGE_CODES.MsgHeartbeat, m.from, m.to, m.term, m.commit, m.context, ...sentAtFields(m)];
     case 'MsgHeartbeatResp':
-      return [MESSAGE_CODES.MsgHeartbeatResp, m.from, m.to, m.term, m.context, ...sentAt(m)];
+      return [MESSAGE_CODES.MsgHeartbeatResp, m.from, m.to, m.term, m.context, ...sentAtFields(m)];
     case 'MsgReadIndex':
       return [MESSAGE_CODES.MsgReadIndex, m.from, m.to, m.term, m.context];
     case 'MsgReadIndexResp':
@@ -132,7 +135,7 @@ function raftFields(m: Message): readonly Field[] {
   }
 }
 
-function sentAt(m: { readonly sentAt?: number }): readonly number[] {
+function sentAtFields(m: { readonly sentAt?: number }): readonly number[] {
   return m.sentAt === undefined ? [] : [m.sentAt];
 }
 

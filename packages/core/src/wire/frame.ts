@@ -40,12 +40,13 @@ export function encodeFrames(
  */
 export class FrameDecoder {
   readonly #maxBytes: number;
+  /** The length from the header bytes that have arrived so far. */
   #header = 0;
   #headerBytes = 0;
   /** Length of the current payload; zero while its header is incomplete. */
-  #wanted = 0;
+  #payloadLength = 0;
   #parts: Uint8Array[] = [];
-  #collected = 0;
+  #collectedBytes = 0;
   #failure: WireError | undefined;
 
   /** `maxBytes` is the longest accepted payload. */
@@ -62,36 +63,37 @@ export class FrameDecoder {
     if (this.#failure !== undefined) throw this.#failure;
     let at = 0;
     while (at < piece.length) {
-      if (this.#wanted === 0) {
+      if (this.#payloadLength === 0) {
         this.#header = ((this.#header << 8) | (piece[at] ?? 0)) >>> 0;
         at++;
         if (++this.#headerBytes < FRAME_HEADER_BYTES) continue;
         this.#begin(this.#header);
         continue;
       }
-      const missing = this.#wanted - this.#collected;
+      const missing = this.#payloadLength - this.#collectedBytes;
       const part = piece.subarray(at, Math.min(piece.length, at + missing));
       at += part.length;
-      if (part.length === this.#wanted) {
+      // The whole payload is in this piece, so it needs no copy.
+      if (part.length === this.#payloadLength) {
         this.#reset();
         onPayload(part);
         continue;
       }
       // The sender of the piece may reuse its memory, so incomplete payloads are copied. A Buffer's `slice` would not.
       this.#parts.push(new Uint8Array(part));
-      this.#collected += part.length;
-      if (this.#collected === this.#wanted) onPayload(this.#join());
+      this.#collectedBytes += part.length;
+      if (this.#collectedBytes === this.#payloadLength) onPayload(this.#join());
     }
   }
 
   /** Ends the stream. Throws {@link WireError} `truncatedFrame` unless it ended between two frames. */
   end(): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#headerBytes === 0 && this.#wanted === 0) return;
+    if (this.#headerBytes === 0 && this.#payloadLength === 0) return;
     const message =
-      this.#wanted === 0
+      this.#payloadLength === 0
         ? `the stream ended after ${this.#headerBytes} of ${FRAME_HEADER_BYTES} bytes of a frame's length`
-        : `the stream ended after ${this.#collected} of ${this.#wanted} bytes of a frame`;
+        : `the stream ended after ${this.#collectedBytes} of ${this.#payloadLength} bytes of a frame`;
     throw this.#fail(new WireError('truncatedFrame', message));
   }
 
@@ -102,11 +104,11 @@ export class FrameDecoder {
         new WireError('oversizedFrame', `a frame announces ${length} bytes, but the limit is ${this.#maxBytes}`),
       );
     }
-    this.#wanted = length;
+    this.#payloadLength = length;
   }
 
   #join(): Uint8Array {
-    const payload = new Uint8Array(this.#wanted);
+    const payload = new Uint8Array(this.#payloadLength);
     let at = 0;
     for (const part of this.#parts) {
       payload.set(part, at);
@@ -120,8 +122,8 @@ export class FrameDecoder {
   #reset(): void {
     this.#header = 0;
     this.#headerBytes = 0;
-    this.#wanted = 0;
-    this.#collected = 0;
+    this.#payloadLength = 0;
+    this.#collectedBytes = 0;
   }
 
   #fail(error: WireError): WireError {

@@ -5,20 +5,23 @@
  */
 
 /** Idle time in ms that earns one handshake. */
-const IDLE_MS = 10;
+const IDLE_MS_PER_HANDSHAKE = 10;
 /** Minimum share of elapsed time that counts as idle, so that a busy host still lets a few peers in. */
-const LEAST_IDLE = 0.02;
+const IDLE_SHARE_MIN = 0.02;
 /** Maximum number of handshakes for which a host can save credit. */
 const BURST_MAX = 8;
 /**
- * Maximum number of concurrent handshakes, and for how many ms each counts towards it. So slow peers, or their shared
- * link, get no more than they can finish.
+ * Maximum number of concurrent handshakes, and for how many ms each counts towards it. This keeps slow peers, or their
+ * shared link, from getting more than they can finish.
  */
 const AT_ONCE = { count: 8, ms: 3_000 };
-/** The same maximum for one address. Otherwise a scanner with silent connections would keep all members out. */
-const PER_ADDRESS = 4;
+/**
+ * Maximum number of concurrent handshakes from one address. Otherwise a scanner with silent connections would keep all
+ * members out.
+ */
+const PER_ADDRESS_MAX = 4;
 /** Longest wait in ms. The peer gives up after 4 s, so a later handshake would be wasted. */
-const WAIT_MS = 2_500;
+const WAIT_MAX_MS = 2_500;
 /** Maximum number of waiting connections. */
 const WAITING_MAX = 1_024;
 
@@ -26,7 +29,7 @@ const WAITING_MAX = 1_024;
 export const HANDSHAKE_TURN_MS = 20;
 
 /** What the queue needs from its transport. Times are monotonic, in ms. */
-export interface HandshakeParts<Connection> {
+export interface HandshakeTransport<Connection> {
   nowMs(): number;
   /** How long the process has waited for work, in total. */
   idleMs(): number;
@@ -40,13 +43,16 @@ export interface HandshakeParts<Connection> {
 
 /** The new connections of one host, oldest first. */
 export class HandshakeQueue<Connection> {
-  readonly #parts: HandshakeParts<Connection>;
+  readonly #parts: HandshakeTransport<Connection>;
+  /** The waiting connections, each with the time at which it arrived. */
   readonly #waiting = new Map<Connection, number>();
+  /** The handshakes in progress, each with the time at which it began. */
   readonly #begun = new Map<Connection, number>();
-  #earnedMs = BURST_MAX * IDLE_MS;
+  #creditMs = BURST_MAX * IDLE_MS_PER_HANDSHAKE;
+  /** The clocks at the last `run`. */
   #last: { readonly nowMs: number; readonly idleMs: number };
 
-  constructor(parts: HandshakeParts<Connection>) {
+  constructor(parts: HandshakeTransport<Connection>) {
     this.#parts = parts;
     this.#last = { nowMs: parts.nowMs(), idleMs: parts.idleMs() };
   }
@@ -69,19 +75,19 @@ export class HandshakeQueue<Connection> {
   run(): void {
     const parts = this.#parts;
     const now = { nowMs: parts.nowMs(), idleMs: parts.idleMs() };
-    const idleMs = Math.max(now.idleMs - this.#last.idleMs, (now.nowMs - this.#last.nowMs) * LEAST_IDLE);
-    this.#earnedMs = Math.min(BURST_MAX * IDLE_MS, this.#earnedMs + idleMs);
+    const idleMs = Math.max(now.idleMs - this.#last.idleMs, (now.nowMs - this.#last.nowMs) * IDLE_SHARE_MIN);
+    this.#creditMs = Math.min(BURST_MAX * IDLE_MS_PER_HANDSHAKE, this.#creditMs + idleMs);
     this.#last = now;
     for (const [connection, sinceMs] of this.#begun) {
       if (parts.isOver(connection) || now.nowMs - sinceMs >= AT_ONCE.ms) this.#begun.delete(connection);
     }
     for (const [connection, sinceMs] of this.#waiting) {
-      const isWanted = !parts.isOver(connection) && now.nowMs - sinceMs < WAIT_MS;
-      if (isWanted && (this.#earnedMs < IDLE_MS || this.#begun.size >= AT_ONCE.count)) return;
-      if (isWanted && this.#begunFrom(parts.addressOf(connection)) >= PER_ADDRESS) continue;
+      const isStillWaiting = !parts.isOver(connection) && now.nowMs - sinceMs < WAIT_MAX_MS;
+      if (isStillWaiting && (this.#creditMs < IDLE_MS_PER_HANDSHAKE || this.#begun.size >= AT_ONCE.count)) return;
+      if (isStillWaiting && this.#handshakesFrom(parts.addressOf(connection)) >= PER_ADDRESS_MAX) continue;
       this.#waiting.delete(connection);
-      if (isWanted) {
-        this.#earnedMs -= IDLE_MS;
+      if (isStillWaiting) {
+        this.#creditMs -= IDLE_MS_PER_HANDSHAKE;
         this.#begun.set(connection, now.nowMs);
         parts.begin(connection);
       } else parts.refuse(connection);
@@ -94,7 +100,7 @@ export class HandshakeQueue<Connection> {
     this.#waiting.clear();
   }
 
-  #begunFrom(address: string | number): number {
+  #handshakesFrom(address: string | number): number {
     let count = 0;
     for (const connection of this.#begun.keys()) if (this.#parts.addressOf(connection) === address) count += 1;
     return count;

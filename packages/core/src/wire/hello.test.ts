@@ -1,6 +1,15 @@
 import * as fc from 'fast-check';
 import t from 'tap';
-import { decodeHello, encodeHello, type Hello, isControl, MAX_HELLO_BYTES, PING, PONG, REFUSALS } from './hello.ts';
+import {
+  decodeHello,
+  encodeHello,
+  type Hello,
+  isControlFrame,
+  MAX_HELLO_BYTES,
+  PING,
+  PONG,
+  REFUSALS,
+} from './hello.ts';
 import { WireError } from './wire-error.ts';
 
 const HELLO: Hello = { type: 'hello', version: 1, clusterId: 'ab'.repeat(16), hostId: 7 };
@@ -36,6 +45,6 @@ t.test('anything else is refused with a typed error', async (t) => {
 });
 
 t.test('the frames that keep a stream alive are told from each other and from the rest', async (t) => {
-  t.ok(isControl(PING, PING) && isControl(PONG, PONG));
-  t.notOk(isControl(PING, PONG) || isControl(PONG, PING) || isControl(Uint8Array.of(1, 1), PING));
+  t.ok(isControlFrame(PING, PING) && isControlFrame(PONG, PONG));
+  t.notOk(isControlFrame(PING, PONG) || isControlFrame(PONG, PING) || isControlFrame(Uint8Array.of(1, 1), PING));
 });

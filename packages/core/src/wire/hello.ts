@@ -23,8 +23,8 @@ export interface Hello {
 /**
  * Why a host refuses a stream. The order is the code on the wire.
  * - `superseded`: the other host's cluster was recovered or restored, and continues under the id that this host uses.
- * - `notKnownYet`: the other host has joined more recently than this host's state shows. Released builds cannot read
- *   that reason, and just dial again.
+ * - `notKnownYet`: the other host has joined more recently than this host's state shows. Older builds cannot read that
+ *   reason, and just dial again.
  */
 export const REFUSALS = ['version', 'wrongCluster', 'unknownMember', 'wrongHost', 'superseded', 'notKnownYet'] as const;
 
@@ -61,20 +61,21 @@ export function decodeHello(payload: Uint8Array, version: number): Hello | Refus
   const reader = new PayloadReader(payload);
   const fields = reader.arrayLength(16);
   if (fields < 3 || reader.string(8) !== MAGIC) throw new WireError('malformed', 'not a hello');
-  const theirs = reader.uint();
-  if (theirs !== version) return { type: 'refusal', reason: 'version', version: theirs };
+  const peerVersion = reader.uint();
+  if (peerVersion !== version) return { type: 'refusal', reason: 'version', version: peerVersion };
+  // The third field is true for a hello, and false for a refusal.
   if (reader.bool()) {
     if (fields !== 5) throw new WireError('malformed', `a hello has ${fields} fields`);
     const clusterId = reader.string(64);
     const hostId = reader.positive();
     reader.end();
-    return { type: 'hello', version: theirs, clusterId, hostId };
+    return { type: 'hello', version: peerVersion, clusterId, hostId };
   }
   if (fields !== 4) throw new WireError('malformed', `a refusal has ${fields} fields`);
   const reason = REFUSALS[reader.uint()];
   reader.end();
   if (reason === undefined) throw new WireError('outOfRange', 'a refusal has an unknown reason');
-  return { type: 'refusal', reason, version: theirs };
+  return { type: 'refusal', reason, version: peerVersion };
 }
 
 /** A frame that requests a {@link PONG}. No message is this short. */
@@ -84,6 +85,6 @@ export const PING: Uint8Array = Uint8Array.of(1);
 export const PONG: Uint8Array = Uint8Array.of(2);
 
 /** Whether `payload` is the one-byte frame `which`. */
-export function isControl(payload: Uint8Array, which: Uint8Array): boolean {
+export function isControlFrame(payload: Uint8Array, which: Uint8Array): boolean {
   return payload.length === 1 && payload[0] === which[0];
 }

@@ -3,8 +3,8 @@
  */
 import type { Entry, LogIndex, Message, NodeId, SnapshotMeta, Term } from '../raft/types.ts';
 
-/** A message that can tell its receiver of later commits. */
-interface Leading {
+/** The optional field of messages that can tell their receiver of new commits. */
+interface WithCompareAt {
   /** The index at which the receiver should hash its state. Sent only from command format 7 on. */
   readonly compareAt?: LogIndex;
 }
@@ -16,7 +16,7 @@ export interface StateHash {
 }
 
 /** A Raft message. Messages that are local to a host are excluded. */
-export interface RaftPeerMessage extends Leading {
+export interface RaftPeerMessage extends WithCompareAt {
   readonly type: 'raft';
   readonly message: Message;
 }
@@ -107,8 +107,9 @@ export interface LeaseGrantMessage {
 export type LeaseMessage = LeaseRenewMessage | LeaseGrantMessage;
 
 /**
- * What an agent wants from a relay, in the order of the codes on the wire. `nothing`: the relay is only its spare. `next`:
- * the entries after the last feed. `again`: all that it has not applied, because a feed was lost.
+ * What an agent wants from a relay, in the order of the codes on the wire. A feed is a message with committed entries.
+ * `nothing`: the relay is only its spare. `next`: the entries after the last feed. `again`: all that it has not
+ * applied, because a feed was lost.
  */
 export const WANTS = ['nothing', 'next', 'again'] as const;
 
@@ -124,7 +125,7 @@ export interface SubscribeMessage {
 }
 
 /** The answer to a heartbeat or a read. `index` covers everything that was committed when they reached the relay. */
-export interface ConfirmMessage extends Leading {
+export interface ConfirmMessage extends WithCompareAt {
   readonly type: 'confirm';
   readonly beat: number;
   readonly read: string;
@@ -133,10 +134,11 @@ export interface ConfirmMessage extends Leading {
 }
 
 /** Committed entries for an agent. A feed without entries shows whether the one before it has arrived. */
-export interface FeedMessage extends Leading {
+export interface FeedMessage extends WithCompareAt {
   readonly type: 'feed';
   /** The relay's term. */
   readonly term: Term;
+  /** The index that the entries follow. */
   readonly after: LogIndex;
   readonly entries: readonly Entry[];
 }
@@ -163,7 +165,10 @@ export interface GrantsMessage {
 /** Messages between an agent, its relay and the leader. Sent only from command format 6 on. */
 export type RelayMessage = SubscribeMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
 
-/** A voter asks another whether it also gets its leases late. Only agreement is answered. Sent only from command format 6 on. */
+/**
+ * A voter that gets its leases late from the leader asks another voter whether it does too. The other answers only if
+ * it does. Sent only from command format 6 on.
+ */
 export interface SlowLeaderMessage {
   readonly type: 'slowLeader';
   readonly term: Term;

@@ -33,16 +33,16 @@ export class PayloadReader {
       case 0xcc:
         return this.#byte();
       case 0xcd:
-        return this.#number(2);
+        return this.#readBigEndian(2);
       case 0xce:
-        return this.#number(4);
+        return this.#readBigEndian(4);
       case 0xcf:
-        return this.#safe(this.#number(8));
+        return this.#assertSafeInteger(this.#readBigEndian(8));
       case 0xcb:
         // JavaScript encoders write integers above 32 bits as floats.
-        FLOAT.setUint32(0, this.#number(4));
-        FLOAT.setUint32(4, this.#number(4));
-        return this.#safe(FLOAT.getFloat64(0));
+        FLOAT.setUint32(0, this.#readBigEndian(4));
+        FLOAT.setUint32(4, this.#readBigEndian(4));
+        return this.#assertSafeInteger(FLOAT.getFloat64(0));
       default:
         throw new WireError('malformed', `expected a number, found tag ${tag}`);
     }
@@ -71,8 +71,8 @@ export class PayloadReader {
     const tag = this.#byte();
     let length: number;
     if ((tag & 0xf0) === 0x90) length = tag & 0x0f;
-    else if (tag === 0xdc) length = this.#number(2);
-    else if (tag === 0xdd) length = this.#number(4);
+    else if (tag === 0xdc) length = this.#readBigEndian(2);
+    else if (tag === 0xdd) length = this.#readBigEndian(4);
     else throw new WireError('malformed', `expected a list, found tag ${tag}`);
     if (length > maxLength)
       throw new WireError('outOfRange', `a list has ${length} elements, but the limit is ${maxLength}`);
@@ -91,8 +91,8 @@ export class PayloadReader {
     const tag = this.#byte();
     let length: number;
     if (tag === 0xc4) length = this.#byte();
-    else if (tag === 0xc5) length = this.#number(2);
-    else if (tag === 0xc6) length = this.#number(4);
+    else if (tag === 0xc5) length = this.#readBigEndian(2);
+    else if (tag === 0xc6) length = this.#readBigEndian(4);
     else throw new WireError('malformed', `expected bytes, found tag ${tag}`);
     const at = this.#take(length, maxLength);
     this.#copy ??= new Uint8Array(this.#bytes);
@@ -105,8 +105,8 @@ export class PayloadReader {
     let length: number;
     if ((tag & 0xe0) === 0xa0) length = tag & 0x1f;
     else if (tag === 0xd9) length = this.#byte();
-    else if (tag === 0xda) length = this.#number(2);
-    else if (tag === 0xdb) length = this.#number(4);
+    else if (tag === 0xda) length = this.#readBigEndian(2);
+    else if (tag === 0xdb) length = this.#readBigEndian(4);
     else throw new WireError('malformed', `expected a string, found tag ${tag}`);
     const at = this.#take(length, maxBytes);
     const ascii = length <= SHORT_TEXT_BYTES ? this.#ascii(at, length) : undefined;
@@ -134,7 +134,7 @@ export class PayloadReader {
    * Reads a big-endian number of this many bytes. A value beyond the safe integers is rounded, but never to a safe
    * integer.
    */
-  #number(bytes: number): number {
+  #readBigEndian(bytes: number): number {
     let value = 0;
     for (let i = 0; i < bytes; i++) value = value * 256 + this.#byte();
     return value;
@@ -160,7 +160,7 @@ export class PayloadReader {
     return String.fromCharCode(...codes);
   }
 
-  #safe(value: number): number {
+  #assertSafeInteger(value: number): number {
     if (Number.isSafeInteger(value) && value >= 0 && !Object.is(value, -0)) return value;
     throw new WireError('outOfRange', 'a number is not a safe integer of zero or more');
   }

@@ -116,7 +116,10 @@ export function checkAddressing(message: PeerMessage, sender: NodeId, receiver: 
   throw new WireError('wrongSender', `${type} claims to be from host ${from} but comes from ${sender}`);
 }
 
-/** Reads a message that may begin with the prefix `compareAt` or `resync`. */
+/**
+ * Reads a message that may begin with the prefix `compareAt` or `resync`. Here and below, `fields` is the number of
+ * fields after the code.
+ */
 function readPrefixed(r: PayloadReader, code: number, fields: number): PeerMessage {
   if (code === MESSAGE_CODES.compareAt) {
     const compareAt = r.positive();
@@ -133,6 +136,7 @@ function readPrefixed(r: PayloadReader, code: number, fields: number): PeerMessa
 
 function readMessage(r: PayloadReader, code: number, fields: number): PeerMessage {
   if (code === MESSAGE_CODES.snapshotChunk) {
+    // The seventh field, `isRelayed`, is optional.
     if (fields !== 7) expectFields(fields, 6);
     return {
       type: 'snapshotChunk',
@@ -150,9 +154,10 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
     return { type: 'snapshotAck', index: r.uint(), term: r.uint(), next: r.uint() };
   }
   if (code === MESSAGE_CODES.members || code === MESSAGE_CODES.relays) {
+    // The third field, `leaders`, is optional.
     if (fields !== 3) expectFields(fields, 2);
     const index = r.uint();
-    const members = readList(r, WIRE_LIMITS.introduced, readIntroduced);
+    const members = readList(r, WIRE_LIMITS.introduced, readPeerAddress);
     const leaders = fields === 3 ? { leaders: readList(r, WIRE_LIMITS.introduced, readMember) } : {};
     return {
       type: 'members',
@@ -166,15 +171,19 @@ function readMessage(r: PayloadReader, code: number, fields: number): PeerMessag
   if (code === MESSAGE_CODES.leaseGrant) return readGrant(r, fields);
   if (code === MESSAGE_CODES.slowLeader) return readSlowLeader(r, fields);
   if (code >= MESSAGE_CODES.subscribe) return readRelay(r, code, fields);
-  const least = RAFT_FIELDS[code] ?? unknownCode(code);
-  const optional = fields - least;
-  if (optional !== 0 && optional !== OPTIONAL_FIELDS[code]) expectFields(fields, least);
+  const requiredFields = RAFT_FIELDS[code] ?? unknownCode(code);
+  const optional = fields - requiredFields;
+  if (optional !== 0 && optional !== OPTIONAL_FIELDS[code]) expectFields(fields, requiredFields);
   const from = r.positive();
   const to = r.positive();
   const term = r.uint();
   return { type: 'raft', message: readRaft(r, code, { from, to, term }, optional > 0) };
 }
 
+/**
+ * Reads a lease renewal: 2 fields, then optionally `isDiskSlow` (1 field), `stateHash` (2) and `isOverloaded` (1).
+ * `isDiskSlow` is present whenever a later one is, so the number of fields shows which are there.
+ */
 function readRenewal(r: PayloadReader, fields: number): LeaseRenewMessage {
   if (fields < 3 || fields > 6) expectFields(fields, 2);
   const renew = { type: 'leaseRenew', bootId: r.string(WIRE_LIMITS.bootIdBytes), sequence: r.uint() } as const;
@@ -255,14 +264,15 @@ const OPTIONAL_FIELDS: Readonly<Record<number, number>> = {
   [MESSAGE_CODES.MsgHeartbeatResp]: 1,
 };
 
-interface Head {
+interface RaftHeader {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: number;
 }
 
-// Object literals are evaluated in the order in which they are written, which is the order on the wire.
-function readRaft(r: PayloadReader, code: number, head: Head, more: boolean): Message {
+// Reads the fields of a Raft message after its header. Object literals are evaluated in the order in which they are
+// written, which is the order on the wire.
+function readRaft(r: PayloadReader, code: number, head: RaftHeader, hasOptionalFields: boolean): Message {
   const { from, to, term } = head;
   switch (code) {
     case MESSAGE_CODES.MsgProp:
@@ -288,17 +298,17 @@ function readRaft(r: PayloadReader, code: number, head: Head, more: boolean): Me
     case MESSAGE_CODES.MsgPreVoteResp: {
       const type = code === MESSAGE_CODES.MsgVoteResp ? 'MsgVoteResp' : 'MsgPreVoteResp';
       const answer = { type, from, to, term, reject: r.bool() } as const;
-      return more ? { ...answer, committed: { index: r.uint(), term: r.uint() } } : answer;
+      return hasOptionalFields ? { ...answer, committed: { index: r.uint(), term: r.uint() } } : answer;
     }
     case MESSAGE_CODES.MsgSnap:
       return { type: 'MsgSnap', from, to, term, snapshot: readSnapshot(r) };
     case MESSAGE_CODES.MsgHeartbeat: {
       const beat = { type: 'MsgHeartbeat', from, to, term, commit: r.uint(), context: readContext(r) } as const;
-      return more ? { ...beat, sentAt: r.uint() } : beat;
+      return hasOptionalFields ? { ...beat, sentAt: r.uint() } : beat;
     }
     case MESSAGE_CODES.MsgHeartbeatResp: {
       const answer = { type: 'MsgHeartbeatResp', from, to, term, context: readContext(r) } as const;
-      return more ? { ...answer, sentAt: r.uint() } : answer;
+      return hasOptionalFields ? { ...answer, sentAt: r.uint() } : answer;
     }
     case MESSAGE_CODES.MsgReadIndex:
       return { type: 'MsgReadIndex', from, to, term, context: readContext(r) };
@@ -319,6 +329,7 @@ function unknownCode(code: number): never {
   throw new WireError('unknownType', `message type ${code} does not exist`);
 }
 
+/** Throws unless the counts are equal. Both exclude the code, while the error message includes it. */
 function expectFields(found: number, expected: number): void {
   if (found !== expected) throw new WireError('malformed', `expected ${expected + 1} fields, found ${found + 1}`);
 }
@@ -404,7 +415,7 @@ function readRecord(r: PayloadReader): readonly [string, Uint8Array] {
   return [r.string(WIRE_LIMITS.keyBytes), r.bytes(0xffff_ffff)];
 }
 
-function readIntroduced(r: PayloadReader): PeerAddress {
+function readPeerAddress(r: PayloadReader): PeerAddress {
   r.tuple(3);
   const id = r.positive();
   const peerId = readAddress(r);

@@ -28,15 +28,18 @@ export const POWERS: Readonly<Record<RoleName, readonly Power[]>> = {
   admin: [...MEMBER, 'grant', 'run any flake', 'govern'],
 };
 
-interface Person {
+interface ModelUser {
   disabled: boolean;
   grants: readonly Grant[];
 }
 
+/** An API key. A `machine` key belongs to a program. */
 interface Credential {
   readonly type: 'invitation' | 'login' | 'machine';
   readonly user: string | undefined;
+  /** The wall time in ms at which the key expires. */
   readonly untilMs: number;
+  /** The role that a machine key is limited to. */
   readonly grant?: Grant;
   /** The user and the machine key that created an invitation. The invitation ends when either loses a right. */
   readonly makers?: readonly (string | Credential | undefined)[];
@@ -52,10 +55,11 @@ function idOf({ secretHash }: { readonly secretHash: string }): string {
 
 /** Holds everyone's rights as of the last applied entry. */
 export class AccessModel {
-  readonly #users = new Map<string, Person>();
+  readonly #users = new Map<string, ModelUser>();
   readonly #keys = new Map<string, Credential>();
   /** `USER KEY` for every key that a user has ever had. The same secret may later be reused for another user's key. */
   readonly #owned = new Set<string>();
+  /** The approved flake sources, by project. */
   readonly #sources = new Map<string, readonly string[]>();
 
   /** Number of enabled admins. */
@@ -87,7 +91,7 @@ export class AccessModel {
   }
 
   /** Returns why the sender is not authenticated at the wall time `atMs`, or undefined if the cluster accepts it. */
-  whyOut(sender: Exclude<Sender, 'socket'>, atMs: number): string | undefined {
+  whyNotAuthenticated(sender: Exclude<Sender, 'socket'>, atMs: number): string | undefined {
     const key = this.keyOf(sender);
     if ('key' in sender && key === undefined) return 'the key does not exist';
     if (key?.endedAt !== undefined) return `the key was revoked at index ${key.endedAt}`;
@@ -103,6 +107,7 @@ export class AccessModel {
    * cluster.
    */
   has(sender: Exclude<Sender, 'socket'>, power: Power, project?: string): boolean {
+    // A grant without a project holds in every project.
     const gives = (grant: Grant): boolean =>
       (grant.project ?? project) === project && POWERS[grant.role].includes(power);
     const key = this.keyOf(sender);
@@ -113,45 +118,45 @@ export class AccessModel {
 
   /** Updates the model with a command that has changed the state. `atMs` is the wall time of its proposal. */
   apply(index: number, atMs: number, sender: Sender, command: Command): void {
-    const end = (matches: (key: Credential, id: string) => boolean): void => {
+    const revokeKeys = (matches: (key: Credential, id: string) => boolean): void => {
       for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
     };
-    const endInvitationsBy = (maker: string | Credential): void =>
-      end(({ makers }) => makers?.includes(maker) === true);
+    const revokeInvitationsBy = (maker: string | Credential): void =>
+      revokeKeys(({ makers }) => makers?.includes(maker) === true);
     switch (command.type) {
       case 'userCreate':
-        this.#person(command.name);
+        this.#ensureUser(command.name);
         return;
       case 'userInvite': {
-        this.#give(command.name, command.grant);
+        this.#addGrant(command.name, command.grant);
         const key = this.keyOf(sender);
         const makers = [this.userOf(sender), key?.type === 'machine' ? key : undefined];
         const untilMs = atMs + command.ttlSeconds * 1_000;
-        this.#add(idOf(command), { type: 'invitation', user: command.name, untilMs, makers });
+        this.#addKey(idOf(command), { type: 'invitation', user: command.name, untilMs, makers });
         return;
       }
       case 'userGrant':
-        this.#give(command.name, command.grant);
+        this.#addGrant(command.name, command.grant);
         return;
       case 'userRevoke': {
         const { role, project } = command.grant;
-        const person = this.#person(command.name);
+        const person = this.#ensureUser(command.name);
         person.grants = person.grants.filter((one) => one.role !== role || one.project !== project);
-        endInvitationsBy(command.name);
+        revokeInvitationsBy(command.name);
         return;
       }
       case 'userSet':
-        this.#person(command.name).disabled = command.disabled;
-        endInvitationsBy(command.name);
+        this.#ensureUser(command.name).disabled = command.disabled;
+        revokeInvitationsBy(command.name);
         return;
       case 'userDelete':
         this.#users.delete(command.name);
-        end(({ user }) => user === command.name);
-        endInvitationsBy(command.name);
+        revokeKeys(({ user }) => user === command.name);
+        revokeInvitationsBy(command.name);
         return;
       case 'keyCreate': {
         const untilMs = atMs + command.ttlSeconds * 1_000;
-        this.#add(idOf(command), { type: 'machine', user: this.userOf(sender), grant: command.grant, untilMs });
+        this.#addKey(idOf(command), { type: 'machine', user: this.userOf(sender), grant: command.grant, untilMs });
         return;
       }
       case 'keyLogin': {
@@ -159,12 +164,12 @@ export class AccessModel {
         if (invitation === undefined) return;
         invitation.bought = command.secretHash;
         // A login outlasts any simulation run.
-        this.#add(idOf(command), { type: 'login', user: invitation.user, untilMs: Number.POSITIVE_INFINITY });
+        this.#addKey(idOf(command), { type: 'login', user: invitation.user, untilMs: Number.POSITIVE_INFINITY });
         return;
       }
       case 'keyRevoke':
-        end((_, id) => id === command.id);
-        endInvitationsBy(this.#keys.get(command.id) ?? command.id);
+        revokeKeys((_, id) => id === command.id);
+        revokeInvitationsBy(this.#keys.get(command.id) ?? command.id);
         return;
       case 'projectSet': {
         const all = new Set([...(this.#sources.get(command.name) ?? []), ...(command.approve?.sources ?? [])]);
@@ -176,24 +181,24 @@ export class AccessModel {
         this.#sources.delete(command.name);
         for (const one of this.#users.values())
           one.grants = one.grants.filter(({ project }) => project !== command.name);
-        end(({ grant }) => grant?.project === command.name);
+        revokeKeys(({ grant }) => grant?.project === command.name);
         return;
       default:
     }
   }
 
-  #person(name: string): Person {
+  #ensureUser(name: string): ModelUser {
     const person = this.#users.get(name) ?? { disabled: false, grants: [] };
     this.#users.set(name, person);
     return person;
   }
 
-  #give(name: string, grant: Grant | undefined): void {
-    const person = this.#person(name);
+  #addGrant(name: string, grant: Grant | undefined): void {
+    const person = this.#ensureUser(name);
     if (grant !== undefined) person.grants = [...person.grants, grant];
   }
 
-  #add(id: string, key: Credential): void {
+  #addKey(id: string, key: Credential): void {
     this.#keys.set(id, key);
     if (key.user !== undefined) this.#owned.add(`${key.user} ${id}`);
   }

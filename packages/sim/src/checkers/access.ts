@@ -38,8 +38,8 @@ export const LAST_ADMIN = rule('access last-admin', {
   shows: ['applies'],
 });
 
-type Remote = Exclude<Sender, 'socket'>;
-type Needed = readonly [power: Power, project?: string | undefined];
+type RemoteSender = Exclude<Sender, 'socket'>;
+type NeededPower = readonly [power: Power, project?: string | undefined];
 
 function projectOf(vm: string): string {
   return vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : 'default';
@@ -82,9 +82,10 @@ export class AccessRules {
       if (result.ok && result.changed) this.#model.apply(index, atMs, sender, command);
       return;
     }
-    const forbidden = this.#model.whyOut(sender, atMs) ?? this.#missingPower(sender, this.#needs(sender, command));
+    const whyForbidden =
+      this.#model.whyNotAuthenticated(sender, atMs) ?? this.#missingPower(sender, this.#neededPowers(sender, command));
     if (!result.ok) {
-      this.#countRefusal(command, result.error, forbidden !== undefined);
+      this.#countRefusal(command, result.error, whyForbidden !== undefined);
       return;
     }
     const failIf = (rule: string, why: string | undefined): void => {
@@ -92,7 +93,7 @@ export class AccessRules {
       const what = `${command.type} by ${senderText(sender)} (request ${requestId})`;
       throw new Violation(rule, `${what} succeeded at index ${index}, but ${why}`);
     };
-    failIf(PERMITTED, forbidden);
+    failIf(PERMITTED, whyForbidden);
     failIf(INVITATION_ONCE, this.#whyInvitationInvalid(command));
     if (!result.changed) return;
     failIf(NO_ESCALATION, this.#whyEscalates(sender, command));
@@ -118,7 +119,8 @@ export class AccessRules {
     if (takesRole && error.code === ERROR_CODES.refused) counts.lastAdminsKept++;
   }
 
-  #needs(sender: Remote, command: Command): readonly Needed[] {
+  /** Returns the powers that the sender needs for the command. */
+  #neededPowers(sender: RemoteSender, command: Command): readonly NeededPower[] {
     switch (command.type) {
       case 'keyLogin':
         return [];
@@ -145,19 +147,21 @@ export class AccessRules {
     }
   }
 
-  #missingPower(sender: Remote, needs: readonly Needed[]): string | undefined {
+  /** Describes the first needed power that the sender lacks. Undefined if it has them all. */
+  #missingPower(sender: RemoteSender, needs: readonly NeededPower[]): string | undefined {
     const [power, project = 'the whole cluster'] = needs.find((need) => !this.#model.has(sender, ...need)) ?? [];
     return power === undefined ? undefined : `the sender may not ${power} in ${project}`;
   }
 
   #whyInvitationInvalid(command: Command): string | undefined {
     if (command.type !== 'keyLogin') return undefined;
+    // `bought` is the hash of the login key for which the invitation was redeemed. Only that login may be repeated.
     const { type, bought = command.secretHash } = this.#model.keyOf({ key: command.invitation }) ?? {};
     if (type !== 'invitation') return 'that key is not an invitation';
     return bought === command.secretHash ? undefined : 'another client has used the invitation';
   }
 
-  #whyEscalates(sender: Remote, command: Command): string | undefined {
+  #whyEscalates(sender: RemoteSender, command: Command): string | undefined {
     if (command.type === 'keyCreate' && this.#model.keyOf(sender)?.type === 'machine') {
       return 'the new key can outlive the machine key that made it';
     }

@@ -1,12 +1,13 @@
 /**
- * Checks S4 for addresses and for ports of the virtual IP. It tracks which VM the log gives each address to, and when
- * in true time. It never uses the code that it checks.
+ * Checks that no two VMs share an address or a port of the virtual IP, that a released address is held, and that the
+ * log takes DHCP leases only from the router. It tracks which VM the log gives each address to, and when in true time
+ * (the simulator's time, not a host's clock). It never uses the code that it checks.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
-import { leaseFor } from '../world/simulated-lan.ts';
+import { dhcpAddressFor } from '../world/simulated-lan.ts';
 
 export const ADDRESS_ONCE = rule('S4 address-once', {
   summary: 'no two VMs have the same address',
@@ -41,9 +42,10 @@ export const LEASE_TRUE = rule('lease-of-router', {
 });
 
 /** Known facts about one address. */
-interface Seen {
+interface AddressRecord {
   /** Uid of the VM that has it. Undefined when no VM does. */
   user: string | undefined;
+  /** The name of the VM that has it, or that had it last. */
   vm: string;
   /** True time in ms of its last release. */
   releasedAtMs: number;
@@ -51,7 +53,7 @@ interface Seen {
 
 /** Checks the assignment of addresses. */
 export class AddressRules {
-  readonly #addresses = new Map<string, Seen>();
+  readonly #addresses = new Map<string, AddressRecord>();
   /** Addresses of each VM, by name. */
   readonly #vms = new Map<string, { readonly uid: string; readonly addresses: readonly string[] }>();
   /**
@@ -60,12 +62,12 @@ export class AddressRules {
   readonly #ports = new Map<string, { readonly holder: string; readonly ports: ReadonlySet<string> }>();
   #holdMs = 0;
   #now: () => number = () => 0;
-  #grants = 0;
-  #again = 0;
+  #assignedCount = 0;
+  #reassignedCount = 0;
 
   /** Number of assigned addresses, and how many of them had an earlier user. */
   get counts(): { readonly addressGrants: number; readonly addressesGivenAgain: number } {
-    return { addressGrants: this.#grants, addressesGivenAgain: this.#again };
+    return { addressGrants: this.#assignedCount, addressesGivenAgain: this.#reassignedCount };
   }
 
   /** `holdMs` is the time for which a released address is held. `now` returns true time in ms. */
@@ -89,6 +91,7 @@ export class AddressRules {
       if (clusterPort === undefined) continue;
       const port = `${clusterPort}/${protocol}`;
       for (const [other, { holder, ports }] of this.#ports) {
+        // Only the VMs of one set may share a port, and no VM may list a port twice.
         if (ports.has(port) && (holder !== own.holder || other === name))
           throw new Violation(PORT_ONCE, `${name} gets port ${port}, but ${other} has it`);
       }
@@ -102,12 +105,13 @@ export class AddressRules {
     // Check leases only once `expect` has set a hold time. A simulated copy of a real cluster has leases from a real
     // router.
     for (const { position, leased } of (this.#holdMs > 0 && vm?.seenAddresses) || []) {
-      if (leased === undefined || leased === leaseFor(vm?.allocation.macs[position] ?? '')) continue;
+      if (leased === undefined || leased === dhcpAddressFor(vm?.allocation.macs[position] ?? '')) continue;
       throw new Violation(LEASE_TRUE, `${name} has the lease ${leased}, which the router has not given to it`);
     }
     const before = this.#vms.get(name);
     const addresses = [
       ...(vm?.allocation.addresses ?? []).flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6].flatMap((ip) => ip?.address ?? [])),
+      // The addresses that a VM has given up stay reserved while its guest may still use them.
       ...(vm?.formerAddresses ?? []).map(({ address }) => address),
     ];
     if (before?.uid === vm?.uid && before?.addresses.join() === addresses.join()) return;
@@ -131,8 +135,8 @@ export class AddressRules {
       const held = `${Math.round(heldMs)} of ${this.#holdMs} ms after ${seen?.vm} had it`;
       throw new Violation(ADDRESS_HOLD, `${address} is given to ${name} ${held}`);
     }
-    this.#grants++;
-    if (seen !== undefined) this.#again++;
+    this.#assignedCount++;
+    if (seen !== undefined) this.#reassignedCount++;
     this.#addresses.set(address, { user: uid, vm: name, releasedAtMs: 0 });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * V8: a VM that existed before n3x is adopted and handed back unchanged. Nobody in a run asks for an adopted VM to be
- * stopped, built or removed, so n3x must not do it. After handing it back, n3x does not touch it at all.
+ * Checks that a VM that existed before n3x is adopted and handed back unchanged. Nobody in a run asks for an adopted VM
+ * to be stopped, built or removed, so n3x must not do it. After handing it back, n3x does not touch it at all.
  */
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -42,12 +42,12 @@ export class LeftAlone implements WorldObserver {
   acting(host: ObservedHost, action: DriverAction): void {
     const carriesVm = action.type === 'build' || action.type === 'start';
     const [uid, name] = carriesVm ? [action.vm.uid, action.vm.name] : [action.uid, action.name];
-    const whose = this.#statusByUid.get(uid);
-    if (whose === undefined) return;
+    const status = this.#statusByUid.get(uid);
+    if (status === undefined) return;
     // An adopted guest may exit or become unhealthy. n3x may then start or stop it like any other VM.
     const isRecovery = action.type === 'start' || (action.type === 'stop' && action.unhealthy === true);
-    if (whose === 'adopted' && isRecovery) return;
-    const how = whose === 'adopted' ? 'was adopted unchanged' : 'was handed back';
+    if (status === 'adopted' && isRecovery) return;
+    const how = status === 'adopted' ? 'was adopted unchanged' : 'was handed back';
     throw new Violation(LEFT_ALONE, `${host.name} is about to ${action.type} ${name}, which ${how}`);
   }
 }

@@ -15,12 +15,13 @@ export const AGENTS_CONFINED = rule('access agents-confined', {
 export class AgentRules {
   /** `ownProposalsTaken` is the control: it shows that allowed proposals do reach the log by the same route. */
   readonly counts = { forbiddenProposals: 0, ownProposalsTaken: 0 };
+  /** The route (sender and receiver) of each forbidden proposal, by request id. */
   readonly #forbidden = new Map<string, string>();
   readonly #allowed = new Set<string>();
 
-  /** An agent sends a proposal that must not reach the log. `way` names its sender and receiver. */
-  forbid(requestId: string, way: string): void {
-    this.#forbidden.set(requestId, way);
+  /** Records that an agent sends a proposal that must not reach the log. `route` names its sender and receiver. */
+  forbid(requestId: string, route: string): void {
+    this.#forbidden.set(requestId, route);
     this.counts.forbiddenProposals++;
   }
 
@@ -32,8 +33,8 @@ export class AgentRules {
   /** An entry was applied for the first time on any host. Its result does not matter. */
   applied({ index, proposal: { requestId, command } }: AppliedProposal): void {
     if (this.#allowed.delete(requestId)) this.counts.ownProposalsTaken++;
-    const way = this.#forbidden.get(requestId);
-    if (way === undefined) return;
-    throw new Violation(AGENTS_CONFINED, `entry ${index} is ${command.type} (request ${requestId}), sent ${way}`);
+    const route = this.#forbidden.get(requestId);
+    if (route === undefined) return;
+    throw new Violation(AGENTS_CONFINED, `entry ${index} is ${command.type} (request ${requestId}), sent ${route}`);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Checks S7 and S8 for the maintenance tasks of a backup schedule: copies to a second target, verification of its
- * targets, and test restores.
+ * Checks the maintenance tasks of a backup schedule (its `followUps`): copies to a second target, verification of its
+ * targets, and test restores. The log may record a task as passed only if it was done, and a failure must raise a
+ * warning.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
@@ -8,7 +9,7 @@ import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
-import type { Kept, Repository } from '../world/repository.ts';
+import type { KeptBackup, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 
 export const BACKUP_COPIED = rule('S7 backup-copied', {
@@ -33,7 +34,7 @@ export interface MaintenanceFacts {
    * The backups that a schedule's second target must cover: those of successful jobs, unless a user has asked to delete
    * that backup or a later one of the same VM.
    */
-  owed(schedule: string): Kept[];
+  backupsToCover(schedule: string): KeptBackup[];
   /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
   readonly stateIndex: number;
   /** The jobs that have read a whole target, as `JOB/TARGET`. */
@@ -47,11 +48,15 @@ export function newestStateIn({ states }: Repository): number {
   return Math.max(0, ...[...states.values()].map(({ index }) => index));
 }
 
+/**
+ * Checks that a second target has the cluster's state, and for each required backup that one or a later one of the same
+ * VM. The `order` of a backup is the log index of its job.
+ */
 function checkCopied(schedule: string, repository: Repository, facts: MaintenanceFacts): void {
   const { name, snapshots } = repository;
   if (newestStateIn(repository) < facts.stateIndex)
     throw new Violation(BACKUP_COPIED, `${name} counts as current, but lacks the state as of ${facts.stateIndex}`);
-  for (const { vm, vmUid, job, order = 0 } of facts.owed(schedule)) {
+  for (const { vm, vmUid, job, order = 0 } of facts.backupsToCover(schedule)) {
     const copies = [...snapshots.values()].filter((one) => one.schedule === schedule && one.vmUid === vmUid);
     if (!copies.some((one) => (one.order ?? 0) >= order))
       throw new Violation(BACKUP_COPIED, `${name} counts as current, but lacks the backup of ${vm} by job ${job}`);
@@ -61,10 +66,11 @@ function checkCopied(schedule: string, repository: Repository, facts: Maintenanc
 /** Checks that a copy or verification which the schedule now records as passed has really been done. */
 function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJob, facts: MaintenanceFacts): void {
   for (const { type, target, passedAtMs, behindIndex } of after.followUps ?? []) {
-    const was = before.followUps?.find((one) => one.type === type && one.target === target);
-    if (type === 'copy' && behindIndex === undefined && was?.behindIndex !== undefined)
+    const previous = before.followUps?.find((one) => one.type === type && one.target === target);
+    // `behindIndex` is set while the second target may lack a backup. So this entry has declared the target current.
+    if (type === 'copy' && behindIndex === undefined && previous?.behindIndex !== undefined)
       checkCopied(after.name, facts.repository(target), facts);
-    if (type === 'verify' && passedAtMs !== was?.passedAtMs && !facts.verified.has(`${job.name}/${target}`))
+    if (type === 'verify' && passedAtMs !== previous?.passedAtMs && !facts.verified.has(`${job.name}/${target}`))
       throw new Violation(BACKUP_CHECKED, `${target} counts as verified, but job ${job.name} has not read all of it`);
   }
 }
@@ -72,8 +78,13 @@ function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJ
 /** Checks that a failed copy or verification raises a warning, if the schedule still asks for that task. */
 function checkWarned(state: ClusterState, { name, type, schedule = '', target, endedAtMs = 0 }: BackupJob): void {
   const { settings } = state.table('backupschedule').get(schedule) ?? {};
-  const isAsked = type === 'copy' ? settings?.copyTo === target : settings?.verifyDays && settings.target === target;
-  if (!isAsked || warningsOf(state, endedAtMs).some(({ key }) => key === `backupschedule/${schedule}/${type}`)) return;
+  const isStillConfigured =
+    type === 'copy' ? settings?.copyTo === target : settings?.verifyDays && settings.target === target;
+  if (
+    !isStillConfigured ||
+    warningsOf(state, endedAtMs).some(({ key }) => key === `backupschedule/${schedule}/${type}`)
+  )
+    return;
   throw new Violation(BACKUP_CHECKED, `job ${name} (${type}) has failed, and schedule ${schedule} has no warning`);
 }
 
@@ -105,7 +116,7 @@ export function checkMaintenance(
     if (before?.kind === 'backupschedule' && object?.kind === 'backupschedule') checkPassed(before, object, job, facts);
   if (job.state === 'failed' && (job.type === 'copy' || job.type === 'verify')) checkWarned(state, job);
   if (job.type !== 'test') return;
-  const hasPassed = changes.some(({ before, object }) => passedTests(before) !== passedTests(object));
-  if ((hasPassed || job.state === 'done') && (job.creates === undefined || !facts.booted.has(job.creates.uid)))
+  const recordsPassedTest = changes.some(({ before, object }) => passedTests(before) !== passedTests(object));
+  if ((recordsPassedTest || job.state === 'done') && (job.creates === undefined || !facts.booted.has(job.creates.uid)))
     throw new Violation(BACKUP_CHECKED, `the test of job ${job.name} has passed, but its guest has never run`);
 }

@@ -1,5 +1,5 @@
 /**
- * Checks L1 for backups. Once faults stop, each schedule works again or reports that it cannot, and no job leaves
+ * Checks that backups settle once faults stop: each schedule works again or reports that it cannot, and no job leaves
  * anything behind. Each `why…` function describes what is still outstanding, or returns undefined.
  */
 import { selects } from '@n3x/core/machine/backup/due';
@@ -10,7 +10,7 @@ import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import { isActive } from '@n3x/core/model/backup/backup-job';
 import type { Attempts, MaintenanceTask } from '@n3x/core/model/backup/backup-maintenance';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
-import type { Kept, Repository } from '../world/repository.ts';
+import type { KeptBackup, Repository } from '../world/repository.ts';
 
 /** What these rules look at. */
 export interface BackupScene {
@@ -19,7 +19,7 @@ export interface BackupScene {
   readonly wallMs: number;
   repository(name: string): Repository;
   /** Whether a backup was requested after the faults had stopped. */
-  isFresh(backup: Kept): boolean;
+  isFresh(backup: KeptBackup): boolean;
 }
 
 /** Reports a job that is still active. Jobs on a target that never answers cannot end, so they are ignored. */
@@ -28,8 +28,8 @@ export function whyJobsNotDone({ state, repository }: BackupScene): string | und
   const job = jobs.find(
     ({ target, source }) => ![target, source].some((one) => one && repository(one).condition === 'silent'),
   );
-  const other = job && jobInTheWay(state, job, jobs);
-  const cause = other && `, behind job ${other.name} (${other.type}, ${other.state})`;
+  const blockingJob = job && jobInTheWay(state, job, jobs);
+  const cause = blockingJob && `, behind job ${blockingJob.name} (${blockingJob.type}, ${blockingJob.state})`;
   return job && `job ${job.name} (${job.type}) is still ${job.state}${cause ?? ''}`;
 }
 
@@ -63,8 +63,10 @@ function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, ta
   if (task.type === 'verify') return isRecent(verifyDays, task.passedAtMs);
   return [...state.vms()].every((vm) => {
     const test: Attempts = vm.backups?.schedules.find((one) => one.schedule === schedule.name)?.test ?? {};
-    const isSaved = vm.backups?.good.some((one) => one.target === task.target && one.generation === vm.generation);
-    return !isSaved || !selects(schedule, vm) || isRecent(testDays, test.failed?.atMs ?? test.passedAtMs);
+    const hasBackupOfSpec = vm.backups?.good.some(
+      (one) => one.target === task.target && one.generation === vm.generation,
+    );
+    return !hasBackupOfSpec || !selects(schedule, vm) || isRecent(testDays, test.failed?.atMs ?? test.passedAtMs);
   });
 }
 
@@ -89,6 +91,7 @@ export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
 /** Reports a snapshot or a test VM that has outlived its job. */
 export function whyLeftOver({ state }: BackupScene): string | undefined {
   const jobs = [...state.table('backup').all()];
+  // The base of a good backup is a snapshot that must stay, because the next backup reads only the changes since then.
   const bases = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ base }) => base) ?? []);
   const needed = new Set([...bases, ...jobs.filter(isActive).map(({ snapshot }) => snapshot)]);
   const snapshot = [...state.table('snapshot').all()].find(

@@ -1,6 +1,10 @@
 /**
- * Checks S7: what n3x reports as saved can be restored. It compares the log with the simulated repositories. It orders
- * backups by the log indexes of their snapshots, and treats a schedule that is removed and created again as a new one.
+ * Checks that what n3x reports as saved can be restored. It compares the log with the simulated repositories, where a
+ * `KeptBackup` is one stored backup. A backup is either *whole*, or a *step*: a partial backup from which a later attempt
+ * continues.
+ *
+ * It orders backups by the log indexes of their snapshots, and treats a schedule that is removed and created again as a
+ * new one.
  */
 
 import { failuresOf } from '@n3x/core/machine/backup/record';
@@ -8,7 +12,7 @@ import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupJob, isActive } from '@n3x/core/model/backup/backup-job';
 import type { Slices } from '@n3x/core/model/backup/backup-target';
-import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
@@ -22,7 +26,7 @@ import {
   type VolumeEvent,
   type WorldObserver,
 } from '../world/observer.ts';
-import type { Kept, Repository } from '../world/repository.ts';
+import type { KeptBackup, Repository } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 import type { RepositoryObserver } from '../world/simulated-backups.ts';
 import { checkMaintenance, newestStateIn } from './backup-maintenance.ts';
@@ -67,18 +71,22 @@ export const BACKUP_TOLD = rule('S7 backup-told', {
 
 /** One incarnation of a schedule, from its creation to its removal. */
 interface ScheduleLife {
-  /** The minimum number of backups that its retention has ever kept. `most` is the maximum that it keeps now. */
+  /** The minimum number of backups that its retention has ever kept. */
   least: number;
+  /** The maximum number of backups that its retention keeps now. */
   most: number;
+  /** The log index of its removal. Infinite while it exists. */
   removedIndex: number;
 }
 
 /** A job as it was created, and what has been observed about it since. */
 interface JobRecord {
   readonly job: BackupJob;
+  /** The incarnation of the schedule that created it. Undefined if a user asked for the job. */
   readonly life: ScheduleLife | undefined;
   /** The uids of the volumes in each snapshot that it has had. */
   readonly uids: Map<string, readonly string[]>;
+  /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
   readonly stateIndex: number;
   /** Whether the command format at the job's creation required backups to save the cluster state too. */
   readonly needsState: boolean;
@@ -110,22 +118,28 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   readonly stateForgotten = checkStateForgotten;
   readonly #state: () => ClusterState | undefined;
   readonly #repository: (name: string) => Repository;
+  /** The latest incarnation of each schedule, by name. */
   readonly #lives = new Map<string, ScheduleLife>();
   readonly #jobs = new Map<string, JobRecord>();
-  /** The content of each volume in a snapshot, by snapshot id and volume uid. */
-  readonly #taken = new Map<string, ReadonlyMap<string, number>>();
+  /**
+   * The content of each volume in a snapshot, by snapshot id and volume uid. The simulator represents a content by a
+   * number.
+   */
+  readonly #snapshotContents = new Map<string, ReadonlyMap<string, number>>();
   /** The content that each volume was filled with, by uid. */
   readonly #filled = new Map<string, number>();
   /** The running guests, as `HOST/UID`. */
   readonly #running = new Set<string>();
+  /** The uids of all VMs that have ever run. */
   readonly #booted = new Set<string>();
+  /** The jobs that have read a whole target, as `JOB/TARGET`. */
   readonly #verified = new Set<string>();
-  /** By target, the number of slices that have been read without a gap. */
+  /** By target, the number of slices that have been read without a gap. A verification reads its target in slices. */
   readonly #slices = new Map<string, number>();
   /** The jobs that succeeded. */
-  readonly #done = new Set<string>();
+  readonly #succeededJobs = new Set<string>();
   /** All whole backups that this cluster has ever stored, and their copies. */
-  readonly #made: Kept[] = [];
+  readonly #storedBackups: KeptBackup[] = [];
   /** The ids of the backups that jobs name: `deleted` for delete jobs, and `read` for all others. */
   readonly #named = { deleted: new Set<string | undefined>(), read: new Set<string | undefined>() };
 
@@ -135,7 +149,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   snapshot(_host: ObservedHost, event: SnapshotEvent): void {
-    if (event.type === 'taken') this.#taken.set(event.id, event.contents);
+    if (event.type === 'taken') this.#snapshotContents.set(event.id, event.contents);
   }
 
   volume(_host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
@@ -153,7 +167,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   /** The log index of a backup's snapshot, or else of the job that has stored it. */
-  indexOf({ job, snapshot }: Kept): number {
+  indexOf({ job, snapshot }: KeptBackup): number {
     return snapshot !== undefined ? snapshotIndex(snapshot) : (this.#jobs.get(job)?.job.index ?? 0);
   }
 
@@ -166,6 +180,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
       if (kind === 'backupschedule' && object === null && life !== undefined) life.removedIndex = state.index;
       if (object?.kind === 'backupschedule') {
         const { last = 0, days = 0 } = object.settings.keep;
+        // A changed schedule continues its incarnation, and a new one begins another.
         const next = (before && life) || {
           least: Number.POSITIVE_INFINITY,
           most: 0,
@@ -186,27 +201,32 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   #jobChanged(state: ClusterState, job: BackupJob, changes: readonly ObjectChange[]): void {
     this.#trackJob(state, job);
     if (!isActive(job)) this.#checkInPlace(state, job, changes);
-    if (job.state === 'done') this.#done.add(job.name);
+    if (job.state === 'done') this.#succeededJobs.add(job.name);
     if (job.state === 'done' && job.type === 'test' && job.schedule !== undefined) this.counts.scheduledTests += 1;
     checkMaintenance(state, job, changes, {
       repository: this.#repository,
-      owed: (schedule) => this.#owed(schedule),
+      backupsToCover: (schedule) => this.#backupsToCover(schedule),
       stateIndex: this.#jobs.get(job.name)?.stateIndex ?? 0,
       verified: this.#verified,
       booted: this.#booted,
     });
   }
 
-  #owed(schedule: string): Kept[] {
-    const own = this.#made.filter(({ job }) => this.#jobs.get(job)?.life === this.#lives.get(schedule));
-    const deleted = own.filter(({ id }) => this.#named.deleted.has(id));
-    return own.filter(
+  /**
+   * Returns the backups that the schedule's second target must cover: those of successful jobs, unless a user has asked
+   * to delete that backup or a later one of the same VM.
+   */
+  #backupsToCover(schedule: string): KeptBackup[] {
+    const ofSchedule = this.#storedBackups.filter(({ job }) => this.#jobs.get(job)?.life === this.#lives.get(schedule));
+    const deleted = ofSchedule.filter(({ id }) => this.#named.deleted.has(id));
+    return ofSchedule.filter(
       (one) =>
-        this.#done.has(one.job) &&
+        this.#succeededJobs.has(one.job) &&
         !deleted.some((other) => other.vmUid === one.vmUid && this.indexOf(other) >= this.indexOf(one)),
     );
   }
 
+  /** Checks that a successful backup of the VM `saved` has also saved the cluster's state, if it had to. */
   #checkState(state: ClusterState, job: BackupJob, saved: Vm | undefined): void {
     if (job.type === 'backup' && job.state === 'done' && saved !== undefined && this.#jobs.get(job.name)?.needsState)
       checkStateSaved(state, job, saved.uid, this.#repository(job.target ?? ''));
@@ -233,9 +253,13 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         snapshot.id,
         snapshot.parts.map(({ uid }) => uid),
       );
-    if (!isActive(job)) this.#ended(state, job);
+    if (!isActive(job)) this.#checkEnded(state, job);
   }
 
+  /**
+   * Checks that a job's snapshot has exactly the volumes that are not excluded, and that the job names the excluded
+   * ones.
+   */
   #checkVolumes(
     state: ClusterState,
     { name, type, snapshot = '', saved }: BackupJob,
@@ -243,16 +267,17 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   ): void {
     const namesOf = (some: readonly { readonly name: string }[] = []): string => some.map((one) => one.name).join();
     const excluded = volumes.filter(({ protection }) => type === 'backup' && protection?.backup === false);
-    const has = namesOf(state.table('snapshot').get(snapshot)?.parts);
+    const snapshotVolumes = namesOf(state.table('snapshot').get(snapshot)?.parts);
     if (
-      has !== namesOf(volumes.filter((one) => !excluded.includes(one))) ||
+      snapshotVolumes !== namesOf(volumes.filter((one) => !excluded.includes(one))) ||
       namesOf(saved?.excluded) !== namesOf(excluded)
     )
-      throw new Violation(BACKUP_VOLUMES, `job ${name} saves [${has}] of [${namesOf(volumes)}]`);
+      throw new Violation(BACKUP_VOLUMES, `job ${name} saves [${snapshotVolumes}] of [${namesOf(volumes)}]`);
     if (excluded.length > 0) this.counts.volumesExcluded += 1;
   }
 
-  #ended(state: ClusterState, job: BackupJob): void {
+  /** Checks that what an ended job reports is true, and counts the job. */
+  #checkEnded(state: ClusterState, job: BackupJob): void {
     const { name, type, backup, target = '' } = job;
     const isDone = job.state === 'done';
     if (type === 'backup') this.counts[isDone ? 'backupsMade' : 'backupsFailed'] += 1;
@@ -263,6 +288,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         BACKUP_TOLD,
         `job ${name} says that backup ${shortId(backup ?? '')} is deleted, but it is there`,
       );
+    // Find the VM that the job has saved, and the one that it has created, unless they are gone or being deleted.
     const [saved, created] = [this.#jobs.get(name)?.job.saved, job.creates].map((named) => {
       const vm = state.vm(named?.name);
       return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
@@ -275,6 +301,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (type === 'restore' && isDone) this.counts.backupsRestored += 1;
   }
 
+  /** Checks an ended restore that replaces the volumes of an existing VM. */
   #checkInPlace(state: ClusterState, job: BackupJob, changes: readonly ObjectChange[]): void {
     const { replaces } = job;
     if (replaces === undefined) return;
@@ -282,7 +309,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     checkRestoredInPlace(job, replaces, {
       state,
       before: before?.kind === 'vm' ? before : undefined,
-      saved: this.#made.find(({ id }) => id === job.backup)?.contents ?? [],
+      saved: this.#storedBackups.find(({ id }) => id === job.backup)?.contents ?? [],
       filled: this.#filled,
       runs: this.#running.has(`${job.host}/${replaces.uid}`),
     });
@@ -294,11 +321,19 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * expiry has usually removed such data.
    */
   #checkPruned(state: ClusterState, prune: string, target: string): void {
-    const open = [...state.table('backup').all()].filter((job) => job.target === target && isActive(job));
-    if (state.table('backuptarget').get(target)?.untidy !== undefined || open.some(({ type }) => type === 'prune'))
+    const activeJobs = [...state.table('backup').all()].filter((job) => job.target === target && isActive(job));
+    // Unused data is allowed while the log marks the target as `untidy`, or while another prune is active.
+    if (
+      state.table('backuptarget').get(target)?.untidy !== undefined ||
+      activeJobs.some(({ type }) => type === 'prune')
+    )
       return;
     for (const job of this.#repository(target).unused) {
-      if (this.#jobs.get(job)?.isLate !== false || this.#isUnfinished(job) || open.some(({ name }) => name === job))
+      if (
+        this.#jobs.get(job)?.isLate !== false ||
+        this.#isUnfinished(job) ||
+        activeJobs.some(({ name }) => name === job)
+      )
         continue;
       throw new Violation(
         BACKUP_TOLD,
@@ -317,6 +352,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     return unfinished.some(({ uid }) => uid === vm.uid);
   }
 
+  /** Checks that each backup which the log calls good for this VM is whole in its target. */
   #checkGood({ name, backups }: Vm): void {
     for (const { target, id } of backups?.good ?? []) {
       if (this.#repository(target).snapshots.get(id)?.isWhole === true) continue;
@@ -324,27 +360,32 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     }
   }
 
-  written(job: string, backup?: Kept): void {
-    const asked = this.#jobs.get(job);
-    const now = this.#state()?.table('backup').get(job);
-    if (asked === undefined) return;
-    asked.isLate ||= now === undefined || !isActive(now);
+  /**
+   * Called when a job has written data. If that stored a whole backup, checks that it has the contents of its snapshot.
+   */
+  written(job: string, backup?: KeptBackup): void {
+    const record = this.#jobs.get(job);
+    const currentJob = this.#state()?.table('backup').get(job);
+    if (record === undefined) return;
+    record.isLate ||= currentJob === undefined || !isActive(currentJob);
     const state = this.#state();
     if (state !== undefined && backup !== undefined)
-      this.long.stored(state, backup, now?.state === 'running' && now.snapshot === backup.snapshot);
+      this.long.stored(state, backup, currentJob?.state === 'running' && currentJob.snapshot === backup.snapshot);
     if (backup?.isWhole !== true) return;
-    this.#made.push(backup);
+    this.#storedBackups.push(backup);
     const { snapshot = '' } = backup;
-    const due = (asked.uids.get(snapshot) ?? []).map((uid) => this.#taken.get(snapshot)?.get(uid));
-    if (due.join() === backup.contents.join()) return;
+    const expectedContents = (record.uids.get(snapshot) ?? []).map((uid) =>
+      this.#snapshotContents.get(snapshot)?.get(uid),
+    );
+    if (expectedContents.join() === backup.contents.join()) return;
     throw new Violation(
       BACKUP_THERE,
-      `job ${job} stores ${backup.vm} at ${backup.contents}, but its snapshot has ${due}`,
+      `job ${job} stores ${backup.vm} at ${backup.contents}, but its snapshot has ${expectedContents}`,
     );
   }
 
-  copied(copy: Kept): void {
-    this.#made.push(copy);
+  copied(copy: KeptBackup): void {
+    this.#storedBackups.push(copy);
     this.counts.backupsCopied += 1;
   }
 
@@ -369,7 +410,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * Returns the whole backups in `among` of the VM `vmUid` that have the same target and schedule incarnation as
    * `backup`.
    */
-  #siblings(backup: Kept, among: Iterable<Kept>, vmUid = backup.vmUid): Kept[] {
+  #siblings(backup: KeptBackup, among: Iterable<KeptBackup>, vmUid = backup.vmUid): KeptBackup[] {
     const life = this.#jobs.get(backup.job)?.life;
     return [...among].filter(
       (one) =>
@@ -378,7 +419,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   /** Checks that a job was allowed to delete `backup`. */
-  forgotten(job: string, backup: Kept): void {
+  forgotten(job: string, backup: KeptBackup): void {
     const wrong = (why: string) => new Violation(BACKUP_KEPT, `job ${job} deletes ${shortId(backup.id)}, ${why}`);
     if (backup.job === '') throw wrong('which another cluster has stored');
     for (const vm of this.#state()?.vms() ?? []) this.#checkGood(vm);
@@ -389,10 +430,13 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (life === undefined) throw wrong('which a user has asked for');
     if (life.removedIndex < (this.#jobs.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
     const index = this.indexOf(backup);
-    const newer = this.#siblings(backup, this.#made).filter((one) => one !== backup && this.indexOf(one) >= index);
+    const newer = this.#siblings(backup, this.#storedBackups).filter(
+      (one) => one !== backup && this.indexOf(one) >= index,
+    );
     if (newer.length === 0) throw wrong(`the last one of ${backup.vm} in ${backup.target}`);
-    if (newer.length + this.#missed(backup, this.#made, index) < life.least)
+    if (newer.length + this.#runsSinceBackup(backup, this.#storedBackups, index) < life.least)
       throw wrong(`but only ${newer.length} are newer, and its schedule keeps ${life.least}`);
+    // Only a copy in a second target has an `original`.
     this.counts[backup.original === undefined ? 'backupsExpired' : 'copiesExpired'] += 1;
   }
 
@@ -400,19 +444,19 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * For the backup of a deleted VM, returns how often its schedule has run after `index`. Returns 0 if the VM still
    * exists.
    */
-  #missed(backup: Kept, among: readonly Kept[], index: number): number {
+  #runsSinceBackup(backup: KeptBackup, among: readonly KeptBackup[], index: number): number {
     if ([...(this.#state()?.vms() ?? [])].some(({ uid }) => uid === backup.vmUid)) return 0;
     const later = among.filter((one) => one.vmUid !== backup.vmUid && this.indexOf(one) > index);
     return Math.max(0, ...later.map(({ vmUid }) => this.#siblings(backup, later, vmUid).length));
   }
 
   /** Checks that a restore by VM name has chosen the newest backup. */
-  chose(chosen: Stored, repository: Repository): void {
-    const own = [...repository.snapshots.values()].filter(
+  chose(chosen: StoredBackup, repository: Repository): void {
+    const candidates = [...repository.snapshots.values()].filter(
       ({ vm, job, isWhole }) => vm === chosen.vm && job !== '' && isWhole,
     );
-    const index = Math.max(...own.flatMap((one) => (one.id === chosen.id ? this.indexOf(one) : [])));
-    const newer = own.find((one) => this.indexOf(one) > index);
+    const index = Math.max(...candidates.flatMap((one) => (one.id === chosen.id ? this.indexOf(one) : [])));
+    const newer = candidates.find((one) => this.indexOf(one) > index);
     if (newer === undefined) return;
     throw new Violation(
       BACKUP_NEWEST,
@@ -429,15 +473,16 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const isOnTime = (job: string): boolean => this.#jobs.get(job)?.isLate === false && !this.#isUnfinished(job);
     const leakingJob = [...unused].find(isOnTime);
     if (leakingJob !== undefined) return `${name} still has unused data of job ${leakingJob}`;
-    const own = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));
-    for (const backup of own) {
+    const candidates = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));
+    for (const backup of candidates) {
       if (!backup.isWhole) return `${name} still has a step of job ${backup.job}`;
       const life = this.#jobs.get(backup.job)?.life;
       if (life?.removedIndex !== Number.POSITIVE_INFINITY) continue;
       const schedule = this.#state()?.table('backupschedule').get(backup.schedule);
+      // Skip a copy if its schedule no longer copies to this target.
       if (backup.original !== undefined && schedule?.settings.copyTo !== name) continue;
       // The last good backup stays too, if a later one was stored but never reported.
-      const { length } = this.#siblings(backup, own);
+      const { length } = this.#siblings(backup, candidates);
       if (length > life.most + 1)
         return `${name} has ${length} backups of ${backup.vm} by a schedule that keeps ${life.most}`;
     }

@@ -1,5 +1,5 @@
 /**
- * Checks S5 for clones and renames. Each volume of a clone comes from the source's volume of the same name, and
+ * Checks clones and renames. Each volume of a clone comes from the source's volume of the same name, and
  * `volume-data.ts` checks the content. A renamed VM keeps all that it has, and no snapshot is taken while its guest
  * still runs under the old name.
  */
@@ -30,6 +30,7 @@ function checkClone(state: ClusterState, source: Vm, clone: Vm): void {
       .table('snapshot')
       .get(from?.snapshot)
       ?.parts.find(({ uid }) => uid === from?.uid);
+    // A `line` identifies the history of a volume, across restores and failovers.
     if (original !== undefined && part?.line === lineOf(original)) continue;
     throw new Violation(
       CLONE_RENAME,

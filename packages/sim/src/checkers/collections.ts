@@ -33,7 +33,7 @@ const PLANS_KEPT = 2_000;
 
 type Objects = ReadonlyMap<string, Declarable>;
 
-/** A plan that a user has seen, with the objects as they were at that time. */
+/** A plan that a user has seen. `seen` has the objects as they were at that time. */
 interface ShownPlan {
   readonly request: PlanRequest;
   readonly view: PlanView;
@@ -44,10 +44,11 @@ function objectsOf(state: ClusterState): Objects {
   return new Map(declarables(state).map((object) => [referenceText(object), object]));
 }
 
-function settings(object: Declarable | undefined): unknown {
+function settingsOf(object: Declarable | undefined): unknown {
   return object && declarationOf(object);
 }
 
+/** Identifies the command of a plan, so that the applied command can be matched with the plan that was shown. */
 function keyOf({ request, base, items }: CollectionApply): string {
   return [request, base, ...items.map(({ steps }) => steps.length)].join();
 }
@@ -56,6 +57,7 @@ function keyOf({ request, base, items }: CollectionApply): string {
 export class CollectionRules {
   readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0, volumesApplied: 0 };
   readonly #shown = new Map<string, ShownPlan>();
+  /** All objects as they were before the next entry. */
   #before: Objects = new Map();
 
   /** A user has seen this plan for `state`, and sends its command. */
@@ -79,6 +81,8 @@ export class CollectionRules {
     const shown = this.#shown.get(keyOf(command));
     if (shown === undefined) return;
     if (result.ok) this.counts.applies += 1;
+    // `base` is a hash of all that the plan relies on. If it still matches, the apply failed although its plan was up
+    // to date.
     else if (baseOf(state, command.name, command.items) === command.base) this.counts.appliesTakenBack += 1;
     else this.counts.outdatedPlans += 1;
     const { request, view, seen } = shown;
@@ -90,7 +94,7 @@ export class CollectionRules {
         throw new Violation(rule, `the ${result.ok ? '' : 'refused '}apply at index ${index} ${what}: ${key}`);
       };
       const isMember = old?.collection?.name === view.collection;
-      if (result.ok && (plan.has(key) || isMember) && !same(settings(old), settings(seen.get(key)))) {
+      if (result.ok && (plan.has(key) || isMember) && !same(settingsOf(old), settingsOf(seen.get(key)))) {
         fail(APPLY_AS_SHOWN, 'overlooks a change after its plan');
       }
       const change = { old, next, isMember, fail };
@@ -119,7 +123,7 @@ type Effect = 'create' | 'delete' | ReturnType<typeof differences>;
 
 function effectOf({ old, next }: Change): Effect {
   if (old === undefined) return 'create';
-  return next === undefined ? 'delete' : differences(settings(old), settings(next));
+  return next === undefined ? 'delete' : differences(settingsOf(old), settingsOf(next));
 }
 
 function checkAsShown(
@@ -128,6 +132,8 @@ function checkAsShown(
   planned: PlanView['objects'][number] | undefined,
 ): void {
   const { action = 'none', fields = [] } = planned ?? {};
+  // The effect must be the planned creation, deletion or changes. The plan must not name an object that exists neither
+  // before nor after.
   if (!same(effect, action === 'create' || action === 'delete' ? action : fields) || (old ?? next) === undefined) {
     fail(APPLY_AS_SHOWN, 'does something else than it has shown');
   }

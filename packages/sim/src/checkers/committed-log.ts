@@ -1,6 +1,7 @@
 /**
- * S1, leader completeness: an entry committed in one term is in the log of every leader of a later term. Its purpose:
- * no two hosts ever consider different entries committed at the same index (Raft figure 3).
+ * Checks two properties of Raft (figure 3 of its paper). Leader completeness: an entry committed in one term is in the
+ * log of every leader of a later term. State machine safety, which follows from it: no two hosts ever consider
+ * different entries committed at the same index.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { Entry, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
@@ -27,7 +28,7 @@ export const COMMITTED_AGREE = rule('S1 state-machine-safety', {
 });
 
 /** Number of committed entries to remember. No host's log is that long. */
-const KEPT = 25_000;
+const ENTRIES_KEPT = 25_000;
 const FORGOTTEN_AT_ONCE = 5_000;
 
 interface Committed {
@@ -39,8 +40,11 @@ interface Committed {
 /** The single committed log, as far as it is known. */
 export class CommittedLog {
   #entries: Committed[] = [];
+  /** The index before the first remembered entry. */
   #base: LogIndex;
-  readonly #knownTo = new Map<NodeId, LogIndex>();
+  /** By host, the commit index up to which its entries have been checked. */
+  readonly #checkedUpTo = new Map<NodeId, LogIndex>();
+  /** By host, the last term in which it was checked as a new leader. */
   readonly #leading = new Map<NodeId, Term>();
   /** Entries that a host has compacted in its current step, before they were known here. */
   readonly #compacted = new Map<NodeId, Entry[]>();
@@ -62,7 +66,7 @@ export class CommittedLog {
 
   /** The daemon of `host` restarts, so it may learn again which entries are committed. */
   started(host: ObservedHost): void {
-    this.#knownTo.delete(host.id);
+    this.#checkedUpTo.delete(host.id);
     this.#leading.delete(host.id);
   }
 
@@ -84,21 +88,22 @@ export class CommittedLog {
     const { role, term, commitIndex } = status;
     if (role === 'leader' && this.#leading.get(host.id) !== term) {
       this.#leading.set(host.id, term);
-      this.#elected(host, term, log);
+      this.#checkNewLeader(host, term, log);
     }
-    const from = this.#knownTo.get(host.id) ?? log.baseIndex;
+    const from = this.#checkedUpTo.get(host.id) ?? log.baseIndex;
     if (commitIndex <= from) return;
-    this.#knownTo.set(host.id, commitIndex);
+    this.#checkedUpTo.set(host.id, commitIndex);
     for (const entry of this.#compacted.get(host.id) ?? []) {
-      if (entry.index <= commitIndex) this.#commit(host, entry.index, entry, term);
+      if (entry.index <= commitIndex) this.#recordCommitted(host, entry.index, entry, term);
     }
     this.#compacted.delete(host.id);
     for (let index = Math.max(from, log.baseIndex) + 1; index <= commitIndex; index++) {
-      this.#commit(host, index, log.entry(index), term);
+      this.#recordCommitted(host, index, log.entry(index), term);
     }
   }
 
-  #commit(host: ObservedHost, index: LogIndex, entry: Entry | undefined, term: Term): void {
+  /** Records that `host` considers an entry committed, and checks that no other entry is committed at its index. */
+  #recordCommitted(host: ObservedHost, index: LogIndex, entry: Entry | undefined, term: Term): void {
     if (entry === undefined) {
       throw new Violation(COMMITTED_AGREE, `${host.name} considers entry ${index} committed, but does not have it`);
     }
@@ -112,7 +117,7 @@ export class CommittedLog {
         );
       }
       this.#entries.push({ entry, inTerm: term });
-      if (this.#entries.length >= KEPT + FORGOTTEN_AT_ONCE) {
+      if (this.#entries.length >= ENTRIES_KEPT + FORGOTTEN_AT_ONCE) {
         this.#entries = this.#entries.slice(FORGOTTEN_AT_ONCE);
         this.#base += FORGOTTEN_AT_ONCE;
       }
@@ -126,13 +131,14 @@ export class CommittedLog {
     }
   }
 
-  #elected(host: ObservedHost, term: Term, log: LogView): void {
+  /** Checks that a new leader has every entry that was committed in an earlier term. */
+  #checkNewLeader(host: ObservedHost, term: Term, log: LogView): void {
     for (let index = Math.max(this.#base, log.baseIndex) + 1; index <= this.lastIndex; index++) {
       const committed = this.#entries[index - this.#base - 1];
       if (committed === undefined || committed.inTerm >= term) continue;
-      const has = log.term(index);
-      if (has === committed.entry.term) continue;
-      const what = has === undefined ? 'lacks it' : `has one of term ${has}`;
+      const termInLog = log.term(index);
+      if (termInLog === committed.entry.term) continue;
+      const what = termInLog === undefined ? 'lacks it' : `has one of term ${termInLog}`;
       const text = `${host.name} leads in term ${term}; entry ${index} was committed in term ${committed.inTerm}, but its log ${what}`;
       throw new Violation(LEADER_COMPLETENESS, text);
     }

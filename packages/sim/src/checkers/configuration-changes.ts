@@ -1,6 +1,7 @@
 /**
- * S1, conditions for configuration changes: one at a time, so that each is compared with the previous one (Raft section
- * 6, thesis section 4.1), and no vote for a host that has not caught up with the log (thesis section 4.2.1).
+ * Checks two conditions for changes of the Raft configuration (the voters and learners). Changes happen one at a time,
+ * so that each is compared with the previous one (section 6 of the Raft paper, section 4.1 of Ongaro's thesis). No host
+ * gets a vote before it has caught up with the log (section 4.2.1 of the thesis).
  */
 import { CONTROL_OPTIONS } from '@n3x/core/control/decision';
 import type { StorageWrite } from '@n3x/core/ports/storage';
@@ -28,44 +29,52 @@ export const CAUGHT_UP = rule('S1 caught-up-before-vote', {
 });
 
 /** Number of entries that may be committed between the decision and its write. */
-const SLACK = 64;
+const SLACK_ENTRIES = 64;
 
 /** Checks every configuration change at the moment when a leader writes it. */
 export class ConfigurationChanges {
   readonly #views: LogViews;
   /** Hosts whose daemon has started at least once. */
-  readonly #known = new Set<NodeId>();
+  readonly #startedHosts = new Set<NodeId>();
 
   constructor(views: LogViews) {
     this.#views = views;
   }
 
   started(host: ObservedHost): void {
-    this.#known.add(host.id);
+    this.#startedHosts.add(host.id);
   }
 
-  /** A write leaves `host`. `known` is the highest index known to be committed. */
-  writing(host: ObservedHost, { entries, snapshot }: StorageWrite, known: LogIndex): void {
+  /** Checks a write that `host` passes to its disk. `committedIndex` is the highest index known to be committed. */
+  writing(host: ObservedHost, { entries, snapshot }: StorageWrite, committedIndex: LogIndex): void {
     const status = host.loop?.status;
     if (entries === undefined || snapshot !== undefined || status?.role !== 'leader') return;
     const added = entries.find((entry) => entry.type === 'confChange' && entry.term === status.term);
     if (added?.type !== 'confChange') return;
-    const earlier = this.#uncommitted(host, entries, Math.max(known, status.commitIndex), added.index);
+    const earlier = this.#firstChangeBetween(host, entries, Math.max(committedIndex, status.commitIndex), added.index);
     if (earlier !== undefined) {
       const text = `${host.name} begins a configuration change at ${added.index}, but the one at ${earlier} is not committed`;
       throw new Violation(ONE_CHANGE, text);
     }
     for (const { type, node } of added.change.changes) {
       if (type !== 'addVoter' || status.confState.voters.includes(node)) continue;
-      const has = this.#known.has(node) ? this.#views.ofId(node).lastIndex : 0;
-      if (has + CONTROL_OPTIONS.caughtUpEntries + SLACK >= status.commitIndex) continue;
-      const text = `${host.name} gives host ${node} a vote, but its log ends at ${has} and ${status.commitIndex} is committed`;
+      const lastLogIndex = this.#startedHosts.has(node) ? this.#views.ofId(node).lastIndex : 0;
+      if (lastLogIndex + CONTROL_OPTIONS.caughtUpEntries + SLACK_ENTRIES >= status.commitIndex) continue;
+      const text = `${host.name} gives host ${node} a vote, but its log ends at ${lastLogIndex} and ${status.commitIndex} is committed`;
       throw new Violation(CAUGHT_UP, text);
     }
   }
 
-  /** The first configuration change after `from` and before `to` in the log of `host` with `entries`. */
-  #uncommitted(host: ObservedHost, entries: readonly Entry[], from: LogIndex, to: LogIndex): LogIndex | undefined {
+  /**
+   * Returns the index of the first configuration change after `from` and before `to`. It looks in `entries`, which are
+   * being written, and then in the log of `host`.
+   */
+  #firstChangeBetween(
+    host: ObservedHost,
+    entries: readonly Entry[],
+    from: LogIndex,
+    to: LogIndex,
+  ): LogIndex | undefined {
     const log = this.#views.of(host);
     for (let index = from + 1; index < to; index++) {
       const entry = entries.find((one) => one.index === index) ?? log.entry(index);

@@ -1,5 +1,6 @@
 /**
- * L1: once faults stop, the cluster elects a leader, catches up, and reaches its requested state within a stated time.
+ * Checks that once faults stop, the cluster elects a leader, catches up, and reaches its requested state within a
+ * stated time. Each `why…` function describes what has not settled, or returns undefined.
  */
 
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
@@ -15,7 +16,7 @@ import { lacksImage } from './images.ts';
 import type { RestartRules } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { hasRoom, whyNeedNotStay, whyNeedNotWait } from './room.ts';
-import { lacksOthers } from './upkeep.ts';
+import { setCannotSpare } from './upkeep.ts';
 
 export const CONVERGENCE = rule('L1 convergence', {
   summary: 'once faults stop, the cluster settles with every VM in the requested state',
@@ -29,7 +30,7 @@ export const CONVERGENCE = rule('L1 convergence', {
 /**
  * Reasons for which a VM may stay pending. With manual placement, it may wait forever for a user to choose its host.
  */
-const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'HostUnavailable', 'Manual']);
+const VALID_PENDING_REASONS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'HostUnavailable', 'Manual']);
 
 /**
  * Virtual time in ms within which a cluster without faults must settle. Includes back-offs of one minute and a build.
@@ -39,16 +40,17 @@ const CONVERGENCE_MS = 150_000;
  * Extra time for each host that a rollout finishes after the faults. Hosts are updated in turn, and so are the VMs of a
  * set.
  */
-const TURN_MS = 30_000;
+const PER_UPDATED_HOST_MS = 30_000;
 
 /**
  * Call this when the faults end. Returns a function that gives the time in ms within which the cluster must settle.
  * That time grows as a rollout finishes hosts.
  */
 export function timeToSettle(state: () => ClusterState | undefined, moreMs = 0): () => number {
-  const turns = () => [...(state()?.table('rollouthost').all() ?? [])].filter(({ step }) => step === 'updated').length;
-  const before = turns();
-  return () => CONVERGENCE_MS + moreMs + TURN_MS * Math.max(0, turns() - before);
+  const updatedHosts = () =>
+    [...(state()?.table('rollouthost').all() ?? [])].filter(({ step }) => step === 'updated').length;
+  const before = updatedHosts();
+  return () => CONVERGENCE_MS + moreMs + PER_UPDATED_HOST_MS * Math.max(0, updatedHosts() - before);
 }
 
 /** The first reason why the cluster has not settled yet. Undefined when it has. */
@@ -89,21 +91,23 @@ function whyMembersNotSettled(
   living: readonly Host[],
   { confState }: LoopStatus,
 ): string | undefined {
+  // A joint configuration is Raft's state during a change of voters, in which both the old and the new voters count.
   if (confState.votersOutgoing.length > 0) return 'the configuration is joint';
   for (const host of living) {
     if (!host.reachable) return `${host.name} counts as unreachable`;
     if (host.membership !== 'voter' && host.membership !== 'learner') return `${host.name} is ${host.membership}`;
   }
-  const mayVote = living.filter((host) => host.settings.role !== 'agent').length;
-  const wanted = Math.min(state.cluster?.settings.voters ?? 1, mayVote);
+  const serverCount = living.filter((host) => host.settings.role !== 'agent').length;
+  const wanted = Math.min(state.cluster?.settings.voters ?? 1, serverCount);
   // Round down to an odd number of voters.
-  const due = wanted - ((wanted + 1) % 2);
+  const expectedVoters = wanted - ((wanted + 1) % 2);
   const dead = confState.voters.filter((id) => !living.some((host) => host.id === id));
   if (dead.length > 0) {
     const names = dead.map((id) => state.host(id)?.name ?? `id ${id}`);
     return `${names.join(', ')} ${dead.length === 1 ? 'is dead and still votes' : 'are dead and still vote'}`;
   }
-  if (confState.voters.length !== due) return `${confState.voters.length} hosts vote, ${due} should`;
+  if (confState.voters.length !== expectedVoters)
+    return `${confState.voters.length} hosts vote, ${expectedVoters} should`;
   const format = nextFormat(state);
   return format === undefined ? undefined : `command format ${format} is not in force yet`;
 }
@@ -122,7 +126,8 @@ function whyVolumesNotAsAsked(state: ClusterState): string | undefined {
     if (moving !== undefined) return `volume ${uid} is still moving`;
     if (place === undefined || state.host(place.hostId)?.reachable !== true) continue;
     if (deleting === true) return `volume ${uid} is being deleted`;
-    // A copy for a VM that never ran with it may stay.
+    // After a move, `former` is the place of the old copy, which stays until a VM has run with the new one. It must go
+    // only if the volume moved while detached (`alone`).
     if (former === undefined || place.alone !== true || state.host(former.hostId)?.reachable !== true) continue;
     return `${former.host} still has the source of volume ${uid}`;
   }
@@ -137,12 +142,13 @@ function whyDrainsNotDone(state: ClusterState, living: readonly Host[]): string 
   for (const host of living) {
     const { drain, name } = host;
     if (drain === undefined || drain.outcome === 'expired') continue;
-    const left = [...state.vmsOnHost(host.id)];
-    if (drain.outcome === undefined) return `${name} is still draining, with ${left.length} VMs left`;
-    if (drain.outcome === 'drained' && left.length > 0)
-      return `${name} is reported as empty, but has ${left.length} VMs`;
-    for (const vm of left) {
-      const why = lacksOthers(state, vm) ? undefined : whyNeedNotStay(state, vm, living);
+    const remainingVms = [...state.vmsOnHost(host.id)];
+    if (drain.outcome === undefined) return `${name} is still draining, with ${remainingVms.length} VMs left`;
+    if (drain.outcome === 'drained' && remainingVms.length > 0)
+      return `${name} is reported as empty, but has ${remainingVms.length} VMs`;
+    for (const vm of remainingVms) {
+      // A VM may stay if its set cannot spare it, because too many other members are down.
+      const why = setCannotSpare(state, vm) ? undefined : whyNeedNotStay(state, vm, living);
       if (why !== undefined) return `VM ${vm.name} is still on ${name}, which is draining, although ${why}`;
     }
   }
@@ -170,32 +176,33 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is still moving';
   const { phase, reason } = vm.status;
-  const where = world.hosts.filter((host) => host.driver.running().includes(vm.uid));
+  const runningOn = world.hosts.filter((host) => host.driver.running().includes(vm.uid));
   if (vm.power === 'stopped') {
     // `lost` is fine too: the VM's host was given up, and nobody has asked to start the VM since.
-    return (phase === 'stopped' || phase === 'lost') && where.length === 0
+    return (phase === 'stopped' || phase === 'lost') && runningOn.length === 0
       ? undefined
       : `is ${phase} but must be stopped`;
   }
-  if (phase === 'pending' && WAITS.has(reason) && where.length === 0) {
+  if (phase === 'pending' && VALID_PENDING_REASONS.has(reason) && runningOn.length === 0) {
     const living = [...state.hosts()].filter(({ id }) => world.hostById(id)?.isRetired !== true);
     const why = whyNeedNotWait(state, vm, living);
     return why === undefined ? undefined : `must run, but is pending although ${why}`;
   }
-  if (reason === NO_ROOM && where.length === 0) return whyNeedNotWaitForRoom(state, vm);
-  if (isHalted(vm)) return where.length === 0 ? restarts.whyNotHalted(vm) : 'is halted but running';
+  if (reason === NO_ROOM && runningOn.length === 0) return whyNeedNotWaitForRoom(state, vm);
+  // A halted VM is one that n3x has given up starting.
+  if (isHalted(vm)) return runningOn.length === 0 ? restarts.whyNotHalted(vm) : 'is halted but running';
   // A VM that n3x must not touch has the same name on that host. Users must decide about it.
   const hasNameClash = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId)?.driver.hasOther(vm.name);
-  if (hasNameClash === true && where.length === 0) return undefined;
+  if (hasNameClash === true && runningOn.length === 0) return undefined;
   // Users have left its host on a NixOS system on which no guest boots.
   if (world.hostById(vm.assignment?.hostId)?.driver.bootsGuests === false) return undefined;
   // No host can restore its data, and the VM correctly reports that.
-  if (phase === 'failed' && reason === 'RestoreFailed' && where.length === 0 && hasLostOrigin(world, state, vm))
+  if (phase === 'failed' && reason === 'RestoreFailed' && runningOn.length === 0 && hasLostOrigin(world, state, vm))
     return undefined;
   // `images.ts` checks whether the image is really missing.
-  if (lacksImage(vm) && where.length === 0) return undefined;
+  if (lacksImage(vm) && runningOn.length === 0) return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
-  if (where.length !== 1) return `runs on ${where.length} hosts`;
-  if (standstillIn(where[0]?.driver.vms.get(vm.name)) !== undefined) return 'counts as running, but stands still';
+  if (runningOn.length !== 1) return `runs on ${runningOn.length} hosts`;
+  if (standstillIn(runningOn[0]?.driver.vms.get(vm.name)) !== undefined) return 'counts as running, but stands still';
   return vm.status.observedRestarts === vm.restarts ? undefined : 'still needs a restart';
 }

@@ -1,18 +1,18 @@
 /**
- * Records what has really happened on the disks of all hosts, in true time: the writes of guests, and snapshots. The
- * *content* of a volume is a number that stands for its data.
+ * Records what has really happened on the disks of all hosts, in true time (the simulator's time, not a host's clock):
+ * the writes of guests, and snapshots. The *content* of a volume is a number that represents its data.
  */
 import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 
 /** A snapshot as its host has taken it. */
-export interface Taken {
+export interface TakenSnapshot {
   readonly atMs: number;
   /** The content of each of its volumes, by uid. */
   readonly contents: ReadonlyMap<string, number>;
 }
 
 /** The newest data of a volume. */
-export interface Newest {
+export interface NewestData {
   readonly content: number;
   /** When a guest wrote it. Undefined when it is from a snapshot. */
   readonly atMs: number | undefined;
@@ -21,17 +21,17 @@ export interface Newest {
 /** Records writes and snapshots. It judges nothing. */
 export class DataHistory implements WorldObserver {
   readonly nowMs: () => number;
-  readonly #newest = new Map<string, Newest>();
+  readonly #newest = new Map<string, NewestData>();
   /** The time of each write, by volume and content. */
   readonly #writes = new Map<string, Map<number, number>>();
-  readonly #taken = new Map<string, Taken>();
+  readonly #taken = new Map<string, TakenSnapshot>();
 
   constructor(nowMs: () => number) {
     this.nowMs = nowMs;
   }
 
   /** Undefined while the volume is empty. */
-  newest(uid: string): Newest | undefined {
+  newest(uid: string): NewestData | undefined {
     return this.#newest.get(uid);
   }
 
@@ -40,8 +40,8 @@ export class DataHistory implements WorldObserver {
     return this.#writes.get(uid)?.get(content);
   }
 
-  /** The last time that a host took the snapshot with this id. */
-  taken(id: string): Taken | undefined {
+  /** The snapshot with this id, as a host has last taken it. */
+  taken(id: string): TakenSnapshot | undefined {
     return this.#taken.get(id);
   }
 

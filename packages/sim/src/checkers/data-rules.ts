@@ -20,6 +20,7 @@ export class DataRules {
   readonly #failovers: FailoverRules;
   readonly #pools: PoolRules;
   readonly #clones: CloneRules;
+  /** The ids of the hosts that have asked to leave, and that nobody has removed by `hostRemove` since. */
   readonly #leavers = new Set<number>();
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a VM may outlive its lease. */
@@ -32,7 +33,7 @@ export class DataRules {
     this.#replicas = new ReplicaRules(this.#view, this.#failovers);
   }
 
-  /** They must see the world's events in this order. */
+  /** The observers of these rules, in the order in which they must see each event. */
   get observers(): readonly WorldObserver[] {
     return [this.#snapshots, this.#replicas, this.#failovers, this.#clones, this.#view.history];
   }

@@ -1,5 +1,5 @@
 /**
- * Checks L1 for snapshots and replicas. Once faults stop, replicas are fresh, snapshots are on the hosts of their
+ * Checks that snapshots and replicas settle once faults stop: replicas are fresh, snapshots are on the hosts of their
  * volumes, and nothing is left over on a disk or in the log. Each `why…` function describes what has not settled, or
  * returns undefined.
  */
@@ -20,7 +20,7 @@ const FRESH_MS = 15_000;
 /** Maximum number of replicas of a VM in the log: the one in progress, the newest, and its predecessor. */
 const REPLICAS_MAX = 3;
 
-/** A settled cluster, as far as these rules look at it. */
+/** What these rules look at. */
 interface Scene {
   readonly state: ClusterState;
   readonly history: DataWorld['history'];
@@ -55,19 +55,27 @@ function hasInstantSnapshots(host: Host | undefined): boolean {
   return host !== undefined && poolAbilities(host, DEFAULT_POOL)?.snapshots === 'instant';
 }
 
+/**
+ * Reports a snapshot that is pending, that has outlived its purpose, or that is not on exactly the hosts of its
+ * volumes.
+ */
 function whySnapshotUnsettled({ state, living }: Scene, snapshot: Snapshot): string | undefined {
   const { id, purpose, holders } = snapshot;
   if (isPending(snapshot)) return `snapshot ${id} is still pending`;
   // A backup's snapshot stays on the host that took it. `backups-settled.ts` checks for how long.
   if (purpose === 'backup') return undefined;
   const volumes = volumesFor(state, snapshot);
-  const isNeeded = (volume: VmVolume | StoredVolume) =>
+  const isRestoredFromIt = (volume: VmVolume | StoredVolume) =>
     volume.origin?.type === 'snapshot' && volume.origin.snapshot === id;
-  const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
-  if (all.some((volume) => isNeeded(volume) || ('replaced' in volume && volume.replaced?.snapshot === id)))
+  const allVolumes = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
+  // A snapshot may stay while a volume is restored from it, or while a replaced volume refers to it.
+  if (
+    allVolumes.some((volume) => isRestoredFromIt(volume) || ('replaced' in volume && volume.replaced?.snapshot === id))
+  )
     return undefined;
   if (purpose === 'move' || purpose === 'clone') return `snapshot ${id} has outlived its ${purpose}`;
   if (volumes.length === 0) return `snapshot ${id} has outlived its volumes`;
+  // A view is a temporary snapshot that only serves a replica or a backup. It rightly counts as missing afterwards.
   const missing = holders.find(
     ({ hostId, missing, isView }) =>
       missing === true && isView !== true && living.get(hostId)?.volumes.disk.snapshots.has(id),
@@ -75,15 +83,23 @@ function whySnapshotUnsettled({ state, living }: Scene, snapshot: Snapshot): str
   if (missing !== undefined) return `${missing.host} has snapshot ${id}, but counts as missing it`;
   if (purpose === 'replica' || !holders.some(({ hostId }) => living.has(hostId) && holds(snapshot, hostId)))
     return undefined;
-  const homes = volumes.flatMap(({ place }) => place ?? []);
-  const lacking = homes.find(({ hostId }) => living.has(hostId) && !holds(snapshot, hostId));
+  const volumePlaces = volumes.flatMap(({ place }) => place ?? []);
+  const lacking = volumePlaces.find(({ hostId }) => living.has(hostId) && !holds(snapshot, hostId));
   if (lacking !== undefined) return `snapshot ${id} has not followed its volume to ${lacking.host}`;
-  if (!homes.every(({ hostId }) => living.has(hostId)) || volumes.some(({ former }) => former !== undefined))
+  // Other hosts may keep the snapshot while the host of a volume is dead, or while the old copy of a moved volume
+  // remains.
+  if (!volumePlaces.every(({ hostId }) => living.has(hostId)) || volumes.some(({ former }) => former !== undefined))
     return undefined;
-  const spare = holders.find(({ hostId }) => living.has(hostId) && !homes.some((home) => home.hostId === hostId));
-  return spare && `${spare.host} still holds snapshot ${id}, but none of its volumes`;
+  const needlessHolder = holders.find(
+    ({ hostId }) => living.has(hostId) && !volumePlaces.some((home) => home.hostId === hostId),
+  );
+  return needlessHolder && `${needlessHolder.host} still holds snapshot ${id}, but none of its volumes`;
 }
 
+/**
+ * Reports a failed pool, a view (a temporary snapshot) that nobody reads, or a snapshot that the log does not want on
+ * this host.
+ */
 function whyDiskUnsettled({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
   const host = state.host(hostId);
   if (host !== undefined && poolFailure(host, DEFAULT_POOL) !== undefined)
@@ -98,6 +114,10 @@ function whyDiskUnsettled({ state }: Scene, { id: hostId, name, volumes }: Simul
   });
 }
 
+/**
+ * Reports a volume on a living host that is not created, restored or resized yet. `origin` says where its data must
+ * still come from.
+ */
 function whyVolumeUnsettled(
   { state, living }: Scene,
   { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
@@ -109,54 +129,63 @@ function whyVolumeUnsettled(
     const holders = state.table('snapshot').get(origin.snapshot)?.holders;
     return holders?.every(({ hostId }) => !living.has(hostId)) ? undefined : `volume ${uid} is not restored yet`;
   }
-  const has = host.volumes.disk.images.get(uid)?.sizeMib ?? sizeMib;
-  return has === sizeMib ? undefined : `volume ${uid} has ${has} of ${sizeMib} MiB`;
+  const actualMib = host.volumes.disk.images.get(uid)?.sizeMib ?? sizeMib;
+  return actualMib === sizeMib ? undefined : `volume ${uid} has ${actualMib} of ${sizeMib} MiB`;
 }
 
 function isFresh({ history }: Scene, { id }: Snapshot): boolean {
   return history.nowMs() - (history.taken(id)?.atMs ?? Number.NEGATIVE_INFINITY) <= FRESH_MS;
 }
 
+/** Reports a volume with too many scheduled snapshots, or without a fresh one while its VM runs. */
 function whySchedulesUnsettled(scene: Scene, vm: Vm): string | undefined {
   return firstReason(vmVolumes(vm), (volume) => {
     const { uid, protection, place } = volume;
     if (protection?.snapshotSeconds === undefined) return undefined;
-    const own = scene.snapshots.filter(
+    const scheduled = scene.snapshots.filter(
       ({ purpose, parts }) => purpose === 'schedule' && parts[0]?.line === lineOf(volume),
     );
     const { last = 1 } = protection.retention ?? DEFAULT_RETENTION;
-    if (own.length > last + 1) return `volume ${uid} has ${own.length} scheduled snapshots, and keeps ${last}`;
+    if (scheduled.length > last + 1)
+      return `volume ${uid} has ${scheduled.length} scheduled snapshots, and keeps ${last}`;
     const isDue = vm.status.phase === 'running' && hasInstantSnapshots(scene.state.host(place?.hostId));
-    return isDue && !own.some((one) => isFresh(scene, one))
+    return isDue && !scheduled.some((one) => isFresh(scene, one))
       ? `volume ${uid} has no fresh scheduled snapshot`
       : undefined;
   });
 }
 
+/** Reports a VM with unwanted or too many replicas, or with a fresh replica on too few hosts. */
 function whyReplicasUnsettled(scene: Scene, vm: Vm): string | undefined {
   const { state, living, history } = scene;
   const { name } = vm;
   const volumes = vmVolumes(vm);
-  // A failover keeps the base for the volumes that it has replaced.
+  // A failover keeps the snapshot that it started from, for the volumes that it has replaced. Such snapshots do not
+  // count.
   const bases = [...state.table('volume').all()].map(({ replaced }) => replaced?.snapshot);
   const isOwn = ({ line }: Snapshot['parts'][number]) => volumes.some((volume) => lineOf(volume) === line);
-  const all = scene.snapshots.filter(
+  const vmReplicas = scene.snapshots.filter(
     ({ id, purpose, parts }) => purpose === 'replica' && parts.every(isOwn) && !bases.includes(id),
   );
   if (!wantsReplicas(vm))
-    return all.length > 0 ? `VM ${name} still has replica ${all[0]?.id}, and wants none` : undefined;
-  if (all.length > REPLICAS_MAX) return `VM ${name} has ${all.length} replicas in the log`;
-  const home = volumes[0]?.place?.hostId ?? 0;
-  if (!living.has(home) || !hasInstantSnapshots(state.host(home))) return undefined;
+    return vmReplicas.length > 0 ? `VM ${name} still has replica ${vmReplicas[0]?.id}, and wants none` : undefined;
+  if (vmReplicas.length > REPLICAS_MAX) return `VM ${name} has ${vmReplicas.length} replicas in the log`;
+  const volumeHostId = volumes[0]?.place?.hostId ?? 0;
+  if (!living.has(volumeHostId) || !hasInstantSnapshots(state.host(volumeHostId))) return undefined;
   if (volumes.some(({ created, origin }) => !created || origin !== undefined) || vm.assignment === null)
     return undefined;
   const others = [...state.hosts()].filter(
-    (host) => host.id !== home && hasInstantSnapshots(host) && host.cordonedSinceMs === undefined,
+    (host) => host.id !== volumeHostId && hasInstantSnapshots(host) && host.cordonedSinceMs === undefined,
   );
-  const due = Math.min(others.length, Math.max(...volumes.map(({ protection }) => protection?.replicas ?? 1)));
+  const expectedHolders = Math.min(
+    others.length,
+    Math.max(...volumes.map(({ protection }) => protection?.replicas ?? 1)),
+  );
   const isCurrent = (snapshot: Snapshot) =>
     volumes.every(({ uid }) => history.taken(snapshot.id)?.contents.get(uid) === (history.newest(uid)?.content ?? 0));
   const fresh = replicasOf(state, vm).filter((one) => isFresh(scene, one) || isCurrent(one));
   const holders = new Set(fresh.flatMap((one) => otherHolders(state, vm, one).map(({ hostId }) => hostId)));
-  return holders.size >= due ? undefined : `VM ${name} has a fresh replica on ${holders.size} of ${due} hosts`;
+  return holders.size >= expectedHolders
+    ? undefined
+    : `VM ${name} has a fresh replica on ${holders.size} of ${expectedHolders} hosts`;
 }

@@ -1,14 +1,14 @@
 /**
  * Checks that no two processes have the same hardware, and that the log gives no VM a device that another VM's process
- * still has. It watches processes start and end, so a frozen process still holds its devices. It does not use the log's
- * former claims.
+ * still has. It watches processes start and end, so a frozen process still holds its devices. That check does not rely
+ * on `formerClaims`, the log's own record of devices that are not released yet.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NamedMapping } from '@n3x/core/model/device/device';
 import { claimedDevices, usedDevices } from '@n3x/core/model/device/device-uses';
 import { moveTargetId } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const DEVICE_ONCE = rule('device-once', {
@@ -41,9 +41,10 @@ export class DeviceRules implements WorldObserver {
   /** The process that holds each piece of hardware, by hardware and host. */
   readonly #holders = new Map<string, Holder>();
   /** The uid of the VM that last held each piece of hardware. */
-  readonly #last = new Map<string, string>();
+  readonly #lastHolderUids = new Map<string, string>();
 
-  course(host: ObservedHost, course: VmCourse): void {
+  /** When a VM starts, checks that it has all its devices, and that no other process holds their hardware. */
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const { vm, devices = [] } = course;
     const lacking = usedDevices(vm.spec).find(
@@ -57,8 +58,8 @@ export class DeviceRules implements WorldObserver {
           throw new Violation(DEVICE_ONCE, `${vm.name} starts with ${key}, which ${holder.vm} has`);
         this.#holders.set(key, { hostId: host.id, uid: vm.uid, vm: vm.name, device: mapping.name });
         this.counts.deviceStarts++;
-        if ((this.#last.get(key) ?? vm.uid) !== vm.uid) this.counts.devicesHandedOn++;
-        this.#last.set(key, vm.uid);
+        if ((this.#lastHolderUids.get(key) ?? vm.uid) !== vm.uid) this.counts.devicesHandedOn++;
+        this.#lastHolderUids.set(key, vm.uid);
       }
     }
   }
@@ -72,6 +73,7 @@ export class DeviceRules implements WorldObserver {
     if (isFrozen && [...this.#holders.values()].some((one) => one.uid === uid)) this.counts.devicesFrozen++;
   }
 
+  /** Checks that an entry gives no VM a device that the process of another VM still holds. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { before, object } of changes) {
       if (object?.kind !== 'vm') continue;
@@ -83,6 +85,7 @@ export class DeviceRules implements WorldObserver {
     }
   }
 
+  /** Reports a device that a VM on a reachable host has not released. */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const { name, formerClaims } of state.table('device').all()) {
       const left = formerClaims.find(({ hostId }) => state.host(hostId)?.reachable === true);

@@ -16,7 +16,6 @@ export const NO_FALSE_ALARM = rule('no-false-divergence', {
   shows: ['entries', 'applies'],
 });
 
-/** See {@link NO_FALSE_ALARM}. */
 export const DIVERGENCE_NAMED = rule('divergence-named', {
   summary: 'without other faults, a host with a changed record is named within a minute',
   promise: 'The cluster finds a host whose state differs.',
@@ -24,7 +23,6 @@ export const DIVERGENCE_NAMED = rule('divergence-named', {
   shows: ['entries', 'applies'],
 });
 
-/** See {@link NO_FALSE_ALARM}. */
 export const RESYNC_DURABLE = rule('resync-durable', {
   summary: 'a host reports a fresh state only when its disk has it',
   promise: 'A fresh state survives a power cut once its host has reported it.',
@@ -35,34 +33,37 @@ export const RESYNC_DURABLE = rule('resync-durable', {
 /**
  * Returns the cluster record with a planted corruption. No decision depends on that field, and no command repairs it.
  */
-export function altered(cluster: Cluster): Cluster {
+export function withCorruption(cluster: Cluster): Cluster {
   return { ...cluster, createdAtMs: -1 };
 }
 
 /** Whether the record has the planted corruption. */
-export function isAltered(cluster: Cluster | undefined): boolean {
+export function hasCorruption(cluster: Cluster | undefined): boolean {
   return cluster?.createdAtMs === -1;
 }
 
 /** Checks every finding of a comparison, in all workloads. */
 export class DivergenceAlarms {
   /** Hosts that have ever had the corruption. A snapshot can spread it, even to a majority. */
-  readonly #altered = new Set<NodeId>();
+  readonly #corruptedHosts = new Set<NodeId>();
 
   settled({ id, loop }: ObservedHost): void {
-    if (isAltered(loop?.state.cluster)) this.#altered.add(id);
+    if (hasCorruption(loop?.state.cluster)) this.#corruptedHosts.add(id);
   }
 
+  /** Checks that the result of a comparison blames no host whose state was never corrupted. */
   applied(command: Command, state: ClusterState): void {
     if (command.type !== 'hostStatesCompared') return;
     const { witnessIds, differingIds, index } = command;
-    const wasAltered = (id: NodeId): boolean => this.#altered.has(id);
+    const wasCorrupted = (id: NodeId): boolean => this.#corruptedHosts.has(id);
     const servers = [...state.hosts()].filter(({ settings }) => settings.role !== 'agent').map(({ id }) => id);
-    // Witnesses are the hosts whose state counts as the reference. Without any, the finding only says that the servers
-    // disagree.
-    const isDispute = witnessIds.length === 0 && (servers.length > 1 ? servers : [...this.#altered]).some(wasAltered);
-    const hasSpread = witnessIds.length >= Math.min(2, servers.length) && witnessIds.every(wasAltered);
-    const innocent = differingIds.find((id) => !wasAltered(id));
+    // Witnesses are the hosts whose state counts as the reference. A correct host may be named in two cases. Either
+    // there are no witnesses, and the finding only says that corrupted and correct states disagree. Or the corruption
+    // has spread to all witnesses.
+    const isDispute =
+      witnessIds.length === 0 && (servers.length > 1 ? servers : [...this.#corruptedHosts]).some(wasCorrupted);
+    const hasSpread = witnessIds.length >= Math.min(2, servers.length) && witnessIds.every(wasCorrupted);
+    const innocent = differingIds.find((id) => !wasCorrupted(id));
     if (innocent === undefined || isDispute || hasSpread) return;
     throw new Violation(
       NO_FALSE_ALARM,

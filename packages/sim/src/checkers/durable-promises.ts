@@ -1,7 +1,7 @@
 /**
- * S1, its foundation: a message leaves only after the facts that it promises are durable (thesis sections 3.8 and
- * 10.2.1). After a restart, a host must still have the term of its messages, its vote, and the entries that it
- * reported, unless it has replaced them since.
+ * Checks that a message leaves only after the facts that it promises are durable, on which Raft's safety rests
+ * (sections 3.8 and 10.2.1 of Ongaro's thesis). After a restart, a host must still have the term of its messages, its
+ * vote, and the entries that it reported, unless it has replaced them since.
  */
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { LogIndex, NodeId, Term } from '@n3x/core/raft/types';
@@ -23,7 +23,13 @@ export const DURABLE_PROMISES = rule('S1 durable-promises', {
  * Messages whose sender must remember its term: votes, requests for votes, acknowledgements, and messages from a
  * leader.
  */
-const PROMISING: ReadonlySet<string> = new Set(['MsgVote', 'MsgVoteResp', 'MsgApp', 'MsgAppResp', 'MsgHeartbeat']);
+const PROMISING_TYPES: ReadonlySet<string> = new Set([
+  'MsgVote',
+  'MsgVoteResp',
+  'MsgApp',
+  'MsgAppResp',
+  'MsgHeartbeat',
+]);
 
 /** Facts that a host has promised to keep. */
 interface Promised {
@@ -48,13 +54,14 @@ export class DurablePromises {
   sending(host: ObservedHost, peerMessage: PeerMessage, log: LogView): void {
     if (peerMessage.type !== 'raft') return;
     const { message } = peerMessage;
-    if (!PROMISING.has(message.type) || ('reject' in message && message.reject)) return;
-    const promised = this.#of(host);
+    if (!PROMISING_TYPES.has(message.type) || ('reject' in message && message.reject)) return;
+    const promised = this.#promisesOf(host);
     promised.term = Math.max(promised.term, message.term);
     if (message.type === 'MsgVoteResp' && !message.reject)
       promised.vote = { term: message.term, candidate: message.to };
     if (message.type !== 'MsgAppResp' || message.reject || message.index < promised.entry.index) return;
     const { cut } = promised;
+    // A late acknowledgement of entries that the host has replaced since then promises nothing.
     if (cut !== undefined && message.term < cut.term && message.index >= cut.from) return;
     const term = log.term(message.index);
     if (term !== undefined) promised.entry = { index: message.index, term };
@@ -62,7 +69,7 @@ export class DurablePromises {
 
   /** `host` replaces its log from an entry on, which cancels its promises about that part. */
   replacing(host: ObservedHost, from: LogIndex, log: LogView): void {
-    const promised = this.#of(host);
+    const promised = this.#promisesOf(host);
     if (from <= log.lastIndex) promised.cut = { from, term: host.loop?.status.term ?? 0 };
     if (promised.entry.index < from) return;
     promised.entry = { index: from - 1, term: log.term(from - 1) ?? 0 };
@@ -84,13 +91,13 @@ export class DurablePromises {
       throw new Violation(DURABLE_PROMISES, text);
     }
     if (entry.index <= compacted.index) return;
-    const found = entries[entry.index - compacted.index - 1]?.term;
-    if (found === entry.term) return;
-    const text = `${host.name} reported entry ${entry.index} of term ${entry.term}, but restarts ${found === undefined ? 'without it' : `with one of term ${found}`}`;
+    const storedTerm = entries[entry.index - compacted.index - 1]?.term;
+    if (storedTerm === entry.term) return;
+    const text = `${host.name} reported entry ${entry.index} of term ${entry.term}, but restarts ${storedTerm === undefined ? 'without it' : `with one of term ${storedTerm}`}`;
     throw new Violation(DURABLE_PROMISES, text);
   }
 
-  #of(host: ObservedHost): Promised {
+  #promisesOf(host: ObservedHost): Promised {
     let promised = this.#promised.get(host.id);
     if (promised === undefined) {
       promised = { term: 0, vote: { term: 0, candidate: 0 }, entry: { index: 0, term: 0 } };

@@ -1,6 +1,6 @@
 /**
- * S1, election safety: at most one leader per term (Raft figure 3), and its foundation: a host votes for at most one
- * candidate per term, whatever happened to it in between.
+ * Checks Raft's election safety (figure 3 of its paper): each term has at most one leader. Also checks its foundation:
+ * a host votes for at most one candidate per term, even across restarts.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { NodeId, Term } from '@n3x/core/raft/types';
@@ -20,6 +20,7 @@ export const ELECTION_SAFETY = rule('S1 election-safety', {
 /** Watches leaders and votes. */
 export class ElectionSafety {
   readonly #leaders = new Map<Term, string>();
+  /** The candidate that a host has voted for, by `HOST_ID/TERM`. */
   readonly #votes = new Map<string, NodeId>();
 
   /** Number of leaders seen so far. */
@@ -27,7 +28,7 @@ export class ElectionSafety {
     return this.#leaders.size;
   }
 
-  /** A host has the state `status`. */
+  /** Checks that no other host has led in this term, if `host` is a leader. */
   settled(host: ObservedHost, status: LoopStatus): void {
     if (status.role !== 'leader') return;
     const other = this.#leaders.get(status.term);
@@ -37,19 +38,23 @@ export class ElectionSafety {
     }
   }
 
-  /** A message leaves a host. */
+  /** Checks that a host which sends a vote has not voted for another candidate in that term. */
   sending(host: ObservedHost, message: PeerMessage): void {
     if (message.type !== 'raft') return;
     const { message: sent } = message;
-    // A candidate votes for itself.
-    const to = sent.type === 'MsgVote' ? host.id : sent.type === 'MsgVoteResp' && !sent.reject ? sent.to : undefined;
-    if (to === undefined) return;
+    // A request for votes is a vote for its sender. A granted response is a vote for its receiver.
+    const candidate =
+      sent.type === 'MsgVote' ? host.id : sent.type === 'MsgVoteResp' && !sent.reject ? sent.to : undefined;
+    if (candidate === undefined) return;
     const { term } = sent;
     const key = `${host.id}/${term}`;
-    const before = this.#votes.get(key);
-    if (before !== undefined && before !== to) {
-      throw new Violation(ELECTION_SAFETY, `${host.name} votes for both ${before} and ${to} in term ${term}`);
+    const earlierVote = this.#votes.get(key);
+    if (earlierVote !== undefined && earlierVote !== candidate) {
+      throw new Violation(
+        ELECTION_SAFETY,
+        `${host.name} votes for both ${earlierVote} and ${candidate} in term ${term}`,
+      );
     }
-    this.#votes.set(key, to);
+    this.#votes.set(key, candidate);
   }
 }

@@ -21,8 +21,8 @@ export const FAILS_OVER = rule('L1 fails-over', {
 
 /** Number of consecutive checks at which a VM may be found waiting. */
 const CHECKS_MAX = 4;
-/** The longest wait for a lost host, in multiples of the cluster's setting. */
-const LONGEST_WAITS = 5;
+/** The longest wait for a lost host, in multiples of the cluster's setting `replicaWaitSeconds`. */
+const MAX_WAIT_FACTOR = 5;
 
 function hasMemory(state: ClusterState, host: Host, vm: Vm): boolean {
   const vms = [vm, ...state.vmsOnHost(host.id), ...state.vmsMovingTo(host.id)];
@@ -34,14 +34,18 @@ function failoverHostOf(state: ClusterState, vm: Vm, wallMs: number): string | u
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
   if (isHostBound(vm)) return undefined;
-  const home = state.host(vmVolumes(vm)[0]?.place?.hostId);
-  if (home?.reachable === true || home?.shutdownIndex !== undefined) return undefined;
+  const volumeHost = state.host(vmVolumes(vm)[0]?.place?.hostId);
+  // No failover is due while the host of its volumes is reachable, or has announced a shutdown.
+  if (volumeHost?.reachable === true || volumeHost?.shutdownIndex !== undefined) return undefined;
   const [newest] = replicasOf(state, vm);
-  const writtenMs = Math.min(wallMs, vm.leaseEndedAtMs ?? wallMs);
-  if (newest === undefined || Math.abs(writtenMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
+  // The guest has written nothing since its lease ended. The replica must be within the limit of loss as of then.
+  const lastWriteMs = Math.min(wallMs, vm.leaseEndedAtMs ?? wallMs);
+  if (newest === undefined || Math.abs(lastWriteMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
   const { settings, resumedAtMs } = state.cluster ?? {};
-  const longestMs = LONGEST_WAITS * (settings?.replicaWaitSeconds ?? 0) * 1_000;
-  const waitStartsMs = [vm.leaseEndedAtMs, resumedAtMs, home?.reachableSinceMs];
+  const longestMs = MAX_WAIT_FACTOR * (settings?.replicaWaitSeconds ?? 0) * 1_000;
+  // The wait for the lost host may count from the end of the lease, from the cluster's return after an outage, or from
+  // the host's last change of reachability.
+  const waitStartsMs = [vm.leaseEndedAtMs, resumedAtMs, volumeHost?.reachableSinceMs];
   if (waitStartsMs.some((atMs) => atMs !== undefined && Math.abs(wallMs - atMs) < longestMs)) return undefined;
   return otherHolders(state, vm, newest).find(({ hostId, missing }) => {
     const host = state.host(hostId);
@@ -71,13 +75,13 @@ export class FailoverTimes {
     const { state, status } = leader.loop;
     if (!status.hasQuorum || status.appliedIndex !== views.of(leader).lastIndex) return;
     for (const vm of state.vms()) {
-      const taker = failoverHostOf(state, vm, leader.clock.wallMs);
-      if (taker === undefined) continue;
+      const failoverHost = failoverHostOf(state, vm, leader.clock.wallMs);
+      if (failoverHost === undefined) continue;
       const key = `${status.term}/${vm.uid}`;
-      const looks = (before.get(key) ?? 0) + 1;
-      this.#waitCounts.set(key, looks);
-      if (looks > CHECKS_MAX)
-        throw new Violation(FAILS_OVER, `VM ${vm.name} waits, although ${taker} has a young replica`);
+      const waitCount = (before.get(key) ?? 0) + 1;
+      this.#waitCounts.set(key, waitCount);
+      if (waitCount > CHECKS_MAX)
+        throw new Violation(FAILS_OVER, `VM ${vm.name} waits, although ${failoverHost} has a young replica`);
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Checks the log entry that fails a VM over to a replica. S5: the VM's process has really ended, and the VM gets its
- * newest replica. That replica is within the VM's limit of loss, unless a user accepts the loss. S9: a failover that
- * loses writes first waits for the lost host, and raises a warning.
+ * Checks the log entry that fails a VM over to a replica. The VM's process must really have ended, and the VM must get
+ * its newest replica. That replica is within the VM's limit of loss (`maxLossSeconds`), unless a user accepts the loss.
+ * A failover that loses writes must first wait for the lost host, and must raise a warning.
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
@@ -58,7 +58,7 @@ function isByUser({ requestId }: Proposal): boolean {
 }
 
 /** Whether a user has accepted the loss of data. The leader cannot accept it on a user's behalf. */
-function isAccepted(proposal: Proposal): boolean {
+function isLossAccepted(proposal: Proposal): boolean {
   return isByUser(proposal) && proposal.command.type === 'vmUseReplica' && proposal.command.acceptLoss === true;
 }
 
@@ -117,43 +117,56 @@ export class FailoverRules implements WorldObserver {
       const message = `VM ${vm.name} fails over to ${[...used].join(' and ')}, but its newest replica is ${newest?.id ?? 'none'}`;
       throw new Violation(REPLICA_NEWEST, message);
     }
-    const old = this.#runsOn(state, vm);
-    if (old !== undefined && this.#isLeaseTrusted) {
-      throw new Violation(REPLICA_FENCED, `VM ${vm.name} fails over to ${newest.id}, but still runs on ${old.name}`);
+    const runningHost = this.#runsOn(state, vm);
+    if (runningHost !== undefined && this.#isLeaseTrusted) {
+      throw new Violation(
+        REPLICA_FENCED,
+        `VM ${vm.name} fails over to ${newest.id}, but still runs on ${runningHost.name}`,
+      );
     }
     const excess = this.#whyBeyondLimit(before, newest, proposal);
     if (excess !== undefined) throw new Violation(REPLICA_LOSS, `VM ${vm.name} fails over to ${newest.id}, ${excess}`);
-    const home = state.host(vmVolumes(before)[0]?.place?.hostId);
-    if (home?.shutdownIndex !== undefined && !isAccepted(proposal) && this.#lacksWrites(before, newest)) {
-      throw new Violation(PLANNED_WORK, `VM ${vm.name} loses its last writes to an orderly shutdown of ${home.name}`);
+    const volumeHost = state.host(vmVolumes(before)[0]?.place?.hostId);
+    if (volumeHost?.shutdownIndex !== undefined && !isLossAccepted(proposal) && this.#lacksWrites(before, newest)) {
+      throw new Violation(
+        PLANNED_WORK,
+        `VM ${vm.name} loses its last writes to an orderly shutdown of ${volumeHost.name}`,
+      );
     }
-    if (this.#lacksWrites(before, newest) && inForce(state, 8)) this.#judgeLoss(state, before, proposal);
+    if (this.#lacksWrites(before, newest) && inForce(state, 8)) this.#checkLoss(state, before, proposal);
     this.counts[isByUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
+    // A volume has a `line` only if an earlier restore or failover has produced it.
     if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;
-    if (before.assignment !== null && before.power === 'stopped' && home?.reachable === false)
+    if (before.assignment !== null && before.power === 'stopped' && volumeHost?.reachable === false)
       this.counts.failoversAfterStop += 1;
     if (replicas.length > 1) this.counts.failoversAmongSeveral += 1;
   }
 
-  /** Checks S9 for a failover that loses writes: it raises a warning, and has waited long enough for the lost host. */
-  #judgeLoss(state: ClusterState, vm: Vm, proposal: Proposal): void {
+  /** Checks that a failover that loses writes raises a warning, and has waited long enough for the lost host. */
+  #checkLoss(state: ClusterState, vm: Vm, proposal: Proposal): void {
     const volumes = vmVolumes(vm);
-    const isKept = volumes.some(({ uid }) => state.table('volume').get(uid)?.replaced !== undefined);
-    if (isKept && !warningsOf(state, proposal.atMs).some(({ name, code }) => name === vm.name && code === 'WritesLost'))
+    const hasReplacedVolume = volumes.some(({ uid }) => state.table('volume').get(uid)?.replaced !== undefined);
+    if (
+      hasReplacedVolume &&
+      !warningsOf(state, proposal.atMs).some(({ name, code }) => name === vm.name && code === 'WritesLost')
+    )
       throw new Violation(LOSS_TOLD, `VM ${vm.name} has lost writes without a warning`);
-    const home = state.host(volumes[0]?.place?.hostId);
-    const isGivenUp = home === undefined || home.drain !== undefined || home.membership === 'leaving';
+    const volumeHost = state.host(volumes[0]?.place?.hostId);
+    const isGivenUp = volumeHost === undefined || volumeHost.drain !== undefined || volumeHost.membership === 'leaving';
     const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 0) * 1_000;
     if (isByUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
     const [leastError, mostError] = this.#clockErrors;
+    // Give the cluster the benefit of the largest difference between its clocks.
     const nowMs = this.#history.nowMs() + (mostError - leastError);
     const writtenMs = Math.max(...volumes.map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
-    const starts = [...this.#starts].flatMap(([{ id }, { atMs }]) => (id === home.id ? [] : atMs));
+    const starts = [...this.#starts].flatMap(([{ id }, { atMs }]) => (id === volumeHost.id ? [] : atMs));
     const startMs = Math.min(...starts);
     // All other daemons have started together since the last write, as after a power cut.
     const hadOutage = startMs > writtenMs && Math.max(...starts) - startMs < 500;
+    // After such an outage, the cluster must wait twice as long.
     const isEarly = nowMs - writtenMs < waitMs || (hadOutage && nowMs - startMs < 2 * waitMs);
-    if (isEarly) throw new Violation(LOSS_WAITS, `VM ${vm.name} loses writes before ${home.name} could come back`);
+    if (isEarly)
+      throw new Violation(LOSS_WAITS, `VM ${vm.name} loses writes before ${volumeHost.name} could come back`);
     this.counts.patientFailovers += 1;
   }
 
@@ -181,6 +194,7 @@ export class FailoverRules implements WorldObserver {
     return [...(this.#running.get(uid) ?? [])].find(({ id }) => state.host(id) !== undefined);
   }
 
+  /** Whether the guest has written to a volume after the replica was taken. */
   #lacksWrites(vm: Vm, { id }: UsableReplica): boolean {
     const takenMs = this.#history.taken(id)?.atMs ?? 0;
     return vmVolumes(vm).some(({ uid }) => (this.#history.newest(uid)?.atMs ?? 0) > takenMs);
@@ -193,7 +207,7 @@ export class FailoverRules implements WorldObserver {
   #whyBeyondLimit(vm: Vm, { id, askedMs }: UsableReplica, proposal: Proposal): string | undefined {
     const takenMs = this.#history.taken(id)?.atMs ?? 0;
     const writtenMs = Math.max(...vmVolumes(vm).map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
-    if (isAccepted(proposal) || writtenMs <= takenMs) return undefined;
+    if (isLossAccepted(proposal) || writtenMs <= takenMs) return undefined;
     // The cluster can judge only by its wall clocks, so use the lowest age that their errors allow.
     const [leastError, mostError] = this.#clockErrors;
     const endedMs = Math.min(proposal.atMs, vm.leaseEndedAtMs ?? proposal.atMs);

@@ -1,4 +1,7 @@
-/** The rules of follows. `follows.ts` checks them. */
+/**
+ * Declares the simulator's rules for follows, which keep hosts and collections at the newest commit of a Git branch.
+ * `follows.ts` checks them. Here a *guest* is a VM or a set, and to *go back* is to roll back.
+ */
 import { rule } from '../world/rule.ts';
 
 const shows = ['entries', 'applies'] as const;

@@ -6,13 +6,14 @@ import { isAvailable, setProgress } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterObject } from '@n3x/core/model/object';
 import type { MicroVm } from '../world/micro-vm.ts';
-import type { ObservedHost, VmCourse } from '../world/observer.ts';
+import type { ObservedHost, VmProcessEvent } from '../world/observer.ts';
 import { editionIn } from '../world/simulated-branch.ts';
 import type { World } from '../world/world.ts';
 
 /** What the log asks of a VM or set. */
 export interface DesiredGuest {
   readonly edition: string | undefined;
+  /** The value of its label `tag`. */
   readonly tag: string | undefined;
   readonly runs: boolean;
   /** The number of VMs. Undefined unless the guest is a set. */
@@ -55,7 +56,7 @@ export function vmNames(name: string, { replicas }: DesiredGuest): string[] {
 export class Processes {
   readonly #world: () => World;
   /** `VM/EDITION` for each ended process that had been ready or had exited cleanly. */
-  readonly #proven = new Set<string>();
+  readonly #wereReady = new Set<string>();
 
   constructor(world: () => World) {
     this.#world = world;
@@ -66,19 +67,22 @@ export class Processes {
     return all.filter(({ process }) => process !== undefined);
   }
 
-  /** Call this before a process ends. A guest that powers itself off has done its work. */
-  ending({ id }: ObservedHost, uid: string, course?: VmCourse): void {
+  /**
+   * Call this before a process ends. It records the edition as working if the guest was ready, or has powered itself
+   * off.
+   */
+  ending({ id }: ObservedHost, uid: string, course?: VmProcessEvent): void {
     const guest = this.#processesOn(id).find((one) => one.uid === uid);
     const isDone = course?.type === 'ended' && course.code === 0;
     if (guest !== undefined && (guest.ready || isDone))
-      this.#proven.add(`${guest.name}/${editionIn(guest.bootedRunner)}`);
+      this.#wereReady.add(`${guest.name}/${editionIn(guest.bootedRunner)}`);
   }
 
   /** Whether a guest is or was ready with this edition. */
   wasReady(name: string, edition: string | undefined): boolean {
     const isReady = (one: MicroVm) => one.name === name && one.ready && editionIn(one.bootedRunner) === edition;
     return (
-      this.#proven.has(`${name}/${edition}`) ||
+      this.#wereReady.has(`${name}/${edition}`) ||
       this.#world().hosts.some(({ id }) => this.#processesOn(id).some(isReady))
     );
   }

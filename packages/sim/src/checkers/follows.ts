@@ -1,7 +1,10 @@
 /**
  * Checks a follow against the Git branch, the requests of users, and what happens to hosts and guests. It compares the
- * outcome that the follow reports for each commit with the simulated machines. A *guest* is a VM or a set, and an
- * *edition* names one build of it. Each `#need…` method throws a `Violation` unless its condition holds.
+ * outcome that the follow reports for each commit with the simulated machines. A failed check throws a `Violation`.
+ *
+ * A *guest* is a VM or a set, and an *edition* names one build of it. A commit first gives each host a *turn* to switch
+ * its system, and then changes the guests in *steps*. To *go back* is to roll back. A follow's `change` is its pending
+ * commit.
  */
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -9,8 +12,8 @@ import type { Follow, Outcome } from '@n3x/core/model/follow/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemChange } from '@n3x/core/ports/system';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
-import { type Commit, contains, type SimulatedBranch } from '../world/simulated-branch.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
+import { type Commit, hasInHistory, type SimulatedBranch } from '../world/simulated-branch.ts';
 import { KERNELS } from '../world/simulated-system.ts';
 import type { World } from '../world/world.ts';
 import {
@@ -29,7 +32,10 @@ import {
 import { type DesiredGuest, desiredIn, desiredOf, isDown, Processes, vmNames } from './followed-guests.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
-/** The daily window of the simulated follow, in hours of UTC. It includes midnight. */
+/**
+ * The daily window in which the simulated follow may reboot hosts and restart guests, in hours of UTC. It includes
+ * midnight.
+ */
 export const WINDOW = { fromHour: 22, untilHour: 4 } as const;
 
 /** Whether a wall clock is within that window. */
@@ -41,8 +47,9 @@ export function isInWindow(wallMs: number): boolean {
 /** One attempt to deploy a commit, from its first effect until its outcome. */
 interface Attempt {
   readonly commit: Commit;
-  /** The guests and hosts that it has changed, with what they had before. */
+  /** The guests that it has changed, with what the log asked of them before. */
   readonly guests: Map<string, DesiredGuest | undefined>;
+  /** The hosts that it has changed, with the system that they ran before. */
   readonly systems: Map<string, string>;
   /** The VMs that must have been ready before its next step, with their guest's name and edition. */
   awaited: { readonly guest: string; readonly vm: string; readonly edition: string | undefined }[];
@@ -62,11 +69,11 @@ interface Effect {
   readonly wasDown: boolean;
 }
 
-function restarts({ old, next }: Effect): boolean {
+function restartsOrStops({ old, next }: Effect): boolean {
   return old?.runs === true && next !== undefined && (!next.runs || next.edition !== old.edition);
 }
 
-function deletes({ old, next }: Effect): boolean {
+function deletesOrShrinks({ old, next }: Effect): boolean {
   return next === undefined || (next.replicas ?? 0) < (old?.replicas ?? 0);
 }
 
@@ -79,7 +86,8 @@ function isRolledBack(now: DesiredGuest | undefined, before: DesiredGuest | unde
   return same({ ...now, replicas: 0 }, { ...before, replicas: 0 }) && (now.replicas ?? 0) >= (before.replicas ?? 0);
 }
 
-function isDeclared(now: DesiredGuest | undefined, { guests }: Commit, name: string): boolean {
+/** Whether the log asks of the guest exactly what the commit declares. */
+function matchesCommit(now: DesiredGuest | undefined, { guests }: Commit, name: string): boolean {
   const declared = guests.get(name);
   if (now === undefined || declared === undefined) return now === declared;
   const hasPower = declared.power === undefined || now.runs === (declared.power === 'running');
@@ -115,25 +123,28 @@ export class FollowRules implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #branch: SimulatedBranch;
-  readonly #isCalm: boolean;
+  readonly #hasNoFaults: boolean;
   readonly #processes: Processes;
   readonly #hasBuilt: HasBuilt;
   /** Whether a failure must roll back the whole commit. */
   #rollsAllBack = false;
-  /** The guests that were down before their last step, or whose host has gone away during it. */
-  readonly #spared = new Set<string>();
+  /**
+   * The guests that the checks excuse: they were down before their last step, or their host has gone away during it.
+   */
+  readonly #excusedGuests = new Set<string>();
   /** The uids of the VMs that had a host, and should run there, when the present commit was planned. */
-  #placed = new Set<string>();
+  #placedUids = new Set<string>();
   #attempt: Attempt | undefined;
   /** The last commit that was acted on. */
-  #last: Commit | undefined;
+  #lastCommit: Commit | undefined;
   /** The position in the branch's history of heads when the last commit ended. No earlier head may begin. */
-  #headAt = 0;
+  #minHeadPosition = 0;
   #isPaused = false;
   /** The results of the commits that have ended since a user last resumed the follow. */
   readonly #endedCommits = new Map<Commit, Outcome['result']>();
-  /** One entry for each approval that is not used up, and for each time that a deployed commit was deployed again. */
+  /** One entry for each approval that is not used up. */
   readonly #approvals: Commit[] = [];
+  /** One entry for each time that a deployed commit was deployed again. */
   readonly #repeats: Commit[] = [];
   /**
    * The guests and hosts that something other than the follow has changed, since the last commit ended or since the
@@ -141,27 +152,27 @@ export class FollowRules implements WorldObserver {
    */
   readonly #changedByOthers = new Set<string>();
   /** The rollouts that users have rolled back. */
-  readonly #takenBack = new Set<string>();
+  readonly #rolledBackByUsers = new Set<string>();
   /** The system switches that the log has ordered, by token. */
   readonly #turns = new Map<number, RolloutHost>();
 
-  /** `isCalm` means that the run has no faults that could prevent a rollback. */
+  /** `hasNoFaults` means that the run has no faults that could prevent a rollback. */
   constructor(
     world: () => World,
     state: () => ClusterState | undefined,
     branch: SimulatedBranch,
-    isCalm: boolean,
+    hasNoFaults: boolean,
     hasBuilt: HasBuilt,
   ) {
     this.#hasBuilt = hasBuilt;
     this.#world = world;
     this.#state = state;
     this.#branch = branch;
-    this.#isCalm = isCalm;
+    this.#hasNoFaults = hasNoFaults;
     this.#processes = new Processes(world);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type === 'ended') this.#processes.ending(host, course.uid, course);
   }
 
@@ -169,7 +180,10 @@ export class FollowRules implements WorldObserver {
     if (!runs) this.#processes.ending(host, uid);
   }
 
-  /** A machine begins to change its system. */
+  /**
+   * Checks that a machine which begins to change its system does so as the log has ordered. `way` is `live` or
+   * `reboot`.
+   */
   activating({ name }: ObservedHost, { token, to, way }: SystemChange): void {
     const turn = this.#turns.get(token);
     if (turn?.host !== name || turn.to !== to || turn.way !== way)
@@ -178,6 +192,7 @@ export class FollowRules implements WorldObserver {
 
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const state = this.#state();
+    // Skip a repeated request, which has the result of an earlier index.
     if (state === undefined || applied?.result.index !== applied?.index || applied === undefined) return;
     const { by, atMs } = applied.proposal;
     if (applied.result.ok) this.#trackUserCommand(state, applied);
@@ -191,7 +206,7 @@ export class FollowRules implements WorldObserver {
       }))
       .filter(({ old, next }) => !same(old, next));
     if (by?.commit !== undefined && effects.length > 0)
-      this.#step(state, this.#branch.commit(by.commit), effects, atMs);
+      this.#checkStep(state, this.#branch.commit(by.commit), effects, atMs);
     // A guest's automatic rollback from a commit is part of the follow, so it does not count as outside interference.
     else for (const { name } of effects) if (by || !this.#attempt?.guests.has(name)) this.#changedByOthers.add(name);
     for (const { before, object } of changes) {
@@ -200,34 +215,37 @@ export class FollowRules implements WorldObserver {
       if (object?.kind === 'follow' && before?.kind === object.kind) this.#followChanged(state, before, object);
     }
     for (const { guest, vm } of this.#attempt?.awaited ?? [])
-      if (state.host(state.vm(vm)?.assignment?.hostId)?.reachable === false) this.#spared.add(guest);
+      if (state.host(state.vm(vm)?.assignment?.hostId)?.reachable === false) this.#excusedGuests.add(guest);
   }
 
+  /** Handles a change of the follow's record: checks a new outcome, and prepares the checks of a new pending commit. */
   #followChanged(state: ClusterState, before: Follow, follow: Follow): void {
     const { change, outcomes, settings } = follow;
     this.#rollsAllBack = settings.rollback !== 'failed';
-    const isNew =
+    // Another commit is pending now, or the same commit begins or ceases to catch up.
+    const isNewChange =
       change !== undefined &&
       (change.commit !== before.change?.commit || !change.catchesUp !== !before.change.catchesUp);
-    if (before.change?.catchesUp && (change === undefined || isNew)) this.#attempt = undefined;
+    if (before.change?.catchesUp && (change === undefined || isNewChange)) this.#attempt = undefined;
     const outcome = same(outcomes, before.outcomes) ? undefined : outcomes.at(-1);
-    // A refused head replaces a commit too, and its own outcome comes last.
+    // The pending commit was replaced if the newest outcome says so, or if that outcome is of another commit. The
+    // latter happens when a refused head replaces it.
     const isReplaced = outcome?.result === 'replaced' || outcome?.commit !== before.change?.commit;
-    if (outcome !== undefined && isReplaced && !before.change?.catchesUp) this.#replaced(state, before);
-    if (outcome !== undefined && outcome.result !== 'replaced') this.#ended(state, outcome, before);
-    if (!isNew) return;
+    if (outcome !== undefined && isReplaced && !before.change?.catchesUp) this.#checkReplaced(state, before);
+    if (outcome !== undefined && outcome.result !== 'replaced') this.#checkOutcome(state, outcome, before);
+    if (!isNewChange) return;
     const { builds = [], steps } = change;
     const declared = steps.flatMap(({ items }) => items.map(({ name }) => name));
     // A plan may be older than its entry, so only a plan with builds says which VMs it has seen.
-    const seen = (vm: string) => this.#isCalm || builds.some(({ name }) => name === vm);
+    const wasSeenByPlan = (vm: string) => this.#hasNoFaults || builds.some(({ name }) => name === vm);
     const placed = [...state.vms()].filter(
       (vm) => !isDown(state, vm) && vm.power === 'running' && declared.includes(vm.memberOf?.set ?? vm.name),
     );
-    this.#placed = new Set(placed.flatMap(({ name, uid }) => (seen(name) ? uid : [])));
+    this.#placedUids = new Set(placed.flatMap(({ name, uid }) => (wasSeenByPlan(name) ? uid : [])));
     if (!change.catchesUp) return;
     const commit = this.#branch.commit(change.commit);
-    if (commit !== this.#last) fail(FOLLOW_ORDER, commit, 'catches up, although a later one has begun');
-    const unexpected = declared.find((name) => !this.#spared.has(name));
+    if (commit !== this.#lastCommit) fail(FOLLOW_ORDER, commit, 'catches up, although a later one has begun');
+    const unexpected = declared.find((name) => !this.#excusedGuests.has(name));
     if (unexpected !== undefined)
       fail(FOLLOW_ONCE, commit, `changes ${unexpected} again, which it has not left behind`);
     this.#attempt = { ...newAttempt(commit), catchesUp: true };
@@ -240,7 +258,7 @@ export class FollowRules implements WorldObserver {
     if (command.type === 'followResume') this.#endedCommits.clear();
     if (command.type === 'followApprove') this.#approvals.push(this.#branch.commit(command.commit));
     if (command.type !== 'rolloutSet' || command.back !== true) return;
-    this.#takenBack.add(command.name);
+    this.#rolledBackByUsers.add(command.name);
     for (const { name } of state.hosts()) this.#changedByOthers.add(name);
   }
 
@@ -251,20 +269,22 @@ export class FollowRules implements WorldObserver {
     if (this.#attempt?.commit === commit) return this.#attempt;
     const { heads } = this.#branch;
     if (this.#attempt !== undefined) fail(FOLLOW_ORDER, commit, 'begins before the previous one has ended');
-    if (heads.lastIndexOf(commit) < this.#headAt) fail(FOLLOW_ORDER, commit, 'begins although the branch had moved on');
+    if (heads.lastIndexOf(commit) < this.#minHeadPosition)
+      fail(FOLLOW_ORDER, commit, 'begins although the branch had moved on');
     if (!commit.isSigned) fail(FOLLOW_TRUSTED, commit, 'is not signed');
-    if (this.#last !== undefined && !contains(commit, this.#last.id)) {
+    if (this.#lastCommit !== undefined && !hasInHistory(commit, this.#lastCommit.id)) {
       if (!this.#approvals.includes(commit)) fail(FOLLOW_TRUSTED, commit, 'has rewritten the history');
       // It needs another approval for its deletions.
       this.#approvals.splice(this.#approvals.indexOf(commit), 1);
     } else if (this.#endedCommits.has(commit)) {
-      // A push that brings a deployed commit back asks for that commit.
+      // An ended commit may begin again only if it was deployed, and only once for each push that has made it the head
+      // again.
       const times = (list: readonly Commit[]) => list.filter((one) => one === commit).length;
       this.#repeats.push(commit);
       if (this.#endedCommits.get(commit) !== 'deployed' || times(this.#repeats) >= times(heads))
         fail(FOLLOW_ONCE, commit, `was ${this.#endedCommits.get(commit)}, and begins again`);
     }
-    this.#last = commit;
+    this.#lastCommit = commit;
     this.#attempt = newAttempt(commit);
     return this.#attempt;
   }
@@ -272,19 +292,20 @@ export class FollowRules implements WorldObserver {
   /** Checks a host that begins to drain or to switch its system in a rollout. */
   #checkHostTurn(state: ClusterState, before: RolloutHost, one: RolloutHost, atMs: number): void {
     const { host, hostId, step, to = '', way, token } = one;
-    // A turn that was interrupted has changed nothing.
+    // The host has gone back to building, so its turn was interrupted and has changed nothing.
     if (step === 'building' && isTaken(before)) this.#attempt?.systems.delete(host);
     if (step === before.step || (step !== 'draining' && step !== 'switching')) return;
     if (token !== undefined) this.#turns.set(token, one);
-    if (one.back === true && this.#takenBack.has(one.rollout)) return;
+    if (one.back === true && this.#rolledBackByUsers.has(one.rollout)) return;
     const commit = this.#branch.commit(state.table('rollout').get(one.rollout)?.spec.flake ?? '');
     const attempt = this.#attemptOf(commit);
     if (this.#isPaused) fail(FOLLOW_PAUSE, commit, `has ${host} ${step} during a pause`);
     // A host that has begun to drain may finish after the window.
     if (before.step === 'draining') return;
+    // A second turn of a host must roll it back. An `ill` host did not stay healthy, so it needs no other reason.
     if (attempt.systems.has(host)) {
       if (attempt.systems.get(host) !== to) fail(FOLLOW_ONCE, commit, `changes ${host} again, to ${to}`);
-      if (one.ill !== true) this.#needBlamedHosts(attempt, host);
+      if (one.ill !== true) this.#assertHostRollbackJustified(attempt, host);
       attempt.goesBack = true;
       return;
     }
@@ -299,49 +320,52 @@ export class FollowRules implements WorldObserver {
    * Checks that rolling back a healthy host is justified. Without faults, that needs a system on which no guest boots,
    * or a guest without a good previous build.
    */
-  #needBlamedHosts({ commit, guests, last, systems }: Attempt, host: string): void {
+  #assertHostRollbackJustified({ commit, guests, last, systems }: Attempt, host: string): void {
     const running = this.#world().hosts.map(({ system }) => system.systems.running);
     const hasBadSystem = [...running, ...systems.values(), ...commit.systems.values()].some((one) =>
       one.includes(KERNELS.noGuests),
     );
     const hasNoWayBack = last.some((name) => guests.get(name) === undefined || this.#isBroken(name, guests.get(name)));
-    if (this.#rollsAllBack || !this.#isCalm || hasBadSystem || hasNoWayBack || this.#changedByOthers.size > 0) return;
+    if (this.#rollsAllBack || !this.#hasNoFaults || hasBadSystem || hasNoWayBack || this.#changedByOthers.size > 0)
+      return;
     fail(FOLLOW_BLAME, commit, `takes ${host} back, although the previous builds work there`);
   }
 
+  /** Whether any commit declares this edition of the guest with a planted flaw. */
   #isBroken(name: string, asked: DesiredGuest | undefined): boolean {
     const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
     return declared.some((one) => one?.flaw !== undefined && one.edition === asked?.edition);
   }
 
   /** Checks that the host of a running guest has built the new edition before the guest changes to it. */
-  #needBuilt(state: ClusterState, commit: Commit, { name, old, next, wasDown }: Effect): void {
+  #assertBuilt(state: ClusterState, commit: Commit, { name, old, next, wasDown }: Effect): void {
     if (wasDown || old?.runs !== true || next?.runs !== true || old.edition === next.edition) return;
     for (const vm of this.#changedByOthers.has(name) ? [] : vmNames(name, next).flatMap((one) => state.vm(one) ?? [])) {
-      if (!this.#placed.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? 0, vm.name, next.edition)) continue;
+      if (!this.#placedUids.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? 0, vm.name, next.edition)) continue;
       fail(FOLLOW_BUILT, commit, `changes ${vm.name}, whose host does not have ${next.edition}`);
     }
   }
 
   /** Checks one entry that changes guests for `commit`, forwards or as a rollback. */
-  #step(state: ClusterState, commit: Commit, effects: readonly Effect[], atMs: number): void {
+  #checkStep(state: ClusterState, commit: Commit, effects: readonly Effect[], atMs: number): void {
     const attempt = this.#attemptOf(commit);
     const names = (some: readonly Effect[]) => some.map(({ name }) => name).join(', ');
     if (this.#isPaused) fail(FOLLOW_PAUSE, commit, `changes ${names(effects)} during a pause`);
+    // A guest that the attempt has changed before is now rolled `back`. The others go `on` to the commit.
     const { back = [], on = [] } = Object.groupBy(effects, ({ name }) => (attempt.guests.has(name) ? 'back' : 'on'));
     for (const one of back) {
       if (!isRolledBack(one.next, attempt.guests.get(one.name))) fail(FOLLOW_ONCE, commit, `changes ${one.name} again`);
-      if (deletes(one)) fail(FOLLOW_APPROVAL, commit, `shrinks ${one.name} on its way back`);
+      if (deletesOrShrinks(one)) fail(FOLLOW_APPROVAL, commit, `shrinks ${one.name} on its way back`);
       if (!this.#rollsAllBack && !attempt.last.includes(one.name))
         fail(FOLLOW_BLAME, commit, `takes ${one.name} back, which had passed its step`);
       attempt.goesBack = true;
     }
     if (on.length === 0) return;
     if (attempt.goesBack) fail(FOLLOW_BACK, commit, `goes back, and yet changes ${names(on)}`);
-    if (!attempt.catchesUp) this.#needHosts(state, commit, FOLLOW_TURNS);
-    this.#needReady(attempt);
-    const restarted = on.filter(restarts);
-    const deleted = on.filter(deletes);
+    if (!attempt.catchesUp) this.#assertHostsUpdated(state, commit, FOLLOW_TURNS);
+    this.#assertAwaitedReady(attempt);
+    const restarted = on.filter(restartsOrStops);
+    const deleted = on.filter(deletesOrShrinks);
     if (restarted.length > 1) fail(FOLLOW_TURNS, commit, `restarts ${names(restarted)} together`);
     if (restarted.length > 0 && !isInWindow(atMs))
       fail(FOLLOW_WINDOW, commit, `restarts ${names(restarted)} outside the window`);
@@ -352,13 +376,13 @@ export class FollowRules implements WorldObserver {
     attempt.last = on.map(({ name }) => name);
     for (const effect of on) {
       const { name, old, next, wasDown } = effect;
-      this.#needBuilt(state, commit, effect);
-      if (!isDeclared(next, commit, name)) fail(FOLLOW_TRUTH, commit, `does not declare what it makes of ${name}`);
+      this.#assertBuilt(state, commit, effect);
+      if (!matchesCommit(next, commit, name)) fail(FOLLOW_TRUTH, commit, `does not declare what it makes of ${name}`);
       attempt.guests.set(name, old);
       this.#changedByOthers.delete(name);
       // A change of labels alone does not update a guest that an earlier commit has left behind.
-      if (wasDown) this.#spared.add(name);
-      else if (old?.edition !== next?.edition) this.#spared.delete(name);
+      if (wasDown) this.#excusedGuests.add(name);
+      else if (old?.edition !== next?.edition) this.#excusedGuests.delete(name);
       this.counts.guestsSpared += Number(wasDown);
       if (next?.runs !== true) continue;
       const running = old?.runs === true && old.edition === next.edition ? vmNames(name, old) : [];
@@ -368,9 +392,9 @@ export class FollowRules implements WorldObserver {
   }
 
   /** Checks that the VMs which the previous step started have been ready. */
-  #needReady(attempt: Attempt): void {
+  #assertAwaitedReady(attempt: Attempt): void {
     for (const { guest, vm, edition } of attempt.awaited.splice(0)) {
-      if (this.#changedByOthers.has(guest) || this.#spared.has(guest) || this.#processes.wasReady(vm, edition))
+      if (this.#changedByOthers.has(guest) || this.#excusedGuests.has(guest) || this.#processes.wasReady(vm, edition))
         continue;
       fail(FOLLOW_TURNS, attempt.commit, `goes on, although ${vm} was never ready with ${edition}`);
     }
@@ -380,7 +404,7 @@ export class FollowRules implements WorldObserver {
    * Returns the systems of a member, and its record in the newest rollout of a commit. Undefined if the host is gone,
    * or if users have interfered.
    */
-  #partOf(state: ClusterState, { id }: Commit, name: string) {
+  #hostSystemsOf(state: ClusterState, { id }: Commit, name: string) {
     const host = state.hostByName(name);
     const machine = this.#world().hostById(host?.id);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
@@ -394,12 +418,13 @@ export class FollowRules implements WorldObserver {
    * Checks that each host runs the commit's system, or was skipped because it was away. Returns whether any host was
    * skipped.
    */
-  #needHosts(state: ClusterState, commit: Commit, rule: string): boolean {
+  #assertHostsUpdated(state: ClusterState, commit: Commit, rule: string): boolean {
     let isLeftOut = false;
     for (const [name, system] of commit.systems) {
-      const part = this.#partOf(state, commit, name);
-      if (part === undefined || part.running.endsWith(`-${system}`)) continue;
-      if (part.record?.step !== 'skipped') fail(rule, commit, `is through with ${name}, which runs ${part.running}`);
+      const hostSystems = this.#hostSystemsOf(state, commit, name);
+      if (hostSystems === undefined || hostSystems.running.endsWith(`-${system}`)) continue;
+      if (hostSystems.record?.step !== 'skipped')
+        fail(rule, commit, `is through with ${name}, which runs ${hostSystems.running}`);
       isLeftOut = true;
     }
     return isLeftOut;
@@ -409,43 +434,48 @@ export class FollowRules implements WorldObserver {
    * Checks a commit that a newer one replaces. Its changes stay, so it must not have failed, and none of its guests may
    * still be waiting to become ready.
    */
-  #replaced(state: ClusterState, { change }: Follow): void {
+  #checkReplaced(state: ClusterState, { change }: Follow): void {
     if (change === undefined || change.phase === 'planned') return;
     const attempt = this.#attemptOf(this.#branch.commit(change.commit));
     const { commit } = attempt;
     const { heads } = this.#branch;
-    this.#headAt = heads.indexOf(commit, this.#headAt) + 1;
-    if (this.#headAt === heads.length) fail(FOLLOW_ORDER, commit, 'is replaced, although it is still the head');
+    this.#minHeadPosition = heads.indexOf(commit, this.#minHeadPosition) + 1;
+    if (this.#minHeadPosition === heads.length)
+      fail(FOLLOW_ORDER, commit, 'is replaced, although it is still the head');
     if (attempt.goesBack || change.failure !== undefined) fail(FOLLOW_BACK, commit, 'is replaced on its way back');
     // A guest that cannot start is not waited for.
     attempt.awaited = attempt.awaited.filter(({ vm, edition }) => this.#processes.running(state, vm) === edition);
-    this.#needReady(attempt);
+    this.#assertAwaitedReady(attempt);
     this.#endedCommits.set(commit, 'replaced');
     this.#attempt = undefined;
     this.counts.commitsCutShort++;
   }
 
-  #ended(state: ClusterState, { commit: id, result, message }: Outcome, before: Follow): void {
+  /**
+   * Checks the outcome of a commit, and ends its attempt. `returned` means rolled back. A `leftover` is something that
+   * the follow could not delete or roll back.
+   */
+  #checkOutcome(state: ClusterState, { commit: id, result, message }: Outcome, before: Follow): void {
     const commit = this.#branch.commit(id);
     const reportsLeftover = before.change?.leftover !== undefined;
-    const hasHostsBack = this.#rollsAllBack || before.change?.takesBack === 'hosts';
+    const rollsHostsBack = this.#rollsAllBack || before.change?.takesBack === 'hosts';
     if (result === 'deployed') this.#checkDeployed(state, this.#attemptOf(commit), reportsLeftover, message !== '');
     else if (result === 'returned')
-      this.#checkRolledBack(state, this.#attemptOf(commit), reportsLeftover, hasHostsBack);
+      this.#checkRolledBack(state, this.#attemptOf(commit), reportsLeftover, rollsHostsBack);
     else if (this.#attempt !== undefined) fail(FOLLOW_BACK, this.#attempt.commit, 'has begun, and is just dropped');
     else this.counts.commitsRefused++;
     if (result === 'unsigned' && commit.isSigned) fail(FOLLOW_TRUTH, commit, 'is signed, and refused as unsigned');
-    if (result === 'rewritten' && contains(commit, this.#last?.id ?? id))
+    if (result === 'rewritten' && hasInHistory(commit, this.#lastCommit?.id ?? id))
       fail(FOLLOW_TRUTH, commit, 'keeps the history, and is refused as rewritten');
     if (this.#attempt !== undefined) this.#endedCommits.set(commit, result);
     if (reportsLeftover) this.counts.commitsLeftOver++;
     this.#attempt = undefined;
-    this.#headAt = this.#branch.heads.length - 1;
+    this.#minHeadPosition = this.#branch.heads.length - 1;
     this.#changedByOthers.clear();
   }
 
   /** Fails unless the processes of a guest run what the log asks of them. */
-  #needProcesses(state: ClusterState, commit: Commit, name: string, rule: string): void {
+  #assertProcessesMatch(state: ClusterState, commit: Commit, name: string, rule: string): void {
     const asked = desiredIn(state, name);
     for (const vm of asked === undefined ? [] : vmNames(name, asked)) {
       const edition = this.#processes.running(state, vm);
@@ -454,43 +484,55 @@ export class FollowRules implements WorldObserver {
     }
   }
 
-  #checkDeployed(state: ClusterState, attempt: Attempt, saysLeft: boolean, warns: boolean): void {
+  /** Checks that every host and guest runs what a deployed commit declares, unless it is excused. */
+  #checkDeployed(state: ClusterState, attempt: Attempt, admitsLeftover: boolean, hasWarning: boolean): void {
     const { commit } = attempt;
     this.counts.commitsDeployed++;
-    if (this.#needHosts(state, commit, FOLLOW_TRUTH) && !warns)
+    if (this.#assertHostsUpdated(state, commit, FOLLOW_TRUTH) && !hasWarning)
       fail(FOLLOW_TRUTH, commit, 'leaves a host out silently');
-    this.#needReady(attempt);
+    this.#assertAwaitedReady(attempt);
     const present = [...state.vms(), ...state.table('vmset').all()].map(({ name }) => name);
     for (const name of new Set([...commit.guests.keys(), ...present])) {
-      if (this.#changedByOthers.has(name) || this.#spared.has(name) || (saysLeft && !commit.guests.has(name))) continue;
-      if (!isDeclared(desiredIn(state, name), commit, name))
+      if (
+        this.#changedByOthers.has(name) ||
+        this.#excusedGuests.has(name) ||
+        (admitsLeftover && !commit.guests.has(name))
+      )
+        continue;
+      if (!matchesCommit(desiredIn(state, name), commit, name))
         fail(FOLLOW_TRUTH, commit, `is deployed, but not to ${name}`);
-      if (attempt.guests.has(name)) this.#needProcesses(state, commit, name, FOLLOW_TRUTH);
+      if (attempt.guests.has(name)) this.#assertProcessesMatch(state, commit, name, FOLLOW_TRUTH);
     }
   }
 
-  #checkRolledBack(state: ClusterState, attempt: Attempt, saysLeft: boolean, hasHostsBack: boolean): void {
+  /**
+   * Checks that the hosts and guests that had to roll back have done so. One may stay behind only if something can have
+   * prevented its rollback, and the follow reports that.
+   */
+  #checkRolledBack(state: ClusterState, attempt: Attempt, admitsLeftover: boolean, rollsHostsBack: boolean): void {
     const { commit, guests, systems, awaited } = attempt;
     this.counts.commitsReturned++;
     for (const [name, system] of systems) {
-      const part = this.#partOf(state, commit, name);
-      const saysStuck = saysLeft || (part?.record?.back === true && part.record.step === 'updated');
-      if (part === undefined || (part.running === system && part.next === system)) continue;
-      if (!hasHostsBack && part.record?.ill !== true) continue;
-      if (this.#isCalm || !saysStuck) fail(FOLLOW_BACK, commit, `has failed, and ${name} still runs ${part.running}`);
+      const hostSystems = this.#hostSystemsOf(state, commit, name);
+      const reportsStuckHost =
+        admitsLeftover || (hostSystems?.record?.back === true && hostSystems.record.step === 'updated');
+      if (hostSystems === undefined || (hostSystems.running === system && hostSystems.next === system)) continue;
+      if (!rollsHostsBack && hostSystems.record?.ill !== true) continue;
+      if (this.#hasNoFaults || !reportsStuckHost)
+        fail(FOLLOW_BACK, commit, `has failed, and ${name} still runs ${hostSystems.running}`);
     }
-    const mayFail = !this.#isCalm || this.#world().hosts.some(({ driver }) => !driver.bootsGuests);
+    const mayFail = !this.#hasNoFaults || this.#world().hosts.some(({ driver }) => !driver.bootsGuests);
     for (const [name, before] of guests) {
       const hasFailed = awaited.some(
         ({ guest, vm, edition }) => guest === name && !this.#processes.wasReady(vm, edition),
       );
-      const isSpared = this.#spared.has(name);
+      const isSpared = this.#excusedGuests.has(name);
       if (!this.#rollsAllBack && (isSpared || !hasFailed)) continue;
-      if (this.#changedByOthers.has(name) || (saysLeft && (mayFail || isSpared || this.#isBroken(name, before))))
+      if (this.#changedByOthers.has(name) || (admitsLeftover && (mayFail || isSpared || this.#isBroken(name, before))))
         continue;
       if (!isRolledBack(desiredIn(state, name), before))
         fail(FOLLOW_BACK, commit, `has failed, and ${name} is not back`);
-      if (!isSpared) this.#needProcesses(state, commit, name, FOLLOW_BACK);
+      if (!isSpared) this.#assertProcessesMatch(state, commit, name, FOLLOW_BACK);
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A full disk never keeps a VM from stopping. A host that cannot build or start anything still stops and deletes VMs,
- * which frees space. Checked every virtual second.
+ * Checks that a full disk never keeps a VM from stopping. A host that cannot build or start anything still stops and
+ * deletes VMs, which frees space. The check runs every virtual second.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -24,12 +24,12 @@ const LIMIT_MS = 10_000;
 /** Watches VMs that must stop or disappear while their host's disk is full. */
 export class FullDisks {
   /** Start of the wait by uid, in virtual ms. */
-  #waiting = new Map<string, number>();
-  #gone = 0;
+  #waitingSinceMs = new Map<string, number>();
+  #goneCount = 0;
 
   /** Number of VMs that left a full disk. */
   get gone(): number {
-    return this.#gone;
+    return this.#goneCount;
   }
 
   /** Runs the check once. Throws a `Violation` if a VM has waited too long. */
@@ -40,7 +40,7 @@ export class FullDisks {
       if (!host.driver.isFull || host.isStalled || host.loop?.status.hasQuorum !== true) continue;
       for (const vm of state.vmsOnHost(host.id)) {
         if (!mustStopOrDelete(host, vm) || host.driver.hangsOn(vm.name)) continue;
-        const sinceMs = this.#waiting.get(vm.uid) ?? nowMs;
+        const sinceMs = this.#waitingSinceMs.get(vm.uid) ?? nowMs;
         waiting.set(vm.uid, sinceMs);
         if (nowMs - sinceMs < LIMIT_MS) continue;
         const what = vm.deleting ? 'deleted' : 'stopped';
@@ -48,8 +48,8 @@ export class FullDisks {
         throw new Violation(FULL_DISK, message);
       }
     }
-    for (const uid of this.#waiting.keys()) if (!waiting.has(uid)) this.#gone++;
-    this.#waiting = waiting;
+    for (const uid of this.#waitingSinceMs.keys()) if (!waiting.has(uid)) this.#goneCount++;
+    this.#waitingSinceMs = waiting;
   }
 }
 

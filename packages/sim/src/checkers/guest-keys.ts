@@ -9,9 +9,9 @@ import type { MicroVm } from '../world/micro-vm.ts';
 import { hasAgent } from '../world/simulated-keys.ts';
 
 /** Describes what is wrong with a guest's ssh keys, or returns undefined. */
-export function wrongKeys({ name, spec, status }: Vm, found: MicroVm | undefined): string | undefined {
-  if (found?.process === undefined || found.authorizedKeys === undefined) return undefined;
-  if (same(found.authorizedKeys, keysOf(spec))) return undefined;
+export function wrongKeys({ name, spec, status }: Vm, microVm: MicroVm | undefined): string | undefined {
+  if (microVm?.process === undefined || microVm.authorizedKeys === undefined) return undefined;
+  if (same(microVm.authorizedKeys, keysOf(spec))) return undefined;
   if (hasAgent(name)) return `VM ${name} has an agent, and other keys than its spec`;
   return status.reason === KEYS_PENDING ? undefined : `VM ${name} has other keys than its spec, and does not say so`;
 }

@@ -1,5 +1,5 @@
 /**
- * Checks S3 for live migrations: a paused guest resumes only from its newest memory. So once one side of a migration
+ * Checks that in a live migration, a paused guest resumes only from its newest memory. So once one side of a migration
  * has executed the guest, the other side never does.
  */
 
@@ -15,21 +15,21 @@ export const GUEST_MEMORY = rule('S3 guest-memory', {
   shows: ['entries', 'applies'],
 });
 
-type Holder = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
+type GuestProcess = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
 
 /** Follows the memory of guests from process to process. */
 export class GuestMemory {
   /** Processes with the same memory share one record. `usedOn` names the host that has resumed from that memory. */
   readonly #copies = new WeakMap<object, { usedOn?: string }>();
 
-  /** The paused `target` has the memory of the paused `source`. */
-  copied(source: Holder, target: Holder): void {
+  /** Records that the paused `target` now has the memory of the paused `source`. */
+  copied(source: GuestProcess, target: GuestProcess): void {
     const memory = {};
     for (const { process } of [source, target]) if (process !== undefined) this.#copies.set(process, memory);
   }
 
   /** Checks a paused guest that is about to resume on `host`. Throws `Violation`. */
-  continues(host: string, { name, process, transfer }: Holder): void {
+  continues(host: string, { name, process, transfer }: GuestProcess): void {
     const memory = process && this.#copies.get(process);
     if (memory === undefined) {
       if (transfer?.side === 'receiver')

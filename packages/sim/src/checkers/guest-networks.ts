@@ -29,6 +29,7 @@ export class GuestNetworks implements WorldObserver {
   /** The host that has the virtual IP. */
   #holder: string | undefined;
 
+  /** Called when a host gets (`has`) or loses the virtual IP. */
   address({ name }: ObservedHost, has: boolean): void {
     if (has && this.#holder !== undefined && this.#holder !== name) {
       throw new Violation(CLUSTER_ADDRESS, `${name} gets the virtual IP while ${this.#holder} has it`);
@@ -37,6 +38,9 @@ export class GuestNetworks implements WorldObserver {
     else if (this.#holder === name) this.#holder = undefined;
   }
 
+  /**
+   * Checks that a host which starts a VM has set up each of the VM's networks that n3x connects, and has their bridges.
+   */
   acting(host: ObservedHost, action: DriverAction): void {
     if (action.type !== 'start') return;
     for (const { network: name } of action.vm.allocation.addresses ?? []) {

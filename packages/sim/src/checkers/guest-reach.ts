@@ -9,7 +9,7 @@ import type { NetworkSpec } from '@n3x/core/model/network/network';
 import type { GuestSelector } from '@n3x/core/model/network/network-rule';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const GUEST_REACH = rule('guest-reach', {
@@ -29,12 +29,9 @@ export const GUEST_ADDRESS = rule('guest-address', {
   shows: ['entries', 'applies'],
 });
 
-/**
- * Time in ms for which a host with a running daemon and a quorum may enforce wrong rules, and the interval between two
- * checks.
- */
-const WRONG_MS = 6_000;
-const LOOK_MS = 250;
+/** Time in ms for which a host with a running daemon and a quorum may enforce wrong rules. */
+const WRONG_RULES_MAX_MS = 6_000;
+const CHECK_INTERVAL_MS = 250;
 export const TRIED_PORTS = [80, 5432] as const;
 
 /** One interface of a running guest. */
@@ -48,7 +45,7 @@ interface Guest {
 interface Machine {
   guests: Guest[];
   lookedAtMs: number;
-  /** For how long each fault has been seen, in ms. */
+  /** For how long each wrongly allowed or blocked connection has been seen, in ms, by its description. */
   wrong: Map<string, number>;
 }
 
@@ -64,8 +61,8 @@ function isAllowed({ rules, open }: NetworkSpec, from: Vm, to: Vm, port: number)
     .some(({ ports }) => ports?.some((one) => one.protocol === 'tcp' && one.first <= port && port <= one.last) ?? true);
 }
 
-/** Yields each connection to `guest` that the host allows or blocks against its own copy of the state. */
-function* faultsOf(host: ObservedHost, state: ClusterState, guest: Guest): Generator<string> {
+/** Describes each connection to `guest` that the host allows or blocks contrary to its own copy of the state. */
+function* wrongConnections(host: ObservedHost, state: ClusterState, guest: Guest): Generator<string> {
   const to = state.vm(guest.name);
   const network = state.table('network').get(guest.network);
   if (to?.uid !== guest.uid || to.assignment?.hostId !== host.id || network === undefined) return;
@@ -95,18 +92,19 @@ export class GuestReach implements WorldObserver {
     this.#trustsLeases = trustsLeases;
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const { name, uid, allocation } = course.vm;
     for (const { network, ipv4, mtu } of allocation.addresses ?? []) {
+      // Only an address on a VXLAN or VLAN has an `mtu`.
       if (ipv4 === undefined || mtu === undefined) continue;
       const { address } = ipv4;
       for (const [other, { guests }] of this.#trustsLeases ? this.#machines : []) {
-        const twin = guests.find((guest) => guest.address === address);
-        if (twin === undefined) continue;
+        const sameAddressGuest = guests.find((guest) => guest.address === address);
+        if (sameAddressGuest === undefined) continue;
         throw new Violation(
           GUEST_ADDRESS,
-          `${name} on ${host.name} and ${twin.name} on ${other.name} both answer for ${address}`,
+          `${name} on ${host.name} and ${sameAddressGuest.name} on ${other.name} both answer for ${address}`,
         );
       }
       const machine: Machine = this.#machines.get(host) ?? { guests: [], lookedAtMs: 0, wrong: new Map() };
@@ -137,17 +135,18 @@ export class GuestReach implements WorldObserver {
     const state = machine && host.loop?.state;
     if (machine === undefined || state === undefined) return;
     if (!hasQuorum) machine.wrong.clear();
-    if (!hasQuorum || this.#nowMs() < machine.lookedAtMs + LOOK_MS) return;
-    this.#look(host, machine, state);
+    if (!hasQuorum || this.#nowMs() < machine.lookedAtMs + CHECK_INTERVAL_MS) return;
+    this.#checkConnections(host, machine, state);
   }
 
-  #look(host: ObservedHost, machine: Machine, state: ClusterState): void {
+  #checkConnections(host: ObservedHost, machine: Machine, state: ClusterState): void {
     machine.lookedAtMs = this.#nowMs();
     // Measure the duration in checks instead of by the clock, because a frozen daemon cannot repair anything.
-    const faults = machine.guests.flatMap((guest) => [...faultsOf(host, state, guest)]);
-    machine.wrong = new Map(faults.map((fault) => [fault, (machine.wrong.get(fault) ?? 0) + LOOK_MS]));
+    const faults = machine.guests.flatMap((guest) => [...wrongConnections(host, state, guest)]);
+    machine.wrong = new Map(faults.map((fault) => [fault, (machine.wrong.get(fault) ?? 0) + CHECK_INTERVAL_MS]));
     for (const [fault, ms] of machine.wrong) {
-      if (ms > WRONG_MS) throw new Violation(GUEST_REACH, `for over ${WRONG_MS / 1000} s, ${fault}`);
+      if (ms > WRONG_RULES_MAX_MS)
+        throw new Violation(GUEST_REACH, `for over ${WRONG_RULES_MAX_MS / 1000} s, ${fault}`);
     }
   }
 }

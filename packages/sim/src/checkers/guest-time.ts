@@ -17,15 +17,15 @@ export const GUEST_TIME = rule('guest-time', {
 });
 
 /** Tolerance in ms for an early restart, because a daemon reads its clock only once per tick. */
-const TICKS_MS = 200;
+const TOLERANCE_MS = 200;
 
 /** Watches how long guests are unhealthy before they restart. */
 export class GuestTime implements WorldObserver {
-  readonly #machine: (id: NodeId) => SimulatedHost | undefined;
+  readonly #hostById: (id: NodeId) => SimulatedHost | undefined;
   #restarts = 0;
 
   constructor(machine: (id: NodeId) => SimulatedHost | undefined) {
-    this.#machine = machine;
+    this.#hostById = machine;
   }
 
   /** Number of guests that were restarted because they were unhealthy. */
@@ -35,7 +35,7 @@ export class GuestTime implements WorldObserver {
 
   acting(host: ObservedHost, action: DriverAction): void {
     if (action.type !== 'stop' || action.unhealthy !== true || action.crashed !== undefined) return;
-    const machine = this.#machine(host.id);
+    const machine = this.#hostById(host.id);
     const vm = host.loop?.state.vm(action.name);
     if (machine === undefined || vm === undefined) return;
     const sinceMs = machine.driver.unwellSinceMs(vm.name, vm.spec.readyTimeoutSeconds * 1_000);
@@ -44,7 +44,7 @@ export class GuestTime implements WorldObserver {
     if (sinceMs === undefined || unhealthySeconds === undefined || machine.resumedAtMs >= sinceMs) return;
     this.#restarts++;
     const unhealthyMs = machine.clock.nowMs - sinceMs;
-    if (unhealthyMs >= unhealthySeconds * 1_000 - TICKS_MS) return;
+    if (unhealthyMs >= unhealthySeconds * 1_000 - TOLERANCE_MS) return;
     const message = `VM ${vm.name} on ${host.name} restarts after being unhealthy for ${Math.round(unhealthyMs)} ms, not ${unhealthySeconds} s`;
     throw new Violation(GUEST_TIME, message);
   }

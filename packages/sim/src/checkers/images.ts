@@ -49,6 +49,7 @@ export class ImageRules {
   watch(host: SimulatedHost, ports: Ports): Ports {
     const { volumes, driver } = ports;
     const perform: typeof driver.perform = (token, action) => {
+      // The filter leaves out all volumes, so only the images of the CD-ROMs remain.
       for (const { ref } of action.type === 'start' ? specImages(action.vm.spec, () => false) : []) {
         const image = host.loop?.state.table('image').get(ref);
         if (image === undefined) continue;
@@ -74,6 +75,9 @@ export class ImageRules {
     return content !== undefined && this.#images.of(host).get(id)?.content?.digest === content.digest;
   }
 
+  /**
+   * Checks that a host which creates a volume from an image has the right image, and that the volume is large enough.
+   */
   #checkCreate(host: SimulatedHost, { volume, image: id }: Extract<VolumeAction, { type: 'create' }>): void {
     const state = host.loop?.state;
     const vm = state && volumeOf(state, volume.uid)?.vm;
@@ -89,7 +93,7 @@ export class ImageRules {
     this.counts.volumesFromImages += 1;
   }
 
-  /** An entry was applied. */
+  /** Checks that each host which the log newly lists with a complete copy of an image really has it. */
   applied(changes: readonly ObjectChange[]): void {
     this.#checkOrigins(changes);
     for (const { object, before } of changes) {
@@ -114,6 +118,7 @@ export class ImageRules {
       if (object?.kind !== 'image') continue;
       if (object.origin !== undefined) this.#origins.set(name, object.origin.snapshot);
       if (before?.kind !== 'image' || before.origin === undefined || object.content === undefined) continue;
+      // `moment` says when the data of an image from a VM was taken.
       if (object.moment === undefined) throw new Violation(IMAGE_CONTENT, `image ${name} is made without its snapshot`);
       this.counts.imagesFromVms += 1;
     }
@@ -133,7 +138,8 @@ export class ImageRules {
       const listed = image.copies.filter(({ isWhole }) => isWhole).map(({ hostId }) => hostId);
       const wrong = living.find((host) => holders.includes(host) !== listed.includes(host.id));
       if (wrong !== undefined) return `the log is wrong about image ${image.name} on ${wrong.name}`;
-      // A dead holder is replaced only after a time that is longer than a run.
+      // Count the copies that the log lists, including those on dead hosts, because these are replaced only after
+      // longer than a run lasts. An image without `spares` needs only one copy.
       const wanted = image.spares === false ? 1 : Math.min(IMAGE_HOLDERS, living.length);
       if (holders.length > 0 && listed.length < wanted)
         return `image ${image.name} has ${listed.length} of ${wanted} copies`;
@@ -141,8 +147,8 @@ export class ImageRules {
     for (const host of living) {
       const isWanted = (id: string) =>
         images.some((one) => one.id === id && one.copies.some((on) => on.hostId === host.id));
-      const left = [...this.#images.of(host).keys()].find((id) => !isWanted(id));
-      if (left !== undefined) return `${host.name} still has files of image ${left}`;
+      const leftoverId = [...this.#images.of(host).keys()].find((id) => !isWanted(id));
+      if (leftoverId !== undefined) return `${host.name} still has files of image ${leftoverId}`;
     }
     // Only images take snapshots in these workloads.
     const [snapshot] = [
@@ -156,17 +162,17 @@ export class ImageRules {
         ({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB,
       );
     for (const vm of [...state.vms()].filter(couldRun)) {
-      const found = living.find(({ id }) => id === vm.assignment?.hostId)?.driver.vms.get(vm.name);
+      const microVm = living.find(({ id }) => id === vm.assignment?.hostId)?.driver.vms.get(vm.name);
       const wanted = specImages(vm.spec, () => false).map(
         ({ ref }) => state.table('image').get(imageNameFor(vm.name, ref))?.id,
       );
-      if (found?.process !== undefined && (found.cdroms ?? []).join('') !== wanted.join(''))
+      if (microVm?.process !== undefined && (microVm.cdroms ?? []).join('') !== wanted.join(''))
         return `VM ${vm.name} runs with other CD-ROMs than its spec has`;
-      const keys = wrongKeys(vm, found);
+      const keys = wrongKeys(vm, microVm);
       if (keys !== undefined) return keys;
     }
-    const held = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
-    return held && `VM ${held.name} says that it cannot have its images, but it can`;
+    const blockedVm = [...state.vms()].find((vm) => lacksImage(vm) && couldRun(vm));
+    return blockedVm && `VM ${blockedVm.name} says that it cannot have its images, but it can`;
   }
 }
 

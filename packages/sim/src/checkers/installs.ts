@@ -1,6 +1,7 @@
 /**
- * Checks installs of new hosts. An installer wipes a disk only once per `accept` that names the disk for the
- * installer's current boot. Only an installer whose key was accepted can join.
+ * Checks installs of new hosts. An *accept* is a user's command that admits a machine and names the disks to wipe. An
+ * installer wipes a disk only once per accept that names the disk for the installer's current boot. Only an installer
+ * whose key was accepted can join.
  */
 
 import type { Install } from '@n3x/core/model/netboot/install';
@@ -25,7 +26,8 @@ export class InstallRules {
   readonly counts = { accepts: 0, wipes: 0, installsDone: 0, installsCut: 0 };
   /** The installs that the log has allowed to write, by their index. */
   readonly #allowed = new Map<number, Install>();
-  readonly #used = new Set<number>();
+  /** The indexes of the installs that have wiped their disks. */
+  readonly #wipedInstalls = new Set<number>();
 
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
@@ -42,19 +44,21 @@ export class InstallRules {
   }
 
   /**
-   * Checks an installer that wipes the disks with the serial numbers `serials`. `all` are the serial numbers of all
+   * Checks an installer that wipes the disks with the serial numbers `serials`. `allSerials` are the serial numbers of all
    * disks in its machine.
    */
-  wiped(peerId: string, createdIndex: number, serials: readonly string[], all: readonly string[]): void {
-    const broken = (how: string) => new Violation(NAMED_DISKS, `${peerId} wipes ${serials.join(' and ')} ${how}`);
+  wiped(peerId: string, createdIndex: number, serials: readonly string[], allSerials: readonly string[]): void {
+    const violation = (how: string) => new Violation(NAMED_DISKS, `${peerId} wipes ${serials.join(' and ')} ${how}`);
     const install = this.#allowed.get(createdIndex);
-    if (install?.peerId !== peerId) throw broken('without the permission of the log');
-    if (this.#used.has(createdIndex)) throw broken('again, without a new accept');
+    if (install?.peerId !== peerId) throw violation('without the permission of the log');
+    if (this.#wipedInstalls.has(createdIndex)) throw violation('again, without a new accept');
     // A serial number that occurs twice identifies no disk.
-    const named = Object.values(install.wipe).filter((one) => all.indexOf(one) === all.lastIndexOf(one));
-    if (serials.some((one) => !named.includes(one)))
-      throw broken(`although the accept identifies ${named.join() || 'none'}`);
-    this.#used.add(createdIndex);
+    const identifiedSerials = Object.values(install.wipe).filter(
+      (one) => allSerials.indexOf(one) === allSerials.lastIndexOf(one),
+    );
+    if (serials.some((one) => !identifiedSerials.includes(one)))
+      throw violation(`although the accept identifies ${identifiedSerials.join() || 'none'}`);
+    this.#wipedInstalls.add(createdIndex);
     this.counts.wipes++;
   }
 }

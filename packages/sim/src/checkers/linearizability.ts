@@ -1,7 +1,8 @@
 /**
- * Checks S2: the history of each object is linearizable. Objects are independent, so each has a separate search
- * (locality). The searches keep pace with the run: everything before the oldest pending operation is checked and
- * forgotten. So a violation ends the run soon after it happened.
+ * Checks that the history of each object is linearizable: it searches for an order of the operations that explains all
+ * answers. Objects are independent, so each has a separate search (locality). The searches keep pace with the run:
+ * everything before the oldest pending operation is checked and forgotten. So a violation ends the run soon after it
+ * happened.
  */
 import type { History, Moment, Recorded } from '../workloads/history.ts';
 import { Violation } from '../world/observer.ts';
@@ -20,12 +21,14 @@ export const LINEARIZABILITY = rule('S2 linearizability', {
 });
 
 /** Number of kept operations per object, to describe a violation. */
-const RECENT = 60;
+const RECENT_OPERATIONS = 60;
 
 /** A search for any kind of object. */
 interface AnySearch {
   readonly verdict: SearchResult;
+  /** The number of configurations (intermediate states of the search) that are still possible. */
   readonly size: number;
+  /** Feeds the next moment to the search. A moment is the invocation of an operation, or its answer. */
   tell(moment: Moment): void;
 }
 
@@ -51,7 +54,7 @@ export class LinearizabilityJudge {
 
   /** Checks everything that is completely known. Throws a {@link Violation}. */
   judge(): void {
-    for (const moment of this.#history.takeSettled()) this.#tell(moment);
+    for (const moment of this.#history.takeSettled()) this.#feedSearch(moment);
   }
 
   /** Like {@link judge}, assuming that pending operations will never get an answer. */
@@ -60,17 +63,17 @@ export class LinearizabilityJudge {
     this.judge();
   }
 
-  #tell(moment: Moment): void {
+  #feedSearch(moment: Moment): void {
     const { recorded } = moment;
     const { object } = recorded.operation;
     let found = this.#searches.get(object);
     if (found === undefined) {
-      found = { search: searchOf(object), recent: [] };
+      found = { search: newSearchFor(object), recent: [] };
       this.#searches.set(object, found);
     }
     const { search, recent } = found;
     if (!moment.isReturn) recent.push(recorded);
-    if (recent.length > RECENT) recent.shift();
+    if (recent.length > RECENT_OPERATIONS) recent.shift();
     search.tell(moment);
     const { verdict } = search;
     if (verdict.type !== 'violated') return;
@@ -78,7 +81,7 @@ export class LinearizabilityJudge {
   }
 }
 
-function searchOf(object: string): AnySearch {
+function newSearchFor(object: string): AnySearch {
   if (object.startsWith('vm/')) return new ObjectSearch(VM_MODEL);
   if (object.startsWith('project/')) return new ObjectSearch(PROJECT_MODEL);
   return object.startsWith('lock/') ? new ObjectSearch(LOCK_MODEL) : new ObjectSearch(TOKEN_MODEL);
@@ -103,11 +106,14 @@ export function checkLinearizability(history: History): { readonly searched: num
   return judge.counts;
 }
 
-function describe(at: Recorded, history: readonly Recorded[]): string {
+/** Describes the operation that no order explains, and the operations around it. */
+function describe(unexplained: Recorded, history: readonly Recorded[]): string {
   const line = ({ requestId, operation, answer, invokedAtMs, returnedAtMs }: Recorded): string => {
     const what = operation.type === 'read' ? 'read' : JSON.stringify({ ...operation.command, spec: undefined });
     return `${requestId} [${Math.round(invokedAtMs)}..${Math.round(returnedAtMs)} ms] ${what} -> ${JSON.stringify(answer)}`;
   };
-  const around = history.filter((other) => other.returnedAt > at.invokedAt - 40 && other.invokedAt < at.returnedAt);
-  return `no order explains ${line(at)}; around it: ${around.map(line).join(' ; ')}`;
+  const around = history.filter(
+    (other) => other.returnedAt > unexplained.invokedAt - 40 && other.invokedAt < unexplained.returnedAt,
+  );
+  return `no order explains ${line(unexplained)}; around it: ${around.map(line).join(' ; ')}`;
 }

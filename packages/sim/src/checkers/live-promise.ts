@@ -1,6 +1,6 @@
 /**
- * Checks S8 for live migrations: the cluster begins one only if the receiver offers exactly the guest's CPU. The sender
- * would refuse a CPU with fewer features.
+ * Checks that the cluster begins a live migration only if the receiver offers exactly the guest's CPU. The sender would
+ * refuse a CPU with fewer features.
  */
 
 import { Violation } from '../world/observer.ts';
@@ -18,11 +18,11 @@ export const LIVE_PROMISE = rule('S8 live-promise', {
 
 /** Compares the CPUs once the two processes of a migration have connected. Throws `Violation`. */
 export function checkLivePromise(source: Side, target: Side): void {
-  const has = seenCpu(source.host.id, source.vm.cpu);
-  const gets = seenCpu(target.host.id, target.vm.cpu);
-  if (has === gets) return;
+  const sourceCpu = seenCpu(source.host.id, source.vm.cpu);
+  const targetCpu = seenCpu(target.host.id, target.vm.cpu);
+  if (sourceCpu === targetCpu) return;
   throw new Violation(
     LIVE_PROMISE,
-    `VM ${source.vm.name} has the CPU ${has} on ${source.host.name}, and migrates live to ${gets} on ${target.host.name}`,
+    `VM ${source.vm.name} has the CPU ${sourceCpu} on ${source.host.name}, and migrates live to ${targetCpu} on ${target.host.name}`,
   );
 }

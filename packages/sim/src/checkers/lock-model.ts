@@ -15,9 +15,9 @@ import type { ObjectModel } from './object-models.ts';
 /** A claim that may still exist. */
 interface Claim {
   readonly holder: string;
-  /** Null until an answer has named it. */
+  /** The log index of its request, which orders the queue. Null until an answer has named it. */
   readonly ticket: number | null;
-  /** Null until it is known to hold the lock. */
+  /** Its fencing token. Null until it is known to hold the lock. */
   readonly token: number | null;
 }
 
@@ -75,11 +75,14 @@ function afterHeld(
   const ticket = Number(result.values?.['ticket']);
   const token = Number(result.values?.['token']);
   const own = claims.find((claim) => claim.holder === holder && claim.ticket === ticket);
+  // A claim that already has a token cannot get another one.
   if (own?.token !== undefined && own.token !== null && own.token !== token) return [];
   const others = without(claims, holder);
   const earlier = others.filter((claim) => isEarlier(claim, ticket));
   const later = others.filter((claim) => !isEarlier(claim, ticket));
-  return combinations(earlier, slots - 1).map((left) => withClaim([...left, ...later], { holder, ticket, token }));
+  return combinations(earlier, slots - 1).map((survivors) =>
+    withClaim([...survivors, ...later], { holder, ticket, token }),
+  );
 }
 
 /** `holder` was told that it waits. So all slots and all earlier places are taken. */
@@ -118,6 +121,7 @@ function afterAcquire(
   const others = without(claims, holder);
   if (result === undefined) return [withClaim(claims, { holder, ticket: null, token: null })];
   if (result.ok) return afterClaim(claims, holder, result, slots);
+  // A refusal is possible only for a client that does not wait, and only if others may hold all slots.
   return result.error.code === 'N3X_LOCKED' && !command.wait && others.length >= slots ? [others] : [];
 }
 
@@ -130,6 +134,7 @@ function afterRenewOrRelease(
   const own = claims.find((claim) => claim.holder === holder);
   if (result === undefined) return [claims];
   if (!result.ok) return result.error.code === 'N3X_LOCK_LOST' ? [without(claims, holder)] : [];
+  // Success needs a claim of this holder, which the command names by its token or by its ticket.
   if (own === undefined || (own.token !== token && own.ticket !== token)) return [];
   return command.type === 'lockRelease' ? [without(claims, holder)] : [claims];
 }

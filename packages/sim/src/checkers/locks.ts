@@ -1,6 +1,8 @@
 /**
- * Checks S4 for locks from three sources: what clients believe by their own clocks, the grants in the log, and a
- * resource that compares fencing tokens. It never uses the code that it checks.
+ * Checks that a lock never has too many holders, and that its fencing tokens only grow. It uses three sources: what
+ * clients believe by their own clocks, the grants in the log, and a resource that compares fencing tokens. It never
+ * uses the code that it checks. *True time* is the simulator's time, and a *claim* is a client's hold on a lock or its
+ * place in the queue.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
@@ -68,7 +70,7 @@ export class LockRules {
     for (const [name, count] of slots) this.#slots.set(name, count);
   }
 
-  #seen(name: string): LockFacts {
+  #factsOf(name: string): LockFacts {
     let seen = this.#locks.get(name);
     if (seen === undefined) {
       seen = { holders: new Map(), token: 0, beliefs: new Map(), broken: new Set() };
@@ -81,7 +83,7 @@ export class LockRules {
   applied(changes: readonly ObjectChange[]): void {
     for (const { kind, name, object, index } of changes) {
       if (kind !== 'lock') continue;
-      const seen = this.#seen(name);
+      const seen = this.#factsOf(name);
       const holders = new Map<string, number>();
       for (const { holder, token } of object?.kind === 'lock' ? object.holders : []) {
         holders.set(holder, token);
@@ -96,46 +98,46 @@ export class LockRules {
         seen.token = token;
       }
       seen.holders = holders;
-      this.#judge(name, seen, `at index ${index}`);
+      this.#checkLimit(name, seen, `at index ${index}`);
     }
   }
 
   /** A client was told that it holds the lock. It will stop on its own at `untilMs` of true time. */
   believes(name: string, holder: string, token: number, untilMs: number): void {
-    const seen = this.#seen(name);
+    const seen = this.#factsOf(name);
     const before = seen.beliefs.get(holder);
     if (before !== undefined && before.token !== token) {
       throw new Violation(LOCK_TOKENS, `${holder} was told token ${before.token} of lock ${name}, then ${token}`);
     }
     seen.beliefs.set(holder, { token, untilMs });
-    this.#judge(name, seen, `when ${holder} was told`);
+    this.#checkLimit(name, seen, `when ${holder} was told`);
   }
 
   /** A client has stopped, because it releases the lock or has died. */
   ends(name: string, holder: string): void {
-    this.#seen(name).beliefs.delete(holder);
+    this.#factsOf(name).beliefs.delete(holder);
   }
 
   /** An operator is about to break a claim, possibly without its holder's knowledge. */
   breaks(name: string, holder: string): void {
-    this.#seen(name).broken.add(holder);
+    this.#factsOf(name).broken.add(holder);
   }
 
   /**
    * Checks that a lock never exceeds its slots, counting holders in the log and clients that still believe they hold
    * it.
    */
-  #judge(name: string, seen: LockFacts, when: string): void {
+  #checkLimit(name: string, seen: LockFacts, when: string): void {
     const slots = this.#slots.get(name);
     if (slots === undefined) return;
     const nowMs = this.#now();
-    const all = [...seen.holders.keys()];
+    const allHolders = [...seen.holders.keys()];
     for (const [holder, { untilMs }] of seen.beliefs) {
       if (untilMs <= nowMs) seen.beliefs.delete(holder);
-      else if (!seen.holders.has(holder) && !seen.broken.has(holder)) all.push(holder);
+      else if (!seen.holders.has(holder) && !seen.broken.has(holder)) allHolders.push(holder);
     }
-    if (all.length <= slots) return;
-    throw new Violation(LOCK_LIMIT, `lock ${name} has slots: ${slots}, and ${when} holders: ${all.join(', ')}`);
+    if (allHolders.length <= slots) return;
+    throw new Violation(LOCK_LIMIT, `lock ${name} has slots: ${slots}, and ${when} holders: ${allHolders.join(', ')}`);
   }
 }
 
@@ -143,9 +145,9 @@ export class LockRules {
 export class FencedResource {
   readonly #name: string;
   /** The writers that a later writer has superseded. */
-  readonly #done = new Set<string>();
-  #token = 0;
-  #writer: string | undefined;
+  readonly #supersededWriters = new Set<string>();
+  #highestToken = 0;
+  #lastWriter: string | undefined;
   #taken = 0;
   #refused = 0;
 
@@ -165,18 +167,18 @@ export class FencedResource {
 
   /** A client writes. Returns whether the write was accepted. */
   write(writer: string, token: number): boolean {
-    if (token < this.#token) {
+    if (token < this.#highestToken) {
       this.#refused++;
       return false;
     }
-    this.#token = token;
+    this.#highestToken = token;
     this.#taken++;
-    if (writer === this.#writer) return true;
-    if (this.#done.has(writer)) {
+    if (writer === this.#lastWriter) return true;
+    if (this.#supersededWriters.has(writer)) {
       throw new Violation(LOCK_FENCING, `${this.#name}: ${writer} with token ${token} writes between others' writes`);
     }
-    if (this.#writer !== undefined) this.#done.add(this.#writer);
-    this.#writer = writer;
+    if (this.#lastWriter !== undefined) this.#supersededWriters.add(this.#lastWriter);
+    this.#lastWriter = writer;
     return true;
   }
 }

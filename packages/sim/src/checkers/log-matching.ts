@@ -1,7 +1,7 @@
 /**
- * S1, log matching: if two logs have an entry with the same index and term, they are equal up to that entry (Raft
- * figure 3). By induction, it is enough that such entries are equal and that their predecessors have the same term.
- * Also checks leader append-only: a leader never replaces entries in its log.
+ * Checks Raft's log matching (figure 3 of its paper): if two logs have an entry with the same index and term, they are
+ * equal up to that entry. By induction, it is enough that such entries are equal and that their predecessors have the
+ * same term. Also checks leader append-only: a leader never replaces entries in its log.
  */
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { Entry, LogIndex, Term } from '@n3x/core/raft/types';
@@ -24,9 +24,10 @@ export const LEADER_APPEND_ONLY = rule('S1 leader-append-only', {
 });
 
 /** Number of indexes to remember. No host's log is that long. */
-const KEPT = 25_000;
+const INDEXES_KEPT = 25_000;
 
-interface Known {
+/** The first entry seen at an index and term, with the term of its predecessor and the host that wrote it. */
+interface FirstSeen {
   readonly entry: Entry;
   readonly termBefore: Term;
   readonly writer: string;
@@ -34,11 +35,11 @@ interface Known {
 
 /** Compares every written entry with the first one seen at its index and term. */
 export class LogMatching {
-  readonly #known = new Map<LogIndex, Known[]>();
-  #lowest = 1;
-  #highest = 0;
+  readonly #known = new Map<LogIndex, FirstSeen[]>();
+  #lowestIndex = 1;
+  #highestIndex = 0;
 
-  /** A write leaves `host`. `log` is its previous log. */
+  /** Checks a write that `host` passes to its disk. `log` is its log before that write. */
   writing(host: ObservedHost, write: StorageWrite, log: LogView): void {
     const first = write.entries?.[0];
     if (write.entries === undefined || first === undefined) return;
@@ -59,7 +60,7 @@ export class LogMatching {
 
   #check(host: ObservedHost, entry: Entry, termBefore: Term): void {
     const { index, term } = entry;
-    this.#highest = Math.max(this.#highest, index);
+    this.#highestIndex = Math.max(this.#highestIndex, index);
     const all = this.#known.get(index);
     const known = all?.find((other) => other.entry.term === term);
     if (known === undefined) {
@@ -78,7 +79,8 @@ export class LogMatching {
   }
 
   #prune(): void {
-    for (; this.#lowest < this.#highest - KEPT; this.#lowest++) this.#known.delete(this.#lowest);
+    for (; this.#lowestIndex < this.#highestIndex - INDEXES_KEPT; this.#lowestIndex++)
+      this.#known.delete(this.#lowestIndex);
   }
 }
 

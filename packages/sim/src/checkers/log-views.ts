@@ -18,6 +18,7 @@ export class LogView {
     this.#entries = [...stored.entries];
   }
 
+  /** The index of the last compacted entry. The log's entries begin after it. */
   get baseIndex(): LogIndex {
     return this.#baseIndex;
   }
@@ -30,12 +31,12 @@ export class LogView {
     return this.#entries.length;
   }
 
-  /** Term at `index`; undefined outside. */
+  /** The term at `index`, which may be the base index. Undefined outside the log. */
   term(index: LogIndex): Term | undefined {
     return index === this.#baseIndex ? this.#baseTerm : this.entry(index)?.term;
   }
 
-  /** The entry at `index`; undefined outside. */
+  /** The entry at `index`. Undefined outside the log. */
   entry(index: LogIndex): Entry | undefined {
     return this.#entries[index - this.#baseIndex - 1];
   }

@@ -1,6 +1,6 @@
 /**
- * Checks L3 for backups: a long job resumes where it was interrupted, and does not delay other jobs. A *step* is a
- * partial backup, from which a later attempt continues.
+ * Checks that a long backup job resumes where it was interrupted, and does not delay other jobs. A *step* is a partial
+ * backup, from which a later attempt continues. These checks apply from command format 8 on.
  */
 import { RENEWALS_MAX } from '@n3x/core/machine/backup/lost-snapshot';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
@@ -10,7 +10,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupOutcome } from '@n3x/core/ports/backups';
 import { Violation } from '../world/observer.ts';
-import type { Kept } from '../world/repository.ts';
+import type { KeptBackup } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 
 export const BACKUP_RESUMES = rule('L3 backup-resumes', {
@@ -35,36 +35,45 @@ type Counts = Record<'jobsResumed' | 'snapshotsRenewed' | 'slicesRead' | 'stepsK
 export class LongBackups {
   readonly #counts: Counts;
   /** The steps that no prune may delete, with the number of nights since each was stored. */
-  readonly #protectedSteps = new Map<Kept, number>();
+  readonly #protectedSteps = new Map<KeptBackup, number>();
   /** By job, how its last action has ended. */
   readonly #outcomes = new Map<string, BackupOutcome>();
   /**
    * The targets that have been full since their last prune. A job may report that at any time, so their steps are not
    * protected.
    */
-  readonly #full = new Set<string>();
+  readonly #fullTargets = new Set<string>();
   #areClocksWrong = false;
 
   constructor(counts: Counts) {
     this.#counts = counts;
   }
 
-  /** A job has stored a step or a whole backup. Either replaces the earlier steps of its VM. */
-  stored(state: ClusterState, backup: Kept, isOnTime: boolean): void {
-    this.#release(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
-    if (isOnTime && !backup.isWhole && inForce(state, 8) && !this.#areClocksWrong && !this.#full.has(backup.target))
+  /**
+   * A job has stored a step or a whole backup. Either replaces the earlier steps of its VM. `isOnTime` means that the
+   * log still has the job running, on the same snapshot.
+   */
+  stored(state: ClusterState, backup: KeptBackup, isOnTime: boolean): void {
+    this.#unprotectSteps(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
+    if (
+      isOnTime &&
+      !backup.isWhole &&
+      inForce(state, 8) &&
+      !this.#areClocksWrong &&
+      !this.#fullTargets.has(backup.target)
+    )
       this.#protectedSteps.set(backup, 0);
   }
 
   #markFull(target: string): void {
-    this.#full.add(target);
-    this.#release((step) => step.target === target);
+    this.#fullTargets.add(target);
+    this.#unprotectSteps((step) => step.target === target);
   }
 
   /** All wall clocks have moved on by a day. */
   night(): void {
     for (const [step, nights] of this.#protectedSteps) this.#protectedSteps.set(step, nights + 1);
-    this.#release((step) => (this.#protectedSteps.get(step) ?? 0) > NIGHTS_KEPT);
+    this.#unprotectSteps((step) => (this.#protectedSteps.get(step) ?? 0) > NIGHTS_KEPT);
   }
 
   /** Some wall clocks have jumped by years, or all are right again. */
@@ -73,14 +82,14 @@ export class LongBackups {
     this.#protectedSteps.clear();
   }
 
-  #release(isFree: (step: Kept) => boolean): void {
-    for (const step of this.#protectedSteps.keys()) if (isFree(step)) this.#protectedSteps.delete(step);
+  #unprotectSteps(matches: (step: KeptBackup) => boolean): void {
+    for (const step of this.#protectedSteps.keys()) if (matches(step)) this.#protectedSteps.delete(step);
   }
 
   /** A prune has deleted a step. */
-  forgotten(state: ClusterState, job: string, step: Kept): void {
-    const isLiving = [...state.vms()].some(({ uid }) => uid === step.vmUid);
-    if (this.#protectedSteps.delete(step) && isLiving)
+  forgotten(state: ClusterState, job: string, step: KeptBackup): void {
+    const vmExists = [...state.vms()].some(({ uid }) => uid === step.vmUid);
+    if (this.#protectedSteps.delete(step) && vmExists)
       throw new Violation(BACKUP_RESUMES, `job ${job} deletes the newest step of ${step.vm}, from job ${step.job}`);
   }
 
@@ -94,10 +103,11 @@ export class LongBackups {
   changed(state: ClusterState, before: BackupJob | undefined, job: BackupJob): void {
     if (!inForce(state, 8) || before === undefined) return;
     const active = activeJobs(state);
-    if (job.type === 'prune' && job.state === 'done') this.#full.delete(job.target ?? '');
+    if (job.type === 'prune' && job.state === 'done') this.#fullTargets.delete(job.target ?? '');
     this.#count(before, job, active);
     if (job.state === 'failed') this.#checkFailed(before, job);
     if (before.state === 'waiting' && job.state === 'running') checkSnapshot(state, job);
+    // A verification reads its target in slices, and must never lose that progress.
     if ((job.slices?.done ?? 0) < (before.slices?.done ?? 0))
       throw new Violation(BACKUP_RESUMES, `job ${job.name} has forgotten slices that it has read`);
     for (const waiting of active.filter((one) => one.state === 'waiting')) checkTurn(state, waiting, active);
@@ -116,6 +126,7 @@ export class LongBackups {
     if (job.type === 'restore' && job.starts > before.starts && runsBesideOthers) counts.restoresBesideOthers += 1;
   }
 
+  /** Checks that a job does not give up at its first attempt after a failure that may be transient (`isPassing`). */
   #checkFailed({ starts }: BackupJob, { name, type, target, message }: BackupJob): void {
     const last = this.#outcomes.get(name);
     if (type === 'copy' || type === 'prune' || type === 'delete' || target === undefined) return;
@@ -137,8 +148,13 @@ function checkSnapshot(state: ClusterState, { name, type, saved, snapshot: id = 
 function checkTurn(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): void {
   const other = jobInTheWay(state, job, active);
   if (other === undefined) return;
-  const alike = active.filter((one) => one.state === 'running' && one.hostId === job.hostId && one.type === job.type);
-  const isNeedless = job.type === 'restore' ? other.type !== 'restore' : job.type === other.type && alike.length === 1;
+  const competingJobs = active.filter(
+    (one) => one.state === 'running' && one.hostId === job.hostId && one.type === job.type,
+  );
+  // A restore may wait only for another restore. A backup must not wait for the only other backup that runs on its
+  // host.
+  const isNeedless =
+    job.type === 'restore' ? other.type !== 'restore' : job.type === other.type && competingJobs.length === 1;
   if (isNeedless && (job.type === 'restore' || job.type === 'backup'))
     throw new Violation(RESTORE_FIRST, `job ${job.name} (${job.type}) waits for job ${other.name} (${other.type})`);
 }

@@ -1,7 +1,7 @@
 /**
- * Checks S1 for changes of the voters, against the messages that the simulated network has really delivered. When a
- * leader writes a change to its log, both the old and the new voters need a majority that is alive and reachable. A new
- * voter must have caught up, and no living voter may be replaced without a reason.
+ * Checks changes of the voters against the messages that the simulated network has really delivered. When a leader
+ * writes a change to its log, both the old and the new voters need a majority that is alive and reachable. A new voter
+ * must have caught up, and no living voter may be replaced without a reason.
  */
 import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { StorageWrite } from '@n3x/core/ports/storage';
@@ -22,11 +22,11 @@ export const SAFE_MEMBERSHIP = rule('S1 safe-membership', {
 });
 
 /** Maximum age in true ms of a message that may still count as recent, because the leader's clock may be slow. */
-const HEARD_MS = 3_000;
+const RECENTLY_HEARD_MS = 3_000;
 /** Maximum number of entries that a new voter may lack, including the ones in flight. */
 const LAG_ENTRIES = 384;
 /** Clocks may be fast, so a period on a host's clock may last only this fraction of it in true time. */
-const CLOCK_ERROR = 0.75;
+const TRUE_TIME_FRACTION_MIN = 0.75;
 
 /** Options of the checker. */
 export interface MembershipRulesOptions {
@@ -41,7 +41,8 @@ export class MembershipRules implements WorldObserver {
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Time of the last message from each host to each other one, by direction. */
   readonly #arrived = new Map<number, { atMs: number }>();
-  readonly #judged = new Set<string>();
+  /** The changes that have been checked, as `INDEX/TERM`. */
+  readonly #checkedEntries = new Set<string>();
   #changes = 0;
 
   constructor(options: MembershipRulesOptions) {
@@ -71,16 +72,16 @@ export class MembershipRules implements WorldObserver {
 
   writing(host: ObservedHost, { entries = [] }: StorageWrite): void {
     for (const entry of entries) {
-      if (entry.type === 'confChange') this.#changed(host, entry.index, entry.term, entry.change);
+      if (entry.type === 'confChange') this.#checkChange(host, entry.index, entry.term, entry.change);
     }
   }
 
-  #changed(host: ObservedHost, index: LogIndex, term: Term, { changes }: ConfChange): void {
+  #checkChange(host: ObservedHost, index: LogIndex, term: Term, { changes }: ConfChange): void {
     const status = host.loop?.status;
     if (status?.role !== 'leader' || status.term !== term || changes.length === 0) return;
     const key = `${index}/${term}`;
-    if (this.#judged.has(key)) return;
-    this.#judged.add(key);
+    if (this.#checkedEntries.has(key)) return;
+    this.#checkedEntries.add(key);
     const before = status.confState.voters;
     const after = new Set(before);
     for (const { type, node } of changes) {
@@ -92,10 +93,12 @@ export class MembershipRules implements WorldObserver {
     if (added.length + dropped.length === 0) return;
     this.#changes++;
     const text = `${host.name} changes the voters ${before.join(' ')} to ${[...after].join(' ')}`;
-    this.#needMajority(host, before, `${text}, but cannot hear a majority of the old voters`);
-    this.#needMajority(host, [...after], `${text}, but cannot hear a majority of the new voters`);
-    for (const id of added) this.#needFit(host, id, status.commitIndex, text);
-    if (after.size >= before.length) for (const id of dropped) this.#needReason(host, id, before.length, text);
+    this.#assertMajorityHeard(host, before, `${text}, but cannot hear a majority of the old voters`);
+    this.#assertMajorityHeard(host, [...after], `${text}, but cannot hear a majority of the new voters`);
+    for (const id of added) this.#assertFitToVote(host, id, status.commitIndex, text);
+    // Unless the number of voters shrinks, a dropped voter is being replaced, which needs a reason.
+    if (after.size >= before.length)
+      for (const id of dropped) this.#assertReplacementJustified(host, id, before.length, text);
   }
 
   /**
@@ -107,31 +110,32 @@ export class MembershipRules implements WorldObserver {
     return nowMs - (this.#arrived.get(linkKey(id, leader.id))?.atMs ?? Number.NEGATIVE_INFINITY);
   }
 
-  #needMajority(leader: ObservedHost, voters: readonly NodeId[], message: string): void {
-    const heard = voters.filter((id) => this.#silentMs(id, leader) <= HEARD_MS);
+  #assertMajorityHeard(leader: ObservedHost, voters: readonly NodeId[], message: string): void {
+    const heard = voters.filter((id) => this.#silentMs(id, leader) <= RECENTLY_HEARD_MS);
     if (heard.length * 2 <= voters.length) throw new Violation(SAFE_MEMBERSHIP, message);
   }
 
-  #needFit(leader: ObservedHost, id: NodeId, committed: LogIndex, text: string): void {
+  /** Checks that the leader has recently heard from a new voter, and that the voter has caught up. */
+  #assertFitToVote(leader: ObservedHost, id: NodeId, committed: LogIndex, text: string): void {
     const silent = this.#silentMs(id, leader);
-    if (silent > HEARD_MS)
+    if (silent > RECENTLY_HEARD_MS)
       throw new Violation(SAFE_MEMBERSHIP, `${text}; ${id} was silent for ${Math.round(silent)} ms`);
     const host = this.#hosts.get(id);
-    const has = host === undefined ? 0 : this.#options.views.of(host).lastIndex;
-    if (has + LAG_ENTRIES >= committed) return;
-    throw new Violation(SAFE_MEMBERSHIP, `${text}; ${id} has ${has} entries of ${committed}`);
+    const lastLogIndex = host === undefined ? 0 : this.#options.views.of(host).lastIndex;
+    if (lastLogIndex + LAG_ENTRIES >= committed) return;
+    throw new Violation(SAFE_MEMBERSHIP, `${text}; ${id} has ${lastLogIndex} entries of ${committed}`);
   }
 
   /**
    * Checks the reason for replacing a voter. The voter must be leaving, have become an agent, or have been silent for
-   * the grace period. There are two voters only while a single vote moves, and a host that shuts down may then be
-   * dropped too.
+   * the grace period. One exception: while the only vote moves to another host, there are briefly two voters, and a
+   * host that shuts down may then be dropped too.
    */
-  #needReason(leader: ObservedHost, id: NodeId, voters: number, text: string): void {
+  #assertReplacementJustified(leader: ObservedHost, id: NodeId, voters: number, text: string): void {
     const host = leader.loop?.state.host(id);
     if (host === undefined || host.membership === 'leaving' || host.settings.role === 'agent') return;
     if (voters === 2 && host.shutdownIndex !== undefined) return;
-    const graceMs = this.#options.settings.replaceAfterSeconds * 1_000 * CLOCK_ERROR;
+    const graceMs = this.#options.settings.replaceAfterSeconds * 1_000 * TRUE_TIME_FRACTION_MIN;
     const silent = this.#silentMs(id, leader, this.#options.nowMs());
     if (silent >= graceMs) return;
     throw new Violation(SAFE_MEMBERSHIP, `${text}, but ${host.name} was silent for only ${Math.round(silent)} ms`);

@@ -1,8 +1,9 @@
 /**
- * Checks S7 and S8 for the comparison of a mirror's two DRBD images, which proceeds in parts. The checker knows every
- * block in which the images really differ.
+ * Checks the comparison of a mirror's two DRBD images, which proceeds in parts. The log may call a part compared only
+ * if no difference in it was missed, and a found difference must raise a warning. The checker knows every block in
+ * which the images really differ. Such a block is *marked* once a comparison has found it.
  */
-import { mirrored } from '@n3x/core/machine/mirror/mirrored';
+import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { Mirror } from '@n3x/core/model/mirror/mirror';
@@ -29,11 +30,9 @@ export class ComparisonRules {
   readonly counts = { mirrorComparisons: 0, mirrorDifferences: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #drbd: () => DrbdModel;
-  /**
-   * By mirror, the differences that existed when the comparison of the current part could begin. `#known` has the
-   * differences that the log knows.
-   */
-  readonly #due = new Map<string, readonly Difference[]>();
+  /** By mirror, the differences that existed when the comparison of the current part could begin. */
+  readonly #differencesToFind = new Map<string, readonly Difference[]>();
+  /** By mirror, the differences that the log knows. */
   readonly #known = new Map<string, readonly Difference[]>();
 
   constructor(state: () => ClusterState | undefined, drbd: () => DrbdModel) {
@@ -46,12 +45,15 @@ export class ComparisonRules {
     const state = this.#state();
     if (state === undefined) return;
     for (const { before, object } of changes)
-      if (before?.kind === 'mirror' && object?.kind === 'mirror') this.#changed(state, before, object);
+      if (before?.kind === 'mirror' && object?.kind === 'mirror') this.#checkChange(state, before, object);
     for (const [name, known] of this.#known) {
-      const left = this.#differences(state, name).filter((one) => known.includes(one));
-      if (left.length === 0) this.#known.delete(name);
-      else if (mirrored(state, name)?.link.peer?.inSync === true)
-        throw new Violation(MIRROR_DIFFERS, `${name} counts as in sync, and still differs at ${left[0]?.mib} MiB`);
+      const unrepaired = this.#differences(state, name).filter((one) => known.includes(one));
+      if (unrepaired.length === 0) this.#known.delete(name);
+      else if (findMirrored(state, name)?.link.peer?.inSync === true)
+        throw new Violation(
+          MIRROR_DIFFERS,
+          `${name} counts as in sync, and still differs at ${unrepaired[0]?.mib} MiB`,
+        );
     }
   }
 
@@ -60,16 +62,17 @@ export class ComparisonRules {
     const state = this.#state();
     if (engine !== 'drbd' || state === undefined) return undefined;
     if (comparedAtMs === undefined || comparison !== undefined) return `mirror ${name} has not been compared`;
-    const isLeft = this.#differences(state, name).some(({ isMarked }) => isMarked);
-    return isLeft ? `mirror ${name} has not been repaired` : undefined;
+    const isUnrepaired = this.#differences(state, name).some(({ isMarked }) => isMarked);
+    return isUnrepaired ? `mirror ${name} has not been repaired` : undefined;
   }
 
   #differences(state: ClusterState, name: string): Difference[] {
-    const { place, link } = mirrored(state, name) ?? {};
+    const { place, link } = findMirrored(state, name) ?? {};
     return this.#drbd().differences(name, place?.hostId ?? 0, link?.peer?.hostId ?? 0);
   }
 
-  #changed(state: ClusterState, before: Mirror, mirror: Mirror): void {
+  /** Checks that a newly found difference raises a warning, and that a newly finished part has missed no difference. */
+  #checkChange(state: ClusterState, before: Mirror, mirror: Mirror): void {
     const { name, difference } = mirror;
     const all = this.#differences(state, name);
     if (difference?.isPending === true && before.difference?.isPending !== true) {
@@ -85,10 +88,14 @@ export class ComparisonRules {
     const toMib = mirror.comparison?.doneMib;
     if (fromMib === toMib) return;
     if (toMib === undefined) this.counts.mirrorComparisons++;
+    // The part reaches from the old to the new progress. It is empty when the comparison begins, and reaches to the end
+    // when the comparison is over.
     const isInPart = ({ mib }: Difference) => mib >= (fromMib ?? Infinity) && mib < (toMib ?? Infinity);
-    const missed = this.#due.get(name)?.find((one) => all.includes(one) && isInPart(one) && !one.isMarked);
+    const missed = this.#differencesToFind
+      .get(name)
+      ?.find((one) => all.includes(one) && isInPart(one) && !one.isMarked);
     if (missed !== undefined)
       throw new Violation(MIRROR_COMPARED, `${name} counts as compared at ${missed.mib} MiB, where it differs`);
-    this.#due.set(name, [...all]);
+    this.#differencesToFind.set(name, [...all]);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Checks S5, S7 and S8 for copies into and out of mirrors: the first content of a mirror (an image, snapshot or
- * backup), which is written before its guest starts, and snapshots of mirrors.
+ * Checks copies into and out of mirrors: the first content of a mirror (an image, snapshot or backup), which is written
+ * before its guest starts, and snapshots of mirrors. A content is a number that represents the data. `TORN` is the
+ * content that mixes several states.
  */
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -16,7 +17,7 @@ import {
   type ObservedHost,
   type SnapshotEvent,
   Violation,
-  type VmCourse,
+  type VmProcessEvent,
   type VolumeEvent,
   type WorldObserver,
 } from '../world/observer.ts';
@@ -44,6 +45,7 @@ export const MIRROR_KEPT = rule('S8 mirror-kept', {
 /** The content of every image. */
 export const IMAGE_DATA = 11;
 
+/** Where the first content of a volume comes from. The origin `outside` is a backup. */
 type InitialSource = NonNullable<VmVolume['origin']> | { readonly type: 'image' };
 
 /** Watches the first content and the snapshots of mirrors. */
@@ -59,14 +61,15 @@ export class MirrorCopyRules implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   readonly #contents: MirrorContents;
   /** The source of each volume's first content, by uid. */
-  readonly #first = new Map<string, InitialSource>();
+  readonly #initialSources = new Map<string, InitialSource>();
   /** Uids of the volumes that were asked for in a mirrored pool, and that still lack their content. */
   readonly #awaited = new Set<string>();
   /** Names of the mirrors whose content the log has accepted. */
   readonly #accepted = new Set<string>();
   /** What a job has written into each volume. */
   readonly #filled = new Map<string, number>();
-  readonly #taken = new Map<string, ReadonlyMap<string, number>>();
+  /** The content of each volume in a snapshot, by snapshot id and volume uid. */
+  readonly #snapshotContents = new Map<string, ReadonlyMap<string, number>>();
   /** For each snapshot, the last acknowledged write to each of its mirrored volumes at its request. */
   readonly #requiredWrites = new Map<string, ReadonlyMap<string, number>>();
 
@@ -80,21 +83,24 @@ export class MirrorCopyRules implements WorldObserver {
   }
 
   snapshot(_host: ObservedHost, event: SnapshotEvent): void {
-    if (event.type === 'taken') this.#taken.set(event.id, event.contents);
+    if (event.type === 'taken') this.#snapshotContents.set(event.id, event.contents);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     for (const { uid, mirror } of course.type === 'started' ? (course.vm.volumes ?? []) : []) {
       if (mirror === undefined) continue;
       const found = this.#contents.first(host.id, mirror);
-      const due = this.#expectedContent(uid);
-      if (found === due) continue;
-      const what = found === TORN ? 'a part of its content' : `the content ${found}, and not ${due}`;
+      const expected = this.#expectedContent(uid);
+      if (found === expected) continue;
+      const what = found === TORN ? 'a part of its content' : `the content ${found}, and not ${expected}`;
       throw new Violation(MIRROR_CONTENT, `a guest starts on ${host.name}, where ${mirror} has ${what}`);
     }
   }
 
-  /** A host has written a piece of a first content. */
+  /**
+   * Called when a host has written a piece of a first content. Checks that the log has not accepted that content
+   * before.
+   */
   written(hostId: number, name: string): void {
     if (this.#accepted.has(name))
       throw new Violation(MIRROR_CONTENT, `host ${hostId} fills ${name} again, whose content the log has accepted`);
@@ -116,19 +122,23 @@ export class MirrorCopyRules implements WorldObserver {
   }
 
   #expectedContent(uid: string): number | undefined {
-    const first = this.#first.get(uid);
-    if (first?.type === 'snapshot') return this.#taken.get(first.snapshot)?.get(first.uid);
+    const first = this.#initialSources.get(uid);
+    if (first?.type === 'snapshot') return this.#snapshotContents.get(first.snapshot)?.get(first.uid);
     if (first?.type === 'outside') return this.#filled.get(uid);
     return first?.type === 'image' ? IMAGE_DATA : 0;
   }
 
+  /**
+   * Records the source of a new volume. Once the volume has its content, checks that it has a mirror if its pool is
+   * mirrored.
+   */
   #checkVolume(
     state: ClusterState,
     { uid, created, origin, mirror, place, pool }: VmVolume,
     image: string | undefined,
   ) {
-    if (!this.#first.has(uid)) {
-      this.#first.set(uid, origin ?? { type: image === undefined ? 'empty' : 'image' });
+    if (!this.#initialSources.has(uid)) {
+      this.#initialSources.set(uid, origin ?? { type: image === undefined ? 'empty' : 'image' });
       const isMirrored = [...state.hosts()].some((host) => poolEngine(host, pool) !== undefined);
       if (isMirrored && inForce(state, 7)) this.#awaited.add(uid);
     }
@@ -136,12 +146,16 @@ export class MirrorCopyRules implements WorldObserver {
     if (mirror === undefined)
       throw new Violation(MIRROR_KEPT, `volume ${uid} has no mirror in ${pool} of ${place?.host}`);
     this.#accepted.add(mirror.name);
-    const type = this.#first.get(uid)?.type;
+    const type = this.#initialSources.get(uid)?.type;
     if (type === 'image') this.counts.mirrorsFromImages += 1;
     if (type === 'snapshot') this.counts.mirrorsFromSnapshots += 1;
     if (type === 'outside') this.counts.mirrorsFromBackups += 1;
   }
 
+  /**
+   * When a snapshot is requested, records the writes that it must contain. When the log accepts it, which sets its
+   * `moment`, checks that it has them.
+   */
   #checkSnapshot(state: ClusterState, { id, parts, moment }: Snapshot, before: Snapshot | undefined): void {
     if (before === undefined) {
       const mirrors = parts.flatMap(({ uid }) => {
@@ -151,11 +165,11 @@ export class MirrorCopyRules implements WorldObserver {
       this.#requiredWrites.set(id, new Map(mirrors));
     }
     if (moment === undefined || before?.moment !== undefined) return;
-    for (const [uid, least] of this.#requiredWrites.get(id) ?? []) {
-      const content = this.#taken.get(id)?.get(uid) ?? TORN;
+    for (const [uid, requiredWrite] of this.#requiredWrites.get(id) ?? []) {
+      const content = this.#snapshotContents.get(id)?.get(uid) ?? TORN;
       this.counts[moment.consistency === 'stopped' ? 'mirrorsCopiedStopped' : 'mirrorsCopiedLive'] += 1;
-      if (content >= least) continue;
-      const what = content === TORN ? 'is of no moment' : `lacks the write ${least}`;
+      if (content >= requiredWrite) continue;
+      const what = content === TORN ? 'is of no moment' : `lacks the write ${requiredWrite}`;
       throw new Violation(MIRROR_SNAPSHOT, `the log accepts snapshot ${id}, whose volume ${uid} ${what}`);
     }
   }

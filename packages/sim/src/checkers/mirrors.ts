@@ -1,9 +1,10 @@
 /**
- * Checks S5 for mirrors: no acknowledged write is lost, and only one guest can write. It observes every start and write
- * of a guest, and the data of every image, whatever the daemons report. Each `#need…` method throws a `Violation`
- * unless its condition holds.
+ * Checks that a mirror loses no acknowledged write, and that only one guest can write to it. It observes every start
+ * and write of a guest, and the data of every image, whatever the daemons report. A failed check throws a `Violation`.
+ *
+ * A `Writer` is one process of a VM on one mirror. The *engine* of a mirror is DRBD or Ceph.
  */
-import { type Mirrored, mirrored } from '@n3x/core/machine/mirror/mirrored';
+import { findMirrored, type Mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -67,6 +68,7 @@ interface MirrorHistory {
   failedFrom?: number | undefined;
   /** The epoch after the last hand-over of a live migration, and the epoch before it. */
   handOver?: { readonly epoch: number; readonly from: number };
+  /** Whether a fault has destroyed one of its images. */
   hasLostImage?: true;
   /** Whether a write was acknowledged after the end of the faults. */
   isWritten?: boolean;
@@ -105,22 +107,29 @@ export class MirrorRules implements MirrorObserver {
     this.#isLeaseTrusted = isLeaseTrusted;
   }
 
+  /**
+   * Checks that a guest which starts on the mirror finds every acknowledged write, and is the only one that can write.
+   */
   opened(writer: Writer): void {
     const { host, name, engine, epoch } = writer;
-    const story = this.#historyOf(name);
+    const history = this.#historyOf(name);
     const data = this.#drivers().engines[engine].data(host.id, name);
-    if (data === undefined || story.acknowledged.some((id) => !data.has(id))) {
+    if (data === undefined || history.acknowledged.some((id) => !data.has(id))) {
       throw new Violation(MIRROR_START, `a guest starts on ${host.name}, where ${name} lacks acknowledged writes`);
     }
-    this.#needAlone(writer);
-    if (story.handOver?.epoch === epoch && story.newest?.epoch !== epoch) this.counts.mirrorHandOvers++;
-    else if (story.acknowledged.length > 0 && story.newest?.host !== host) this.counts.mirrorTakeovers++;
-    if (epoch >= (story.newest?.epoch ?? 0)) story.newest = writer;
+    this.#assertOnlyWriter(writer);
+    if (history.handOver?.epoch === epoch && history.newest?.epoch !== epoch) this.counts.mirrorHandOvers++;
+    else if (history.acknowledged.length > 0 && history.newest?.host !== host) this.counts.mirrorTakeovers++;
+    if (epoch >= (history.newest?.epoch ?? 0)) history.newest = writer;
   }
 
+  /**
+   * Called when a write has reached a disk. Checks that no write of an earlier epoch reaches the data of the newest
+   * guest, and that the images have an acknowledged write.
+   */
   stored({ host, name, engine, epoch }: Writer, id: number, isAcknowledged: boolean): void {
-    const story = this.#historyOf(name);
-    const { newest, failedFrom } = story;
+    const history = this.#historyOf(name);
+    const { newest, failedFrom } = history;
     if (
       newest !== undefined &&
       epoch < newest.epoch &&
@@ -130,14 +139,15 @@ export class MirrorRules implements MirrorObserver {
       throw new Violation(MIRROR_WRITER, message);
     }
     if (!isAcknowledged) return;
-    const isAway = failedFrom !== undefined && this.#state()?.host(failedFrom)?.reachable === false;
-    if (isAway && failedFrom !== host.id && story.acknowledged.length > 0) this.counts.mirrorFailovers++;
+    const isFormerHostUnreachable = failedFrom !== undefined && this.#state()?.host(failedFrom)?.reachable === false;
+    if (isFormerHostUnreachable && failedFrom !== host.id && history.acknowledged.length > 0)
+      this.counts.mirrorFailovers++;
     if (this.#recordOf(name)?.link.peer?.inSync === false) this.counts.mirrorWritesAlone++;
     this.counts.mirrorWrites++;
-    story.failedFrom = undefined;
-    story.isWritten = true;
-    story.acknowledged.push(id);
-    this.#needWrites(name, [id]);
+    history.failedFrom = undefined;
+    history.isWritten = true;
+    history.acknowledged.push(id);
+    this.#assertHasWrites(name, [id]);
   }
 
   thawed(writer: Writer, ids: readonly number[]): void {
@@ -152,7 +162,7 @@ export class MirrorRules implements MirrorObserver {
   }
 
   changed(name: string): void {
-    this.#needWrites(name, this.#historyOf(name).acknowledged);
+    this.#assertHasWrites(name, this.#historyOf(name).acknowledged);
   }
 
   destroyed(name: string): void {
@@ -163,16 +173,18 @@ export class MirrorRules implements MirrorObserver {
   /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const command = applied?.proposal.command;
-    if (command?.type === 'volumeGrown' && changes.length > 0) this.#needSize(command.uid);
+    if (command?.type === 'volumeGrown' && changes.length > 0) this.#assertGrown(command.uid);
     if (command?.type === 'mirrorPair' && changes.some(({ before }) => before?.kind === 'mirror' && before.nextPeer))
       this.counts.mirrorPeersReplaced++;
     for (const { before, object } of changes) {
-      const from = command?.type === 'vmHandedOver' && before?.kind === 'vm' ? before.assignment?.epoch : undefined;
+      const epochBeforeHandOver =
+        command?.type === 'vmHandedOver' && before?.kind === 'vm' ? before.assignment?.epoch : undefined;
       const volumes = object?.kind === 'vm' ? vmVolumes(object) : object?.kind === 'volume' ? [object] : [];
       for (const { mirror, place, writer } of volumes) {
         if (mirror === undefined || place === undefined) continue;
         if (command?.type === 'vmFailover') this.#historyOf(mirror.name).failedFrom = command.hostId;
-        if (from !== undefined && writer > from) this.#historyOf(mirror.name).handOver = { epoch: writer, from };
+        if (epochBeforeHandOver !== undefined && writer > epochBeforeHandOver)
+          this.#historyOf(mirror.name).handOver = { epoch: writer, from: epochBeforeHandOver };
         this.changed(mirror.name);
         const other = this.#drivers()
           .users(mirror.name)
@@ -187,8 +199,8 @@ export class MirrorRules implements MirrorObserver {
   }
 
   /** Call this when the faults end. From then on, every guest must write again before its mirror counts as healed. */
-  relent(): void {
-    for (const story of this.#histories.values()) story.isWritten = false;
+  faultsEnded(): void {
+    for (const history of this.#histories.values()) history.isWritten = false;
   }
 
   /**
@@ -196,26 +208,28 @@ export class MirrorRules implements MirrorObserver {
    * for ever.
    */
   isLost(name: string): boolean {
-    const known = this.#recordOf(name);
-    if (known?.volume.created !== true || this.#historyOf(name).hasLostImage !== true) return false;
-    return reliedOn(known).every(({ hostId }) => this.#drivers().engines.drbd.data(hostId, name) === undefined);
+    const record = this.#recordOf(name);
+    if (record?.volume.created !== true || this.#historyOf(name).hasLostImage !== true) return false;
+    return reliedOn(record).every(({ hostId }) => this.#drivers().engines.drbd.data(hostId, name) === undefined);
   }
 
   /** Why a mirror is not whole and in use again. Undefined when it is. */
   whyNotHealed(name: string): string | undefined {
-    const known = this.#recordOf(name);
-    if (known === undefined) return `mirror ${name} has no volume`;
-    const { link, mirror, vm } = known;
+    const record = this.#recordOf(name);
+    if (record === undefined) return `mirror ${name} has no volume`;
+    const { link, mirror, vm } = record;
     if (link.peer?.inSync === false) return `${link.peer.host} is still behind with mirror ${name}`;
     const engine = this.#drivers().engines[link.engine];
-    const partial = reliedOn(known).find(({ hostId }) => engine.data(hostId, name) === undefined);
+    const partial = reliedOn(record).find(({ hostId }) => engine.data(hostId, name) === undefined);
     if (partial !== undefined) return `${partial.host} has no whole image of mirror ${name}`;
-    const old = mirror.members.find(({ hostId, epoch }) =>
+    // Each host stamps its image with an epoch. Find a host whose stamp is older than the log's epoch for it.
+    const outdatedMember = mirror.members.find(({ hostId, epoch }) =>
       engine.inspect(hostId).some((one) => one.name === name && one.epoch < epoch),
     );
-    if (old !== undefined) return `host ${old.hostId} could not take mirror ${name} over, because its stamp is old`;
-    if (known.volume.growing === true && vm !== undefined) return `mirror ${name} has not grown`;
-    const second = this.#whySecondWriter(known);
+    if (outdatedMember !== undefined)
+      return `host ${outdatedMember.hostId} could not take mirror ${name} over, because its stamp is old`;
+    if (record.volume.growing === true && vm !== undefined) return `mirror ${name} has not grown`;
+    const second = this.#whySecondWriter(record);
     if (second !== undefined) return second;
     if (vm !== undefined && this.#historyOf(name).isWritten !== true)
       return `VM ${vm.name} does not write to mirror ${name}`;
@@ -223,15 +237,16 @@ export class MirrorRules implements MirrorObserver {
     return problem === undefined ? undefined : `mirror ${name} still has a problem: ${problem}`;
   }
 
-  #needSize(uid: string): void {
+  /** Checks that the device of a mirror has the size to which the log says that it has grown. */
+  #assertGrown(uid: string): void {
     const state = this.#state();
     const { mirror, place, sizeMib = 0, growing } = (state && volumeOf(state, uid)?.volume) ?? {};
     if (mirror === undefined || place === undefined || growing === true) return;
     this.counts.mirrorGrowths++;
-    const has = this.#drivers().engines[mirror.engine].sizeMib(place.hostId, mirror.name);
+    const actualMib = this.#drivers().engines[mirror.engine].sizeMib(place.hostId, mirror.name);
     // An image that a fault has destroyed since has no size.
-    if (has && has < sizeMib)
-      throw new Violation(MIRROR_GROWN, `${mirror.name} has ${has} MiB on ${place.host}, and not ${sizeMib}`);
+    if (actualMib && actualMib < sizeMib)
+      throw new Violation(MIRROR_GROWN, `${mirror.name} has ${actualMib} MiB on ${place.host}, and not ${sizeMib}`);
   }
 
   /** Reports a second host that could still write to the mirror. */
@@ -250,7 +265,7 @@ export class MirrorRules implements MirrorObserver {
    * Checks that no process of an earlier epoch can reach this writer's data, except for the source of its live
    * migration.
    */
-  #needAlone({ host, name, engine, epoch }: Writer): void {
+  #assertOnlyWriter({ host, name, engine, epoch }: Writer): void {
     const { handOver } = this.#historyOf(name);
     const drivers = this.#drivers();
     for (const other of drivers.users(name)) {
@@ -265,25 +280,25 @@ export class MirrorRules implements MirrorObserver {
   }
 
   #historyOf(name: string): MirrorHistory {
-    const story = this.#histories.get(name) ?? { acknowledged: [] };
-    this.#histories.set(name, story);
-    return story;
+    const history = this.#histories.get(name) ?? { acknowledged: [] };
+    this.#histories.set(name, history);
+    return history;
   }
 
   #recordOf(name: string): Mirrored | undefined {
     const state = this.#state();
-    return state && mirrored(state, name);
+    return state && findMirrored(state, name);
   }
 
   /**
    * Checks that every image that the log relies on has these writes, unless the engine itself refuses to use that
    * image.
    */
-  #needWrites(name: string, writes: readonly number[]): void {
-    const known = this.#recordOf(name);
-    if (known === undefined) return;
-    for (const { hostId, host } of reliedOn(known)) {
-      const data = this.#drivers().engines[known.link.engine].data(hostId, name);
+  #assertHasWrites(name: string, writes: readonly number[]): void {
+    const record = this.#recordOf(name);
+    if (record === undefined) return;
+    for (const { hostId, host } of reliedOn(record)) {
+      const data = this.#drivers().engines[record.link.engine].data(hostId, name);
       if (data === undefined || writes.every((id) => data.has(id))) continue;
       throw new Violation(
         MIRROR_WRITES,

@@ -1,5 +1,5 @@
 /**
- * Checks L2: a guest is ended only if a user asked for it, its own policy says so, or the log gave it to another host.
+ * Checks that a guest is ended only if a user asked for it, its own policy says so, or the log gave it to another host.
  * For each process, the checker notes whether the committed log has given any such reason since its start. It demands
  * one when a host stops that process.
  */
@@ -9,7 +9,7 @@ import { moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { buildGeneration, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { DriverAction, DriverVm } from '@n3x/core/ports/driver';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const NOT_ENDED = rule('L2 not-ended', {
@@ -29,23 +29,22 @@ export const NOT_FROZEN = rule('L2 single-host', {
 });
 
 /** One process of a guest. */
-interface Run {
+interface GuestProcess {
   readonly host: ObservedHost;
   readonly vm: DriverVm;
   readonly restarts: number;
   /** Whether the command format lets the fencing watchdog freeze it. */
   readonly freezes: boolean;
+  /** Whether the log has given a reason to end it. */
   mayEnd: boolean;
-  /**
-   * The log index at which the VM was taken from this host. `backIndex` is the index at which this host became
-   * reachable again.
-   */
+  /** The log index at which the VM was taken from this host. */
   takenIndex?: number | undefined;
+  /** The log index at which this host became reachable again after that. */
   backIndex?: number | undefined;
 }
 
 /** Whether the state has a reason to end the process. */
-function hasReason(state: ClusterState, run: Run): boolean {
+function hasReason(state: ClusterState, run: GuestProcess): boolean {
   const { host, vm: started, restarts } = run;
   const vm = state.vm(started.name);
   const isMovingCold = vm?.moving !== undefined && moveOf(vm)?.live === undefined;
@@ -54,6 +53,8 @@ function hasReason(state: ClusterState, run: Run): boolean {
   if (vm.restarts !== restarts || buildGeneration(vm) > started.generation) return true;
   if ((vm.forced?.generation ?? 0) > started.generation) return true;
   if (vm.assignment?.epoch === started.epoch) return false;
+  // The VM has a new assignment. The process may end if the spec has changed, or if another host has rightly got the
+  // VM.
   if (vm.assignment !== null)
     return vm.generation !== started.generation || (vm.assignment.hostId !== host.id && !couldReturn(state, vm, run));
   // It has lost its assignment. That justifies ending it only before format 6, which could not freeze guests, or if it
@@ -64,22 +65,25 @@ function hasReason(state: ClusterState, run: Run): boolean {
 /**
  * Whether the scheduler gave the VM to another host, although it knew that the host with its frozen process was back.
  */
-function couldReturn(state: ClusterState, { decision }: Vm, run: Run): boolean {
+function couldReturn(state: ClusterState, { decision }: Vm, run: GuestProcess): boolean {
   const host = state.host(run.host.id);
-  const isWell = host?.reachable === true && host.restarting === undefined && host.facts?.fence?.works === true;
-  const knew =
+  const isHostHealthy = host?.reachable === true && host.restarting === undefined && host.facts?.fence?.works === true;
+  // `weighing.from` is the index of the state on which the scheduler has decided.
+  const schedulerKnew =
     decision?.maker === 'scheduler' && (decision.weighing?.from ?? 0) >= (run.backIndex ?? Number.POSITIVE_INFINITY);
-  return isWell && knew && host.modifiedIndex <= (decision.weighing?.from ?? 0) && !isKeptAway(state, run);
+  return (
+    isHostHealthy && schedulerKnew && host.modifiedIndex <= (decision.weighing?.from ?? 0) && !isKeptAway(state, run)
+  );
 }
 
 /**
  * Whether the VM may legitimately not return to the host with its process: for example because a user wants that host
  * empty, its pool has failed, or a later VM has a claim on it.
  */
-function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenIndex = 0 }: Run): boolean {
+function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenIndex = 0 }: GuestProcess): boolean {
   const vm = state.vm(name);
   const host = state.host(id);
-  // Before format 8, a return was a new placement.
+  // Before format 8, a return was a new placement. `takenFrom.load` is absent then.
   if (vm === undefined || host === undefined || (vm.takenFrom?.load === undefined && vm.assignment === null))
     return true;
   if (host.membership === 'leaving' || host.drain?.mode === 'evacuate' || host.drain?.outcome === 'drained')
@@ -97,18 +101,18 @@ function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenInde
 export class NeedlessEnds implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** By the name of the VM, and by host. */
-  readonly #runs = new Map<string, Map<ObservedHost, Run>>();
+  readonly #runs = new Map<string, Map<ObservedHost, GuestProcess>>();
   /**
    * Processes that their host has just begun to stop. They are checked in `settled`, because the committed state
    * catches up with the host's only then.
    */
-  #stopped: Run[] = [];
+  #stopped: GuestProcess[] = [];
   #thaws = 0;
   /**
    * The last index before command format 6, which freezes guests instead of killing them, and before format 7, which
    * also freezes guests on mirrors.
    */
-  readonly #raisedIndex = { 6: 0, 7: 0 };
+  readonly #lastIndexBeforeFormat = { 6: 0, 7: 0 };
   /** Whether there were VMs before format 8. */
   #isUpgraded = false;
 
@@ -126,7 +130,7 @@ export class NeedlessEnds implements WorldObserver {
   applied(changes: readonly ObjectChange[]): void {
     const state = this.#state();
     for (const format of [6, 7] as const)
-      if (state !== undefined && !inForce(state, format)) this.#raisedIndex[format] = state.index;
+      if (state !== undefined && !inForce(state, format)) this.#lastIndexBeforeFormat[format] = state.index;
     this.#isUpgraded ||= state !== undefined && state.vmCount > 0 && !inForce(state, 8);
     for (const { kind, name, object, before } of changes) {
       if (kind === 'vm') for (const run of this.#runs.get(name)?.values() ?? []) this.#noteReasons(run);
@@ -142,7 +146,7 @@ export class NeedlessEnds implements WorldObserver {
     }
   }
 
-  #noteReasons(run: Run): void {
+  #noteReasons(run: GuestProcess): void {
     const state = this.#state();
     // The committed state may be older than the state from which the process was started.
     if (state === undefined || state.index < run.vm.epoch) return;
@@ -155,16 +159,19 @@ export class NeedlessEnds implements WorldObserver {
 
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
     if (!isFrozen) this.#thaws++;
-    // After an upgrade or the removal of a host, the deadline stays until the next lease.
+    // `nextHostId` is 2 if the cluster has only ever had one host. Other clusters are not checked, because the deadline
+    // of the fencing watchdog stays until the next lease after an upgrade or the removal of a host.
     else if (this.#state()?.cluster?.nextHostId === 2 && !this.#isUpgraded)
       throw new Violation(NOT_FROZEN, `VM ${uid} is frozen on ${host.name}, which is the only host`);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type === 'started') {
       const format = course.vm.volumes?.some(({ mirror }) => mirror !== undefined) ? 7 : 6;
       const freezes =
-        host.loop !== undefined && inForce(host.loop.state, format) && course.vm.epoch > this.#raisedIndex[format];
+        host.loop !== undefined &&
+        inForce(host.loop.state, format) &&
+        course.vm.epoch > this.#lastIndexBeforeFormat[format];
       const run = { host, vm: course.vm, restarts: course.restarts, freezes, mayEnd: false };
       this.#runs.set(run.vm.name, (this.#runs.get(run.vm.name) ?? new Map()).set(host, run));
       this.#noteReasons(run);

@@ -32,11 +32,9 @@ export class NotificationRules implements ReceiverWatch {
   readonly #deliveries = new Map<string, { readonly sender: Sender; readonly index: number }[]>();
   /** Attempts whose driver has reported a failure, or that the leader has given up. */
   readonly #unconfirmed = new Set<number>();
-  /**
-   * By channel, the warnings that its receiver believes to be open. `#orderedMs` has the time of the channel's last
-   * order to send.
-   */
-  readonly #shown = new Map<string, Set<string>>();
+  /** By channel, the warnings that its receiver believes to be open. */
+  readonly #openWarnings = new Map<string, Set<string>>();
+  /** By channel, the time of its last order to send. */
   readonly #orderedMs = new Map<string, number>();
 
   constructor(nowMs: () => number) {
@@ -47,10 +45,13 @@ export class NotificationRules implements ReceiverWatch {
     this.#unconfirmed.add(index);
   }
 
+  /** Called when a receiver gets notices. Checks that none is repeated without need. */
   received(sender: Sender, { channel, index, notices }: NotifyAction): void {
     for (const notice of notices) {
       const id = idOf(notice);
       const earlier = this.#deliveries.get(id) ?? [];
+      // The same attempt may arrive again only from a restarted daemon of the same host. Another attempt may arrive
+      // only if the earlier of the two was not confirmed.
       const needless = earlier.some((one) =>
         one.index === index
           ? one.sender === sender || one.sender.host !== sender.host
@@ -58,15 +59,17 @@ export class NotificationRules implements ReceiverWatch {
       );
       if (needless) throw new Violation(NOTIFIED_ONCE, `${sender.host.name} repeats ${id} to ${channel} without need`);
       this.#deliveries.set(id, [...earlier, { sender, index }]);
-      if (earlier.length === 0) this.#show(channel, notice);
+      if (earlier.length === 0) this.#trackWarning(channel, notice);
       else this.counts.noticesRepeated += 1;
     }
   }
 
-  #show(channel: string, { event, warning }: Notice): void {
+  /** Tracks which warnings a receiver believes to be open. */
+  #trackWarning(channel: string, { event, warning }: Notice): void {
     if (warning === undefined) return;
-    const shown = this.#shown.get(channel) ?? new Set<string>();
-    this.#shown.set(channel, shown);
+    const shown = this.#openWarnings.get(channel) ?? new Set<string>();
+    this.#openWarnings.set(channel, shown);
+    // A warning must not begin while it is open, nor end while it is not.
     if (shown.delete(warning.key) === (event === 'began')) {
       throw new Violation(NOTIFIED_ONCE, `${channel} hears out of turn that ${warning.key} ${event}`);
     }
@@ -78,11 +81,15 @@ export class NotificationRules implements ReceiverWatch {
   /** An entry was applied. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { object, before } of changes) {
-      if (object?.kind === 'channel' && before?.kind === 'channel') this.#changed(before, object);
+      if (object?.kind === 'channel' && before?.kind === 'channel') this.#checkChannel(before, object);
     }
   }
 
-  #changed(before: Channel, { name, queue, dropped, sending }: Channel): void {
+  /**
+   * Checks that no notice leaves the queue without having arrived or being counted as dropped, and that no attempt is
+   * given up too early.
+   */
+  #checkChannel(before: Channel, { name, queue, dropped, sending }: Channel): void {
     const kept = new Set(queue.map(idOf));
     const lost = before.queue.find(
       (one) => one.event !== 'test' && !kept.has(idOf(one)) && !this.#deliveries.has(idOf(one)),
@@ -110,14 +117,15 @@ export class NotificationRules implements ReceiverWatch {
     for (const { name, queue } of state.table('channel').all()) {
       if (name === SILENT_CHANNEL) continue;
       if (queue.length > 0) return `${queue.length} notices wait for channel ${name}`;
-      const shown = this.#shown.get(name) ?? new Set<string>();
+      const shown = this.#openWarnings.get(name) ?? new Set<string>();
       // No VM of this workload has copies, so the time does not matter.
       const present = warningsOf(state, 0).filter((one) => one.kind !== 'channel' || one.name !== name);
+      // A warning that was not sent on its own must be covered by the summary `more/CODE`.
       const wanted = new Set(present.map(({ key, code }) => (shown.has(key) ? key : `more/${code}`)));
       const unheard = [...wanted].find((key) => !shown.has(key));
       if (unheard !== undefined) return `channel ${name} has not heard of all warnings: it lacks some like ${unheard}`;
-      const over = [...shown].find((key) => !wanted.has(key));
-      if (over !== undefined) return `channel ${name} has not heard that ${over} has ended`;
+      const endedKey = [...shown].find((key) => !wanted.has(key));
+      if (endedKey !== undefined) return `channel ${name} has not heard that ${endedKey} has ended`;
     }
     return undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Each kind of object from its users' point of view, as a sequential machine. It maps a state and an operation with its
- * answer to the possible next states, or to none if the answer was impossible. The models follow the rules, not the
- * code that they check.
+ * Models each kind of object as a sequential machine, from its users' point of view, for the linearizability check. A
+ * model maps a state and an operation with its answer to the possible next states, or to none if the answer was
+ * impossible. The models follow the rules, not the code that they check.
  */
 
 import type { Command } from '@n3x/core/machine/command';
@@ -14,6 +14,7 @@ import type { VmView } from '../workloads/operation.ts';
 /** A sequential machine over states that are plain data. */
 export interface ObjectModel<State> {
   readonly initial: State;
+  /** A text that is equal for equal states. */
   key(state: State): string;
   step(state: State, recorded: Recorded): readonly State[];
   /** Whether an operation may be ignored although it may have had an effect. */
@@ -68,9 +69,9 @@ export const PROJECT_MODEL: ObjectModel<string | null> = {
     const result = answer?.type === 'written' ? answer.result : undefined;
     const { command } = operation;
     if (command.type === 'projectCreate') {
-      const made = quotasKey(command.quotas);
-      if (project === null) return ifFits(result, 'changed', made);
-      return ifFits(result, project === made ? 'unchanged' : 'N3X_CONFLICT', project);
+      const newQuotas = quotasKey(command.quotas);
+      if (project === null) return ifFits(result, 'changed', newQuotas);
+      return ifFits(result, project === newQuotas ? 'unchanged' : 'N3X_CONFLICT', project);
     }
     if (project === null) return ifFits(result, 'N3X_NOT_FOUND', null);
     const refused = fits(result, 'N3X_REFUSED') ? [project] : [];
@@ -89,16 +90,16 @@ function quotasKey(quotas: QuotaChanges): string {
   }).join();
 }
 
-/** Whether the answer, if there is one, is the expected one. */
-function fits(result: CommandResult | undefined, due: string): boolean {
+/** Whether the answer, if there is one, is the expected one: `changed`, `unchanged` or an error code. */
+function fits(result: CommandResult | undefined, expectedAnswer: string): boolean {
   if (result === undefined) return true;
-  if (result.ok) return due === (result.changed ? 'changed' : 'unchanged');
-  return due === result.error.code;
+  if (result.ok) return expectedAnswer === (result.changed ? 'changed' : 'unchanged');
+  return expectedAnswer === result.error.code;
 }
 
 /** `next` as the only possible state if the answer fits, and no state otherwise. */
-function ifFits<State>(result: CommandResult | undefined, due: string, next: State): State[] {
-  return fits(result, due) ? [next] : [];
+function ifFits<State>(result: CommandResult | undefined, expectedAnswer: string, next: State): State[] {
+  return fits(result, expectedAnswer) ? [next] : [];
 }
 
 function stepVm(vm: VmView | null, recorded: Recorded): (VmView | null)[] {

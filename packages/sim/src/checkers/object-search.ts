@@ -34,11 +34,12 @@ export type SearchResult =
  */
 export class ObjectSearch<State> {
   readonly #model: ObjectModel<State>;
-  readonly #open = new Set<Recorded>();
+  readonly #pending = new Set<Recorded>();
+  /** A serial number for each pending operation, for the keys of configurations. */
   readonly #numbers = new Map<Recorded, number>();
   /** The serialised request of each pending operation that will never get an answer. */
-  readonly #asks = new Map<Recorded, string>();
-  #next = 0;
+  readonly #unansweredRequests = new Map<Recorded, string>();
+  #nextNumber = 0;
   #configurations: Configuration<State>[];
   #verdict: SearchResult = { type: 'linearizable' };
 
@@ -64,15 +65,15 @@ export class ObjectSearch<State> {
     if (answer?.type === 'none' || (operation.type === 'read' && answer === undefined)) return;
     if (this.#model.saysNothing?.(recorded) === true) return;
     if (!isReturn) {
-      this.#open.add(recorded);
-      this.#numbers.set(recorded, this.#next++);
-      if (answer === undefined) this.#asks.set(recorded, JSON.stringify(operation));
+      this.#pending.add(recorded);
+      this.#numbers.set(recorded, this.#nextNumber++);
+      if (answer === undefined) this.#unansweredRequests.set(recorded, JSON.stringify(operation));
       return;
     }
     const after = this.#letTakeEffect(recorded);
     if (after === undefined) this.#verdict = { type: 'gaveUp' };
     else if (after.length === 0) this.#verdict = { type: 'violated', at: recorded };
-    this.#open.delete(recorded);
+    this.#pending.delete(recorded);
     this.#numbers.delete(recorded);
     this.#configurations = this.#verdict.type === 'linearizable' ? (after ?? []) : [];
   }
@@ -96,7 +97,7 @@ export class ObjectSearch<State> {
       }
       for (const recorded of this.#candidates(configuration)) {
         for (const next of this.#model.step(state, recorded)) {
-          const taken = this.#taken(configuration, recorded, next);
+          const taken = this.#afterEffect(configuration, recorded, next);
           if (taken !== undefined) work.push(taken);
         }
       }
@@ -107,11 +108,11 @@ export class ObjectSearch<State> {
   /** Pending operations that may take effect next. Of several equal ones without an answer, only the first. */
   *#candidates({ answered, unanswered }: Configuration<State>): Generator<Recorded> {
     const asked = new Set<string>();
-    for (const recorded of this.#open) {
+    for (const recorded of this.#pending) {
       if (answered.has(recorded) || unanswered.has(recorded)) continue;
-      const what = this.#asks.get(recorded);
-      if (what !== undefined && asked.has(what)) continue;
-      if (what !== undefined) asked.add(what);
+      const request = this.#unansweredRequests.get(recorded);
+      if (request !== undefined && asked.has(request)) continue;
+      if (request !== undefined) asked.add(request);
       yield recorded;
     }
   }
@@ -120,7 +121,7 @@ export class ObjectSearch<State> {
    * Returns the configuration after `recorded` has taken effect. Returns undefined for an unanswered operation that
    * leaves the state unchanged.
    */
-  #taken(from: Configuration<State>, recorded: Recorded, state: State): Configuration<State> | undefined {
+  #afterEffect(from: Configuration<State>, recorded: Recorded, state: State): Configuration<State> | undefined {
     const { answered, unanswered } = from;
     if (recorded.answer !== undefined) return { state, answered: new Set(answered).add(recorded), unanswered };
     if (this.#model.key(state) === this.#model.key(from.state)) return undefined;
@@ -154,23 +155,23 @@ class Least<State> {
    */
   add(configuration: Configuration<State>): boolean {
     const key = this.#key(configuration);
-    const alike = this.#byKey.get(key);
-    if (alike === undefined) {
+    const equivalents = this.#byKey.get(key);
+    if (equivalents === undefined) {
       this.#byKey.set(key, [configuration]);
       this.#size++;
       return true;
     }
     const { unanswered } = configuration;
-    if (alike.some((other) => isSubset(other.unanswered, unanswered))) return false;
-    const left = alike.filter((other) => !isSubset(unanswered, other.unanswered));
-    this.#size += left.length + 1 - alike.length;
-    this.#byKey.set(key, [...left, configuration]);
+    if (equivalents.some((other) => isSubset(other.unanswered, unanswered))) return false;
+    const stillUseful = equivalents.filter((other) => !isSubset(unanswered, other.unanswered));
+    this.#size += stillUseful.length + 1 - equivalents.length;
+    this.#byKey.set(key, [...stillUseful, configuration]);
     return true;
   }
 
   all(): Configuration<State>[] {
     const all: Configuration<State>[] = [];
-    for (const alike of this.#byKey.values()) for (const one of alike) all.push(one);
+    for (const equivalents of this.#byKey.values()) for (const one of equivalents) all.push(one);
     return all.sort((a, b) => a.unanswered.size - b.unanswered.size);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Checks S8 after a restore of the cluster's state. It compares the volumes that each guest was really started with
- * against the restored record. A VM that differs must be *named*: its record must list the volumes that were found.
+ * Checks the VMs after a restore of the cluster's state. It compares the volumes that each guest was really started
+ * with against the restored record. A VM that differs must be *named*: its record must list the volumes that were
+ * found.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -10,7 +11,7 @@ import {
   type ObservedHost,
   type SnapshotEvent,
   Violation,
-  type VmCourse,
+  type VmProcessEvent,
   type WorldObserver,
 } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -26,6 +27,7 @@ export const OPEN_VOLUMES = rule('S8 open-volumes', {
 
 /** The last start of a VM on a host. */
 interface Start {
+  /** The uid of the VM. */
   readonly vm: string;
   readonly hostId: number;
   readonly volumes: readonly string[];
@@ -57,6 +59,7 @@ export class OpenVolumes implements WorldObserver {
   readonly #starts = new Map<string, Start>();
   /** By uid of the VM. */
   readonly #differing = new Map<string, Differing>();
+  /** The highest log index whose state has been checked. */
   #index = 0;
 
   /** The state is saved now. */
@@ -71,6 +74,8 @@ export class OpenVolumes implements WorldObserver {
       if (vm === undefined || !start.isLost || !hasFiles(start.hostId, vm.name)) continue;
       const isHome = vm.assignment?.hostId === start.hostId;
       const recorded = uidsOf(vmVolumes(vm));
+      // On its recorded host, a guest differs if it has other volumes than its record. On another host, it differs if
+      // the record does not place all its volumes there.
       const differs = isHome
         ? listOf(recorded) !== listOf(start.volumes)
         : start.volumes.some((uid) => volumeOf(state, uid)?.volume.place?.hostId !== start.hostId);
@@ -93,20 +98,26 @@ export class OpenVolumes implements WorldObserver {
     for (const vm of loop.state.vms()) this.#track(vm);
   }
 
+  /**
+   * Checks that the volumes which a VM's record lists as found are those that its guest has used, and that such a VM
+   * does not move.
+   */
   #track({ uid, foundVolumes, moving }: Vm): void {
     const differing = this.#differing.get(uid);
     if (foundVolumes === undefined) {
       if (differing?.isNamed && this.#differing.delete(uid)) this.counts.differencesResolved++;
       return;
     }
-    const told = listOf(uidsOf(foundVolumes.volumes));
-    if (differing === undefined || told !== listOf(differing.start.volumes))
-      throw new Violation(OPEN_VOLUMES, `${uid} is wrongly said to differ from its record, with ${told}`);
-    if (moving !== undefined) throw new Violation(OPEN_VOLUMES, `${uid} moves, although it has used ${told}`);
+    const reportedVolumes = listOf(uidsOf(foundVolumes.volumes));
+    if (differing === undefined || reportedVolumes !== listOf(differing.start.volumes))
+      throw new Violation(OPEN_VOLUMES, `${uid} is wrongly said to differ from its record, with ${reportedVolumes}`);
+    if (moving !== undefined)
+      throw new Violation(OPEN_VOLUMES, `${uid} moves, although it has used ${reportedVolumes}`);
     if (!differing.isNamed) this.counts.differencesNamed++;
     differing.isNamed = true;
   }
 
+  /** Throws if the VM differs from its record on its recorded host. `verb` says what `host` is about to do to it. */
   #checkLeftAlone(host: ObservedHost, uid: string, verb: string): void {
     this.settled(host);
     const { isHome, start } = this.#differing.get(uid) ?? {};
@@ -124,7 +135,7 @@ export class OpenVolumes implements WorldObserver {
     if (of !== undefined) this.#checkLeftAlone(host, of.uid, 'takes a snapshot of');
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const { uid } = course.vm;
     const volumes = uidsOf(course.vm.volumes ?? []);

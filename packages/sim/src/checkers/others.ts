@@ -1,5 +1,5 @@
 /**
- * Checks V9: VMs and volumes that another cluster or host left on a disk are not touched until a user allows it. No
+ * Checks that VMs and volumes that another cluster or host left on a disk are not touched until a user allows it. No
  * simulated user does, so no daemon may start, stop, build, remove, open or copy them.
  */
 import type { Mark } from '@n3x/core/ports/mark';

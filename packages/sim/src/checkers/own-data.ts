@@ -1,7 +1,9 @@
 /**
- * Checks S9 for *places*: the disk images and shares that a VM's flake or modules declare. The checker tracks what
- * guests write and find on the simulated disks, by path. From the log it takes only which data users have given up. It
- * never reads a VM's list of places.
+ * Checks that a guest keeps the data in its *places*: the disk images and shares that a VM's flake or modules declare.
+ * A *transfer* converts places into volumes (`adopting`), or back (`releasing`).
+ *
+ * The checker tracks what guests write and find on the simulated disks, by path. From the log it takes only which data
+ * users have given up. It never reads a VM's list of places.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -39,7 +41,7 @@ export const TRANSFER_STOPPED = rule('S9 transfer-stopped', {
 });
 
 /** Before this command format, the data of a module does not keep its VM on its host. */
-const PROTECTS_MODULES = 8;
+const MODULE_DATA_FORMAT = 8;
 
 /** The data that a guest must find when it starts. */
 interface Guest {
@@ -80,7 +82,7 @@ export class OwnDataRules implements WorldObserver {
     this.#runs = runs;
   }
 
-  #guest(name: string): Guest {
+  #guestNamed(name: string): Guest {
     const fresh = { data: new Map(), paths: new Map(), isDisposable: false, firstEpoch: 0, rolledBackAt: 0 };
     const guest = this.#guests.get(name) ?? fresh;
     this.#guests.set(name, guest);
@@ -92,13 +94,15 @@ export class OwnDataRules implements WorldObserver {
     const state = this.#state();
     for (const { object: vm } of changes) {
       if (vm?.kind !== 'vm' || state === undefined) continue;
-      const guest = this.#guest(vm.name);
+      const guest = this.#guestNamed(vm.name);
       const before = guest.paths;
       guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
       if (applied !== undefined) this.#trackCommand(vm, applied.proposal.command, before);
       this.#trackRenames(guest, before);
       trackSpec(guest, vm);
-      if ((state.cluster?.commandFormat ?? 0) < PROTECTS_MODULES && vm.spec.source.kind === 'inline') {
+      if ((state.cluster?.commandFormat ?? 0) < MODULE_DATA_FORMAT && vm.spec.source.kind === 'inline') {
+        // In these formats, the VM gives up all writes from before its present assignment, and all writes once it
+        // leaves its host.
         const home = isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom);
         // The cancellation of a move brings no files back.
         guest.firstEpoch = Math.max(guest.firstEpoch, home?.epoch ?? state.index);
@@ -120,9 +124,9 @@ export class OwnDataRules implements WorldObserver {
   }
 
   #trackCommand(vm: Vm, command: Command, before: Guest['paths']): void {
-    const { data, paths } = this.#guest(vm.name);
-    // Detaching or attaching a volume replaces the data at its path on purpose. S5 checks the data of the volume
-    // itself.
+    const { data, paths } = this.#guestNamed(vm.name);
+    // Detaching or attaching a volume replaces the data at its path on purpose. `volume-data.ts` checks the data of the
+    // volume itself.
     if (command.type === 'volumeDetach') data.delete(before.get(command.uid) ?? '');
     if (command.type === 'volumeAttach') data.delete(paths.get(command.uid) ?? '');
     if (command.type === 'vmVolumesTransferred' && command.failure !== undefined) this.counts.failedTransfers++;
@@ -135,7 +139,7 @@ export class OwnDataRules implements WorldObserver {
    * keep their expected data.
    */
   #acceptReplica(vm: Vm): void {
-    const { data } = this.#guest(vm.name);
+    const { data } = this.#guestNamed(vm.name);
     for (const { uid, declared, origin } of vmVolumes(vm)) {
       const last = data.get(declared?.path ?? '');
       const content = origin?.type === 'snapshot' ? this.#snapshots.get(origin.snapshot)?.get(origin.uid) : undefined;
@@ -151,10 +155,10 @@ export class OwnDataRules implements WorldObserver {
 
   place(host: ObservedHost, event: PlaceEvent): void {
     const { name } = event;
-    const { data, paths, isDisposable } = this.#guest(name);
+    const { data, paths, isDisposable } = this.#guestNamed(name);
     switch (event.type) {
       case 'found':
-        this.#found(host, name, event.places);
+        this.#checkFound(host, name, event.places);
         return;
       case 'written':
         for (const one of event.places) {
@@ -169,23 +173,24 @@ export class OwnDataRules implements WorldObserver {
         this.counts.placesDiscarded++;
         return;
       default:
-        this.#transferring(host, event);
+        this.#checkTransfer(host, event);
     }
   }
 
-  #transferring(host: ObservedHost, { type, name, path, volume }: Extract<PlaceEvent, { volume: string }>): void {
+  /** Checks that the guest does not run while a host transfers its data. */
+  #checkTransfer(host: ObservedHost, { type, name, path, volume }: Extract<PlaceEvent, { volume: string }>): void {
     const transfer = this.#state()?.vm(name)?.volumeTransfer;
     const isCurrent = transfer?.volumes.includes(volume) === true;
     // The log has abandoned this transfer, so no guest will get its copy.
     if (type === 'adopting' && !isCurrent) return;
     if (this.#runs(host.id, name))
       throw new Violation(TRANSFER_STOPPED, `${host.name} is ${type} ${path} of VM ${name}, whose guest runs`);
-    if (isCurrent) this.#guest(name).transfer = transfer.index;
+    if (isCurrent) this.#guestNamed(name).transfer = transfer.index;
   }
 
   /** Checks that a starting guest finds its last writes. */
-  #found(host: ObservedHost, name: string, places: readonly PlaceContent[]): void {
-    const guest = this.#guest(name);
+  #checkFound(host: ObservedHost, name: string, places: readonly PlaceContent[]): void {
+    const guest = this.#guestNamed(name);
     if (guest.transfer !== undefined && guest.transfer === this.#state()?.vm(name)?.volumeTransfer?.index)
       throw new Violation(TRANSFER_STOPPED, `VM ${name} starts on ${host.name} in the middle of a transfer`);
     if (guest.isDisposable) return;
@@ -196,8 +201,9 @@ export class OwnDataRules implements WorldObserver {
       const isThere = (path: string) =>
         hasVolume ? mountPointOf(path) === mountPointOf(last.path) : path === last.path;
       const found = places.find(({ path }) => isThere(path));
-      const mayLack = !hasVolume || guest.rolledBackAt > last.generation;
-      if (found === undefined && mayLack) continue;
+      // The place may be absent if it is no volume of the VM, or if a rollback since the write may have dropped it.
+      const mayBeAbsent = !hasVolume || guest.rolledBackAt > last.generation;
+      if (found === undefined && mayBeAbsent) continue;
       if (found?.content !== last.content) {
         const what = found === undefined ? `no ${last.path}` : `${last.path} at ${found.content}`;
         throw new Violation(

@@ -12,7 +12,7 @@ import { wantedSpec } from '@n3x/core/model/pending/pending';
 import { isFenced, type Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { MicroVm } from '../world/micro-vm.ts';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 import type { AppliedProposal } from './reference-machine.ts';
@@ -46,12 +46,15 @@ function isPowerRequest(command: Command | undefined, { name }: Vm): boolean {
   return (command?.type === 'vmRestart' || command?.type === 'vmSetPower') && command.name === name;
 }
 
-/** Users never ask for the same memory size twice, so the size identifies which update a guest has. */
+/**
+ * Checks the pending changes of all VMs. The simulated users never ask for the same memory size twice, so the size
+ * identifies which update a guest has.
+ */
 export class PendingRules implements WorldObserver {
   readonly counts = { pendingTaken: 0, pendingCarried: 0, fencesOn: 0, fencesOff: 0, runningRestores: 0 };
   readonly #world: () => World;
   /** The pending memory size in MiB, by the uid of its VM. */
-  readonly #waiting = new Map<string, number>();
+  readonly #pendingMib = new Map<string, number>();
 
   constructor(world: () => World) {
     this.#world = world;
@@ -62,43 +65,50 @@ export class PendingRules implements WorldObserver {
     const command = applied?.proposal.command;
     for (const { before, object } of changes) {
       if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
-      if (command?.type === 'vmUpdate' && command.name === object.name) this.#updated(command, before, object);
-      else this.#changed(command, before, object);
+      if (command?.type === 'vmUpdate' && command.name === object.name) this.#checkUpdate(command, before, object);
+      else this.#checkOtherChange(command, before, object);
       this.#checkFence(before, object);
+      // If this entry ends a restore for which the VM was shut down, the VM must be set to run again.
       if (before.stoppedForRestore === undefined || object.stoppedForRestore !== undefined || object.deleting) continue;
       if (object.power !== 'running') throw new Violation(RESTORE_RESTARTS, `VM ${object.name} stays stopped`);
       if (object.volumes?.[0]?.uid !== before.volumes?.[0]?.uid) this.counts.runningRestores += 1;
     }
   }
 
-  #updated({ spec, when }: Extract<Command, { type: 'vmUpdate' }>, before: Vm, vm: Vm): void {
+  /** Checks a user's update: a change that should wait restarts nothing, and a restart applies the pending change. */
+  #checkUpdate({ spec, when }: Extract<Command, { type: 'vmUpdate' }>, before: Vm, vm: Vm): void {
     const { name, uid } = vm;
-    const restarts = vm.revision?.generation !== before.revision?.generation || vm.restarts !== before.restarts;
-    if (when === 'nextStart' && before.power === 'running' && before.assignment !== null && restarts)
+    const causesRestart = vm.revision?.generation !== before.revision?.generation || vm.restarts !== before.restarts;
+    if (when === 'nextStart' && before.power === 'running' && before.assignment !== null && causesRestart)
       throw new Violation(PENDING_WAITS, `VM ${name} restarts for a change that should wait`);
     if (wantedSpec(vm).memoryMib !== spec.memoryMib)
       throw new Violation(PENDING_ARRIVES, `VM ${name} has lost the memory of its update`);
-    const waits = vm.spec.memoryMib !== spec.memoryMib;
+    const isStillPending = vm.spec.memoryMib !== spec.memoryMib;
     const changesSource = !same(spec.source, wantedSpec(before).source);
-    if (waits && restarts) throw new Violation(PENDING_ARRIVES, `VM ${name} restarts without its pending change`);
-    if (this.#waiting.get(uid) === spec.memoryMib && !waits && when === undefined && !changesSource)
+    if (isStillPending && causesRestart)
+      throw new Violation(PENDING_ARRIVES, `VM ${name} restarts without its pending change`);
+    if (this.#pendingMib.get(uid) === spec.memoryMib && !isStillPending && when === undefined && !changesSource)
       throw new Violation(
         PENDING_WAITS,
         `an update of VM ${name} that needs no restart has applied its pending change`,
       );
-    if (waits) this.#waiting.set(uid, spec.memoryMib);
-    else this.#waiting.delete(uid);
+    if (isStillPending) this.#pendingMib.set(uid, spec.memoryMib);
+    else this.#pendingMib.delete(uid);
   }
 
-  #changed(command: Command | undefined, before: Vm, vm: Vm): void {
+  /**
+   * Checks any other change of a VM with a pending change: that change stays, and takes effect exactly when a user asks
+   * for a start or a stop. It may wait longer while the VM moves or is deleted.
+   */
+  #checkOtherChange(command: Command | undefined, before: Vm, vm: Vm): void {
     const { name, uid } = vm;
-    const memoryMib = this.#waiting.get(uid);
+    const memoryMib = this.#pendingMib.get(uid);
     if (memoryMib === undefined) return;
     if (wantedSpec(vm).memoryMib !== memoryMib) throw new Violation(PENDING_ARRIVES, `VM ${name} has lost its change`);
     const isAsked = isPowerRequest(command, vm);
     if (vm.spec.memoryMib === memoryMib) {
       if (!isAsked) throw new Violation(PENDING_WAITS, `${command?.type} has applied the change of VM ${name}`);
-      this.#waiting.delete(uid);
+      this.#pendingMib.delete(uid);
       this.counts.pendingTaken += 1;
     } else if (isAsked && before.moving === undefined && !isArriving(before) && !vm.deleting) {
       throw new Violation(PENDING_ARRIVES, `${command?.type} has left the change of VM ${name} pending`);
@@ -107,11 +117,13 @@ export class PendingRules implements WorldObserver {
     }
   }
 
+  /** The process of the VM's present assignment, if it has one. */
   #guestOf({ name, uid, assignment }: Vm): MicroVm | undefined {
     const found = this.#world().hostById(assignment?.hostId)?.driver.vms.get(name);
     return found?.uid === uid && found.process !== undefined && found.epoch === assignment?.epoch ? found : undefined;
   }
 
+  /** Checks that the fencing watchdog lists the guest of a VM that may fail over. */
   #checkFence(before: Vm, vm: Vm): void {
     const guest = this.#guestOf(vm);
     if (guest === undefined) return;
@@ -120,13 +132,13 @@ export class PendingRules implements WorldObserver {
     if (isFenced(vm.spec) !== isFenced(before.spec)) this.counts[isFenced(vm.spec) ? 'fencesOn' : 'fencesOff'] += 1;
   }
 
-  course({ name }: ObservedHost, course: VmCourse): void {
-    if (course.type === 'started' && this.#waiting.get(course.vm.uid) === course.vm.spec.memoryMib)
+  course({ name }: ObservedHost, course: VmProcessEvent): void {
+    if (course.type === 'started' && this.#pendingMib.get(course.vm.uid) === course.vm.spec.memoryMib)
       throw new Violation(PENDING_WAITS, `${name} starts VM ${course.vm.name} with a pending change`);
   }
 
   acting({ name }: ObservedHost, action: DriverAction): void {
-    if (action.type === 'build' && this.#waiting.get(action.vm.uid) === action.vm.spec.memoryMib)
+    if (action.type === 'build' && this.#pendingMib.get(action.vm.uid) === action.vm.spec.memoryMib)
       throw new Violation(PENDING_WAITS, `${name} builds VM ${action.vm.name} with a pending change`);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Checks S5 for moves between pools: of the two images of a volume, exactly one is authoritative, and the other is
- * removed.
+ * Checks moves between pools: of the two images of a volume, exactly one is authoritative, and the other is removed. A
+ * move first copies the image. In its step `switch`, the host may change over to the new one.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -35,15 +35,16 @@ export class PoolMoveRules implements WorldObserver {
     this.#hosts = hosts;
   }
 
-  #machine(hostId: number | undefined): SimulatedHost | undefined {
+  #livingHost(hostId: number | undefined): SimulatedHost | undefined {
     return this.#hosts().find(({ id, isRetired }) => id === hostId && !isRetired);
   }
 
+  /** Checks that a guest writes only to the image in the pool that the log names, or to the new one during a switch. */
   volume(host: ObservedHost, uid: string, event: VolumeEvent): void {
     const state = this.#state();
     const volume = state && event === 'written' ? volumeOf(state, uid)?.volume : undefined;
     if (volume?.place?.hostId !== host.id) return;
-    const pool = this.#machine(host.id)?.volumes.disk.images.get(uid)?.pool ?? volume.pool;
+    const pool = this.#livingHost(host.id)?.volumes.disk.images.get(uid)?.pool ?? volume.pool;
     if (pool === volume.pool || (volume.poolMove?.step === 'switch' && pool === volume.poolMove.pool)) return;
     const message = `a guest on ${host.name} writes to volume ${uid} in the pool ${pool}, but the log has it in ${volume.pool}`;
     throw new Violation(TRUE_POOL, message);
@@ -53,6 +54,7 @@ export class PoolMoveRules implements WorldObserver {
   applied(changes: readonly ObjectChange[]): void {
     const state = this.#state();
     for (const old of changes.flatMap(({ before }) => volumesIn(before))) {
+      // Look only at volumes whose move this entry has ended, or has replaced with a new one.
       const { volume, vm } = (state && old.poolMove && volumeOf(state, old.uid)) ?? {};
       if (volume === undefined || volume.poolMove?.index === old.poolMove?.index) continue;
       this.#checkEnd(volume);
@@ -62,8 +64,9 @@ export class PoolMoveRules implements WorldObserver {
     }
   }
 
+  /** Checks that the log names the pool with the newest image when a move ends. */
   #checkEnd({ uid, pool, place }: VmVolume): void {
-    const disk = this.#machine(place?.hostId)?.volumes.disk;
+    const disk = this.#livingHost(place?.hostId)?.volumes.disk;
     const newest = disk?.images.get(uid);
     if (newest === undefined || newest.pool === pool) return;
     throw new Violation(TRUE_POOL, `the log leaves volume ${uid} in the pool ${pool}, but it is in ${newest.pool}`);
@@ -73,12 +76,14 @@ export class PoolMoveRules implements WorldObserver {
   whyNotSettled(state: ClusterState): string | undefined {
     const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
     for (const { uid, place, poolMove } of all) {
-      const machine = state.host(place?.hostId) && this.#machine(place?.hostId);
+      const machine = state.host(place?.hostId) && this.#livingHost(place?.hostId);
       if (machine === undefined) continue;
       if (poolMove !== undefined) return `volume ${uid} still moves to the pool ${poolMove.pool}`;
+      // `twins` has the second image of each volume that exists in two pools.
       const { twins, copies } = machine.volumes.disk;
-      const left = twins.get(uid) ?? copies.get(uid);
-      if (left !== undefined) return `${machine.name} has a second image of volume ${uid} in the pool ${left.pool}`;
+      const secondImage = twins.get(uid) ?? copies.get(uid);
+      if (secondImage !== undefined)
+        return `${machine.name} has a second image of volume ${uid} in the pool ${secondImage.pool}`;
     }
     return undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * S7 for pools. What the log calls removed is gone from its disk. A pool that is known to have failed gets nothing new.
- * Replicas leave a pool that stays failed or full, if another host can take them.
+ * Checks failed and full pools. What the log calls removed is gone from its disk. A pool that is known to have failed
+ * gets nothing new. Replicas leave a pool that stays failed or full, if another host can take them.
  */
 import type { Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -43,13 +43,14 @@ const GRACE_MS = 300_000;
  */
 const LATE_ROUNDS = 2;
 
-/** Simulated hosts have one pool. */
+/** Returns since when the host's pool has been failed, or undefined. Simulated hosts have one pool. */
 function failedSinceMs(host: Host | undefined): number | undefined {
   return host?.facts?.pools?.[0]?.failure?.sinceMs;
 }
 
 /** Returns since when the host has had no space for the VM's newest replica, or undefined. */
 function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | undefined {
+  // A `line` identifies the history of a volume. A snapshot has a `moment` once it is taken.
   const lines = vmVolumes(vm).map(lineOf);
   const [newest] = [...state.table('snapshot').all()]
     .filter(({ purpose, moment }) => purpose === 'replica' && moment !== undefined)
@@ -61,10 +62,10 @@ function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | unde
 /** Returns a healthy host that could take over the VM's replicas. */
 function spareHost(state: ClusterState, vm: Vm): Host | undefined {
   const { hostIds = [], full = [] } = vm.replication ?? {};
-  const taken = [vmVolumes(vm)[0]?.place?.hostId, ...hostIds, ...full.map(({ hostId }) => hostId)];
+  const excludedIds = [vmVolumes(vm)[0]?.place?.hostId, ...hostIds, ...full.map(({ hostId }) => hostId)];
   return [...state.hosts()].find(
     (host) =>
-      !taken.includes(host.id) &&
+      !excludedIds.includes(host.id) &&
       (host.membership === 'voter' || host.membership === 'learner') &&
       host.reachable &&
       host.cordonedSinceMs === undefined &&
@@ -78,7 +79,7 @@ export class PoolRules {
   readonly counts = { poolsFailed: 0, removalsDelayed: 0, failedHostsReplaced: 0, fullHostsReplaced: 0 };
   readonly #view: DataWorld;
   /** Rounds in a row that were requested although a replacement was due, by uid of the VM. */
-  readonly #late = new Map<string, number>();
+  readonly #lateRounds = new Map<string, number>();
   /** Uids of the volumes that had to be removed from a failed pool. */
   readonly #delayed = new Set<string>();
 
@@ -90,7 +91,7 @@ export class PoolRules {
   applied(state: ClusterState, changes: readonly ObjectChange[], proposal: Proposal | undefined): void {
     if (changes.length === 0) return;
     const command = proposal?.command;
-    if (command?.type === 'volumeRemoved') this.#removed(command.hostId, command.uid);
+    if (command?.type === 'volumeRemoved') this.#checkRemoved(command.hostId, command.uid);
     for (const { object, before } of changes) {
       if (object?.kind === 'vm' && before?.kind === 'vm') this.#checkNew(state, before, object);
       if (object?.kind === 'host' && before?.kind === 'host' && failedSinceMs(before) === undefined) {
@@ -98,11 +99,11 @@ export class PoolRules {
       }
       if (object?.kind === 'snapshot' && object.purpose === 'replica' && command?.type === 'snapshotDue') {
         const vm = state.vm(object.vm);
-        if (vm !== undefined) this.#requested(state, vm, object.atMs);
+        if (vm !== undefined) this.#checkReplacementNotLate(state, vm, object.atMs);
       }
     }
     for (const vm of state.vms()) {
-      if (spareHost(state, vm) === undefined) this.#late.delete(vm.uid);
+      if (spareHost(state, vm) === undefined) this.#lateRounds.delete(vm.uid);
     }
     const stored = [...state.table('volume').all()];
     const toRemove = [
@@ -114,7 +115,8 @@ export class PoolRules {
     }
   }
 
-  #removed(hostId: number, uid: string): void {
+  /** Checks that a volume which the log calls removed is gone from the host's disk. */
+  #checkRemoved(hostId: number, uid: string): void {
     if (this.#delayed.delete(uid)) this.counts.removalsDelayed += 1;
     const machine = this.#view.hosts().find(({ id, isRetired }) => id === hostId && !isRetired);
     // An empty image may appear after the report, if its creation had already begun. The host removes it by itself.
@@ -127,8 +129,8 @@ export class PoolRules {
 
   /** Checks that the VM gets no new volume or replica host in a failed pool. */
   #checkNew(state: ClusterState, before: Vm, vm: Vm): void {
-    const old = before.replication?.hostIds ?? [];
-    const now = vm.replication?.hostIds ?? [];
+    const oldHostIds = before.replication?.hostIds ?? [];
+    const newHostIds = vm.replication?.hostIds ?? [];
     const placed = vmVolumes(vm).flatMap(({ uid, place, created, origin }) => {
       const known = vmVolumes(before).find((one) => one.uid === uid);
       // An attached volume is on its host already, and a recreated volume stays with its VM. Neither is a new
@@ -137,17 +139,17 @@ export class PoolRules {
         known === undefined
           ? created && origin !== undefined && place?.since === state.index
           : known.place?.hostId !== place?.hostId;
-      const isBack = known?.place !== undefined && state.host(known.place.hostId) === undefined;
-      return isNew && !isBack ? (place?.hostId ?? []) : [];
+      const isFormerHostGone = known?.place !== undefined && state.host(known.place.hostId) === undefined;
+      return isNew && !isFormerHostGone ? (place?.hostId ?? []) : [];
     });
-    const added = now.filter((id) => !old.includes(id));
+    const added = newHostIds.filter((id) => !oldHostIds.includes(id));
     const failed = [...placed, ...added].map((id) => state.host(id)).find((host) => failedSinceMs(host) !== undefined);
     if (failed !== undefined) {
       throw new Violation(POOL_AVOIDED, `VM ${vm.name} gets a volume or replicas in the failed pool of ${failed.name}`);
     }
     if (added.length === 0) return;
-    this.#late.delete(vm.uid);
-    for (const id of old.filter((one) => !now.includes(one))) {
+    this.#lateRounds.delete(vm.uid);
+    for (const id of oldHostIds.filter((one) => !newHostIds.includes(one))) {
       if (failedSinceMs(state.host(id)) !== undefined) this.counts.failedHostsReplaced += 1;
       else if (fullSinceMs(state, vm, id) !== undefined) this.counts.fullHostsReplaced += 1;
     }
@@ -157,15 +159,16 @@ export class PoolRules {
    * Checks that a due replacement is not put off. The leader has requested a replica round at `atMs`, so it has looked
    * at this VM's replica hosts.
    */
-  #requested(state: ClusterState, vm: Vm, atMs: number): void {
+  #checkReplacementNotLate(state: ClusterState, vm: Vm, atMs: number): void {
+    // Half of the limit of loss, converted from seconds to ms.
     const graceMs = Math.min(GRACE_MS, (vm.spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
     const stuck = vm.replication?.hostIds.find((id) => {
       const sinceMs = failedSinceMs(state.host(id)) ?? fullSinceMs(state, vm, id);
       return sinceMs !== undefined && atMs - sinceMs >= graceMs;
     });
     const spare = spareHost(state, vm);
-    const late = stuck === undefined || spare === undefined ? 0 : (this.#late.get(vm.uid) ?? 0) + 1;
-    this.#late.set(vm.uid, late);
+    const late = stuck === undefined || spare === undefined ? 0 : (this.#lateRounds.get(vm.uid) ?? 0) + 1;
+    this.#lateRounds.set(vm.uid, late);
     if (late <= LATE_ROUNDS) return;
     const message = `the replicas of VM ${vm.name} stay in the failed or full pool of ${state.host(stuck)?.name}, although ${spare?.name} could take them`;
     throw new Violation(REPLICA_HOST_REPLACED, message);

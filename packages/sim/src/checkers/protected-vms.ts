@@ -19,19 +19,19 @@ export const STAYS_PROTECTED = rule('S7 protected', {
 });
 
 /** The volumes and snapshots that a VM has had since it was protected. */
-interface Promised {
+interface ProtectedData {
   readonly uid: string;
   readonly volumes: Map<string, VmVolume>;
   readonly snapshots: Map<string, Snapshot>;
 }
 
-function broken(name: string, what: string): never {
+function failProtection(name: string, what: string): never {
   throw new Violation(STAYS_PROTECTED, `${name} is protected, but ${what}`);
 }
 
 /** Follows all protected VMs. */
 export class ProtectedVmRules {
-  readonly #promised = new Map<string, Promised>();
+  readonly #promised = new Map<string, ProtectedData>();
 
   /** Processes one entry. `state` is the state after it. Throws `Violation`. */
   applied(state: ClusterState, applied: AppliedProposal | undefined): void {
@@ -52,42 +52,49 @@ export class ProtectedVmRules {
 }
 
 /** Returns the protected VM. Throws if it is deleted, disposable, or about to be deleted by its set. */
-function keptVm(state: ClusterState, name: string, { uid }: Promised): Vm {
+function keptVm(state: ClusterState, name: string, { uid }: ProtectedData): Vm {
   const vm = state.vm(name);
-  if (vm?.uid !== uid || vm.deleting) broken(name, 'it is deleted');
-  if (vm.spec.disposable === true) broken(name, 'it is disposable');
+  if (vm?.uid !== uid || vm.deleting) failProtection(name, 'it is deleted');
+  if (vm.spec.disposable === true) failProtection(name, 'it is disposable');
   const set = state.table('vmset').get(vm.memberOf?.set);
   if (set?.deleting === true || (vm.memberOf?.ordinal ?? -1) >= (set?.replicas ?? 0)) {
-    broken(name, 'its set is going to delete it');
+    failProtection(name, 'its set is going to delete it');
   }
   return vm;
 }
 
-function checkSnapshots(state: ClusterState, name: string, { snapshots }: Promised, command?: Command): void {
+/** Checks that the protected snapshots still exist. Only a scheduled one may expire. */
+function checkSnapshots(state: ClusterState, name: string, { snapshots }: ProtectedData, command?: Command): void {
   for (const { id, purpose } of snapshots.values()) {
     if (state.table('snapshot').get(id) !== undefined) continue;
-    if (purpose !== 'schedule' || command?.type !== 'snapshotExpire') broken(name, `its snapshot ${id} is deleted`);
+    if (purpose !== 'schedule' || command?.type !== 'snapshotExpire')
+      failProtection(name, `its snapshot ${id} is deleted`);
     snapshots.delete(id);
   }
 }
 
-function checkVolumes(state: ClusterState, vm: Vm, { volumes, snapshots }: Promised): void {
+/**
+ * Checks that each protected volume still belongs to the VM or is kept as replaced, and that its retention of scheduled
+ * snapshots has not shrunk.
+ */
+function checkVolumes(state: ClusterState, vm: Vm, { volumes, snapshots }: ProtectedData): void {
   for (const [uid, before] of volumes) {
-    const own = vm.volumes?.find((one) => one.uid === uid);
+    const attached = vm.volumes?.find((one) => one.uid === uid);
     const stored = state.table('volume').get(uid);
     const isReplaced = stored?.replaced !== undefined && stored.formerVm === vm.name && stored.deleting !== true;
-    if (own === undefined && !isReplaced) broken(vm.name, `it has lost volume ${uid}`);
-    const { snapshotSeconds, retention } = own?.protection ?? {};
+    if (attached === undefined && !isReplaced) failProtection(vm.name, `it has lost volume ${uid}`);
+    const { snapshotSeconds, retention } = attached?.protection ?? {};
     const keepsFewer = (retention?.last ?? 0) < (before.protection?.retention?.last ?? 0);
     const hasScheduled = [...snapshots.values()].some(
       ({ purpose, parts }) => purpose === 'schedule' && parts[0]?.line === lineOf(before),
     );
-    if (snapshotSeconds !== undefined && keepsFewer && hasScheduled) broken(vm.name, `${uid} keeps fewer snapshots`);
+    if (snapshotSeconds !== undefined && keepsFewer && hasScheduled)
+      failProtection(vm.name, `${uid} keeps fewer snapshots`);
   }
 }
 
 /** Adds the VM's current volumes and snapshots to those that must stay. */
-function remember(state: ClusterState, vm: Vm, { volumes, snapshots }: Promised): void {
+function remember(state: ClusterState, vm: Vm, { volumes, snapshots }: ProtectedData): void {
   const withData = (vm.volumes ?? []).filter(({ created, origin }) => created && origin === undefined);
   for (const volume of withData) volumes.set(volume.uid, volume);
   const lines = new Set(withData.map(lineOf));

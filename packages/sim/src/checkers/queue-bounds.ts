@@ -1,4 +1,7 @@
-/** No queue grows without bound. Checks the queues of hosts, disks and the network once per virtual second. */
+/**
+ * Checks that no queue grows without bound. It looks at the queues of hosts, disks and the network once per virtual
+ * second.
+ */
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -20,17 +23,21 @@ const MESSAGES_MAX_PER_HOST = 20_000;
 
 /** Checks every queue. `keepAtMost` is the number of entries that a log keeps for a lagging follower. */
 export function checkQueues(world: World, views: LogViews, keepAtMost: number): void {
-  const limit = (what: string, value: number, max: number): void => {
+  const assertAtMost = (what: string, value: number, max: number): void => {
     if (value > max) throw new Violation(QUEUE_BOUNDS, `${what}: ${value}, more than ${max}`);
   };
-  limit('messages under way', world.network.underWay, MESSAGES_MAX_PER_HOST * world.hosts.length);
+  assertAtMost('messages under way', world.network.underWay, MESSAGES_MAX_PER_HOST * world.hosts.length);
   for (const host of world.hosts) {
     const { loop } = host;
     if (loop === undefined) continue;
-    limit(`requests waiting on ${host.name}`, loop.status.pendingRequests, DEFAULT_LOOP_OPTIONS.maxPendingRequests);
-    limit(`writes waiting on ${host.name}`, host.disk.outstanding, WRITES_MAX);
+    assertAtMost(
+      `requests waiting on ${host.name}`,
+      loop.status.pendingRequests,
+      DEFAULT_LOOP_OPTIONS.maxPendingRequests,
+    );
+    assertAtMost(`writes waiting on ${host.name}`, host.disk.outstanding, WRITES_MAX);
     const { appliedIndex } = loop.status;
     const kept = appliedIndex - views.of(host).baseIndex;
-    limit(`applied entries kept on ${host.name}`, kept, keepAtMost + 1_000);
+    assertAtMost(`applied entries kept on ${host.name}`, kept, keepAtMost + 1_000);
   }
 }

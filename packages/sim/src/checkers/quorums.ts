@@ -1,7 +1,7 @@
 /**
- * S1, the foundation of elections and commits: a leader has the votes of a majority (Raft section 5.2), and an entry
- * that a leader considers committed is on the disks of a majority (section 5.3). Both are checked when a host makes the
- * decision. So a wrong count shows immediately, and not only when data is lost.
+ * Checks that a leader has the votes of a majority (section 5.2 of the Raft paper), and that an entry which a leader
+ * considers committed is on the disks of a majority (section 5.3). Both are checked when a host makes the decision. So
+ * a wrong count shows immediately, and not only when data is lost.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { ConfState, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
@@ -36,7 +36,7 @@ interface LastSeen {
   readonly confState: ConfState;
 }
 
-/** Counts votes and copies independently of the core. */
+/** Counts votes and copies independently of the Raft implementation. */
 export class Quorums {
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Voters that have granted their vote, by candidate and term. */
@@ -49,7 +49,7 @@ export class Quorums {
     this.#lastSeen.delete(host.id);
   }
 
-  /** A message leaves `host`. */
+  /** Records the vote that a message of `host` grants. */
   sending(host: ObservedHost, peerMessage: PeerMessage): void {
     if (peerMessage.type !== 'raft') return;
     const { message } = peerMessage;
@@ -60,10 +60,10 @@ export class Quorums {
   }
 
   /**
-   * Checks a host that has just won an election, or has advanced its commit index as leader. `known` is the highest
+   * Checks a host that has just won an election, or has advanced its commit index as leader. `knownCommitted` is the highest
    * index that was known to be committed before.
    */
-  settled(host: ObservedHost, status: LoopStatus, log: LogView, known: LogIndex): void {
+  settled(host: ObservedHost, status: LoopStatus, log: LogView, knownCommitted: LogIndex): void {
     const { role, term, commitIndex, confState } = status;
     const before = this.#lastSeen.get(host.id);
     const leads = role === 'leader' ? term : 0;
@@ -71,34 +71,38 @@ export class Quorums {
     if (leads === 0) return;
     // A configuration change may have taken effect since, so either configuration may have counted.
     const configurations = before === undefined ? [confState] : [confState, before.confState];
-    if (before?.leads !== term) this.#elected(host, term, configurations);
+    if (before?.leads !== term) this.#checkElection(host, term, configurations);
     const index = Math.min(commitIndex, log.lastIndex);
-    if (index <= Math.max(known, before?.commit ?? log.baseIndex)) return;
+    if (index <= Math.max(knownCommitted, before?.commit ?? log.baseIndex)) return;
     // An entry of an earlier term is committed only by a later entry of the leader's own term (section 5.4.2).
     if (log.term(index) !== term) {
       const text = `${host.name} leads in term ${term} and commits entry ${index} of term ${log.term(index)} without an entry of its own term`;
       throw new Violation(COMMIT_QUORUM, text);
     }
-    this.#committed(host, index, term, configurations);
+    this.#checkCommit(host, index, term, configurations);
   }
 
-  #elected(host: ObservedHost, term: Term, configurations: readonly ConfState[]): void {
+  #checkElection(host: ObservedHost, term: Term, configurations: readonly ConfState[]): void {
     const granted = this.#votes.get(`${host.id}/${term}`);
-    const votes = (id: NodeId): boolean => id === host.id || granted?.has(id) === true;
-    if (configurations.some((conf) => hasMajorities(conf, votes))) return;
+    const hasVoted = (id: NodeId): boolean => id === host.id || granted?.has(id) === true;
+    if (configurations.some((conf) => hasMajorities(conf, hasVoted))) return;
     const text = `${host.name} leads in term ${term} with the votes of ${[host.id, ...(granted ?? [])].join(' ')} in ${describe(configurations)}`;
     throw new Violation(ELECTION_QUORUM, text);
   }
 
-  #committed(host: ObservedHost, index: LogIndex, term: Term, configurations: readonly ConfState[]): void {
-    const has = (id: NodeId): boolean => this.#hosts.get(id)?.disk.keeps(index, term) === true;
-    if (configurations.some((conf) => hasMajorities(conf, has))) return;
-    const holders = [...this.#hosts.keys()].filter(has);
+  #checkCommit(host: ObservedHost, index: LogIndex, term: Term, configurations: readonly ConfState[]): void {
+    const hasEntry = (id: NodeId): boolean => this.#hosts.get(id)?.disk.keeps(index, term) === true;
+    if (configurations.some((conf) => hasMajorities(conf, hasEntry))) return;
+    const holders = [...this.#hosts.keys()].filter(hasEntry);
     const text = `${host.name} considers entry ${index} of term ${term} committed, but only the disks of ${holders.join(' ')} have it in ${describe(configurations)}`;
     throw new Violation(COMMIT_QUORUM, text);
   }
 }
 
+/**
+ * Whether `counts` holds for a majority of the voters. During a change of voters (a joint configuration), it must also
+ * hold for a majority of the outgoing ones.
+ */
 function hasMajorities({ voters, votersOutgoing }: ConfState, counts: (id: NodeId) => boolean): boolean {
   return [voters, votersOutgoing].every((half) => half.length === 0 || half.filter(counts).length * 2 > half.length);
 }

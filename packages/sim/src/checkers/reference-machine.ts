@@ -1,8 +1,10 @@
 /**
- * S1, state machine safety: every host that has applied up to an index has the same state. The checker's own state
+ * Checks state machine safety: every host that has applied up to an index has the same state. The checker's own state
  * machine applies the committed entries one by one, without batches, restarts and snapshots. Each host's state is
- * compared with it whenever the host has finished its work. S2 (answers match the log, and each request takes effect
- * once) and S4 (the invariants) build on it.
+ * compared with it whenever the host has finished its work.
+ *
+ * On that basis it also checks that answers match the log, that each request takes effect once, and that the invariants
+ * of the state hold.
  */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { SeededRandom } from '@n3x/core/base/random';
@@ -26,7 +28,7 @@ import type { Entry, LogIndex } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { COMMITTED_AGREE, type CommittedLog } from './committed-log.ts';
-import { isAltered } from './divergence.ts';
+import { hasCorruption } from './divergence.ts';
 
 export const ACKNOWLEDGED = rule('S2 acknowledged-writes', {
   summary: 'every answer to a client matches the log',
@@ -72,6 +74,7 @@ const ALL_FORMATS = [1, 255] as const;
 interface Request {
   readonly index: LogIndex;
   readonly result: CommandResult;
+  /** The number of its entries that have changed the state. */
   effects: number;
 }
 
@@ -93,6 +96,7 @@ export class ReferenceMachine {
   readonly #state: ClusterState;
   readonly #growth = new GrowthCheck();
   readonly #hashes = new Map<LogIndex, string>();
+  /** A Raft node that only computes the configuration after each change of voters. */
   readonly #configuration: RawNode;
   readonly #requests = new Map<string, Request>();
   /**
@@ -100,7 +104,8 @@ export class ReferenceMachine {
    * request may still get another result.
    */
   readonly #outdated = new Map<LogIndex, string>();
-  readonly #acknowledged: { host: ObservedHost; requestId: string; result: CommandResult }[] = [];
+  /** The answers to clients that are not checked yet. */
+  readonly #uncheckedAnswers: { host: ObservedHost; requestId: string; result: CommandResult }[] = [];
 
   /** `first` is the initial state of the founding host. `watch` receives the changes of each entry. */
   constructor(log: CommittedLog, first: StoredState, codec: StateCodec, watch: Watch) {
@@ -128,10 +133,10 @@ export class ReferenceMachine {
 
   /** A client got an answer. It is checked once the host's entries are known here. */
   answered(host: ObservedHost, requestId: string, outcome: CommandOutcome): void {
-    if (outcome.type === 'result') this.#acknowledged.push({ host, requestId, result: outcome.result });
+    if (outcome.type === 'result') this.#uncheckedAnswers.push({ host, requestId, result: outcome.result });
   }
 
-  /** A host has the state `status`. */
+  /** Applies the entries that `host` has applied, compares its state with the reference, and checks its answers. */
   settled(host: ObservedHost, { appliedIndex }: LoopStatus): void {
     for (let index = this.#state.index + 1; index <= appliedIndex; index++) {
       const entry = this.#log.entry(index);
@@ -140,21 +145,22 @@ export class ReferenceMachine {
     }
     const expected = this.#hashes.get(appliedIndex);
     const actual = host.loop?.state.hash();
-    if (expected !== undefined && actual !== expected && !isAltered(host.loop?.state.cluster)) {
+    // A state that the simulator has corrupted on purpose is not compared.
+    if (expected !== undefined && actual !== expected && !hasCorruption(host.loop?.state.cluster)) {
       throw new Violation(
         COMMITTED_AGREE,
         `the state of ${host.name} at index ${appliedIndex} is ${actual}, not ${expected}`,
       );
     }
-    if (this.#acknowledged.length === 0) return;
+    if (this.#uncheckedAnswers.length === 0) return;
     // A client may ask another host from within an answer. That host then settles before the one that has answered.
-    for (const acknowledged of this.#acknowledged.splice(0)) {
+    for (const acknowledged of this.#uncheckedAnswers.splice(0)) {
       if (acknowledged.host === host || acknowledged.result.index <= this.#state.index) this.#checkAnswer(acknowledged);
-      else this.#acknowledged.push(acknowledged);
+      else this.#uncheckedAnswers.push(acknowledged);
     }
   }
 
-  /** Recounts the whole state. */
+  /** Checks all invariants on the whole state, instead of only on the changes of one entry. */
   recount(): void {
     const found = checkInvariants(this.#state);
     if (found.length > 0) throw new Violation(INVARIANTS, `at index ${this.#state.index}: ${found.join('; ')}`);
@@ -164,7 +170,7 @@ export class ReferenceMachine {
     const { index } = entry;
     if (entry.type === 'confChange') {
       const { confState } = this.#configuration.applyConfChange(entry.change);
-      this.#step(applyConfState(this.#state, index, confState).objectChanges);
+      this.#afterChanges(applyConfState(this.#state, index, confState).objectChanges);
     } else if (entry.data.length === 0) applyEmpty(this.#state, index);
     else this.#applyProposal(entry.data, entry);
     this.#hashes.set(index, this.#state.hash());
@@ -195,10 +201,11 @@ export class ReferenceMachine {
         throw new Violation(ONCE, `request ${proposal.requestId} took effect at ${known.index} and again at ${index}`);
       }
     }
-    this.#step(outcome.objectChanges, { index, proposal, result: outcome.result });
+    this.#afterChanges(outcome.objectChanges, { index, proposal, result: outcome.result });
   }
 
-  #step(changes: readonly ObjectChange[], applied?: AppliedProposal): void {
+  /** Passes the changes of an entry to `watch`, and checks the invariants on them. */
+  #afterChanges(changes: readonly ObjectChange[], applied?: AppliedProposal): void {
     this.#watch(changes, applied);
     const found = [...checkStep(this.#state, changes), ...this.#growth.step(this.#state, changes)];
     if (found.length > 0) throw new Violation(INVARIANTS, `at index ${this.#state.index}: ${found.join('; ')}`);

@@ -22,7 +22,7 @@ const OWN_REQUEST = /^(h\d+\.[^:]+)\.\d+$/;
 export class RefusalRules {
   readonly #windows = new Map<string, { readonly sinceMs: number; count: number }>();
 
-  /** Throws `Violation`. */
+  /** Throws `Violation` if a daemon's own command has been refused too often within the window. */
   applied({ index, proposal: { requestId, command, atMs }, result }: AppliedProposal): void {
     // A duplicate of an entry gets the result of the first.
     if (result.ok || result.index !== index) return;
@@ -36,7 +36,7 @@ export class RefusalRules {
     }
     window.count++;
     if (window.count <= REPEATS_MAX) return;
-    const often = `${window.count} times within ${WINDOW_MS} ms`;
-    throw new Violation(REFUSED_WAITS, `${command.type} was refused ${often}: ${result.error.message}`);
+    const frequency = `${window.count} times within ${WINDOW_MS} ms`;
+    throw new Violation(REFUSED_WAITS, `${command.type} was refused ${frequency}: ${result.error.message}`);
   }
 }

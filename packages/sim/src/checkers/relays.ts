@@ -1,6 +1,6 @@
 /**
  * Checks relays. In a large cluster, the leader has no connections to agents, and does not replicate to them. A rollout
- * gives the agents time to reconnect to a server before it takes the next one.
+ * gives the agents time to reconnect to a server before it takes the next server out of service.
  */
 
 import { inForce } from '@n3x/core/machine/in-force';
@@ -20,15 +20,18 @@ export const ROLLOUT_RELAYS = rule('S6 rollout-relays', {
 });
 
 /** Minimum pause between two servers of a rollout, in ms per agent. It allows for the drift of the leader's clock. */
-const PAUSE_MS = 80;
+const PAUSE_PER_AGENT_MS = 80;
 
 /** Watches who sends what to agents. */
 export class RelayRules implements WorldObserver {
   readonly counts = { feeds: 0, relayedSnapshots: 0, relayedLeases: 0, relayChanges: 0, forgedFeeds: 0 };
+  /** The maximum number of hosts in a cluster that uses no relays. */
   readonly #directHosts: number;
   readonly #relayOf = new Map<NodeId, NodeId>();
-  readonly #settled = new Set<NodeId>();
+  readonly #settledAgents = new Set<NodeId>();
+  /** The servers that a rollout has out of service now. */
   readonly #takenServers = new Set<NodeId>();
+  /** When the last of them came back. */
   #returnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(directHosts: number) {
@@ -58,7 +61,12 @@ export class RelayRules implements WorldObserver {
         this.#takenServers.add(host.id);
         const agents = [...state.hosts()].filter(({ settings }) => settings.role === 'agent').length;
         const pauseMs = Math.round(nowMs - this.#returnedMs);
-        if (state.hostCount > this.#directHosts && 2 * agents > state.hostCount && pauseMs < agents * PAUSE_MS)
+        // The pause is required only in a cluster with relays in which most hosts are agents.
+        if (
+          state.hostCount > this.#directHosts &&
+          2 * agents > state.hostCount &&
+          pauseMs < agents * PAUSE_PER_AGENT_MS
+        )
           throw new Violation(
             ROLLOUT_RELAYS,
             `${host.name} begins ${pauseMs} ms after another server, with ${agents} agents`,
@@ -68,8 +76,8 @@ export class RelayRules implements WorldObserver {
   }
 
   /** Call this when the faults end. All agents must then settle again. */
-  relent(): void {
-    this.#settled.clear();
+  faultsEnded(): void {
+    this.#settledAgents.clear();
   }
 
   /**
@@ -82,16 +90,16 @@ export class RelayRules implements WorldObserver {
     const hosts = [...state.hosts()].filter(({ reachable }) => reachable);
     const servers = hosts.filter(({ settings }) => settings.role !== 'agent');
     // A cluster near the limit may lose its relays at any moment, so its agents need a link to whoever leads.
-    const wanted = state.hostCount <= 1.25 * this.#directHosts ? servers.length : Math.min(2, servers.length);
+    const expectedLinks = state.hostCount <= 1.25 * this.#directHosts ? servers.length : Math.min(2, servers.length);
     let why: string | undefined;
     for (const { id, name } of hosts.filter((host) => !servers.includes(host))) {
       if (leader.loop?.raft.progress.has(id)) return `the leader replicates to agent ${name}`;
-      if (this.#settled.has(id)) continue;
+      if (this.#settledAgents.has(id)) continue;
       const links = hosts.filter((other) => network.isConnected(id, other.id) || network.isConnected(other.id, id));
-      if (links.length !== wanted) why = `agent ${name} has ${links.length} connections`;
-      else if (servers.length > wanted && links.some((other) => other.id === leader.id))
+      if (links.length !== expectedLinks) why = `agent ${name} has ${links.length} connections`;
+      else if (servers.length > expectedLinks && links.some((other) => other.id === leader.id))
         why = `agent ${name} uses the leader`;
-      else this.#settled.add(id);
+      else this.#settledAgents.add(id);
     }
     return why;
   }

@@ -1,6 +1,6 @@
 /**
- * Checks S3 for removed hosts: one that returns starts no VM once a member has refused it, and no member wrongly
- * believes that it was removed.
+ * Checks removed hosts: one that returns starts no VM once a member has refused it, and no member wrongly believes that
+ * it was removed.
  */
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { LoopStatus } from '@n3x/core/loop/status';
@@ -20,16 +20,17 @@ export const REMOVED_HOSTS = rule('S3 removed-hosts', {
 /** Watches how hosts react when a member refuses their connection. */
 export class RemovedHosts implements WorldObserver {
   readonly counts = { refusedWithVms: 0, toldOfRemoval: 0 };
-  readonly #agreed: () => ClusterState | undefined;
+  readonly #committedState: () => ClusterState | undefined;
   /**
    * The members that have refused each host since its daemon started. A member that accepts the host later is dropped,
    * because a crash may have set its state back.
    */
   readonly #refusers = new Map<ObservedHost, Set<number>>();
+  /** The hosts that have learnt of their removal. */
   readonly #told = new Set<ObservedHost>();
 
-  constructor(agreed: () => ClusterState | undefined) {
-    this.#agreed = agreed;
+  constructor(committedState: () => ClusterState | undefined) {
+    this.#committedState = committedState;
   }
 
   stopped(host: ObservedHost): void {
@@ -39,7 +40,7 @@ export class RemovedHosts implements WorldObserver {
   /** Call this with every input of a host. */
   input(host: ObservedHost, input: LoopInput): void {
     if (input.type === 'peer' && input.connected) this.#refusers.get(host)?.delete(input.id);
-    if (input.type !== 'refused' || this.#agreed()?.host(host.id) !== undefined) return;
+    if (input.type !== 'refused' || this.#committedState()?.host(host.id) !== undefined) return;
     if (!this.#refusers.has(host) && host.loop?.state.indexes.onHost(host.id).size) this.counts.refusedWithVms++;
     this.#refusers.set(host, (this.#refusers.get(host) ?? new Set<number>()).add(input.id));
   }
@@ -51,10 +52,11 @@ export class RemovedHosts implements WorldObserver {
       throw new Violation(REMOVED_HOSTS, `${host.name} starts a VM after host ${by} has refused it`);
   }
 
+  /** Checks that a host which believes that it was removed (`takenOut`) really was, or is leaving. */
   settled(host: ObservedHost, status: LoopStatus): void {
     if (!status.takenOut) return;
     this.counts.toldOfRemoval = this.#told.add(host).size;
-    const member = this.#agreed()?.host(host.id);
+    const member = this.#committedState()?.host(host.id);
     if (member !== undefined && member.membership !== 'leaving')
       throw new Violation(REMOVED_HOSTS, `${host.name} is a member, but says that it was removed`);
   }

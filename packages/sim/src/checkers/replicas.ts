@@ -1,16 +1,16 @@
 /**
- * Checks S5 for replicas. The volumes that a failover or a restore replaces stay until a user deletes them. A VM that
- * had a replica keeps one. `failovers.ts` checks each failover.
+ * Checks replicas. The volumes that a failover or a restore replaces stay until a user deletes them. A VM that had a
+ * replica keeps one. `failovers.ts` checks each failover.
  *
  * `snapshots.ts` checks that holders really have their snapshots, and `volume-data.ts` that a VM starts with the data
- * of the snapshot that the log names.
+ * of the snapshot that the log names. A `line` identifies the history of a volume, across restores and failovers.
  */
 import type { Command, Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
-import { lineOf, madeAt } from '@n3x/core/model/volume/volume';
+import { createdIndexOf, lineOf } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { FailoverRules, UsableReplica } from './failovers.ts';
@@ -41,8 +41,8 @@ export function wantsReplicas(vm: Vm): boolean {
 
 /** The members that hold a snapshot, apart from the host with the VM's data. */
 export function otherHolders(state: ClusterState, vm: Vm, { holders }: Snapshot): Snapshot['holders'] {
-  const home = vmVolumes(vm)[0]?.place?.hostId;
-  return holders.filter(({ hostId }) => hostId !== home && state.host(hostId) !== undefined);
+  const volumeHostId = vmVolumes(vm)[0]?.place?.hostId;
+  return holders.filter(({ hostId }) => hostId !== volumeHostId && state.host(hostId) !== undefined);
 }
 
 /** The replicas of a VM that the log knows, the newest first. */
@@ -73,7 +73,7 @@ export class ReplicaRules implements WorldObserver {
   readonly #view: DataWorld;
   readonly #failovers: FailoverRules;
   /** The replicas of each VM before the entry, by its uid. */
-  #known = new Map<string, readonly KnownReplica[]>();
+  #replicasBefore = new Map<string, readonly KnownReplica[]>();
   /** Replaced volumes that no user has deleted. */
   readonly #replaced = new Set<string>();
 
@@ -82,6 +82,10 @@ export class ReplicaRules implements WorldObserver {
     this.#failovers = failovers;
   }
 
+  /**
+   * Checks that no host deletes the last copy of the newest writes to a replaced volume. The event `based` is a copy
+   * that needs only the difference from a snapshot.
+   */
   volume(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
     if (event === 'based') this.counts.copiesByBase += 1;
     if (event !== 'removed' || !this.#replaced.has(uid)) return;
@@ -105,6 +109,7 @@ export class ReplicaRules implements WorldObserver {
       if (command?.type === 'volumeRestore' || command?.type === 'vmRestore') this.counts.restores += 1;
       else this.#failovers.failedOver(state, before, vm, this.#usable(vm), proposal);
     }
+    // A replaced volume that a guest has written to must stay in the log.
     for (const uid of this.#replaced) {
       const stored = state.table('volume').get(uid);
       if ((stored !== undefined && stored.deleting !== true) || this.#view.history.newest(uid)?.atMs === undefined)
@@ -140,13 +145,13 @@ export class ReplicaRules implements WorldObserver {
 
   /** The replicas that a VM could use before the entry, the newest first. */
   #usable({ uid }: Vm): UsableReplica[] {
-    return this.#known.get(uid)?.filter(({ isFound }) => isFound) ?? [];
+    return this.#replicasBefore.get(uid)?.filter(({ isFound }) => isFound) ?? [];
   }
 
   /** Checks that no VM has lost its last replica, and records each VM's replicas for the next entry. */
   #checkRemains(state: ClusterState, command: Command | undefined): void {
-    const before = this.#known;
-    this.#known = new Map();
+    const before = this.#replicasBefore;
+    this.#replicasBefore = new Map();
     for (const vm of state.vms()) {
       const replicas = replicasOf(state, vm).map((snapshot) => ({
         id: snapshot.id,
@@ -154,17 +159,18 @@ export class ReplicaRules implements WorldObserver {
         holders: otherHolders(state, vm, snapshot).map(({ hostId }) => hostId),
         isFound: otherHolders(state, vm, snapshot).some(({ missing }) => missing !== true),
       }));
-      this.#known.set(vm.uid, replicas);
+      this.#replicasBefore.set(vm.uid, replicas);
       if (replicas.length > 0 || !wantsReplicas(vm) || (command !== undefined && DROPS_REPLICAS.has(command.type)))
         continue;
       // A user's update or adoption has just added a volume, which no replica has yet.
-      if (vmVolumes(vm).some(({ uid, declared, origin }) => declared && !origin && madeAt(uid) === state.index))
+      if (vmVolumes(vm).some(({ uid, declared, origin }) => declared && !origin && createdIndexOf(uid) === state.index))
         continue;
-      const home = vmVolumes(vm)[0]?.place?.hostId;
+      const volumeHostId = vmVolumes(vm)[0]?.place?.hostId;
+      // The loss is a violation if a holder of an earlier replica is still a member, or has left in an orderly way.
       const lost = before
         .get(vm.uid)
         ?.find(({ holders }) =>
-          holders.some((id) => id !== home && (state.host(id) !== undefined || this.#view.hasLeft(id))),
+          holders.some((id) => id !== volumeHostId && (state.host(id) !== undefined || this.#view.hasLeft(id))),
         );
       if (lost === undefined) continue;
       throw new Violation(REPLICA_REMAINS, `VM ${vm.name} loses its last replica, ${lost.id}, by ${command?.type}`);

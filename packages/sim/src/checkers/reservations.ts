@@ -1,13 +1,13 @@
 /**
- * Checks S4 and L2 for stopped VMs that release their *room*: the vCPUs and memory that are reserved for them on their
- * host.
+ * Checks stopped VMs that release their *room*: the vCPUs and memory that are reserved for them on their host. Only a
+ * VM that may do so releases it, and the running guests of a host always fit into its memory.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { hostCapacity } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Vm, vmResources } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const GUESTS_FIT = rule('S4 guests-fit', {
@@ -32,7 +32,7 @@ export const SIZE_COUNTED = rule('S8 size-counted', {
 });
 
 /** Whether the VM must keep its vCPUs and memory reserved. */
-function mustHold({ cluster }: ClusterState, { spec, power, status }: Vm): boolean {
+function mustKeepRoom({ cluster }: ClusterState, { spec, power, status }: Vm): boolean {
   if (spec.reserve === true || cluster?.settings.reserveStopped !== false) return true;
   return power === 'running' && status.halt === undefined;
 }
@@ -56,7 +56,7 @@ export class ReservationRules implements WorldObserver {
       this.#checkShrunk(before, vm);
       if (before.room === 'released' || vm.room !== 'released') continue;
       this.counts.roomReleased += 1;
-      if (mustHold(state, vm))
+      if (mustKeepRoom(state, vm))
         throw new Violation(ROOM_KEPT, `VM ${vm.name} has lost its room while it is ${vm.status.phase}`);
     }
   }
@@ -68,6 +68,7 @@ export class ReservationRules implements WorldObserver {
     if (before.moving === undefined && vm.moving?.cause === 'outgrown') this.counts.startsElsewhere += 1;
   }
 
+  /** Checks that a stopped VM whose memory is reduced counts with its new size at once. */
   #checkShrunk(before: Vm, vm: Vm): void {
     const { power, status, generation, spec } = before;
     const wasStopped = power === 'stopped' && status.phase === 'stopped' && status.observedGeneration === generation;
@@ -78,7 +79,8 @@ export class ReservationRules implements WorldObserver {
       throw new Violation(SIZE_COUNTED, `VM ${vm.name} has ${vm.spec.memoryMib} MiB now, and counts with ${memoryMib}`);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  /** When a VM starts, checks that the guests of its host fit into the host's memory. */
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const guests = this.#guests.get(host) ?? new Map<string, DriverVm>();
     this.#guests.set(host, guests.set(course.vm.uid, course.vm));
@@ -86,11 +88,11 @@ export class ReservationRules implements WorldObserver {
     const record = state?.host(host.id);
     if (state === undefined || record === undefined) return;
     // A guest that has failed over may still be frozen here.
-    const own = [...guests.values()].filter(({ name, epoch }) => state.vm(name)?.assignment?.epoch === epoch);
-    const usedMib = own.reduce((sum, { spec }) => sum + spec.memoryMib, 0);
+    const assigned = [...guests.values()].filter(({ name, epoch }) => state.vm(name)?.assignment?.epoch === epoch);
+    const usedMib = assigned.reduce((sum, { spec }) => sum + spec.memoryMib, 0);
     const { memoryMib } = hostCapacity(record);
     if (usedMib <= memoryMib) return;
-    const names = own.map(({ name }) => name).join(', ');
+    const names = assigned.map(({ name }) => name).join(', ');
     throw new Violation(GUESTS_FIT, `${host.name} has ${memoryMib} MiB, and runs ${names} with ${usedMib} MiB`);
   }
 
@@ -104,7 +106,7 @@ export class ReservationRules implements WorldObserver {
       const vms = [...state.vmsOnHost(host.id)];
       if (!host.reachable || vms.some(({ power, revision }) => power === 'running' && revision?.state === 'pending'))
         continue;
-      const wantedMib = vms.reduce((sum, vm) => sum + (mustHold(state, vm) ? vm.spec.memoryMib : 0), 0);
+      const wantedMib = vms.reduce((sum, vm) => sum + (mustKeepRoom(state, vm) ? vm.spec.memoryMib : 0), 0);
       const { memoryMib } = state.load(host.id);
       if (memoryMib > wantedMib) return `the VMs of ${host.name} hold ${memoryMib} MiB, and need only ${wantedMib} MiB`;
     }

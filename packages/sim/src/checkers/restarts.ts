@@ -6,7 +6,7 @@
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { restartOf } from '@n3x/core/model/vm/care';
 import { isHalted, requestedGeneration, type Vm } from '@n3x/core/model/vm/vm';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const RESTART_POLICY = rule('restart-policy', {
@@ -20,8 +20,10 @@ export const RESTART_POLICY = rule('restart-policy', {
 
 /** The request that a process was started for, and how often the process has exited by itself since. */
 interface StartRequest {
+  /** Identifies the request, as `GENERATION/RESTARTS/EPOCH`. */
   readonly key: string;
   readonly generation: number;
+  /** The VM's counter of requested restarts. */
   readonly restarts: number;
   readonly policy: 'always' | 'on-failure' | 'never';
   readonly maxRestarts: number;
@@ -51,54 +53,75 @@ export class RestartRules implements WorldObserver {
     return { vmRestarts: this.#restarts, vmHalts: this.#halts };
   }
 
-  /** Why a halted VM should not be halted. Undefined when it may be. */
+  /**
+   * A halted VM is one that n3x has given up starting. Returns why its policy does not justify that, or undefined if it
+   * does.
+   */
   whyNotHalted(vm: Vm): string | undefined {
-    const over = this.#exhausted.get(vm.uid) ?? [];
-    const may = over.some(
+    const exhaustedRequests = this.#exhausted.get(vm.uid) ?? [];
+    const mayBeHalted = exhaustedRequests.some(
       ({ generation, restarts }) => generation >= requestedGeneration(vm) && restarts === vm.restarts,
     );
-    return may ? undefined : `does not restart any more (${vm.status.reason}), although no wanted process has ended`;
+    return mayBeHalted
+      ? undefined
+      : `does not restart any more (${vm.status.reason}), although no wanted process has ended`;
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
-    const at = `${host.name} ${course.type === 'started' ? course.vm.uid : course.uid}`;
-    if (course.type === 'started') this.#started(host, at, course);
-    else this.#ended(at, course);
+  course(host: ObservedHost, course: VmProcessEvent): void {
+    const hostAndVm = `${host.name} ${course.type === 'started' ? course.vm.uid : course.uid}`;
+    if (course.type === 'started') this.#started(host, hostAndVm, course);
+    else this.#ended(hostAndVm, course);
   }
 
-  #started(host: ObservedHost, at: string, { vm, restarts }: Extract<VmCourse, { type: 'started' }>): void {
+  #started(
+    host: ObservedHost,
+    hostAndVm: string,
+    { vm, restarts }: Extract<VmProcessEvent, { type: 'started' }>,
+  ): void {
     const key = `${vm.generation}/${restarts}/${vm.epoch}`;
-    const before = this.#requests.get(at);
+    const before = this.#requests.get(hostAndVm);
     const { policy, maxRestarts } = restartOf(vm.spec);
-    const wanted = `VM ${vm.name}, restart ${policy}, at most ${maxRestarts},`;
+    const description = `VM ${vm.name}, restart ${policy}, at most ${maxRestarts},`;
     if (before?.key === key) {
-      if (before.isOver) throw new Violation(RESTART_POLICY, `${wanted} restarts on ${host.name} although it must not`);
+      if (before.isOver)
+        throw new Violation(RESTART_POLICY, `${description} restarts on ${host.name} although it must not`);
       if (before.ends > maxRestarts) {
-        throw new Violation(RESTART_POLICY, `${wanted} restarts on ${host.name} after ${before.ends} ends`);
+        throw new Violation(RESTART_POLICY, `${description} restarts on ${host.name} after ${before.ends} ends`);
       }
       if (before.ends > 0) this.#restarts++;
     } else {
-      this.#requests.set(at, { key, generation: vm.generation, restarts, policy, maxRestarts, ends: 0, isOver: false });
+      this.#requests.set(hostAndVm, {
+        key,
+        generation: vm.generation,
+        restarts,
+        policy,
+        maxRestarts,
+        ends: 0,
+        isOver: false,
+      });
     }
-    const agreed = this.#state()?.vm(vm.name);
-    const { epoch } = agreed?.assignment ?? {};
-    if (agreed?.uid === vm.uid && epoch === vm.epoch && isHalted(agreed)) {
-      throw new Violation(RESTART_POLICY, `${wanted} starts on ${host.name}, but the log says ${agreed.status.reason}`);
+    const committedVm = this.#state()?.vm(vm.name);
+    const { epoch } = committedVm?.assignment ?? {};
+    if (committedVm?.uid === vm.uid && epoch === vm.epoch && isHalted(committedVm)) {
+      throw new Violation(
+        RESTART_POLICY,
+        `${description} starts on ${host.name}, but the log says ${committedVm.status.reason}`,
+      );
     }
   }
 
-  #ended(at: string, { uid, cause, code }: Extract<VmCourse, { type: 'ended' }>): void {
-    const wish = this.#requests.get(at);
-    if (wish === undefined) return;
+  #ended(hostAndVm: string, { uid, cause, code }: Extract<VmProcessEvent, { type: 'ended' }>): void {
+    const request = this.#requests.get(hostAndVm);
+    if (request === undefined) return;
     if (cause === 'order') {
-      wish.ends = 0;
-      wish.isOver = false;
+      request.ends = 0;
+      request.isOver = false;
       return;
     }
-    wish.ends++;
-    wish.isOver = wish.policy === 'never' || (wish.policy === 'on-failure' && code === 0);
-    if (!wish.isOver && wish.ends <= wish.maxRestarts) return;
+    request.ends++;
+    request.isOver = request.policy === 'never' || (request.policy === 'on-failure' && code === 0);
+    if (!request.isOver && request.ends <= request.maxRestarts) return;
     this.#halts++;
-    this.#exhausted.set(uid, [...(this.#exhausted.get(uid) ?? []), wish]);
+    this.#exhausted.set(uid, [...(this.#exhausted.get(uid) ?? []), request]);
   }
 }

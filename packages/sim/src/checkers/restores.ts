@@ -1,6 +1,6 @@
 /**
- * Checks S8 for restores in place. It compares the outcome of each job with what the hosts have really written, and
- * with their guests.
+ * Checks restores in place, which give an existing VM the data of a backup. It compares the outcome of each job with
+ * what the hosts have really written, and with their guests.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob, Replaces } from '@n3x/core/model/backup/backup-job';
@@ -29,6 +29,10 @@ export interface RestoreScene {
   readonly runs: boolean;
 }
 
+/**
+ * For a job that has succeeded, describes how the VM lacks the backup's data or has lost its old volumes. Undefined if
+ * all is right.
+ */
 function whyNotRestored(
   { name, volumes }: Replaces,
   { state, before, saved, filled, runs }: RestoreScene,
@@ -51,12 +55,13 @@ function whyNotRestored(
   return undefined;
 }
 
+/** For a job that has not succeeded, reports a new volume that it has left behind. */
 function whyNotUndone({ volumes }: Replaces, { state }: RestoreScene): string | undefined {
-  const left = volumes.find(({ uid }) => {
+  const leftover = volumes.find(({ uid }) => {
     const stored = state.table('volume').get(uid);
     return stored === undefined ? state.indexes.volumeOwner(uid) !== undefined : stored.deleting !== true;
   });
-  return left && `still has the new volume ${left.uid}`;
+  return leftover && `still has the new volume ${leftover.uid}`;
 }
 
 /** Throws a `Violation` unless the outcome of a job that has just ended matches the VM's volumes. */

@@ -1,7 +1,11 @@
 /**
- * Checks S6: a rollout never takes more hosts out of service than its limit, never takes a voter that the cluster
+ * Checks that a rollout never takes more hosts out of service than its limit, never takes a voter that the cluster
  * cannot spare, and ends with every touched host updated or rolled back. It inspects the simulated machines, not their
- * reports. Each `need…` function throws a `Violation` unless its condition holds.
+ * reports. A failed check throws a `Violation`.
+ *
+ * A host's *turn* is its change of system. Its `token` is the log index that allowed that change. `back` marks a host
+ * that an aborted rollout rolls back. A host may have two *hooks*, which take it out of a service before its turn, and
+ * put it back afterwards.
  */
 
 import { inForce } from '@n3x/core/machine/in-force';
@@ -14,7 +18,7 @@ import { type ObservedHost, Violation, type WorldObserver } from '../world/obser
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { PLANNED_WORK } from './single-faults.ts';
-import { lacksOthers } from './upkeep.ts';
+import { setCannotSpare } from './upkeep.ts';
 
 export const ROLLOUT_LIMIT = rule('S6 rollout-limit', {
   summary: 'a rollout changes no more hosts at the same time than its limit',
@@ -88,7 +92,7 @@ export interface RolloutView {
  * Returns the name of a rollout's simulated flake. Undefined for the rollout of a commit, which `follows.ts` compares
  * with the branch instead.
  */
-function labelOf(spec: Rollout['spec'] | undefined): string | undefined {
+function simulatedFlakeOf(spec: Rollout['spec'] | undefined): string | undefined {
   return spec?.flake?.startsWith('sim:') === true ? spec.flake.slice('sim:'.length) : undefined;
 }
 
@@ -98,13 +102,14 @@ export class RolloutRules implements WorldObserver {
   /** The machines that are changing their system now, by the token of the change. */
   readonly #changing = new Map<number, ObservedHost>();
   readonly #downSinceMs = new Map<number, number>();
+  /** The last state of each rollout, by name. */
   readonly #states = new Map<string, string>();
   /** The revision that the first host of a rollout has built. */
   readonly #revisions = new Map<string, string>();
   /** The hosts that are drained for a rollout, as `ROLLOUT.HOST_ID`. */
   readonly #drained = new Set<string>();
   /** Tokens of the changes whose end was checked. */
-  readonly #over = new Set<number>();
+  readonly #checkedTokens = new Set<number>();
   #updated = 0;
   #returned = 0;
 
@@ -125,13 +130,17 @@ export class RolloutRules implements WorldObserver {
     this.#downSinceMs.set(host.id, this.#view.nowMs());
   }
 
+  /**
+   * Called when a machine's change of system is prepared (`armed`), begins or is over. When it begins, checks the
+   * lease, the hook, the lock and the rollout's limit.
+   */
   system(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void {
-    if (event === 'armed') needSpareAfterHook(this.#view.host(host.id), token);
+    if (event === 'armed') assertSetsCanSpareHost(this.#view.host(host.id), token);
     if (event === 'over') this.#changing.delete(token);
     if (event !== 'began') return;
     this.#changing.set(token, host);
-    needLongerLease(this.#view.host(host.id), token);
-    needFirstHook(this.#view.host(host.id), token);
+    assertLongerLease(this.#view.host(host.id), token);
+    assertFirstHookRan(this.#view.host(host.id), token);
     this.#checkSharedSlots();
     const state = this.#view.state();
     for (const rollout of state?.table('rollout').all() ?? []) {
@@ -139,16 +148,16 @@ export class RolloutRules implements WorldObserver {
         (id) => state?.table('rollouthost').get(`${rollout.name}.${id}`)?.token ?? [],
       );
       if (!tokens.includes(token)) continue;
-      const now = tokens.filter((one) => {
+      const changingTokens = tokens.filter((one) => {
         const machine = this.#changing.get(one);
         return machine !== undefined && state?.host(machine.id) !== undefined;
       });
-      const most = shareOf(rollout.spec.maxUnavailable, rollout.hosts.length);
-      if (now.length <= most) continue;
-      const names = now.map((one) => this.#changing.get(one)?.name).join(', ');
+      const maxChanging = shareOf(rollout.spec.maxUnavailable, rollout.hosts.length);
+      if (changingTokens.length <= maxChanging) continue;
+      const names = changingTokens.map((one) => this.#changing.get(one)?.name).join(', ');
       throw new Violation(
         ROLLOUT_LIMIT,
-        `${names} change at the same time for ${rollout.name}, whose limit is ${most}`,
+        `${names} change at the same time for ${rollout.name}, whose limit is ${maxChanging}`,
       );
     }
   }
@@ -159,21 +168,21 @@ export class RolloutRules implements WorldObserver {
    */
   #checkSharedSlots(): void {
     const state = this.#view.state();
-    const away = new Map<string, { readonly slots: number; readonly hosts: Set<number> }>();
+    const busyByLock = new Map<string, { readonly slots: number; readonly hosts: Set<number> }>();
     for (const { name, spec, hosts } of state?.table('rollout').all() ?? []) {
       const { lock, lockSlots: slots = 1 } = spec;
       if (lock === undefined) continue;
-      const users = away.get(lock) ?? { slots, hosts: new Set() };
-      away.set(lock, users);
+      const users = busyByLock.get(lock) ?? { slots, hosts: new Set() };
+      busyByLock.set(lock, users);
       for (const id of hosts) {
         const one = state?.table('rollouthost').get(`${name}.${id}`);
-        const changes = one?.token !== undefined && this.#changing.get(one.token)?.id === id;
+        const isChanging = one?.token !== undefined && this.#changing.get(one.token)?.id === id;
         const membership = state?.host(id)?.membership;
         if (one === undefined || membership === undefined || membership === 'lost') continue;
-        if (changes || ['draining', 'switching', 'keeping'].includes(one.step)) users.hosts.add(id);
+        if (isChanging || ['draining', 'switching', 'keeping'].includes(one.step)) users.hosts.add(id);
       }
     }
-    for (const [name, { slots, hosts }] of away) {
+    for (const [name, { slots, hosts }] of busyByLock) {
       const others =
         state
           ?.table('lock')
@@ -202,7 +211,7 @@ export class RolloutRules implements WorldObserver {
   /** Checks that all hosts of a rollout build the same revision of its flake. */
   #checkRevision({ rollout, host, to, back }: RolloutHost): void {
     const { createdIndex, spec } = this.#view.state()?.table('rollout').get(rollout) ?? {};
-    if (to === undefined || back === true || labelOf(spec) === undefined) return;
+    if (to === undefined || back === true || simulatedFlakeOf(spec) === undefined) return;
     const revision = to.slice(to.lastIndexOf('-') + 1);
     const key = `${rollout}.${createdIndex}`;
     const first = this.#revisions.get(key) ?? revision;
@@ -229,9 +238,9 @@ export class RolloutRules implements WorldObserver {
     if (before !== 'returning' || state !== 'aborted') return;
     for (const id of hosts) {
       const one = this.#view.state()?.table('rollouthost').get(`${name}.${id}`);
-      const isLeft = one?.step === 'updated' && one.back !== true && one.from !== one.to;
+      const keepsNewSystem = one?.step === 'updated' && one.back !== true && one.from !== one.to;
       const isSkipped = one?.step === 'skipped' && one.back === true && this.#view.state()?.host(id) !== undefined;
-      if (!isLeft && !isSkipped) continue;
+      if (!keepsNewSystem && !isSkipped) continue;
       throw new Violation(ROLLOUT_TRUTH, `${name} was taken back, but ${one?.host} still has its new system`);
     }
   }
@@ -251,7 +260,7 @@ export class RolloutRules implements WorldObserver {
       const names = failed.map((one) => one.host).join(', ');
       throw new Violation(ROLLOUT_PAUSE, `${host} was taken for ${rollout}, although ${names} had failed`);
     }
-    const label = labelOf(spec);
+    const label = simulatedFlakeOf(spec);
     if (back !== true && label !== undefined && to?.includes(`-${label}.`) !== true) {
       throw new Violation(ROLLOUT_TRUTH, `${host} is to run ${to}, which is not of the flake ${spec?.flake}`);
     }
@@ -261,8 +270,9 @@ export class RolloutRules implements WorldObserver {
       const sinceMs = this.#downSinceMs.get(id);
       return id !== hostId && sinceMs !== undefined && this.#view.nowMs() - sinceMs > NOTICED_MS;
     });
-    const left = voters.length - 1 - down.length;
-    if (down.length === 0 || (left - 1) * 2 > voters.length) return;
+    const remainingVoters = voters.length - 1 - down.length;
+    // The cluster can spare the voter if all others are up, or if it would keep its quorum after losing one more.
+    if (down.length === 0 || (remainingVoters - 1) * 2 > voters.length) return;
     const names = down.map(({ name }) => name).join(', ');
     throw new Violation(
       ROLLOUT_QUORUM,
@@ -273,17 +283,19 @@ export class RolloutRules implements WorldObserver {
   /** Checks that the machine runs the system that its report names, and would also boot it after a power cut. */
   #checkTurnEnd({ hostId, host, step, back, from, to, ill }: RolloutHost, token: number): void {
     const systems = this.#view.host(hostId)?.system.systems;
-    if (systems === undefined || this.#over.has(token)) return;
-    this.#over.add(token);
+    if (systems === undefined || this.#checkedTokens.has(token)) return;
+    this.#checkedTokens.add(token);
     const hooks = this.#view.host(hostId)?.system.hooks;
     // A turn that ends before its change may be reported by one daemon, while the next repeats its hooks.
     if (step === 'updated' && back !== true && hooks?.service !== 'in' && ill !== true) {
       throw new Violation(ROLLOUT_HOOKS, `${host} counts as well, and no hook has put it back into service`);
     }
-    const kept = (step === 'updated') !== (back === true);
-    if (kept) this.#updated++;
+    // Whether the host ends on the system `to`. In a rollback, `to` is the former system, so `updated` then means that
+    // the host has not reached it.
+    const endsOnTarget = (step === 'updated') !== (back === true);
+    if (endsOnTarget) this.#updated++;
     else this.#returned++;
-    const expected = kept ? to : from;
+    const expected = endsOnTarget ? to : from;
     if (systems.next === expected && systems.running === expected) return;
     throw new Violation(
       ROLLOUT_TRUTH,
@@ -293,7 +305,7 @@ export class RolloutRules implements WorldObserver {
 }
 
 /** Checks that a machine with hooks changes only after the first hook has succeeded, unless it is being rolled back. */
-function needFirstHook(host: SimulatedHost | undefined, token: number): void {
+function assertFirstHookRan(host: SimulatedHost | undefined, token: number): void {
   if (host?.system.hooks.exist !== true || host.system.hooks.service === 'out') return;
   const all = [...(host.loop?.state.table('rollouthost').all() ?? [])];
   if (all.some((one) => one.token === token && one.back === true)) return;
@@ -304,12 +316,12 @@ function needFirstHook(host: SimulatedHost | undefined, token: number): void {
  * Checks that a machine with hooks begins no reboot while, by its own state, a set cannot spare one of its VMs. A hook
  * takes time, so the set may have lost members meanwhile.
  */
-function needSpareAfterHook(host: SimulatedHost | undefined, token: number): void {
+function assertSetsCanSpareHost(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
   if (host?.system.hooks.exist !== true || state === undefined || !inForce(state, 6)) return;
   const one = [...state.table('rollouthost').all()].find((one) => one.token === token);
   if (one?.way !== 'reboot' || one.mayStop || [...state.hosts()].length === 1) return;
-  const needed = [...state.vmsOnHost(host.id)].find((vm) => lacksOthers(state, vm));
+  const needed = [...state.vmsOnHost(host.id)].find((vm) => setCannotSpare(state, vm));
   if (needed)
     throw new Violation(ROLLOUT_HOOKS, `${host.name} begins to reboot with ${needed.name}, which its set needs`);
 }
@@ -318,7 +330,7 @@ function needSpareAfterHook(host: SimulatedHost | undefined, token: number): voi
  * Checks that a host with fenced guests begins a live switch only under an extended lease, because the switch may
  * interrupt the network.
  */
-function needLongerLease(host: SimulatedHost | undefined, token: number): void {
+function assertLongerLease(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
   if (host === undefined || state === undefined || !inForce(state, 6) || !host.fence.holds) return;
   if (state.cluster?.settings.restartLeaseSeconds === 0 || state.host(host.id)?.restarting !== undefined) return;
@@ -334,28 +346,28 @@ export function whyRolloutsNotDone(
   living: ReadonlySet<number>,
   host: RolloutView['host'],
 ): string | undefined {
-  const waits = new Set<number>();
+  const excusedHosts = new Set<number>();
   for (const { name, state: now, hosts } of state.table('rollout').all()) {
     if (now === 'done' || now === 'aborted') continue;
-    const taken = hosts.flatMap((id) => state.table('rollouthost').get(`${name}.${id}`) ?? []);
+    const records = hosts.flatMap((id) => state.table('rollouthost').get(`${name}.${id}`) ?? []);
     // A machine that will not return is part of its rollout until somebody removes it.
-    if (taken.some(({ hostId }) => !living.has(hostId))) {
-      for (const id of hosts) waits.add(id);
+    if (records.some(({ hostId }) => !living.has(hostId))) {
+      for (const id of hosts) excusedHosts.add(id);
       continue;
     }
     if (now !== 'paused' && now !== 'planned') return `rollout ${name} is ${now}`;
     // A draining host waits while its rollout is paused.
-    const busy = taken.find(
+    const busy = records.find(
       ({ step }) => step === 'switching' || step === 'keeping' || (step === 'draining' && now !== 'paused'),
     );
     if (busy !== undefined) return `${busy.host} is ${busy.step} for rollout ${name}`;
   }
   for (const id of living) {
     const machine = host(id);
-    if (machine?.system.change !== undefined && !waits.has(id))
+    if (machine?.system.change !== undefined && !excusedHosts.has(id))
       return `${machine.name} still has the record of a change`;
     const service = machine?.system.hooks.service;
-    if ((service === 'leaving' || service === 'out') && !waits.has(id))
+    if ((service === 'leaving' || service === 'out') && !excusedHosts.has(id))
       return `${machine?.name} waits for its second hook`;
   }
   return undefined;

@@ -14,23 +14,24 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { isDisposable, isHostBound } from '@n3x/core/model/volume/vm-data';
 
 /** Whether a guarantee may protect `other` from being preempted by `vm`. This is not checked in more detail. */
-function isShielded(state: ClusterState, other: Vm, vm: Vm): boolean {
+function mayBeGuaranteed(state: ClusterState, other: Vm, vm: Vm): boolean {
   const project = projectOf(other.name);
   const quotas = findProject(state, project)?.quotas ?? {};
   return project !== projectOf(vm.name) && Object.values(quotas).some((quota) => (quota?.guaranteed ?? 0) > 0);
 }
 
 /**
- * Whether `vm` has the label `pair`, as seen by the placement rules of the VM in the second argument. Labels in other
- * projects do not count.
+ * Whether `vm` has the label `pair` (`KEY=VALUE`), as seen by the placement rules of `viewer`. Labels in other projects
+ * do not count.
  */
 function hasLabel(vm: Vm, viewer: Vm, pair: string): boolean {
   return projectOf(vm.name) === projectOf(viewer.name) && hasPair(vm.spec.labels, pair);
 }
 
 /** Whether `vm` and the `others` on one host or in one zone respect all limits that any of them sets there. */
-function keepsLimits(vm: Vm, others: readonly Vm[], per: 'host' | 'zone'): boolean {
+function respectsLimits(vm: Vm, others: readonly Vm[], per: 'host' | 'zone'): boolean {
   const all = [...others, vm];
+  // A limit matters only if it is for this scope, and `vm` either sets it or has its label.
   return all.every((owner) =>
     (owner.spec.placement.limits ?? []).every(
       ({ label, per: asked, max }) =>
@@ -59,12 +60,13 @@ function canTake(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => 
   if (host.cordonedSinceMs !== undefined || host.facts === undefined) return false;
   if (vmVolumes(vm).some(({ created, place }) => created && place?.hostId !== host.id)) return false;
   if (vm.home !== undefined && vm.home.hostId !== host.id && isHostBound(vm)) return false;
-  const all = [...state.vms()].filter(({ assignment }) => assignment !== null);
-  const on = (id: number) => all.filter((other) => other.assignment?.hostId === id && (id !== host.id || stays(other)));
-  const here = on(host.id);
+  const assigned = [...state.vms()].filter(({ assignment }) => assignment !== null);
+  const vmsOn = (id: number) =>
+    assigned.filter((other) => other.assignment?.hostId === id && (id !== host.id || stays(other)));
+  const here = vmsOn(host.id);
   const isMapped = (name: string) => mappingOn(state.table('device').get(name), host.name) !== undefined;
-  const held = here.flatMap(({ spec }) => claimedDevices(spec));
-  if (usedDevices(vm.spec).some((name) => !isMapped(name) || held.includes(name))) return false;
+  const claimedHere = here.flatMap(({ spec }) => claimedDevices(spec));
+  if (usedDevices(vm.spec).some((name) => !isMapped(name) || claimedHere.includes(name))) return false;
   if (!hasRoom(vm, host, here)) return false;
   if (!Object.entries(placement.requireLabels).every(([key, value]) => hostLabels(host)[key] === value)) return false;
   if (!offersSystem(placement, host.facts)) return false;
@@ -73,11 +75,12 @@ function canTake(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => 
   const isApart = (one: Vm, other: Vm) => (one.spec.placement.apart ?? []).every((pair) => !hasLabel(other, one, pair));
   if (!here.every((other) => isApart(vm, other) && isApart(other, vm))) return false;
   for (const pair of placement.near ?? []) {
-    const has = (other: Vm) => hasLabel(other, vm, pair);
-    if (!here.some(has) && (all.some(has) || !hasPair(labels, pair))) return false;
+    const hasWantedLabel = (other: Vm) => hasLabel(other, vm, pair);
+    // The host needs a VM with this label, unless no placed VM has the label and `vm` itself does.
+    if (!here.some(hasWantedLabel) && (assigned.some(hasWantedLabel) || !hasPair(labels, pair))) return false;
   }
-  const zone = [...state.hosts()].filter((other) => hostZone(other) === hostZone(host)).flatMap(({ id }) => on(id));
-  return keepsLimits(vm, here, 'host') && keepsLimits(vm, zone, 'zone');
+  const zone = [...state.hosts()].filter((other) => hostZone(other) === hostZone(host)).flatMap(({ id }) => vmsOn(id));
+  return respectsLimits(vm, here, 'host') && respectsLimits(vm, zone, 'zone');
 }
 
 /** Why `vm` need not stay on a host that must become empty. Undefined when it must stay. */
@@ -97,7 +100,7 @@ export function whyNeedNotWait(state: ClusterState, vm: Vm, living: readonly Hos
   for (const host of living) {
     if (canTake(state, vm, host, () => true)) return `${host.name} has capacity for it`;
     const stays = (other: Vm) =>
-      vmPriority(other) >= vmPriority(vm) || !isDisposable(other) || isShielded(state, other, vm);
+      vmPriority(other) >= vmPriority(vm) || !isDisposable(other) || mayBeGuaranteed(state, other, vm);
     if (canTake(state, vm, host, stays)) return `it could preempt less important VMs on ${host.name}`;
   }
   return undefined;

@@ -28,8 +28,8 @@ import { SetRules } from './sets.ts';
 import { SourceRules } from './sources.ts';
 import { UpkeepRules } from './upkeep.ts';
 
-/** The state of a host at the last check. */
-interface Seen {
+/** The loop and the status of a host at the last check. A host that has made no progress since is not checked again. */
+interface LastChecked {
   readonly loop: HostLoop;
   readonly status: LoopStatus;
 }
@@ -60,18 +60,18 @@ export class SafetyCheckers implements WorldObserver {
   readonly #logs = new LogMatching();
   readonly #promises = new DurablePromises();
   readonly #quorums = new Quorums();
-  readonly #changes = new ConfigurationChanges(this.views);
-  readonly #seen = new Map<NodeId, Seen>();
+  readonly #configurationChanges = new ConfigurationChanges(this.views);
+  readonly #seen = new Map<NodeId, LastChecked>();
   readonly #codec: StateCodec;
   #committed: CommittedLog | undefined;
   #reference: ReferenceMachine | undefined;
 
-  readonly #applied: Watch;
+  readonly #onApplied: Watch;
 
   /** `codec` decodes the hosts' writes. `applied` is called with the changes of each committed entry. */
   constructor(codec: StateCodec, applied: Watch = () => undefined) {
     this.#codec = codec;
-    this.#applied = applied;
+    this.#onApplied = applied;
   }
 
   /** The reference state. Undefined until the first daemon has started. */
@@ -79,6 +79,7 @@ export class SafetyCheckers implements WorldObserver {
     return this.#reference;
   }
 
+  /** The first daemon that starts provides the initial state of the reference machine. */
   started(host: ObservedHost, stored: StoredState): void {
     this.#promises.started(host, stored);
     this.views.started(host, stored);
@@ -100,12 +101,12 @@ export class SafetyCheckers implements WorldObserver {
         if (this.#reference !== undefined) this.#moved.applied(changes, this.#reference.state);
         if (this.#reference !== undefined) this.#protected.applied(this.#reference.state, proposal);
         this.sources.applied(changes);
-        this.#applied(changes, proposal);
+        this.#onApplied(changes, proposal);
       });
     }
     this.#committed?.started(host);
     this.#quorums.started(host);
-    this.#changes.started(host);
+    this.#configurationChanges.started(host);
     this.#seen.delete(host.id);
   }
 
@@ -117,7 +118,7 @@ export class SafetyCheckers implements WorldObserver {
   writing(host: ObservedHost, write: StorageWrite): void {
     const log = this.views.of(host);
     this.#logs.writing(host, write, log);
-    this.#changes.writing(host, write, this.#committed?.lastIndex ?? 0);
+    this.#configurationChanges.writing(host, write, this.#committed?.lastIndex ?? 0);
     const first = write.entries?.[0];
     if (first !== undefined && write.snapshot === undefined) this.#promises.replacing(host, first.index, log);
     if (write.compact !== undefined) this.#committed?.compacting(host, write.compact.index, log);

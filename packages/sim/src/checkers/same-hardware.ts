@@ -1,4 +1,4 @@
-/** Checks L2 for hardware revisions: a guest's virtual hardware changes only if its spec names another revision. */
+/** Checks that a guest's virtual hardware changes only if its spec names another hardware revision. */
 
 import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -14,6 +14,7 @@ export const SAME_HARDWARE = rule('L2 same-hardware', {
 
 /** Compares each start and each arrival of a guest with what its owner has asked for. */
 export class SameHardware {
+  /** The hardware revision with which each VM was created, by uid. */
   readonly #created = new Map<string, number>();
 
   /** Records the hardware revision of a new VM, in a cluster with the newest command format. */
@@ -21,7 +22,7 @@ export class SameHardware {
     if (source.kind === 'inline') this.#created.set(uid, source.hardware ?? NEWEST_HARDWARE);
   }
 
-  /** A guest begins to execute on a host. Throws `Violation`. */
+  /** Checks the revision of a guest that begins to execute on a host. Throws `Violation`. */
   started(host: string, vm: DriverVm): void {
     const { source } = vm.spec;
     const wanted = (source.kind === 'inline' ? source.hardware : undefined) ?? this.#created.get(vm.uid);

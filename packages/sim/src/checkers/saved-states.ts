@@ -1,6 +1,6 @@
 /**
- * Checks S8: a target with backups also has a saved state from which their cluster can be restored, or a warning says
- * why not.
+ * Checks that a target with backups also has a saved state from which their cluster can be restored, or that a warning
+ * says why not.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';

@@ -1,12 +1,13 @@
 /**
  * Checks which hosts can read which secret, from the wraps in the log and from the keys and values on the simulated
- * machines. A *wrap* is a secret's key, encrypted for one host or for the recovery key.
+ * machines. A *wrap* is a secret's key, encrypted for one host or for the recovery key. A *recipient* is the public key
+ * for which it is encrypted. A secret's `valueIndex` is the log index at which its present value was set.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { moveTargetId } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { RECOVERY, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
+import { NO_HOST_ID, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 import { isHalted } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -39,7 +40,7 @@ export const SECRET_KEPT = rule('secrets kept', {
 export const DAMAGED = 'a-damaged';
 
 /** Returns the id of an *item* on one host: the wrap or the file of a secret, or the disk with the secrets of a VM. */
-function item(kind: 'wrap' | 'file' | 'disk', name: string, hostId: number | undefined): string {
+function itemId(kind: 'wrap' | 'file' | 'disk', name: string, hostId: number | undefined): string {
   return `the ${kind} of ${name} for host ${hostId}`;
 }
 
@@ -55,25 +56,27 @@ function intactSecrets(state: ClusterState): Secret[] {
 function* neededItems(state: ClusterState): Generator<string> {
   for (const vm of state.vms()) {
     const hostId = vm.assignment?.hostId;
-    for (const name of vm.spec.secrets ?? []) yield* [item('wrap', name, hostId), item('wrap', name, moveTargetId(vm))];
-    if (vm.power === 'running' && !isHalted(vm)) yield item('disk', vm.name, hostId);
+    for (const name of vm.spec.secrets ?? [])
+      yield* [itemId('wrap', name, hostId), itemId('wrap', name, moveTargetId(vm))];
+    if (vm.power === 'running' && !isHalted(vm)) yield itemId('disk', vm.name, hostId);
   }
   for (const { name, hosts } of state.table('secret').all()) {
-    yield item('wrap', name, RECOVERY);
+    yield itemId('wrap', name, NO_HOST_ID);
     for (const host of state.hosts()) {
       const getsFile = hosts === 'all' || hosts.includes(host.name);
-      if (getsFile) yield item('file', name, host.id);
-      if (getsFile || isServer(host)) yield item('wrap', name, host.id);
+      if (getsFile) yield itemId('file', name, host.id);
+      if (getsFile || isServer(host)) yield itemId('wrap', name, host.id);
     }
   }
 }
 
+/** Returns the ids of the wraps of these secrets, for the hosts that `includesHost` selects. */
 function wrapItems(
   secrets: Iterable<{ name: string; wraps: readonly Wrap[] }>,
-  isOf = (_id: number) => true,
+  includesHost = (_id: number) => true,
 ): string[] {
   return [...secrets].flatMap(({ name, wraps }) =>
-    wraps.filter(({ hostId }) => isOf(hostId)).map(({ hostId }) => item('wrap', name, hostId)),
+    wraps.filter(({ hostId }) => includesHost(hostId)).map(({ hostId }) => itemId('wrap', name, hostId)),
   );
 }
 
@@ -86,17 +89,17 @@ export class SecretRules implements WorldObserver {
   #neededSince = new Map<string, number>();
   readonly #everNeeded = new Set<string>();
   readonly #everWrapped = new Set<string>();
-  #stored = new Set<string>();
+  /** The wraps that were in the state after the last proposal. */
+  #storedWraps = new Set<string>();
   /** The keys that n3x has made and not dropped. One that a fault has destroyed still counts. */
   readonly #keys = new Set<string>();
   /** The `valueIndex` of the values whose last reader an operator has given up. */
   readonly #givenUp = new Set<number>();
-  /**
-   * By disk item, the host's log index at the VM's last start. `#written` has the disk's last write, and `#given` the
-   * values that the guest got.
-   */
-  readonly #askedAt = new Map<string, number>();
+  /** By disk item, the host's log index at the VM's last start. */
+  readonly #startIndexes = new Map<string, number>();
+  /** By disk item, its last write. */
   readonly #written = new Map<string, { readonly index: number; readonly secrets: readonly Secret[] }>();
+  /** By disk item, the values that the guest got. */
   readonly #given = new Map<string, readonly Secret[] | undefined>();
   /** Uids of the VMs that have failed over and have not started since. */
   readonly #failedOver = new Set<string>();
@@ -116,36 +119,38 @@ export class SecretRules implements WorldObserver {
     const { command } = applied.proposal;
     const { index, result } = applied;
     if (command.type === 'vmFailover' && result.ok && result.index === index) this.#failedOver.add(command.uid);
-    if (command.type === 'hostRemove') for (const { valueIndex } of this.#lost(state)) this.#givenUp.add(valueIndex);
+    if (command.type === 'hostRemove')
+      for (const { valueIndex } of this.#lostSecrets(state)) this.#givenUp.add(valueIndex);
     this.#checkWraps(applied, state);
     this.#checkKept(`entry ${index} (${command.type})`);
   }
 
+  /** Checks that no wrap appears without a reason, and that each wrap opens the current version of its secret. */
   #checkWraps({ index, proposal: { command } }: AppliedProposal, state: ClusterState): void {
     const isAgent = (id: number): boolean => state.host(id)?.settings.role === 'agent';
-    // Agents can read the log. So a wrap for an agent may arrive after it is needed, but must have been needed at some
-    // time.
+    // Agents can read the log, so even a proposed wrap for an agent counts. It may arrive after the need has ended, but
+    // must have been needed at some time.
     const offered = command.type === 'secretWrap' ? command.secrets : [];
     const set = command.type === 'secretSet' ? [{ name: command.name, wraps: command.draft.value?.wraps ?? [] }] : [];
     const secrets = [...state.table('secret').all()];
     const stored = wrapItems(secrets);
     const wrong =
       wrapItems([...offered, ...set], isAgent).find((one) => !this.#everNeeded.has(one)) ??
-      stored.find((one) => !this.#stored.has(one) && !this.#neededSince.has(one));
+      stored.find((one) => !this.#storedWraps.has(one) && !this.#neededSince.has(one));
     if (wrong !== undefined) throw new Violation(SECRET_READERS, `entry ${index} has ${wrong} without a reason`);
-    this.counts.wrapsForAgents += wrapItems(secrets, isAgent).filter((one) => !this.#stored.has(one)).length;
-    this.#stored = new Set(stored);
+    this.counts.wrapsForAgents += wrapItems(secrets, isAgent).filter((one) => !this.#storedWraps.has(one)).length;
+    this.#storedWraps = new Set(stored);
     for (const one of stored) this.#everWrapped.add(one);
     for (const secret of intactSecrets(state)) {
       const other = secret.wraps.find((wrap) => !fits(wrap, secret));
       if (other === undefined) continue;
-      const wrap = item('wrap', secret.name, other.hostId);
+      const wrap = itemId('wrap', secret.name, other.hostId);
       throw new Violation(SECRET_READY, `at index ${index}, ${wrap} opens another version`);
     }
   }
 
   /** Returns the secrets for which no server has a key any more, unless an operator has given them up. */
-  #lost(state: ClusterState): Secret[] {
+  #lostSecrets(state: ClusterState): Secret[] {
     const isCopy = ({ hostId, recipient }: Wrap): boolean => isServer(state.host(hostId)) && this.#keys.has(recipient);
     return intactSecrets(state).filter(
       ({ wraps, valueIndex }) => !wraps.some(isCopy) && !this.#givenUp.has(valueIndex),
@@ -154,7 +159,7 @@ export class SecretRules implements WorldObserver {
 
   #checkKept(cause: string): void {
     const state = this.#state();
-    const [lost] = state === undefined ? [] : this.#lost(state);
+    const [lost] = state === undefined ? [] : this.#lostSecrets(state);
     if (lost !== undefined) throw new Violation(SECRET_KEPT, `after ${cause}, no server has a key for ${lost.name}`);
   }
 
@@ -168,7 +173,10 @@ export class SecretRules implements WorldObserver {
     throw new Violation(SECRET_KEPT, `${one} is removed, but has been needed since index ${since}`);
   }
 
-  /** Checks the changes on a machine. */
+  /**
+   * Returns the callbacks that check the changes of keys, files and disks on a machine. `swept` is the removal of a
+   * VM's disk.
+   */
   watch(host: ObservedHost): SecretWatch {
     return {
       key: (recipient, isHeld) => {
@@ -177,7 +185,7 @@ export class SecretRules implements WorldObserver {
         this.#checkKept(`${host.name} has changed its keys`);
       },
       file: (before, after) => {
-        const file = item('file', (after ?? before)?.name ?? '', host.id);
+        const file = itemId('file', (after ?? before)?.name ?? '', host.id);
         if (after === undefined) return this.#checkRemoval(file, before?.modifiedIndex ?? 0);
         if (!this.#everNeeded.has(file)) throw new Violation(SECRET_READERS, `${file} is written without a reason`);
         if (after.valueIndex < (before?.valueIndex ?? 0))
@@ -185,13 +193,13 @@ export class SecretRules implements WorldObserver {
         this.counts.filesWritten++;
       },
       swept: (vm) => {
-        const disk = item('disk', vm, host.id);
+        const disk = itemId('disk', vm, host.id);
         this.#checkRemoval(disk, this.#written.get(disk)?.index ?? 0);
         this.counts.disksSwept++;
       },
       disk: (vm, secrets) => {
-        const disk = item('disk', vm, host.id);
-        this.#written.set(disk, { index: this.#askedAt.get(disk) ?? 0, secrets });
+        const disk = itemId('disk', vm, host.id);
+        this.#written.set(disk, { index: this.#startIndexes.get(disk) ?? 0, secrets });
       },
     };
   }
@@ -199,8 +207,8 @@ export class SecretRules implements WorldObserver {
   acting(host: ObservedHost, action: DriverAction): void {
     if (action.type !== 'start') return;
     const { name, spec } = action.vm;
-    this.#askedAt.set(item('disk', name, host.id), host.loop?.state.index ?? 0);
-    const missing = spec.secrets?.find((one) => !this.#everWrapped.has(item('wrap', one, host.id)));
+    this.#startIndexes.set(itemId('disk', name, host.id), host.loop?.state.index ?? 0);
+    const missing = spec.secrets?.find((one) => !this.#everWrapped.has(itemId('wrap', one, host.id)));
     if (missing !== undefined)
       throw new Violation(SECRET_READY, `${host.name} starts ${name}, but cannot read ${missing}`);
   }
@@ -209,7 +217,7 @@ export class SecretRules implements WorldObserver {
     const state = this.#state();
     const vm = runs ? [...(state?.vms() ?? [])].find((one) => one.uid === uid) : undefined;
     if (vm?.spec.secrets === undefined) return;
-    const disk = item('disk', vm.name, host.id);
+    const disk = itemId('disk', vm.name, host.id);
     this.#given.set(disk, this.#written.get(disk)?.secrets);
     if (this.#failedOver.delete(uid) && state?.host(host.id)?.settings.role === 'agent')
       this.counts.failoversToAgents++;
@@ -217,23 +225,33 @@ export class SecretRules implements WorldObserver {
 
   /** Describes the first key, wrap or value that one of these members lacks, or has without a reason. */
   whyNotSettled(state: ClusterState, members: readonly ObservedHost[]): string | undefined {
-    const left = wrapItems(intactSecrets(state)).find((one) => !this.#neededSince.has(one));
-    if (left !== undefined) return `${left} stays without a reason`;
+    const unneeded = wrapItems(intactSecrets(state)).find((one) => !this.#neededSince.has(one));
+    if (unneeded !== undefined) return `${unneeded} stays without a reason`;
     const recovery = state.cluster?.recoveryRecipient ?? INVALID_RECIPIENT;
-    const bare = intactSecrets(state).find(({ wraps }) => wraps.every(({ recipient }) => recipient !== recovery));
-    if (recovery !== INVALID_RECIPIENT && bare !== undefined) return `the recovery key does not open ${bare.name}`;
-    return members.map((host) => this.#whyNotKeys(state, host) ?? this.#whyNotValues(state, host)).find(Boolean);
+    const unrecoverable = intactSecrets(state).find(({ wraps }) =>
+      wraps.every(({ recipient }) => recipient !== recovery),
+    );
+    if (recovery !== INVALID_RECIPIENT && unrecoverable !== undefined)
+      return `the recovery key does not open ${unrecoverable.name}`;
+    return members
+      .map((host) => this.#whyKeysUnsettled(state, host) ?? this.#whyValuesUnsettled(state, host))
+      .find(Boolean);
   }
 
-  #whyNotKeys(state: ClusterState, host: ObservedHost): string | undefined {
+  /**
+   * Reports a host whose keys the cluster does not know, whose newest key does not open a secret that it needs, or that
+   * keeps a replaced key.
+   */
+  #whyKeysUnsettled(state: ClusterState, host: ObservedHost): string | undefined {
     if (state.table('secret').size === 0) return undefined;
     const machine = this.#machine(host);
     const { keys } = machine;
     if (state.host(host.id)?.sealKeys?.join() !== keys.join()) return `the cluster lacks the keys of ${host.name}`;
     for (const secret of intactSecrets(state)) {
-      const wrap = item('wrap', secret.name, host.id);
+      const wrap = itemId('wrap', secret.name, host.id);
       if (this.#neededSince.has(wrap) && !machine.opens(secret, keys.slice(0, 1))) return `${wrap} is missing or old`;
     }
+    // A replaced key may stay while the damaged secret still has a wrap for it.
     const stuck =
       state
         .table('secret')
@@ -242,19 +260,22 @@ export class SecretRules implements WorldObserver {
     return keys.slice(1).every((key) => stuck.includes(key)) ? undefined : `${host.name} keeps a replaced key`;
   }
 
-  #whyNotValues(state: ClusterState, host: ObservedHost): string | undefined {
+  /**
+   * Reports a file or a disk that a host keeps without a reason, and a file or a running VM without the newest value.
+   */
+  #whyValuesUnsettled(state: ClusterState, host: ObservedHost): string | undefined {
     const { files, disks } = this.#machine(host);
-    const left = [
-      ...[...files.keys()].map((name) => item('file', name, host.id)),
-      ...[...disks.keys()].map((name) => item('disk', name, host.id)),
+    const unneeded = [
+      ...[...files.keys()].map((name) => itemId('file', name, host.id)),
+      ...[...disks.keys()].map((name) => itemId('disk', name, host.id)),
     ].find((one) => !this.#neededSince.has(one));
-    if (left !== undefined) return `${left} stays without a reason`;
+    if (unneeded !== undefined) return `${unneeded} stays without a reason`;
     for (const { name, valueIndex } of intactSecrets(state)) {
-      const file = item('file', name, host.id);
+      const file = itemId('file', name, host.id);
       if (this.#neededSince.has(file) && files.get(name)?.valueIndex !== valueIndex) return `${file} is missing or old`;
       for (const vm of state.vmsOnHost(host.id)) {
         if (vm.status.phase !== 'running' || vm.spec.secrets?.includes(name) !== true) continue;
-        const given = this.#given.get(item('disk', vm.name, host.id)) ?? [];
+        const given = this.#given.get(itemId('disk', vm.name, host.id)) ?? [];
         if (given.every((one) => one.valueIndex !== valueIndex))
           return `VM ${vm.name} lacks the newest value of ${name}`;
       }

@@ -8,7 +8,7 @@ import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
-import { serves } from './sets.ts';
+import { isServing } from './sets.ts';
 
 export const SET_NAME = rule('sets name', {
   summary: 'the name of a set leaves a member seconds before a planned stop',
@@ -20,11 +20,12 @@ export const SET_NAME = rule('sets name', {
 /** Minimum time in ms between a member's removal from the set's name and its stop. */
 const NOTICE_MS = 3_000;
 
+/** Whether another member of the VM's set is available, on a host that stays up, and is not moving. */
 function hasOtherMember(state: ClusterState, { name, memberOf }: Vm): boolean {
   return [...state.vms()].some((other) => {
     const host = state.host(other.assignment?.hostId);
     const stays = host?.reachable === true && host.shutdownIndex === undefined && other.moving === undefined;
-    return other.name !== name && other.memberOf?.uid === memberOf?.uid && serves(other) && stays;
+    return other.name !== name && other.memberOf?.uid === memberOf?.uid && isServing(other) && stays;
   });
 }
 
@@ -38,9 +39,10 @@ export class SetNames implements WorldObserver {
     if (!host.driver.isServing(vm.name, vm.assignment?.epoch)) return;
     for (const { network, ipv4 } of vm.allocation.addresses ?? []) {
       const name = `${vm.memberOf.set}.${network}`;
-      const ms = Math.round(host.networks.unnamedMs(name, ipv4?.address ?? ''));
-      if (ms < NOTICE_MS)
-        throw new Violation(SET_NAME, `${host.name} stops ${vm.name} ${ms} ms after ${name} led to it`);
+      // How long ago the host has taken this address out of the set's DNS name.
+      const removedForMs = Math.round(host.networks.unnamedMs(name, ipv4?.address ?? ''));
+      if (removedForMs < NOTICE_MS)
+        throw new Violation(SET_NAME, `${host.name} stops ${vm.name} ${removedForMs} ms after ${name} led to it`);
     }
   }
 }

@@ -25,10 +25,10 @@ export const SET_GATE = rule('sets gate', {
 });
 
 /** Whether a member is available according to the log, assuming that its host is up. */
-export function serves({ status, revision, power, deleting, restarts }: Vm): boolean {
+export function isServing({ status, revision, power, deleting, restarts }: Vm): boolean {
   if (restarts > status.observedRestarts) return false;
-  const proven = revision === undefined || revision.state === 'ready';
-  return status.phase === 'running' && proven && power === 'running' && !deleting;
+  const isRevisionReady = revision === undefined || revision.state === 'ready';
+  return status.phase === 'running' && isRevisionReady && power === 'running' && !deleting;
 }
 
 /** Follows all sets. */
@@ -36,7 +36,9 @@ export class SetRules {
   readonly #sets = new Map<string, VmSet>();
   /** Members by name. */
   readonly #vms = new Map<string, Vm>();
-  /** Revisions that failed on a member, as `uid/number`. */
+  /**
+   * Revisions that failed on a member, as `SET_UID/NUMBER`. A member's `template` is the number of its set's revision.
+   */
   readonly #failed = new Set<string>();
   #updates = 0;
 
@@ -53,10 +55,11 @@ export class SetRules {
         else this.#sets.delete(name);
       }
     }
-    for (const change of changes) if (change.kind === 'vm') this.#vm(change, changes);
+    for (const change of changes) if (change.kind === 'vm') this.#checkMember(change, changes);
   }
 
-  #vm({ name, object, index }: ObjectChange, changes: readonly ObjectChange[]): void {
+  /** Tracks a changed VM, and checks it if it is a member that the entry has restarted, updated or rolled back. */
+  #checkMember({ name, object, index }: ObjectChange, changes: readonly ObjectChange[]): void {
     const before = this.#vms.get(name);
     if (object?.kind !== 'vm' || object.memberOf === undefined) {
       this.#vms.delete(name);
@@ -67,20 +70,24 @@ export class SetRules {
       changes.some(
         ({ object: event }) => event?.kind === 'event' && event.about.name === name && event.reason === reason,
       );
-    if (hasEvent('RestartBySet')) this.#takenDown(before, object, 'a restart');
+    if (hasEvent('RestartBySet')) this.#checkTakeDown(before, object, 'a restart');
     const { revision, memberOf } = object;
     if (revision === undefined || revision.index !== index) return;
     const last = object.revisions?.at(-1);
     if (last?.outcome === 'failed' && last.template !== undefined) this.#failed.add(`${memberOf.uid}/${last.template}`);
     this.#checkRestoreTarget(object);
-    if (hasEvent('RolledBack')) this.#rolledBack(before, object);
-    if (hasEvent('UpdateRequested')) this.#updated(before, object);
+    if (hasEvent('RolledBack')) this.#checkRollback(before, object);
+    if (hasEvent('UpdateRequested')) this.#checkUpdate(before, object);
   }
 
+  /** Checks that a VM returns only to a build that was ready. */
   #checkRestoreTarget({ name, revision, revisions = [] }: Vm): void {
-    const back = revisions.find(({ generation }) => generation === revision?.restores);
-    if (back !== undefined && back.outcome !== 'ready') {
-      throw new Violation(SET_GATE, `${name} returns to generation ${back.generation}, which is ${back.outcome}`);
+    const restored = revisions.find(({ generation }) => generation === revision?.restores);
+    if (restored !== undefined && restored.outcome !== 'ready') {
+      throw new Violation(
+        SET_GATE,
+        `${name} returns to generation ${restored.generation}, which is ${restored.outcome}`,
+      );
     }
   }
 
@@ -88,14 +95,18 @@ export class SetRules {
    * Checks that a set with `onFailure: 'keep'` does not roll back a VM that has booted a newer build. Old programs must
    * not start on data that newer ones may have written.
    */
-  #rolledBack(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
+  #checkRollback(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
     const booted = before?.status.bootedRunner;
     if ((memberOf && this.#sets.get(memberOf.set))?.onFailure !== 'keep' || booted === undefined) return;
     if (booted !== revision?.runner)
       throw new Violation(SET_GATE, `${name} has run a newer build, and rolls back unasked`);
   }
 
-  #updated(before: Vm | undefined, vm: Vm): void {
+  /**
+   * Checks that an updated member gets no revision that has failed on another one, unless that is the set's `good`
+   * revision, to which failed updates return.
+   */
+  #checkUpdate(before: Vm | undefined, vm: Vm): void {
     const { memberOf, name } = vm;
     const set = memberOf && this.#sets.get(memberOf.set);
     if (memberOf === undefined || set === undefined || set.uid !== memberOf.uid) return;
@@ -103,17 +114,17 @@ export class SetRules {
     if (this.#failed.has(`${memberOf.uid}/${memberOf.template}`) && memberOf.template !== set.good) {
       throw new Violation(SET_GATE, `${name} gets revision ${memberOf.template}, which has failed on another VM`);
     }
-    this.#takenDown(before, vm, 'an update');
+    this.#checkTakeDown(before, vm, 'an update');
   }
 
   /** Checks that a step which takes down an available member leaves enough other members. */
-  #takenDown(before: Vm | undefined, { memberOf, name }: Vm, what: string): void {
+  #checkTakeDown(before: Vm | undefined, { memberOf, name }: Vm, what: string): void {
     const set = memberOf && this.#sets.get(memberOf.set);
-    if (set === undefined || before === undefined || !serves(before)) return;
+    if (set === undefined || before === undefined || !isServing(before)) return;
     let down = 0;
     for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
       const other = this.#vms.get(`${set.name}-${ordinal}`);
-      if (other === undefined || other.memberOf?.uid !== set.uid || !serves(other)) down += 1;
+      if (other === undefined || other.memberOf?.uid !== set.uid || !isServing(other)) down += 1;
     }
     if (down > set.maxUnavailable) {
       throw new Violation(

@@ -1,4 +1,7 @@
-/** Checks traffic shaping between hosts: it ends automatically, and the cluster's state shows it while it lasts. */
+/**
+ * Checks traffic shaping, with which a user degrades the links of a host for a limited time. An *order* is such a
+ * request. The shaping must end automatically, and the cluster's state must show it while it lasts.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -10,7 +13,6 @@ export const SHAPING_ENDS = rule('shaping-ends', {
   shows: ['entries', 'applies'],
 });
 
-/** See {@link SHAPING_ENDS}. */
 export const SHAPING_SHOWN = rule('shaping-shown', {
   summary: 'while a host is shaped, the state says so',
   promise: 'The cluster shows that a host is shaped, for as long as it is.',
@@ -52,6 +54,7 @@ export class ShapingRules {
     this.#shaped.delete(host.id);
   }
 
+  /** Checks after each entry that the state shows every host that is really shaped. */
   applied(): void {
     for (const id of this.#shaped) {
       const host = this.#state()?.host(id);
@@ -61,7 +64,9 @@ export class ShapingRules {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    const left = [...state.hosts()].find(({ shape, reachable }) => reachable && shape && shape.step !== 'failed');
-    return left && `${left.name} still counts as shaped`;
+    const stillShaped = [...state.hosts()].find(
+      ({ shape, reachable }) => reachable && shape && shape.step !== 'failed',
+    );
+    return stillShaped && `${stillShaped.name} still counts as shaped`;
   }
 }

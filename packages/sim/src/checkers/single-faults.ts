@@ -1,7 +1,7 @@
 /**
- * Checks L2: what a single fault may cost a healthy cluster. A fault of one host stops only that host's VMs, and these
- * fail over if they may. Planned work costs nothing. Faults that overlap, or that hit a cluster whose membership is
- * changing, are not checked.
+ * Checks what a single fault may cost a healthy cluster. A fault of one host stops only that host's VMs, and these fail
+ * over if they may. Planned work costs nothing. Faults that overlap, or that hit a cluster whose members are changing,
+ * are not checked.
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
@@ -13,7 +13,7 @@ import { isFenced, isHalted, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { Fault } from '../faults/fault.ts';
 import { lastsMs, RECOVERY_MS } from '../faults/one-by-one.ts';
 import type { RunOptions } from '../run-types.ts';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
@@ -54,26 +54,28 @@ export const STAYS_UP = rule('L2 stays-up', {
 /** Number of consecutive checks, a second apart, at which a VM may be found down. */
 const DOWN_CHECKS_MAX = 15;
 /** The longest restart of n3xd, in ms, that the restart lease of the simulated clusters covers. */
-const RESTART_MS = 7_000;
+const COVERED_RESTART_MS = 7_000;
 
 /** Whether the run has at most one fault at a time, and its workload disturbs neither members nor links. */
 export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
   const { membership, casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink } = workload;
   // `shaping`, `uplink` and `congestion` cut or slow links, which is a second fault.
-  const isBusy =
+  const isDisturbing =
     membership ||
     workload.congestion ||
     [casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink].some(Boolean);
-  return !isBusy && (profile.oneByOne === true || profile.name === 'calm');
+  // `oneByOne` injects one fault at a time, each after the cluster has recovered.
+  return !isDisturbing && (profile.oneByOne === true || profile.name === 'calm');
 }
 
 /** One fault that hit a healthy cluster. */
-interface Episode {
+interface SingleFault {
   readonly fault: Fault;
   /** The hosts that it hits. */
   readonly hit: readonly SimulatedHost[];
   /** Whether the cluster keeps its quorum. */
   readonly isBorne: boolean;
+  /** Whether it is an orderly shutdown, or a stop of n3xd that the restart lease covers. */
   readonly isPlanned: boolean;
   readonly endMs: number;
 }
@@ -82,11 +84,11 @@ interface Episode {
 export class SingleFaults implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
-  #episode: Episode | undefined;
+  #episode: SingleFault | undefined;
   /** The time in ms from which the cluster counts as recovered from all earlier faults. */
-  #healthyMs = 0;
+  #healthyFromMs = 0;
   /** Number of consecutive checks that found a VM down, by its uid. */
-  #down = new Map<string, number>();
+  #downCounts = new Map<string, number>();
   #judged = 0;
 
   constructor(world: () => World, state: () => ClusterState | undefined) {
@@ -102,27 +104,30 @@ export class SingleFaults implements WorldObserver {
   /** Call this just before a fault happens. */
   fault(fault: Fault): void {
     const { timeline, hosts, leader } = this.#world();
-    const isAlone = timeline.nowMs >= this.#healthyMs && leader !== undefined;
+    const isClusterHealthy = timeline.nowMs >= this.#healthyFromMs && leader !== undefined;
     const endMs = timeline.nowMs + lastsMs(fault);
-    this.#healthyMs = Math.max(this.#healthyMs, endMs + RECOVERY_MS);
+    this.#healthyFromMs = Math.max(this.#healthyFromMs, endMs + RECOVERY_MS);
     this.#episode = undefined;
     const voters = leader?.loop?.status.confState.voters ?? [];
     const isNetworkOutage = fault.type === 'partition' && fault.groups.length === hosts.length && voters.length > 1;
-    if (!isAlone || !('host' in fault || isNetworkOutage)) return;
+    if (!isClusterHealthy || !('host' in fault || isNetworkOutage)) return;
     const name = 'host' in fault ? (fault.host === 'leader' ? leader.name : fault.host) : 'all';
     const hit = hosts.filter((host) => name === 'all' || host.name === name);
     const staying = voters.filter((id) => fault.type === 'broken-switch' || !hit.some((host) => host.id === id));
     const isBorne = staying.length * 2 > voters.length;
-    const isPlanned = fault.type === 'shutdown' || (fault.type === 'stop' && lastsMs(fault) <= RESTART_MS);
+    const isPlanned = fault.type === 'shutdown' || (fault.type === 'stop' && lastsMs(fault) <= COVERED_RESTART_MS);
     this.#episode = { fault, hit, isBorne, isPlanned, endMs };
     this.#judged++;
   }
 
   /** Call this when all faults end early. */
-  relent(): void {
+  faultsEnded(): void {
     this.#episode = undefined;
   }
 
+  /**
+   * Checks that planned work freezes no guest, and that a fault which spares the quorum freezes none on another host.
+   */
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
     const episode = this.#episode;
     if (episode === undefined || !isFrozen) return;
@@ -133,7 +138,7 @@ export class SingleFaults implements WorldObserver {
     }
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'ended' || course.cutShort === undefined || this.#episode?.isPlanned !== true) return;
     throw new Violation(PLANNED_WORK, `VM ${course.uid} on ${host.name} is killed in the middle of its shutdown`);
   }
@@ -157,6 +162,7 @@ export class SingleFaults implements WorldObserver {
         `VM ${command.name} is taken from host ${command.hostId} after a stall of the leader`,
       );
     const isHit = episode.fault.type !== 'partition' && episode.hit.some(({ id }) => id === command.hostId);
+    // `isBorne` means that the cluster keeps its quorum.
     if (!isHit && (episode.isBorne || episode.isPlanned || episode.fault.type === 'partition')) {
       throw new Violation(UNDISTURBED, `VM ${command.name} is taken from host ${command.hostId}, which has no fault`);
     }
@@ -166,25 +172,25 @@ export class SingleFaults implements WorldObserver {
   look(): void {
     const episode = this.#episode;
     const state = this.#state();
-    const before = this.#down;
-    this.#down = new Map();
+    const before = this.#downCounts;
+    this.#downCounts = new Map();
     if (episode === undefined || state === undefined || this.#world().timeline.nowMs >= episode.endMs) return;
-    if (episode.fault.type === 'shutdown' && episode.hit.length === 1) needVoter(state, episode.hit);
+    if (episode.fault.type === 'shutdown' && episode.hit.length === 1) assertQuorumLeft(state, episode.hit);
     for (const host of episode.hit) {
       for (const vm of state.vmsOnHost(host.id)) {
         const rule = isDown(vm, host) ? ruleFor(vm, host, episode) : undefined;
         if (rule === undefined) continue;
-        const looks = (before.get(vm.uid) ?? 0) + 1;
-        this.#down.set(vm.uid, looks);
-        if (looks > DOWN_CHECKS_MAX + (rule === STAYS_UP ? orderSeconds(state, vm, host) : 0))
-          throw new Violation(rule, `VM ${vm.name} has been down on ${host.name} for ${looks} s`);
+        const downCount = (before.get(vm.uid) ?? 0) + 1;
+        this.#downCounts.set(vm.uid, downCount);
+        if (downCount > DOWN_CHECKS_MAX + (rule === STAYS_UP ? startOrderWaitSeconds(state, vm, host) : 0))
+          throw new Violation(rule, `VM ${vm.name} has been down on ${host.name} for ${downCount} s`);
       }
     }
   }
 }
 
 /** Checks that a voter which has shut down has left the other hosts a quorum, if any of them may vote. */
-function needVoter(state: ClusterState, [host]: readonly SimulatedHost[]): void {
+function assertQuorumLeft(state: ClusterState, [host]: readonly SimulatedHost[]): void {
   if (host === undefined || host.isUp || !inForce(state, 6) || state.host(host.id)?.membership !== 'voter') return;
   const others = [...state.hosts()].filter(({ id, settings }) => id !== host.id && settings.role !== 'agent');
   if (others.length === 0 || others.filter(({ membership }) => membership === 'voter').length > 1) return;
@@ -195,7 +201,7 @@ function needVoter(state: ClusterState, [host]: readonly SimulatedHost[]): void 
  * The maximum time for which a VM waits for unreachable predecessors in its start order. The time limits of a chain of
  * VMs on one host add up.
  */
-function orderSeconds(state: ClusterState, vm: Vm, host: SimulatedHost): number {
+function startOrderWaitSeconds(state: ClusterState, vm: Vm, host: SimulatedHost): number {
   const waiting = vm.spec.after === undefined ? [] : [...state.vmsOnHost(host.id)].filter(({ spec }) => spec.after);
   return waiting.reduce((sum, { spec }) => sum + (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS), 0);
 }
@@ -210,12 +216,13 @@ function isDown(vm: Vm, { driver }: SimulatedHost): boolean {
 }
 
 /** Returns the rule that forbids this VM to stay down on a host with a fault, or undefined if it may stay down. */
-function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Episode): string | undefined {
+function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: SingleFault): string | undefined {
   const found = host.driver.vms.get(vm.name);
   if (isFenced(vm.spec)) {
     // A guest that has exited by itself may wait for its restart, and a host that shuts down may wait for its last
     // guest.
     const mayWait = found?.lastExit !== undefined || (isPlanned && (host.isUp || hasLocalData(vm)));
+    // With a stuck disk or a broken switch, only a guest that is frozen or unknown to the host counts as lost.
     const isLost =
       (fault.type !== 'stuck-disk' && fault.type !== 'broken-switch') || found?.frozen === true || found === undefined;
     const hasGrace = (vm.spec.hostLossGraceSeconds ?? 0) > 0 && fault.type !== 'shutdown';

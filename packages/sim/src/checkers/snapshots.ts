@@ -1,9 +1,11 @@
 /**
- * Checks S5 for snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same
+ * Checks snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same
  * content. A host that the log calls a holder has the snapshot on its disk. A user's snapshot stays until a user gives
- * it up. L2: a running VM is copied in full only for a user's snapshot, a backup, a clone or an image.
+ * it up. A running VM is copied in full only for a user's snapshot, a backup, a clone or an image.
  *
- * A *line* identifies a volume together with the volumes that replace it in restores and failovers.
+ * A *line* identifies a volume together with the volumes that replace it in restores and failovers. A *content* is a
+ * number that represents the data of a volume, and grows with each write. A snapshot gets its `moment` when the log
+ * records it as taken.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -73,7 +75,7 @@ export class SnapshotRules implements WorldObserver {
   /** For each pending snapshot, the content of its volumes at its request. */
   readonly #contentAtRequest = new Map<string, ReadonlyMap<string, number>>();
   /** Users' snapshots that had a volume before the entry. */
-  #owned = new Set<string>();
+  #userSnapshotsWithVolume = new Set<string>();
 
   constructor(view: DataWorld) {
     this.#view = view;
@@ -83,14 +85,18 @@ export class SnapshotRules implements WorldObserver {
     const known = this.#view.state()?.table('snapshot').get(event.id);
     if (event.type === 'incremental') this.counts.fetchesByBase += 1;
     if (known === undefined) return;
-    if (event.type === 'taken') this.#taken(host, known, event.contents);
-    if (event.type === 'fetched') this.#fetched(host, known, event.contents);
+    if (event.type === 'taken') this.#checkTaken(host, known, event.contents);
+    if (event.type === 'fetched') this.#checkFetched(host, known, event.contents);
     if (event.type === 'dropped' && known.holders.some(({ hostId }) => hostId === host.id)) {
       throw new Violation(SNAPSHOT_HELD, `${host.name} deletes snapshot ${known.id}, and the log counts on it there`);
     }
   }
 
-  #taken(host: ObservedHost, { id, parts, moment, of }: Snapshot, contents: ReadonlyMap<string, number>): void {
+  /**
+   * Checks that a snapshot has every write from before its request, and that all its volumes had these contents at the
+   * same time.
+   */
+  #checkTaken(host: ObservedHost, { id, parts, moment, of }: Snapshot, contents: ReadonlyMap<string, number>): void {
     const { history } = this.#view;
     const wrong = (what: string) => new Violation(SNAPSHOT_MOMENT, `${host.name} takes snapshot ${id} ${what}`);
     if (moment !== undefined) throw wrong('a second time');
@@ -99,9 +105,11 @@ export class SnapshotRules implements WorldObserver {
     for (const { uid } of parts) {
       const content = contents.get(uid);
       if (content === undefined) throw wrong(`without volume ${uid}`);
-      const least = this.#contentAtRequest.get(id)?.get(uid) ?? 0;
-      if (content < least) throw wrong(`of volume ${uid} at ${content}, but ${least} was written before its request`);
-      if (content > least && of?.stopped === true) throw wrong(`of a stopped VM, which has written to ${uid} since`);
+      const contentAtRequest = this.#contentAtRequest.get(id)?.get(uid) ?? 0;
+      if (content < contentAtRequest)
+        throw wrong(`of volume ${uid} at ${content}, but ${contentAtRequest} was written before its request`);
+      if (content > contentAtRequest && of?.stopped === true)
+        throw wrong(`of a stopped VM, which has written to ${uid} since`);
       fromMs = Math.max(fromMs, history.writtenMs(uid, content) ?? 0);
       untilMs = Math.min(untilMs, history.writtenMs(uid, content + 1) ?? untilMs);
     }
@@ -109,12 +117,16 @@ export class SnapshotRules implements WorldObserver {
     this.counts.snapshotsTaken += 1;
   }
 
-  #fetched(host: ObservedHost, { id, parts }: Snapshot, contents: ReadonlyMap<string, number>): void {
+  /** Checks that a fetched copy has the same contents as the original. */
+  #checkFetched(host: ObservedHost, { id, parts }: Snapshot, contents: ReadonlyMap<string, number>): void {
     for (const { uid } of parts) {
       const got = contents.get(uid);
-      const due = this.#view.history.taken(id)?.contents.get(uid);
-      if (got !== undefined && got === due) continue;
-      throw new Violation(SNAPSHOT_MOMENT, `${host.name} has volume ${uid} of snapshot ${id} at ${got}, not at ${due}`);
+      const expected = this.#view.history.taken(id)?.contents.get(uid);
+      if (got !== undefined && got === expected) continue;
+      throw new Violation(
+        SNAPSHOT_MOMENT,
+        `${host.name} has volume ${uid} of snapshot ${id} at ${got}, not at ${expected}`,
+      );
     }
     this.counts.snapshotsFetched += 1;
   }
@@ -123,13 +135,14 @@ export class SnapshotRules implements WorldObserver {
   applied(state: ClusterState, changes: readonly ObjectChange[], command: Command | undefined): void {
     for (const { object, before } of changes) {
       const [was, now] = [before, object].map((one) => (one?.kind === 'snapshot' ? one : undefined));
-      if (now !== undefined && was === undefined) this.#requested(state, now, command);
+      if (now !== undefined && was === undefined) this.#checkRequested(state, now, command);
       if (now !== undefined) this.#checkHolders(now, was);
       if (now !== undefined) this.#checkCopy(state, now, was);
       if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#contentAtRequest.delete(was.id);
       if (was !== undefined && was.holders.length > 0 && (now?.holders.length ?? 0) === 0)
-        this.#gone(state, was, command);
-      if (before?.kind === 'host' && object === null && this.#view.hasLeft(before.id)) this.#left(state, before);
+        this.#checkGone(state, was, command);
+      if (before?.kind === 'host' && object === null && this.#view.hasLeft(before.id))
+        this.#checkHostLeft(state, before);
     }
     if (changes.some(({ kind }) => kind === 'vm' || kind === 'volume' || kind === 'snapshot'))
       this.#checkLines(state, command);
@@ -140,27 +153,32 @@ export class SnapshotRules implements WorldObserver {
    * too.
    */
   #checkLines(state: ClusterState, command: Command | undefined): void {
-    const before = this.#owned;
-    this.#owned = new Set();
+    const before = this.#userSnapshotsWithVolume;
+    this.#userSnapshotsWithVolume = new Set();
     for (const snapshot of state.table('snapshot').all()) {
       if (snapshot.purpose !== 'user') continue;
-      if (volumesFor(state, snapshot).length > 0) this.#owned.add(snapshot.id);
+      if (volumesFor(state, snapshot).length > 0) this.#userSnapshotsWithVolume.add(snapshot.id);
       else if (before.has(snapshot.id) && !DELETIONS.has(command?.type)) {
         throw new Violation(SNAPSHOT_KEPT, `snapshot ${snapshot.id} loses its last volume by ${command?.type}`);
       }
     }
   }
 
-  #requested(state: ClusterState, { id, vm, parts, purpose }: Snapshot, command: Command | undefined): void {
+  /**
+   * Records the contents at a snapshot's request. Checks that a replica or a snapshot of a whole VM covers all its
+   * created volumes.
+   */
+  #checkRequested(state: ClusterState, { id, vm, parts, purpose }: Snapshot, command: Command | undefined): void {
     this.#contentAtRequest.set(
       id,
       new Map(parts.map(({ uid }) => [uid, this.#view.history.newest(uid)?.content ?? 0])),
     );
     if (command?.type !== 'vmSnapshot' && purpose !== 'replica') return;
-    const left = vmVolumes(state.vm(vm) ?? {}).find(
+    const omitted = vmVolumes(state.vm(vm) ?? {}).find(
       ({ uid, created }) => created && !parts.some((part) => part.uid === uid),
     );
-    if (left !== undefined) throw new Violation(SNAPSHOT_MOMENT, `snapshot ${id} of VM ${vm} lacks volume ${left.uid}`);
+    if (omitted !== undefined)
+      throw new Violation(SNAPSHOT_MOMENT, `snapshot ${id} of VM ${vm} lacks volume ${omitted.uid}`);
   }
 
   /** Checks that n3x does not copy a running VM in full for its own purposes, in a pool without instant snapshots. */
@@ -175,6 +193,9 @@ export class SnapshotRules implements WorldObserver {
     throw new Violation(SNAPSHOT_COPY, `snapshot ${id} copies the running VM ${vm.name} in full, for a ${purpose}`);
   }
 
+  /**
+   * Checks that each new holder has the whole snapshot on its disk. A view, which is only temporary, is not checked.
+   */
   #checkHolders({ id, holders }: Snapshot, was: Snapshot | undefined): void {
     for (const { hostId, host, missing, isView } of holders) {
       if (missing === true || isView === true || (was !== undefined && holds(was, hostId))) continue;
@@ -189,7 +210,7 @@ export class SnapshotRules implements WorldObserver {
    * Checks a snapshot that has lost its last holder in the log. A user or its retention must have given it up, unless
    * its hosts or volumes are gone.
    */
-  #gone(state: ClusterState, was: Snapshot, command: Command | undefined): void {
+  #checkGone(state: ClusterState, was: Snapshot, command: Command | undefined): void {
     const { id, purpose, parts } = was;
     if (command?.type === 'snapshotDelete' && command.id === id) return;
     if (was.holders.every(({ hostId }) => state.host(hostId) === undefined)) return;
@@ -213,7 +234,7 @@ export class SnapshotRules implements WorldObserver {
   }
 
   /** Checks that a host which has left in an orderly way was not the only holder of a user's snapshot. */
-  #left(state: ClusterState, { id: hostId, name }: Host): void {
+  #checkHostLeft(state: ClusterState, { id: hostId, name }: Host): void {
     for (const snapshot of state.table('snapshot').all()) {
       const { id, purpose, holders } = snapshot;
       if (purpose !== 'user' || !holds(snapshot, hostId) || volumesFor(state, snapshot).length === 0) continue;

@@ -1,6 +1,7 @@
 /**
- * Checks the sources from which guests are built (such as nixpkgs), using the builds that hosts report. The checker is
- * derived from the promises, not from the state machine's `apply`.
+ * Checks the sources from which guests are built (such as nixpkgs), using the builds that hosts report. A *pin* is the
+ * version of one source in a build, and its `stored` reference identifies that version. The checker is derived from the
+ * promises of the rule below, not from the state machine's `apply`.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -21,7 +22,7 @@ export const SOURCES = rule('sources', {
 /** Follows the cluster's sources and all builds. */
 export class SourceRules {
   /** Every version that the cluster has had. */
-  readonly #shared = new Set<string>();
+  readonly #clusterVersions = new Set<string>();
   /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */
   readonly #versions = new Map<string, string | undefined>();
   /**
@@ -55,16 +56,22 @@ export class SourceRules {
       }
       if (object?.kind !== 'cluster') continue;
       this.#hasSources = object.commandFormat >= SOURCES_SINCE;
-      for (const source of Object.values(object.sources ?? {})) this.#shared.add(source?.pin.stored ?? '');
+      for (const source of Object.values(object.sources ?? {})) this.#clusterVersions.add(source?.pin.stored ?? '');
     }
-    for (const { object } of changes) if (object?.kind === 'vm') this.#vm(object);
+    for (const { object } of changes) if (object?.kind === 'vm') this.#checkVm(object);
   }
 
-  #vm({ name, uid, status: { built }, revision, revisions, memberOf }: Vm): void {
+  /**
+   * Checks a VM's reported build: its pins are versions that the cluster has had, and match those of its earlier builds
+   * or of its set.
+   */
+  #checkVm({ name, uid, status: { built }, revision, revisions, memberOf }: Vm): void {
     const generation = revision?.generation ?? 1;
     const last = revisions?.at(-1);
-    const from = revision?.restores ?? (last?.rebuilds === revision?.rebuilds ? last?.generation : undefined);
-    const origin = this.#origins.get(`${uid}/${from}`) ?? generation;
+    // A generation descends from the one that it restores, or else from the previous one, unless it is a rebuild.
+    const parentGeneration =
+      revision?.restores ?? (last?.rebuilds === revision?.rebuilds ? last?.generation : undefined);
+    const origin = this.#origins.get(`${uid}/${parentGeneration}`) ?? generation;
     this.#origins.set(`${uid}/${generation}`, origin);
     const line =
       memberOf === undefined
@@ -77,26 +84,26 @@ export class SourceRules {
       for (const { stored } of built.pins) this.#inherited.add(`${early}/${stored?.replace(FORGED, '')}`);
     if (built.generation !== generation || early !== undefined) return;
     this.#builds += 1;
-    const [owner, whose] =
+    const [owner, ownerText] =
       memberOf === undefined
         ? [`${uid}/${origin}`, 'its build before had']
         : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
     for (const reported of built.pins) {
-      // Ignore forgeries here: the rule about vouching checks them.
+      // Ignore the marks of sources that an agent has forged: `vouching.ts` checks those.
       const pin = { ...reported, stored: reported.stored?.replace(FORGED, '') };
-      const isKnown = this.#shared.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
+      const isKnown = this.#clusterVersions.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
       if (pin.role !== undefined && !isKnown) {
         throw new Violation(SOURCES, `${name} is built from ${pin.stored}, which the cluster never had`);
       }
-      const before = this.#first(owner, pin);
+      const before = this.#firstVersion(owner, pin);
       if (before !== pin.stored) {
-        throw new Violation(SOURCES, `${name} is built from ${pin.stored}, but ${whose} ${before}`);
+        throw new Violation(SOURCES, `${name} is built from ${pin.stored}, but ${ownerText} ${before}`);
       }
     }
   }
 
   /** Returns the first version of this source that was seen for `owner`, and records this one if it is the first. */
-  #first(owner: string, { role, ref, stored }: Pin): string | undefined {
+  #firstVersion(owner: string, { role, ref, stored }: Pin): string | undefined {
     const key = `${owner}/${role ?? ref}`;
     if (!this.#versions.has(key)) this.#versions.set(key, stored);
     return this.#versions.get(key);

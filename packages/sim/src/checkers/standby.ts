@@ -42,8 +42,11 @@ export class StandbyRules {
   readonly counts = { failoversToReady: 0, runnersHeld: 0, holdsRefused: 0, runnersFromPeers: 0, runnersBuiltAgain: 0 };
   readonly #world: () => World;
   readonly #stores: () => SimulatedStores;
-  /** By uid: the last assignment, if it went to a ready host that has not looked into its store yet. */
-  readonly #promised = new Map<string, { readonly epoch: number; readonly runner: string }>();
+  /**
+   * By uid: the VM's last assignment, if it went to a ready host that has not yet looked for the runner in its Nix
+   * store.
+   */
+  readonly #readyAssignments = new Map<string, { readonly epoch: number; readonly runner: string }>();
   #lastEntryMs = Number.NEGATIVE_INFINITY;
 
   constructor(world: () => World, stores: () => SimulatedStores) {
@@ -51,7 +54,7 @@ export class StandbyRules {
     this.#stores = stores;
   }
 
-  /** An entry was applied. */
+  /** Call this for each applied entry. Checks the reports of standby hosts, and each new assignment of a VM. */
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const command = applied?.proposal.command;
     if (command?.type === 'standbyChoose' || command?.type === 'standbyReport') {
@@ -67,13 +70,15 @@ export class StandbyRules {
       }
     }
     for (const { object, before } of changes) {
-      if (object?.kind === 'vm' && before?.kind === 'vm' && before.assignment === null) this.#assigned(before, object);
+      if (object?.kind === 'vm' && before?.kind === 'vm' && before.assignment === null)
+        this.#checkAssignment(before, object);
     }
   }
 
-  #assigned(before: Vm, { name, uid, assignment, decision }: Vm): void {
+  /** Checks that a VM which has just got a host went to a ready host, if one fitted. */
+  #checkAssignment(before: Vm, { name, uid, assignment, decision }: Vm): void {
     // A VM that returns to its host keeps its epoch, but that host may have stopped being its standby host meanwhile.
-    this.#promised.delete(uid);
+    this.#readyAssignments.delete(uid);
     const runner = wantedBuild(before)?.runner;
     const host = this.#world().hostById(assignment?.hostId);
     if (assignment === null || runner === undefined || host === undefined) return;
@@ -81,22 +86,27 @@ export class StandbyRules {
     if (ready.includes(host.id)) {
       // After an update and its rollback, a report may be outdated for a moment.
       if (this.#stores().of(host).held.get(name) === runner)
-        this.#promised.set(uid, { epoch: assignment.epoch, runner });
+        this.#readyAssignments.set(uid, { epoch: assignment.epoch, runner });
       return;
     }
-    // The record of the decision lists the hosts that fitted then.
+    // The decision lists the hosts that fitted. `ranked` is flat: each host's id is followed by one number for each
+    // part of its score.
     const { ranked = [], parts = [] } = decision?.maker === 'scheduler' ? (decision.weighing ?? {}) : {};
-    const better = ranked.find((id, at) => at % (parts.length + 1) === 0 && ready.includes(id));
-    if (better === undefined) return;
-    throw new Violation(NEVER_BUILDS, `${name} goes to ${host.name}, although host ${better} fits and is ready`);
+    const skippedReadyId = ranked.find((id, at) => at % (parts.length + 1) === 0 && ready.includes(id));
+    if (skippedReadyId === undefined) return;
+    throw new Violation(
+      NEVER_BUILDS,
+      `${name} goes to ${host.name}, although host ${skippedReadyId} fits and is ready`,
+    );
   }
 
-  /** A host has looked for the runner of a VM. */
+  /** Call this when a host has obtained the runner of a VM. A host that was ready must have had it in its store. */
   found(host: ObservedHost, { name, uid, epoch, made, claimed }: DriverVm, source: RunnerSource): void {
     if (source !== 'store') this.counts[source === 'peer' ? 'runnersFromPeers' : 'runnersBuiltAgain'] += 1;
-    const promised = this.#promised.get(uid);
-    if (promised?.epoch !== epoch || promised.runner !== (made ?? claimed)?.runner) return;
-    this.#promised.delete(uid);
+    const expected = this.#readyAssignments.get(uid);
+    // `made` is the VM's previous build. `claimed` replaces it if only an agent vouches for that build.
+    if (expected?.epoch !== epoch || expected.runner !== (made ?? claimed)?.runner) return;
+    this.#readyAssignments.delete(uid);
     // The VM may have been stopped, deleted or reassigned meanwhile.
     const vm = host.loop?.state.vm(name);
     if (vm?.assignment?.epoch !== epoch || vm.deleting || vm.generation !== vm.status.observedGeneration) return;
@@ -124,9 +134,10 @@ export class StandbyRules {
     return timeline.nowMs - this.#lastEntryMs < QUIET_MS ? 'entries about standby hosts do not end' : undefined;
   }
 
+  /** Why a running VM still lacks a ready host that it could have, or counts a host as ready that is not. */
   #whyNotReady(state: ClusterState, vm: Vm, living: readonly SimulatedHost[]): string | undefined {
-    const home = living.find(({ id }) => id === vm.assignment?.hostId);
-    const runner = home?.driver.vms.get(vm.name)?.runner;
+    const currentHost = living.find(({ id }) => id === vm.assignment?.hostId);
+    const runner = currentHost?.driver.vms.get(vm.name)?.runner;
     if (vm.status.phase !== 'running' || runner === undefined) return undefined;
     const ready = living.filter(({ id }) => readyIds(vm).includes(id));
     const falselyReady = ready.find(
@@ -135,13 +146,16 @@ export class StandbyRules {
     if (falselyReady !== undefined) return `counts ${falselyReady.name} as ready, which does not hold its runner`;
     const hasReplicas = vm.replication !== undefined;
     if (!hasReplicas && (!isFenced(vm.spec) || vmVolumes(vm).length > 0)) return undefined;
+    // Other hosts that could take the VM. Missing data is no obstacle for a host that gets the VM's replicas.
     const candidates = living.filter((host) => {
-      const member = host === home ? undefined : state.host(host.id);
-      const against = member && misfits({ ...vm, assignment: null }, member, loadsWithout(state, vm));
-      return against?.every(({ rule }) => rule === 'data' && vm.replication?.hostIds.includes(host.id) === true);
+      const member = host === currentHost ? undefined : state.host(host.id);
+      const obstacles = member && misfits({ ...vm, assignment: null }, member, loadsWithout(state, vm));
+      return obstacles?.every(({ rule }) => rule === 'data' && vm.replication?.hostIds.includes(host.id) === true);
     });
     if (candidates.some((host) => ready.includes(host))) return undefined;
-    const able = candidates.find((host) => this.#stores().of(host).held.size < this.#stores().of(host).limit);
-    return able && `has no ready host that would take it, although ${able.name} could be one`;
+    const candidateWithRoom = candidates.find(
+      (host) => this.#stores().of(host).held.size < this.#stores().of(host).limit,
+    );
+    return candidateWithRoom && `has no ready host that would take it, although ${candidateWithRoom.name} could be one`;
   }
 }

@@ -17,8 +17,8 @@ export const STANDSTILL = rule('standstill', {
   shows: ['applies'],
 });
 
-/** Time in ms after which a daemon has surely heard of a change. */
-const HEARD_MS = 200;
+/** Time in ms after which a daemon surely knows that a guest stands still. */
+const NOTICE_MS = 200;
 
 /** Watches how hosts stop guests that stand still. */
 export class Standstills implements WorldObserver {
@@ -31,18 +31,18 @@ export class Standstills implements WorldObserver {
   acting(host: ObservedHost, action: DriverAction): void {
     if (action.type !== 'stop') return;
     const machine = this.#machine(host.id);
-    const found = machine?.driver.vms.get(action.name);
-    const still = standstillIn(found);
-    if (machine === undefined || still === undefined) return;
-    const broken = (how: string) =>
-      new Violation(STANDSTILL, `${host.name} ${how} VM ${action.name}, whose state is ${still.runState}`);
-    if (action.crashed === still.runState && !still.isCrash) throw broken('sees a crash in');
-    if (machine.clock.nowMs - Math.max(still.sinceMs, machine.resumedAtMs) < HEARD_MS) return;
-    if (still.isCrash && action.timeoutSeconds > 0) throw broken('waits for a shutdown of');
-    if (!still.isCrash && action.unhealthy === true) throw broken('ends the unhealthy');
+    const guest = machine?.driver.vms.get(action.name);
+    const standstill = standstillIn(guest);
+    if (machine === undefined || standstill === undefined) return;
+    const violation = (how: string) =>
+      new Violation(STANDSTILL, `${host.name} ${how} VM ${action.name}, whose state is ${standstill.runState}`);
+    if (action.crashed === standstill.runState && !standstill.isCrash) throw violation('sees a crash in');
+    if (machine.clock.nowMs - Math.max(standstill.sinceMs, machine.resumedAtMs) < NOTICE_MS) return;
+    if (standstill.isCrash && action.timeoutSeconds > 0) throw violation('waits for a shutdown of');
+    if (!standstill.isCrash && action.unhealthy === true) throw violation('ends the unhealthy');
     const vm = host.loop?.state.vm(action.name);
-    const stays = vm?.assignment?.epoch === found?.epoch && vm?.deleting === false && vm.moving === undefined;
-    if (still.runState === 'io-error' && stays && action.timeoutSeconds > 0)
-      throw broken('does not wait for disk space for');
+    const staysOnHost = vm?.assignment?.epoch === guest?.epoch && vm?.deleting === false && vm.moving === undefined;
+    if (standstill.runState === 'io-error' && staysOnHost && action.timeoutSeconds > 0)
+      throw violation('does not wait for disk space for');
   }
 }

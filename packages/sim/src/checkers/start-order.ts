@@ -1,12 +1,12 @@
 /**
- * Checks V14, the start and stop order of VMs, against what their guests really do. It does not use the core's own
- * rules.
+ * Checks the start and stop order of VMs (the rules named `V14 …`) against what their guests really do. A *successor*
+ * starts after its *predecessors*, which its `--after` names. The checker does not use the core's own rules.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 
@@ -35,12 +35,13 @@ export const NO_CYCLE = rule('V14 no-cycle', {
 });
 
 /** Fraction of a time limit that must have passed in true time, however fast a host's clock is. */
-const CLOCK_SHARE = 0.8;
+const MIN_ELAPSED_FRACTION = 0.8;
 /** Time in ms within which all hosts of a healthy cluster know of a new process. */
 const KNOWN_MS = 3_000;
 /** Time in ms for which a stop waits at least: the default stop timeout of the successor. */
 const STOP_WAIT_MS = 60_000;
 
+/** The VM with this name, or the members of the set with this name. */
 function vmsNamed(state: ClusterState, name: string): Vm[] {
   return [...state.vms()].filter((vm) => vm.name === name || vm.memberOf?.set === name);
 }
@@ -69,14 +70,16 @@ export class StartOrderRules implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #hasSingleFaults: boolean;
-  /** By uid, when the guest last stopped executing. `#readyMs` has the last such moment at which it was ready. */
+  /** By uid: when the guest last stopped executing. */
   readonly #downMs = new Map<string, number>();
-  readonly #readyMs = new Map<string, number>();
+  /** By uid: the last time at which the guest stopped executing while it was ready. */
+  readonly #lastReadyMs = new Map<string, number>();
+  /** By uid: when its process last started. */
   readonly #startedMs = new Map<string, number>();
   /** By uid: when the cluster agreed to stop it. */
-  readonly #stoppedMs = new Map<string, number>();
+  readonly #stopRequestedMs = new Map<string, number>();
   /** When each host's daemon last started. */
-  readonly #daemonMs = new Map<ObservedHost, number>();
+  readonly #daemonStartedMs = new Map<ObservedHost, number>();
   /** By host and uid: when it last tried a start. A repeated attempt does not wait again. */
   readonly #triedMs = new Map<string, number>();
   /** The guests that a host has stopped only to start them again, by host and uid. */
@@ -103,16 +106,18 @@ export class StartOrderRules implements WorldObserver {
     for (const { kind, name } of changes) {
       const vm = kind === 'vm' ? state?.vm(name) : undefined;
       if (state === undefined || vm === undefined) continue;
-      if (vm.power === 'running') this.#stoppedMs.delete(vm.uid);
-      else if (!this.#stoppedMs.has(vm.uid)) this.#stoppedMs.set(vm.uid, this.#nowMs);
-      const before = new Set(vm.spec.after);
-      for (const one of before) for (const next of state.vm(one)?.spec.after ?? []) before.add(next);
-      if (before.has(name)) throw new Violation(NO_CYCLE, `VM ${name} starts after itself, through ${[...before]}`);
+      if (vm.power === 'running') this.#stopRequestedMs.delete(vm.uid);
+      else if (!this.#stopRequestedMs.has(vm.uid)) this.#stopRequestedMs.set(vm.uid, this.#nowMs);
+      // Collect all predecessors, including indirect ones. The loop also visits the names that it adds.
+      const predecessors = new Set(vm.spec.after);
+      for (const one of predecessors) for (const next of state.vm(one)?.spec.after ?? []) predecessors.add(next);
+      if (predecessors.has(name))
+        throw new Violation(NO_CYCLE, `VM ${name} starts after itself, through ${[...predecessors]}`);
     }
   }
 
   started(host: ObservedHost): void {
-    this.#daemonMs.set(host, this.#nowMs);
+    this.#daemonStartedMs.set(host, this.#nowMs);
   }
 
   stopped(host: ObservedHost): void {
@@ -120,12 +125,12 @@ export class StartOrderRules implements WorldObserver {
   }
 
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
-    if (isFrozen) this.#ceased(host, uid);
+    if (isFrozen) this.#recordDown(host, uid);
   }
 
-  #ceased(host: ObservedHost, uid: string): void {
+  #recordDown(host: ObservedHost, uid: string): void {
     this.#downMs.set(uid, this.#nowMs);
-    if (this.#guestOn(host, uid)?.ready === true) this.#readyMs.set(uid, this.#nowMs);
+    if (this.#guestOn(host, uid)?.ready === true) this.#lastReadyMs.set(uid, this.#nowMs);
   }
 
   /** Call this when a host begins to shut down. */
@@ -133,7 +138,8 @@ export class StartOrderRules implements WorldObserver {
     this.#shutdowns.set(host, { atMs: this.#nowMs, vms: [...(host.loop?.state.vms() ?? [])] });
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  /** Call this when the process of a VM starts or ends. */
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type === 'started') {
       this.#startedMs.set(course.vm.uid, this.#nowMs);
       return;
@@ -141,7 +147,7 @@ export class StartOrderRules implements WorldObserver {
     // A stop also reports an end if nothing was running.
     const guest = this.#guestOn(host, course.uid);
     if (guest?.process === undefined || guest.frozen) return;
-    this.#ceased(host, course.uid);
+    this.#recordDown(host, course.uid);
     if (course.withHost === true) this.#judgeShutdown(host, course.uid);
   }
 
@@ -155,13 +161,16 @@ export class StartOrderRules implements WorldObserver {
     this.#judgeStop(host, state, vm);
   }
 
-  #wasReadyAfter({ uid }: Vm, sinceMs: number): boolean {
+  #wasReadySince({ uid }: Vm, sinceMs: number): boolean {
     const guests = this.#world().hosts.map((host) => this.#guestOn(host, uid));
-    return guests.some((guest) => guest?.ready === true && !guest.frozen) || (this.#readyMs.get(uid) ?? 0) > sinceMs;
+    return (
+      guests.some((guest) => guest?.ready === true && !guest.frozen) || (this.#lastReadyMs.get(uid) ?? 0) > sinceMs
+    );
   }
 
+  /** Checks that each predecessor has been ready since the VM began to wait, or that the time limit has passed. */
   #judgeStart(host: ObservedHost, state: ClusterState, vm: Vm): void {
-    const sinceMs = Math.max(this.#downMs.get(vm.uid) ?? 0, this.#daemonMs.get(host) ?? 0);
+    const sinceMs = Math.max(this.#downMs.get(vm.uid) ?? 0, this.#daemonStartedMs.get(host) ?? 0);
     const key = `${host.id}/${vm.uid}`;
     const isRepeated = (this.#triedMs.get(key) ?? -1) >= sinceMs;
     this.#triedMs.set(key, this.#nowMs);
@@ -170,9 +179,9 @@ export class StartOrderRules implements WorldObserver {
       const named = vmsNamed(state, name);
       if (!named.some((one) => one.power === 'running' && !one.deleting && !isHalted(one))) continue;
       if (isRestart && named.every((one) => isUnavailable(state, one))) continue;
-      if (named.some((one) => this.#wasReadyAfter(one, sinceMs))) {
+      if (named.some((one) => this.#wasReadySince(one, sinceMs))) {
         this.counts.orderedStarts++;
-      } else if (this.#nowMs - sinceMs >= (vm.spec.afterTimeoutSeconds ?? 300) * 1000 * CLOCK_SHARE) {
+      } else if (this.#nowMs - sinceMs >= (vm.spec.afterTimeoutSeconds ?? 300) * 1000 * MIN_ELAPSED_FRACTION) {
         this.counts.lateStarts++;
       } else {
         const message = `${host.name} starts VM ${vm.name}, although ${name} has not been ready in the ${Math.round(this.#nowMs - sinceMs)} ms that it was down`;
@@ -189,15 +198,21 @@ export class StartOrderRules implements WorldObserver {
     });
   }
 
+  /** Checks that a VM which was told to stop waits for its successors that were told to stop too. */
   #judgeStop(host: ObservedHost, state: ClusterState, vm: Vm): void {
-    const isDue =
-      vm.power === 'stopped' && this.#nowMs - (this.#stoppedMs.get(vm.uid) ?? 0) < STOP_WAIT_MS * CLOCK_SHARE;
-    if (!isDue || this.#hostOf(vm) !== host) return;
+    const mustStillWait =
+      vm.power === 'stopped' &&
+      this.#nowMs - (this.#stopRequestedMs.get(vm.uid) ?? 0) < STOP_WAIT_MS * MIN_ELAPSED_FRACTION;
+    if (!mustStillWait || this.#hostOf(vm) !== host) return;
     for (const successor of state.vms()) {
       if (successor.power !== 'stopped' || !startsAfter(successor, vm)) continue;
-      const there = this.#hostOf(successor);
-      const isSeen = successor.status.pid !== undefined && state.host(there?.id)?.reachable === true;
-      if (there !== undefined && there.id === successor.assignment?.hostId && (there === host || isSeen))
+      const successorHost = this.#hostOf(successor);
+      const isKnownToRun = successor.status.pid !== undefined && state.host(successorHost?.id)?.reachable === true;
+      if (
+        successorHost !== undefined &&
+        successorHost.id === successor.assignment?.hostId &&
+        (successorHost === host || isKnownToRun)
+      )
         throw new Violation(
           STOP_ORDER,
           `${host.name} stops VM ${vm.name} before ${successor.name}, which is stopped too`,
@@ -206,21 +221,26 @@ export class StartOrderRules implements WorldObserver {
     }
   }
 
+  /** Checks that a guest which has shut down with its host did so after its successors that shut down too. */
   #judgeShutdown(host: ObservedHost, uid: string): void {
     const shutdown = this.#shutdowns.get(host);
     const vm = shutdown?.vms.find((one) => one.uid === uid);
     const state = host.loop?.state;
     if (shutdown === undefined || vm?.assignment?.hostId !== host.id || state?.vm(vm.name)?.uid !== uid) return;
-    if (this.#nowMs - shutdown.atMs >= STOP_WAIT_MS * CLOCK_SHARE || state.vm(vm.name)?.assignment?.hostId !== host.id)
+    if (
+      this.#nowMs - shutdown.atMs >= STOP_WAIT_MS * MIN_ELAPSED_FRACTION ||
+      state.vm(vm.name)?.assignment?.hostId !== host.id
+    )
       return;
     for (const successor of shutdown.vms) {
-      const now = state.vm(successor.name);
-      if (!startsAfter(successor, vm) || now?.generation !== successor.generation || now.uid !== successor.uid)
+      const current = state.vm(successor.name);
+      if (!startsAfter(successor, vm) || current?.generation !== successor.generation || current.uid !== successor.uid)
         continue;
-      const there = this.#hostOf(successor);
-      const isKnown = (this.#startedMs.get(successor.uid) ?? 0) < shutdown.atMs - KNOWN_MS;
-      const shutsDownToo = this.#hasSingleFaults && isKnown && there !== undefined && this.#shutdowns.has(there);
-      if (there?.id === now.assignment?.hostId && (there === host || shutsDownToo))
+      const successorHost = this.#hostOf(successor);
+      const startedLongBefore = (this.#startedMs.get(successor.uid) ?? 0) < shutdown.atMs - KNOWN_MS;
+      const shutsDownToo =
+        this.#hasSingleFaults && startedLongBefore && successorHost !== undefined && this.#shutdowns.has(successorHost);
+      if (successorHost?.id === current.assignment?.hostId && (successorHost === host || shutsDownToo))
         throw new Violation(
           STOP_ORDER,
           `VM ${vm.name} has shut down with ${host.name}, while ${successor.name} still runs`,

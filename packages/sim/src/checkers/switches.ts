@@ -1,6 +1,7 @@
 /**
  * Checks *switches*: updates of a guest's system without a reboot. A timer in the guest reverts a switch unless its
- * host confirms it after the log's verdict. The rules compare the log with the systems that the guests really run.
+ * host confirms it. The host may confirm only after the *verdict*: the log's record of whether the update succeeded.
+ * The rules compare the log with the systems that the guests really run.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { activeRunner, switchSeconds } from '@n3x/core/model/follow/switching';
@@ -37,13 +38,13 @@ export const SWITCHED_MOVE = rule('V16 switched-move', {
   shows: ['entries', 'applies'],
 });
 
-function hasTimer({ guestSystem }: MicroVm): boolean {
+function hasRevertTimer({ guestSystem }: MicroVm): boolean {
   return guestSystem?.trial?.phase === 'activating' || guestSystem?.trial?.phase === 'trial';
 }
 
 /** Checks a live migration once its two processes have connected. Throws `Violation`. */
 export function checkSwitchedMove({ vm }: Side, target: Side): void {
-  if (hasTimer(vm)) throw new Violation(SWITCHED_MOVE, `VM ${vm.name} migrates live during a switch`);
+  if (hasRevertTimer(vm)) throw new Violation(SWITCHED_MOVE, `VM ${vm.name} migrates live during a switch`);
   if (vm.bootedRunner !== target.vm.bootedRunner)
     throw new Violation(SWITCHED_MOVE, `the receiver of VM ${vm.name} on ${target.host.name} has another runner`);
 }
@@ -69,10 +70,10 @@ export class SwitchRules implements WorldObserver {
         this.counts.switchedMoves += 1;
       const { revision } = before;
       if (revision?.state !== 'pending' || revision.restores !== undefined) continue;
-      const past = object.revisions?.find(({ generation }) => generation === revision.generation);
-      const outcome = past?.outcome ?? object.revision?.state;
-      if (outcome === 'ready') this.#passed(object);
-      if (outcome === 'failed') this.#failed(before);
+      const pastRevision = object.revisions?.find(({ generation }) => generation === revision.generation);
+      const outcome = pastRevision?.outcome ?? object.revision?.state;
+      if (outcome === 'ready') this.#checkPassedUpdate(object);
+      if (outcome === 'failed') this.#checkFailedUpdate(before);
     }
   }
 
@@ -80,7 +81,11 @@ export class SwitchRules implements WorldObserver {
     return this.#world().hostById(assignment?.hostId)?.driver.vms.get(name);
   }
 
-  #passed(vm: Vm): void {
+  /**
+   * Checks an update that has succeeded. A simulated runner that ends in `/unit` makes `app.service` fail, so it may
+   * pass only if that unit had failed before.
+   */
+  #checkPassedUpdate(vm: Vm): void {
     const { name, revision, status } = vm;
     if (status.switching) this.counts.switchesKept += 1;
     if (revision?.runner?.endsWith('/unit') !== true) return;
@@ -89,7 +94,11 @@ export class SwitchRules implements WorldObserver {
       throw new Violation(FAILED_UNITS, `VM ${name} keeps a build under which a service has newly failed`);
   }
 
-  #failed(vm: Vm): void {
+  /**
+   * Checks an update that has failed. A simulated runner that ends in `/well` is healthy, so once it is active it must
+   * not fail within the time limit.
+   */
+  #checkFailedUpdate(vm: Vm): void {
     const last = this.#guestOf(vm)?.lastSwitch;
     if (last === undefined || last.generation !== vm.revision?.generation) return;
     this.counts.switchesFailed += 1;
@@ -101,19 +110,22 @@ export class SwitchRules implements WorldObserver {
 
   acting({ id, name, loop }: ObservedHost, action: DriverAction): void {
     const vm = loop?.state.vm('vm' in action ? action.vm.name : action.name);
-    const found = vm?.assignment?.hostId === id ? this.#guestOf(vm) : undefined;
-    if (vm === undefined || found?.process === undefined || found.epoch !== vm.assignment?.epoch) return;
+    const guest = vm?.assignment?.hostId === id ? this.#guestOf(vm) : undefined;
+    if (vm === undefined || guest?.process === undefined || guest.epoch !== vm.assignment?.epoch) return;
     if (action.type === 'keep' && !hasVerdict(vm, action.generation))
       throw new Violation(SWITCH_CONFIRMED, `${name} lets VM ${vm.name} keep a system before its verdict`);
-    const last = found.lastSwitch;
-    const isGood = vm.revisions?.some((past) => past.generation === last?.generation && past.outcome === 'ready');
-    if (action.type === 'switch' && last?.phase === 'trial' && isGood)
+    const last = guest.lastSwitch;
+    const lastSwitchPassed = vm.revisions?.some(
+      (past) => past.generation === last?.generation && past.outcome === 'ready',
+    );
+    if (action.type === 'switch' && last?.phase === 'trial' && lastSwitchPassed)
       throw new Violation(SWITCH_CONFIRMED, `the timer of VM ${vm.name} would take it past its last good system`);
-    if (action.type === 'stop' && action.unhealthy !== true) this.#stopped(name, vm, found);
+    if (action.type === 'stop' && action.unhealthy !== true) this.#checkStop(name, vm, guest);
   }
 
-  #stopped(host: string, vm: Vm, found: MicroVm): void {
-    const isForUpdate = vm.power === 'running' && !vm.deleting && !vm.moving && found.restarts === vm.restarts;
+  /** Checks that the log has the cause if a guest that should switch is rebooted for an update. */
+  #checkStop(host: string, vm: Vm, guest: MicroVm): void {
+    const isForUpdate = vm.power === 'running' && !vm.deleting && !vm.moving && guest.restarts === vm.restarts;
     if (vm.spec.switch !== true || !isForUpdate || vm.revision?.state !== 'pending') return;
     this.counts.switchReboots += 1;
     if (vm.status.rebootCause?.generation !== buildGeneration(vm))
@@ -125,14 +137,14 @@ export class SwitchRules implements WorldObserver {
    */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const vm of state.vms()) {
-      const found = this.#guestOf(vm);
-      if (found?.process === undefined) continue;
-      const runs = found.guestSystem?.runner ?? found.bootedRunner;
-      if (hasTimer(found)) return `VM ${vm.name} still has a timer`;
+      const guest = this.#guestOf(vm);
+      if (guest?.process === undefined) continue;
+      const runningRunner = guest.guestSystem?.runner ?? guest.bootedRunner;
+      if (hasRevertTimer(guest)) return `VM ${vm.name} still has a timer`;
       if (vm.status.switching) return `VM ${vm.name} is still in a switch`;
-      if (runs !== found.runner) return `VM ${vm.name} runs another system than its build`;
-      if (runs !== activeRunner(vm.status)) return `VM ${vm.name} runs another system than its status says`;
-      if (vm.revision?.state === 'ready' && vm.revision.runner !== runs)
+      if (runningRunner !== guest.runner) return `VM ${vm.name} runs another system than its build`;
+      if (runningRunner !== activeRunner(vm.status)) return `VM ${vm.name} runs another system than its status says`;
+      if (vm.revision?.state === 'ready' && vm.revision.runner !== runningRunner)
         return `VM ${vm.name} runs another system than its history says`;
     }
     return undefined;

@@ -1,6 +1,7 @@
 /**
  * Checks a follow that no user attends to, by what the machines run at the end of each simulated week. It needs a run
- * without faults.
+ * without faults. An *edition* names one build of a guest, such as `edition-7`. A *flaw* makes an edition fail to build
+ * or boot.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { followProblems } from '@n3x/core/machine/warning/follows';
@@ -12,7 +13,7 @@ import type { World } from '../world/world.ts';
 import { FOLLOW_ALONE, FOLLOW_BLAME } from './follow-rules.ts';
 import { desiredOf, Processes, vmNames } from './followed-guests.ts';
 
-function serialOf(edition: string | undefined): number {
+function editionNumber(edition: string | undefined): number {
   return Number(edition?.slice('edition-'.length));
 }
 
@@ -29,11 +30,11 @@ export class UnattendedRules {
   /** The name of the guest that is unhealthy at times. */
   readonly #flakyGuest: string;
 
-  constructor(world: () => World, branch: SimulatedBranch, frail: string) {
+  constructor(world: () => World, branch: SimulatedBranch, flakyGuest: string) {
     this.#world = world;
     this.#branch = branch;
     this.#processes = new Processes(world);
-    this.#flakyGuest = frail;
+    this.#flakyGuest = flakyGuest;
   }
 
   /** Checks that a guest is downgraded only if its later edition (build) has a flaw. */
@@ -41,14 +42,14 @@ export class UnattendedRules {
     for (const { name, before, object } of changes) {
       const from = desiredOf(before)?.edition;
       const to = desiredOf(object)?.edition;
-      if (name === this.#flakyGuest || !(serialOf(to) < serialOf(from))) continue;
+      if (name === this.#flakyGuest || !(editionNumber(to) < editionNumber(from))) continue;
       const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
       if (declared.some((one) => one?.flaw !== undefined && one.edition === from)) continue;
       throw new Violation(FOLLOW_BLAME, `the healthy ${name} is downgraded from ${from} to ${to}`);
     }
   }
 
-  /** The hosts and guests that do not run a commit. */
+  /** The names of the hosts and guests that do not run what a commit declares. */
   lacking(state: ClusterState, { systems, guests }: Commit): string[] {
     const hosts = [...systems].filter(
       ([name, system]) => this.#world().host(name)?.system.systems.running.endsWith(`-${system}`) !== true,
@@ -62,10 +63,10 @@ export class UnattendedRules {
   }
 
   /**
-   * Checks a good commit that has ended. Only the hosts and guests in `excused` may lack it, and the follow must list
-   * them and raise exactly one warning.
+   * Checks a good commit whose deployment has ended. Only the hosts and guests in `excused` may lack it, and the follow
+   * must list them and raise exactly one warning.
    */
-  needArrived(state: ClusterState, follow: Follow, commit: Commit, excused: readonly string[]): void {
+  assertDeployed(state: ClusterState, follow: Follow, commit: Commit, excused: readonly string[]): void {
     const fail = (what: string): never => {
       throw new Violation(FOLLOW_ALONE, `commit ${commit.id.slice(0, 7)} ${what}`);
     };

@@ -1,7 +1,7 @@
 /**
- * Checks L2 for drains, rebalancing and rollouts: they respect each set's limit of unavailable VMs, wait for the VMs
- * that they have taken down, do nothing while paused, and leave the cluster a voter. The checker is derived from these
- * promises, not from the state machine's `apply`. Each `#need…` method throws a `Violation` unless its condition holds.
+ * Checks that drains, rebalancing and rollouts cause no needless outage (rules named `L2 …`): they respect each set's
+ * limit of unavailable VMs, wait for the VMs that they have taken down, do nothing while paused, and leave the cluster
+ * a voter. The checker is derived from these promises, not from the state machine's `apply`.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
@@ -12,7 +12,7 @@ import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { whyNeedNotStay } from './room.ts';
-import { serves } from './sets.ts';
+import { isServing } from './sets.ts';
 
 export const SET_SPARED = rule('L2 set-spared', {
   summary: 'drains, rebalancing and reboots of rollouts never take down more VMs of a set than allowed',
@@ -51,8 +51,9 @@ export const VOTE_FIRST = rule('L2 vote-first', {
 /** The first command format with these rules. */
 const SINCE_FORMAT = 6;
 
+/** Whether a VM runs and is ready on a reachable host, and has not been told to leave it. */
 function isUp(state: ClusterState, vm: Vm | undefined): vm is Vm {
-  return vm !== undefined && serves(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId)?.reachable === true;
+  return vm !== undefined && isServing(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId)?.reachable === true;
 }
 
 /**
@@ -68,10 +69,10 @@ function setMembersOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[]
 /**
  * Whether the VM's set cannot spare it: the VM is available, and the set already has as many members down as it allows.
  */
-export function lacksOthers(state: ClusterState, vm: Vm): boolean {
+export function setCannotSpare(state: ClusterState, vm: Vm): boolean {
   const down = setMembersOf(state, vm).filter((other) => !isUp(state, other)).length;
-  const most = state.table('vmset').get(vm.memberOf?.set)?.maxUnavailable ?? 1;
-  return isUp(state, vm) && down >= most;
+  const allowedDown = state.table('vmset').get(vm.memberOf?.set)?.maxUnavailable ?? 1;
+  return isUp(state, vm) && down >= allowedDown;
 }
 
 /** What one rollout has done to VMs. */
@@ -79,9 +80,11 @@ interface RolloutEffects {
   state: Rollout['state'];
   /** Whether the rollout has paused itself before. If it runs again, a user has decided to continue. */
   hasAsked: boolean;
-  /** VMs that were ready when their host began to drain, with that host. */
+  /**
+   * By name, the VMs that were ready when the rollout began to drain or reboot their host, with the id of that host.
+   */
   readonly homes: Map<string, number>;
-  /** Indexes of the moves by which it sends VMs to updated hosts. */
+  /** The moves by which the rollout sends VMs to updated hosts. Each is identified by its log index. */
   readonly sent: Set<number>;
   /** VMs that it has moved or stopped, and that have not been ready since. */
   readonly down: Set<string>;
@@ -98,33 +101,35 @@ export class UpkeepRules {
   readonly #rebooting = new Set<number>();
 
   /**
-   * Processes the changes of one entry. `isLeaders` says whether the leader's rollout controller proposed it. Throws
+   * Processes the changes of one entry. `isFromController` says whether the leader's rollout controller proposed it. Throws
    * `Violation`.
    */
-  applied(changes: readonly ObjectChange[], state: ClusterState, isLeaders: boolean): void {
+  applied(changes: readonly ObjectChange[], state: ClusterState, isFromController: boolean): void {
     if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
     for (const { kind, name, object } of changes) {
-      if (object?.kind === 'rollout') this.#checkRollout(state, object, isLeaders);
-      if (object?.kind === 'vm') this.#checkVm(state, object, isLeaders);
+      if (object?.kind === 'rollout') this.#checkRollout(state, object, isFromController);
+      if (object?.kind === 'vm') this.#checkVm(state, object, isFromController);
       else if (kind === 'vm') this.#vms.delete(name);
     }
     for (const { object } of changes) if (object?.kind === 'rollouthost') this.#checkHost(state, object);
-    for (const [name, doings] of this.#rollouts) {
-      for (const vmName of doings.down) {
+    for (const [name, effects] of this.#rollouts) {
+      for (const vmName of effects.down) {
         const vm = state.vm(vmName);
         if (vm === undefined || vm.deleting || vm.power === 'stopped' || isHalted(vm) || this.#isAvailable(state, vm))
-          doings.down.delete(vmName);
+          effects.down.delete(vmName);
       }
-      for (const hostId of doings.owed) if (!this.#isOwed(state, name, doings, hostId)) doings.owed.delete(hostId);
+      for (const hostId of effects.owed)
+        if (!this.#couldVmReturn(state, name, effects, hostId)) effects.owed.delete(hostId);
     }
   }
 
+  /** Whether a VM is up, and its host is not rebooting for a rollout. */
   #isAvailable(state: ClusterState, vm: Vm | undefined): boolean {
     return isUp(state, vm) && (vm.assignment === null || !this.#rebooting.has(vm.assignment.hostId));
   }
 
-  #checkRollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {
-    const doings = this.#rollouts.get(name) ?? {
+  #checkRollout(state: ClusterState, { name, state: now }: Rollout, isFromController: boolean): void {
+    const effects = this.#rollouts.get(name) ?? {
       state: now,
       hasAsked: false,
       homes: new Map(),
@@ -132,43 +137,47 @@ export class UpkeepRules {
       down: new Set(),
       owed: new Set(),
     };
-    if (now === 'done') this.#needVmsReady(state, name, doings, `${name} is done`, true);
-    if (now === 'paused' && doings.state !== now && isLeaders) {
-      doings.hasAsked = true;
-      for (const part of [doings.homes, doings.sent, doings.down, doings.owed]) part.clear();
+    if (now === 'done') this.#assertVmsReady(state, name, effects, `${name} is done`, true);
+    // A rollout that pauses itself leaves the decision to a user, so its earlier effects no longer count.
+    if (now === 'paused' && effects.state !== now && isFromController) {
+      effects.hasAsked = true;
+      for (const collection of [effects.homes, effects.sent, effects.down, effects.owed]) collection.clear();
     }
-    doings.state = now;
+    effects.state = now;
     if (now === 'done' || now === 'aborted') this.#rollouts.delete(name);
-    else this.#rollouts.set(name, doings);
+    else this.#rollouts.set(name, effects);
   }
 
-  #checkVm(state: ClusterState, vm: Vm, isLeaders: boolean): void {
+  /** Checks a VM that a drain or rebalancing moves, and records the move for the rollouts that cause it. */
+  #checkVm(state: ClusterState, vm: Vm, isFromController: boolean): void {
     const before = this.#vms.get(vm.name);
     this.#vms.set(vm.name, vm);
     const move = moveOf(vm);
     if (vm.deleting || vm.power === 'stopped') for (const { homes } of this.#rollouts.values()) homes.delete(vm.name);
     if (before === undefined || (move?.cause !== 'drain' && move?.cause !== 'rebalance')) return;
     const hostId = vm.assignment?.hostId ?? 0;
-    const isNew = moveOf(before)?.index !== move.index;
-    const leaves = isLeaving(vm) && !isLeaving(before);
-    for (const [name, doings] of this.#rollouts) {
+    const isNewMove = moveOf(before)?.index !== move.index;
+    const beginsToLeave = isLeaving(vm) && !isLeaving(before);
+    for (const [name, effects] of this.#rollouts) {
       const source = state.table('rollouthost').get(`${name}.${hostId}`);
       const isDrained = move.cause === 'drain' && source?.step === 'draining';
-      if (isDrained && source.drained === true && doings.state === 'paused' && isNew) {
+      if (isDrained && source.drained === true && effects.state === 'paused' && isNewMove) {
         throw new Violation(PAUSE_HOLDS, `${vm.name} is moved off ${source.host}, although ${name} is paused`);
       }
       const target = state.table('rollouthost').get(`${name}.${move.targetId}`);
-      if (isNew && isLeaders && target !== undefined && doings.state === 'running') {
-        doings.sent.add(move.index);
-        doings.owed.delete(target.hostId);
+      if (isNewMove && isFromController && target !== undefined && effects.state === 'running') {
+        effects.sent.add(move.index);
+        effects.owed.delete(target.hostId);
       }
-      const isItsMove = isDrained ? doings.homes.get(vm.name) === hostId : doings.sent.has(move.index);
-      if (leaves && isItsMove) doings.down.add(vm.name);
+      const isRolloutMove = isDrained ? effects.homes.get(vm.name) === hostId : effects.sent.has(move.index);
+      if (beginsToLeave && isRolloutMove) effects.down.add(vm.name);
     }
-    if (leaves && this.#isAvailable(state, before)) this.#needSpare(state, vm, `a ${move.cause} stops ${vm.name}`);
+    if (beginsToLeave && this.#isAvailable(state, before))
+      this.#assertSetWithinLimit(state, vm, `a ${move.cause} stops ${vm.name}`);
   }
 
-  #needSpare(state: ClusterState, vm: Vm, what: string): void {
+  /** Checks that the VM's set has no more members down than it allows. */
+  #assertSetWithinLimit(state: ClusterState, vm: Vm, what: string): void {
     const set = state.table('vmset').get(vm.memberOf?.set);
     const down = setMembersOf(state, vm).filter((member) => !this.#isAvailable(state, member)).length;
     if (set === undefined || down <= set.maxUnavailable) return;
@@ -178,51 +187,63 @@ export class UpkeepRules {
     );
   }
 
-  #checkHost(state: ClusterState, one: RolloutHost): void {
-    const { rollout: name, hostId, host, step, way } = one;
+  /** Checks a host whose step in a rollout may have changed. */
+  #checkHost(state: ClusterState, rolloutHost: RolloutHost): void {
+    const { rollout: name, hostId, host, step, way } = rolloutHost;
     const before = this.#steps.get(`${name}.${hostId}`);
     this.#steps.set(`${name}.${hostId}`, step);
-    const doings = this.#rollouts.get(name);
+    const effects = this.#rollouts.get(name);
     if (before === step) return;
-    if (!isTaken(one) && (before === 'switching' || before === 'keeping')) this.#rebooting.delete(hostId);
-    if (doings === undefined) return;
-    if (step === 'updated' && one.back !== true) doings.owed.add(hostId);
+    // A host that is back in service has finished its reboot.
+    if (!isTaken(rolloutHost) && (before === 'switching' || before === 'keeping')) this.#rebooting.delete(hostId);
+    if (effects === undefined) return;
+    // `back` means that an aborted rollout has rolled the host back.
+    if (step === 'updated' && rolloutHost.back !== true) effects.owed.add(hostId);
     if (step !== 'draining' && step !== 'switching') return;
-    if (doings.state === 'paused') throw new Violation(PAUSE_HOLDS, `${host} is ${step}, although ${name} is paused`);
-    this.#needVmsReady(state, name, doings, `${host} is ${step} for ${name}`, before === 'ready');
-    this.#needVoter(state, one);
+    if (effects.state === 'paused') throw new Violation(PAUSE_HOLDS, `${host} is ${step}, although ${name} is paused`);
+    this.#assertVmsReady(state, name, effects, `${host} is ${step} for ${name}`, before === 'ready');
+    this.#assertOtherVoter(state, rolloutHost);
+    // Only a reboot takes the host's VMs down.
     if (way !== 'reboot') return;
     const ready = [...state.vmsOnHost(hostId)].filter((vm) => isUp(state, vm));
-    for (const vm of ready) doings.homes.set(vm.name, hostId);
+    for (const vm of ready) effects.homes.set(vm.name, hostId);
     if (step === 'draining') return;
     this.#rebooting.add(hostId);
     // The reboot may exceed a set's limit if a user has accepted that, if the rollout is rolling back and so cannot
     // ask, or if there is no other host.
-    const isAllowed = doings.hasAsked || doings.state === 'returning' || membersOf(state).length === 1;
+    const isAllowed = effects.hasAsked || effects.state === 'returning' || remainingHosts(state).length === 1;
     for (const vm of ready) {
-      doings.down.add(vm.name);
-      if (!isAllowed) this.#needSpare(state, vm, `${host} reboots with ${vm.name}`);
+      effects.down.add(vm.name);
+      if (!isAllowed) this.#assertSetWithinLimit(state, vm, `${host} reboots with ${vm.name}`);
     }
   }
 
   /**
-   * Checks that no VM is still down because of the rollout. With `isNext`, the rollout is done with its earlier hosts,
+   * Checks that no VM is still down because of the rollout. With `expectsReturns`, the rollout is done with its earlier hosts,
    * so their VMs must have returned too.
    */
-  #needVmsReady(state: ClusterState, name: string, doings: RolloutEffects, what: string, isNext: boolean): void {
-    if (doings.state !== 'running') return;
-    if (doings.down.size > 0) {
-      throw new Violation(ROLLOUT_WAITS, `${what}, although ${[...doings.down].join(', ')} is not ready again`);
+  #assertVmsReady(
+    state: ClusterState,
+    name: string,
+    effects: RolloutEffects,
+    what: string,
+    expectsReturns: boolean,
+  ): void {
+    if (effects.state !== 'running') return;
+    if (effects.down.size > 0) {
+      throw new Violation(ROLLOUT_WAITS, `${what}, although ${[...effects.down].join(', ')} is not ready again`);
     }
     const rollout = state.table('rollout').get(name);
-    const [owed] = doings.owed;
-    if (owed === undefined || rollout === undefined || !isNext) return;
+    const [waitingHostId] = effects.owed;
+    if (waitingHostId === undefined || rollout === undefined || !expectsReturns) return;
+    // A rollout that takes several hosts at a time need not wait for returns until it ends.
     if (rollout.state !== 'done' && shareOf(rollout.spec.maxUnavailable, rollout.hosts.length) > 1) return;
-    throw new Violation(VMS_RETURN, `${what}, although no VM has returned to ${state.host(owed)?.name}`);
+    throw new Violation(VMS_RETURN, `${what}, although no VM has returned to ${state.host(waitingHostId)?.name}`);
   }
 
-  #needVoter(state: ClusterState, { hostId, host, rollout }: RolloutHost): void {
-    const others = membersOf(state).filter(({ id }) => id !== hostId);
+  /** Checks that the rollout does not take the only voter of a cluster with several hosts. */
+  #assertOtherVoter(state: ClusterState, { hostId, host, rollout }: RolloutHost): void {
+    const others = remainingHosts(state).filter(({ id }) => id !== hostId);
     if (state.host(hostId)?.membership !== 'voter' || others.length === 0) return;
     if ([...state.hosts()].some(({ id, membership }) => id !== hostId && ['voter', 'leaving'].includes(membership)))
       return;
@@ -233,27 +254,30 @@ export class UpkeepRules {
    * Whether a VM that has left the host could return now, either as the first guest of a canary or to restore its set's
    * spread across hosts.
    */
-  #isOwed(state: ClusterState, name: string, { homes }: RolloutEffects, hostId: number): boolean {
+  #couldVmReturn(state: ClusterState, name: string, { homes }: RolloutEffects, hostId: number): boolean {
     const host = state.host(hostId);
-    const one = state.table('rollouthost').get(`${name}.${hostId}`);
-    if (host?.reachable !== true || one?.step !== 'updated' || one.ill === true) return false;
-    const here = [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)];
-    if (here.some((vm) => !isUp(state, vm) || vm.moving !== undefined)) return false;
-    const parts = [...state.table('rollouthost').all()].filter(({ rollout }) => rollout === name);
-    const isFirst = one.from !== one.to && parts.filter(({ step }) => step === 'updated').length === 1;
-    const isEmptyCanary = isFirst && here.length === 0 && parts.some(({ step }) => step === 'ready');
+    const rolloutHost = state.table('rollouthost').get(`${name}.${hostId}`);
+    if (host?.reachable !== true || rolloutHost?.step !== 'updated' || rolloutHost.ill === true) return false;
+    const vmsHere = [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)];
+    if (vmsHere.some((vm) => !isUp(state, vm) || vm.moving !== undefined)) return false;
+    const rolloutHosts = [...state.table('rollouthost').all()].filter(({ rollout }) => rollout === name);
+    const isFirstUpdated =
+      rolloutHost.from !== rolloutHost.to && rolloutHosts.filter(({ step }) => step === 'updated').length === 1;
+    const isEmptyCanary = isFirstUpdated && vmsHere.length === 0 && rolloutHosts.some(({ step }) => step === 'ready');
     return [...homes].some(([vmName, home]) => {
       const vm = state.vm(vmName);
       if (home !== hostId || vm === undefined || vm.moving !== undefined || !this.#isAvailable(state, vm)) return false;
-      const places = setMembersOf(state, vm);
-      if (places.some((other) => other?.moving !== undefined || !this.#isAvailable(state, other))) return false;
-      const on = (id: number | undefined) => places.filter((other) => other?.assignment?.hostId === id).length;
-      const isCrowded = on(vm.assignment?.hostId) > 1 && on(hostId) === 0;
+      const setMembers = setMembersOf(state, vm);
+      if (setMembers.some((other) => other?.moving !== undefined || !this.#isAvailable(state, other))) return false;
+      const membersOn = (id: number | undefined) =>
+        setMembers.filter((other) => other?.assignment?.hostId === id).length;
+      const isCrowded = membersOn(vm.assignment?.hostId) > 1 && membersOn(hostId) === 0;
       return (isEmptyCanary || isCrowded) && whyNeedNotStay(state, vm, [host]) !== undefined;
     });
   }
 }
 
-function membersOf(state: ClusterState) {
+/** The hosts that are neither leaving the cluster nor left out by its recovery. */
+function remainingHosts(state: ClusterState) {
   return [...state.hosts()].filter(({ membership }) => membership !== 'leaving' && membership !== 'lost');
 }

@@ -1,9 +1,9 @@
 /**
- * Checks S3: the guest of a VM executes on at most one host at any moment of true time, whatever the daemons and the
+ * Checks that the guest of a VM executes on at most one host at any moment of true time, whatever the daemons and the
  * log say. It observes every start, freeze, thaw and end of a process as it happens. If clocks may be wrong by more
  * than leases tolerate, second copies are counted but are not a violation.
  */
-import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
+import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
 export const VM_ONCE = rule('S3 vm-once', {
@@ -18,11 +18,11 @@ export const VM_ONCE = rule('S3 vm-once', {
 /** Watches where VMs run. */
 export class VmOnce implements WorldObserver {
   readonly #isEnforced: boolean;
-  /** Hosts by VM. */
+  /** By uid of a VM: the names of the hosts on which it executes. */
   readonly #running = new Map<string, Set<string>>();
-  readonly #twice = new Set<string>();
+  readonly #ranTwice = new Set<string>();
   /** The last host of each VM. */
-  readonly #last = new Map<string, string>();
+  readonly #lastHost = new Map<string, string>();
   #moves = 0;
 
   /** With `isEnforced`, a second copy is a violation. */
@@ -32,7 +32,7 @@ export class VmOnce implements WorldObserver {
 
   /** Number of VMs that ran twice at the same time at least once. */
   get sightings(): number {
-    return this.#twice.size;
+    return this.#ranTwice.size;
   }
 
   /** Number of starts on a different host from the VM's previous one. */
@@ -47,7 +47,7 @@ export class VmOnce implements WorldObserver {
   }
 
   /** Checks that a VM does not start twice on one host, which could happen under two names. */
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started' || this.#running.get(course.vm.uid)?.has(host.name) !== true) return;
     throw new Violation(
       VM_ONCE,
@@ -59,17 +59,18 @@ export class VmOnce implements WorldObserver {
     this.vm(host, uid, !isFrozen);
   }
 
+  /** Records that a guest begins or ceases to execute on a host, and checks for a second copy. */
   vm(host: ObservedHost, uid: string, runs: boolean): void {
     const hosts = this.#running.get(uid) ?? new Set();
     if (runs) {
       hosts.add(host.name);
-      if ((this.#last.get(uid) ?? host.name) !== host.name) this.#moves++;
-      this.#last.set(uid, host.name);
+      if ((this.#lastHost.get(uid) ?? host.name) !== host.name) this.#moves++;
+      this.#lastHost.set(uid, host.name);
     } else hosts.delete(host.name);
     if (hosts.size === 0) this.#running.delete(uid);
     else this.#running.set(uid, hosts);
     if (hosts.size < 2) return;
-    this.#twice.add(uid);
+    this.#ranTwice.add(uid);
     if (this.#isEnforced)
       throw new Violation(VM_ONCE, `VM ${uid} runs on ${[...hosts].sort().join(' and ')} at the same time`);
   }

@@ -1,11 +1,13 @@
 /**
- * S5: a VM always starts with the data last written on its volume. This sees every write and start as it happens on any
- * host, whatever the daemons and the log say. A volume without writes is empty. The newest data of a VM is removed only
- * after a VM has run with it on another host, or while two unused copies exist. The data of a detached volume is
- * removed only while another host has all of it, or when the volume must be deleted. No two VMs have a volume at the
- * same time, and no VM writes to a volume that the cluster has taken from it.
+ * Checks the data on volumes. It sees every write and start as it happens on any host, whatever the daemons and the log
+ * say. A volume's *content* is a number that represents its data; 0 is empty.
  *
- * A restored volume begins with the data that its snapshot had when it was taken.
+ * - A VM always starts with the data last written on its volume. A volume without writes is empty.
+ * - The newest data of a VM is removed only after a VM has run with it on another host, or while two unused copies
+ *   exist.
+ * - The data of a detached volume is removed only while another host has all of it, or when the volume must be deleted.
+ * - No two VMs have a volume at the same time, and no VM writes to a volume that the cluster has taken from it.
+ * - A restored volume begins with the data that its snapshot had when it was taken.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -16,7 +18,7 @@ import {
   type ObservedHost,
   type SnapshotEvent,
   Violation,
-  type VmCourse,
+  type VmProcessEvent,
   type VolumeEvent,
   type WorldObserver,
 } from '../world/observer.ts';
@@ -32,13 +34,13 @@ export const VOLUME_DATA = rule('S5 volume-data', {
 });
 
 /** A VM running on a host. */
-interface User {
+interface RunningVm {
   readonly vm: string;
   readonly host: string;
 }
 
 /** The newest content of a volume. */
-interface Data {
+interface NewestContent {
   readonly content: number;
   /** The host where a VM last wrote it or started with it. */
   readonly host: string;
@@ -46,7 +48,7 @@ interface Data {
   readonly isThere: boolean;
 }
 
-function keyOf({ vm, host }: User): string {
+function keyOf({ vm, host }: RunningVm): string {
   return `${host}/${vm}`;
 }
 
@@ -54,23 +56,23 @@ function keyOf({ vm, host }: User): string {
 export class VolumeData implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** The last written content, by uid of the volume. */
-  readonly #last = new Map<string, Data>();
+  readonly #newest = new Map<string, NewestContent>();
   /** Hosts with a copy of the newest data that no VM has used. */
   readonly #copies = new Map<string, Set<string>>();
   /** Volumes that were copied while detached, and that no VM has used since. */
-  readonly #movedAlone = new Set<string>();
+  readonly #copiedWhileDetached = new Set<string>();
   /** The volumes of each running VM, by host and uid. */
-  readonly #open = new Map<string, readonly string[]>();
+  readonly #openVolumes = new Map<string, readonly string[]>();
   /** The VMs that have a volume open, by its uid. */
-  readonly #users = new Map<string, Map<string, User>>();
+  readonly #users = new Map<string, Map<string, RunningVm>>();
   /** The last VM that had a volume. */
   readonly #lastUser = new Map<string, string>();
-  /** The volumes of each snapshot as it was taken, by its id. */
+  /** By snapshot id: the content of each of its volumes when it was taken. */
   readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
   /** The source of each restored volume, as the log has named it first. */
   readonly #origins = new Map<string, PartRef>();
   /** Volumes that get their data from a backup or a file. */
-  readonly #outside = new Set<string>();
+  readonly #externallyFilled = new Set<string>();
   readonly #isLeaseTrusted: boolean;
   #handedOn = 0;
   #starts = 0;
@@ -90,7 +92,7 @@ export class VolumeData implements WorldObserver {
     return this.#starts;
   }
 
-  /** How many of them were on another host than before. */
+  /** Number of starts with a volume that had data, on another host than before. */
   get moved(): number {
     return this.#moved;
   }
@@ -100,7 +102,7 @@ export class VolumeData implements WorldObserver {
     return this.#handedOn;
   }
 
-  /** An entry was applied. */
+  /** Call this for each applied entry. Records the origin of each volume that does not begin empty. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
       for (const { uid, origin } of object?.kind === 'vm'
@@ -109,7 +111,7 @@ export class VolumeData implements WorldObserver {
           ? [object]
           : []) {
         if (origin?.type === 'snapshot' && !this.#origins.has(uid)) this.#origins.set(uid, origin);
-        if (origin?.type === 'outside') this.#outside.add(uid);
+        if (origin?.type === 'outside') this.#externallyFilled.add(uid);
       }
     }
   }
@@ -118,16 +120,17 @@ export class VolumeData implements WorldObserver {
     if (event.type === 'taken') this.#snapshots.set(event.id, event.contents);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  /** Checks that no other VM has a volume of a starting VM open. */
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const { uid, name, volumes = [] } = course.vm;
     const user = { vm: uid, host: host.name };
-    this.#open.set(
+    this.#openVolumes.set(
       keyOf(user),
       volumes.map((volume) => volume.uid),
     );
     for (const volume of volumes) {
-      const users = this.#users.get(volume.uid) ?? new Map<string, User>();
+      const users = this.#users.get(volume.uid) ?? new Map<string, RunningVm>();
       this.#users.set(volume.uid, users);
       for (const other of users.values()) {
         if (other.vm === uid) continue;
@@ -155,39 +158,39 @@ export class VolumeData implements WorldObserver {
     }
   }
 
-  #close(user: User): void {
+  #close(user: RunningVm): void {
     const key = keyOf(user);
-    for (const uid of this.#open.get(key) ?? []) this.#users.get(uid)?.delete(key);
-    this.#open.delete(key);
+    for (const uid of this.#openVolumes.get(key) ?? []) this.#users.get(uid)?.delete(key);
+    this.#openVolumes.delete(key);
   }
 
   volume(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
     switch (event) {
       case 'found':
-        this.#found(host, uid, content);
+        this.#checkStartContent(host, uid, content);
         return;
       case 'written':
         this.#checkOwner(host, uid);
-        this.#last.set(uid, { content, host: host.name, isThere: true });
+        this.#newest.set(uid, { content, host: host.name, isThere: true });
         this.#copies.delete(uid);
-        this.#movedAlone.delete(uid);
+        this.#copiedWhileDetached.delete(uid);
         return;
       case 'restored':
-        this.#restored(host, uid, content);
+        this.#checkRestored(host, uid, content);
         return;
       case 'filled':
-        if (!this.#last.has(uid)) this.#last.set(uid, { content, host: host.name, isThere: true });
+        if (!this.#newest.has(uid)) this.#newest.set(uid, { content, host: host.name, isThere: true });
         return;
       case 'based':
         return;
       case 'copied':
-        this.#copied(host, uid, content);
+        this.#recordCopy(host, uid, content);
         return;
       case 'discarded':
         this.#copies.get(uid)?.delete(host.name);
         return;
       case 'removed':
-        this.#removed(host, uid);
+        this.#checkRemoval(host, uid);
         return;
     }
   }
@@ -201,6 +204,7 @@ export class VolumeData implements WorldObserver {
     const known = state === undefined ? undefined : volumeOf(state, uid);
     const place = known?.volume.place;
     if (known === undefined || place === undefined || state?.host(place.hostId) === undefined) return;
+    // With very wrong clocks, the old process may still write to a volume that a failover has replaced.
     if (!this.#isLeaseTrusted && state.table('volume').get(uid)?.replaced?.by === 'failover') return;
     for (const user of this.#users.get(uid)?.values() ?? []) {
       if (user.host !== host.name || user.vm === known.vm?.uid) continue;
@@ -210,59 +214,63 @@ export class VolumeData implements WorldObserver {
     }
   }
 
-  #restored(host: ObservedHost, uid: string, content: number): void {
+  /** Checks that a restored volume has the content that its snapshot had. */
+  #checkRestored(host: ObservedHost, uid: string, content: number): void {
     const origin = this.#origins.get(uid);
-    const due = origin && this.#snapshots.get(origin.snapshot)?.get(origin.uid);
-    if (content !== due) {
-      const what = origin === undefined ? 'it has no origin' : `snapshot ${origin.snapshot} has it at ${due}`;
+    const expected = origin && this.#snapshots.get(origin.snapshot)?.get(origin.uid);
+    if (content !== expected) {
+      const what = origin === undefined ? 'it has no origin' : `snapshot ${origin.snapshot} has it at ${expected}`;
       throw new Violation(VOLUME_DATA, `${host.name} restores volume ${uid} at ${content}, but ${what}`);
     }
-    if (!this.#last.has(uid)) this.#last.set(uid, { content, host: host.name, isThere: true });
+    if (!this.#newest.has(uid)) this.#newest.set(uid, { content, host: host.name, isThere: true });
   }
 
   /** Checks that a starting VM finds the content that was written last. */
-  #found(host: ObservedHost, uid: string, content: number): void {
-    const last = this.#last.get(uid);
-    if (last === undefined && (this.#origins.has(uid) || this.#outside.has(uid))) {
+  #checkStartContent(host: ObservedHost, uid: string, content: number): void {
+    const last = this.#newest.get(uid);
+    if (last === undefined && (this.#origins.has(uid) || this.#externallyFilled.has(uid))) {
       throw new Violation(VOLUME_DATA, `a VM starts on ${host.name} with volume ${uid}, which no host has restored`);
     }
-    const due = last?.content ?? 0;
-    if (content !== due) {
-      const where = last === undefined ? 'and nothing was ever written' : `${due} was written last, on ${last.host}`;
+    const expected = last?.content ?? 0;
+    if (content !== expected) {
+      const where =
+        last === undefined ? 'and nothing was ever written' : `${expected} was written last, on ${last.host}`;
       throw new Violation(VOLUME_DATA, `a VM starts on ${host.name} with volume ${uid} at ${content}, ${where}`);
     }
     if (last === undefined) return;
     this.#starts += 1;
     if (last.host !== host.name) this.#moved += 1;
-    this.#last.set(uid, { content, host: host.name, isThere: true });
+    this.#newest.set(uid, { content, host: host.name, isThere: true });
   }
 
-  #copied(host: ObservedHost, uid: string, content: number): void {
-    if (content !== this.#last.get(uid)?.content) return;
+  #recordCopy(host: ObservedHost, uid: string, content: number): void {
+    if (content !== this.#newest.get(uid)?.content) return;
     const hosts = this.#copies.get(uid) ?? new Set<string>();
     this.#copies.set(uid, hosts.add(host.name));
-    if (this.#state()?.indexes.volumeOwner(uid) === undefined) this.#movedAlone.add(uid);
+    if (this.#state()?.indexes.volumeOwner(uid) === undefined) this.#copiedWhileDetached.add(uid);
   }
 
   /** Checks that a host does not remove the last copy of data that must be kept. */
-  #removed(host: ObservedHost, uid: string): void {
-    const last = this.#last.get(uid);
+  #checkRemoval(host: ObservedHost, uid: string): void {
+    const last = this.#newest.get(uid);
     const copies = this.#copies.get(uid);
     const hadCopy = copies?.delete(host.name) === true;
     const state = this.#state();
     if (last === undefined || state === undefined) return;
-    const others = copies?.size ?? 0;
-    const isOfVm = state.indexes.volumeOwner(uid) !== undefined;
-    if (isOfVm && !this.#movedAlone.has(uid)) {
-      if (others >= 2 || last.host !== host.name) return;
+    const otherCopies = copies?.size ?? 0;
+    const isAttached = state.indexes.volumeOwner(uid) !== undefined;
+    if (isAttached && !this.#copiedWhileDetached.has(uid)) {
+      if (otherCopies >= 2 || last.host !== host.name) return;
       const message = `${host.name} removes volume ${uid} at ${last.content}, but no VM has run with that data elsewhere`;
       throw new Violation(VOLUME_DATA, message);
     }
-    const isFirst = last.isThere && last.host === host.name;
-    if (isFirst) this.#last.set(uid, { ...last, isThere: false });
+    const removesOriginal = last.isThere && last.host === host.name;
+    if (removesOriginal) this.#newest.set(uid, { ...last, isThere: false });
     const stored = state.table('volume').get(uid);
-    const mayBeDeleted = !isOfVm && (stored === undefined || stored.deleting === true);
-    if ((!hadCopy && !isFirst) || mayBeDeleted || others > 0 || (last.isThere && !isFirst)) return;
+    const mayBeDeleted = !isAttached && (stored === undefined || stored.deleting === true);
+    // The removal is harmless if this host lacked the newest data, the volume may go, or a copy or the original
+    // remains.
+    if ((!hadCopy && !removesOriginal) || mayBeDeleted || otherCopies > 0 || (last.isThere && !removesOriginal)) return;
     const message = `${host.name} removes volume ${uid} at ${last.content}, which must be kept and exists nowhere else`;
     throw new Violation(VOLUME_DATA, message);
   }

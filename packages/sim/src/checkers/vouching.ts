@@ -1,6 +1,9 @@
 /**
  * Checks vouching: no host runs or builds a runner or source that only a confined agent has reported. The VM of an
  * honest agent can still be built again anywhere.
+ *
+ * A *pin* is the exact version of one source of a build. A pin or build has an `agentId` if only that agent vouches for
+ * it.
  */
 
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -28,17 +31,17 @@ export class VouchingRules {
    * all that the lying agent has had.
    */
   readonly #exempt = new Set<string>();
-  #isGuarded = false;
+  #confinesAgents = false;
 
   /** Whether the cluster confines its agents. */
   get isGuarded(): boolean {
-    return this.#isGuarded;
+    return this.#confinesAgents;
   }
 
-  /** An entry was applied. */
+  /** Call this for each applied entry. Checks that a server vouches for every source of an honest agent's build. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
-      if (object?.kind === 'user') this.#isGuarded = true;
+      if (object?.kind === 'user') this.#confinesAgents = true;
       if (object?.kind !== 'vm') continue;
       const {
         name,
@@ -46,7 +49,7 @@ export class VouchingRules {
         assignment,
         status: { built },
       } = object;
-      if (!this.#isGuarded || assignment?.hostId === (this.liarId ?? 0)) this.#exempt.add(uid);
+      if (!this.#confinesAgents || assignment?.hostId === (this.liarId ?? 0)) this.#exempt.add(uid);
       if (built?.agentId === undefined || this.#exempt.has(uid)) continue;
       this.counts.buildsOfAgents += 1;
       const pin = built.pins.find(({ agentId }) => agentId !== undefined);
@@ -54,13 +57,16 @@ export class VouchingRules {
     }
   }
 
-  /** A host is told to use these store paths without a check. */
+  /** Call this when a host is told to use store paths without a check. Only the lying agent may use forged ones. */
   uses(host: ObservedHost, paths: readonly (string | undefined)[]): void {
     const forged = host.id === this.liarId ? undefined : paths.find((path) => path?.endsWith(FORGED));
     if (forged !== undefined) throw new Violation(BUILDS_VOUCHED, `${host.name} uses ${forged}`);
   }
 
-  /** A host is told to build a VM. */
+  /**
+   * Call this when a host is told to build a VM. `made` is the VM's previous build, which the host trusts. `claimed` is
+   * one that only an agent vouches for, which the host must repeat.
+   */
   builds(host: ObservedHost, { made, restore, claimed, pins = [] }: DriverVm): void {
     const unchecked = [...pins, ...(claimed?.pins ?? [])].filter(({ agentId }) => agentId === undefined);
     this.uses(host, [

@@ -22,6 +22,10 @@ import {
 const VERSION = 1;
 /** The beginning of a trace file's first line. Its case follows. */
 const TRACE_MARK = '# n3x-sim trace ';
+/**
+ * The fields of a case file. `planted` names a planted bug, `membership: false` stops hosts from joining and leaving,
+ * and `calm` lists the parts of the profile that come from the profile `calm` instead.
+ */
 const FIELDS =
   'n3xSimCase seed hosts duration profile workload planted membership calm faults operations violation'.split(' ');
 
@@ -79,8 +83,8 @@ export function caseJson({ request, violation }: Case): Record<string, unknown> 
 }
 
 /** The first line of the trace of a case. */
-export function traceHeader(found: Case): string {
-  return `${TRACE_MARK}${JSON.stringify(caseJson(found))}`;
+export function traceHeader(runCase: Case): string {
+  return `${TRACE_MARK}${JSON.stringify(caseJson(runCase))}`;
 }
 
 /** Reads a case file, or the case in a trace file. Throws `N3X_INVALID` naming the file and the problem. */
@@ -112,7 +116,7 @@ export function parseCase(text: string, path: string): Case {
       workload: stringField(data, 'workload'),
       ...(planted === undefined ? {} : { planted }),
       ...(membership === undefined ? {} : { membership }),
-      ...(calm === undefined ? {} : { calm: asList(calm, 'calm').map(calmPart) }),
+      ...(calm === undefined ? {} : { calm: asList(calm, 'calm').map(parseCalmPart) }),
       ...(data['faults'] === undefined
         ? {}
         : { faults: parseSchedule(asList(data['faults'], 'faults').map(String).join('\n')) }),
@@ -122,6 +126,7 @@ export function parseCase(text: string, path: string): Case {
     });
     return { request, ...(violation === undefined ? {} : { violation: parseViolation(violation, path) }) };
   } catch (error) {
+    // Add the path to errors that do not name it yet.
     if (error instanceof N3xError && error.details?.['path'] !== path) throw invalidCase(path, error.message);
     throw error;
   }
@@ -156,7 +161,7 @@ function asList(value: unknown, field: string): readonly unknown[] {
   throw new N3xError(ERROR_CODES.invalid, `${field} is no list`);
 }
 
-function calmPart(value: unknown): CalmPart {
+function parseCalmPart(value: unknown): CalmPart {
   const part = CALM_PARTS.find((name) => name === value);
   if (part !== undefined) return part;
   throw new N3xError(ERROR_CODES.invalid, `calm takes ${CALM_PARTS.join(', ')}, not ${JSON.stringify(value)}`);

@@ -69,16 +69,16 @@ export async function runExplore(flags: ExploreFlags, args: readonly string[], o
   checkOutputs(script);
   let code: number = EXIT.passed;
   for (const scenario of scenariosOf(flags, defect?.scenario)) {
-    const began = performance.now();
+    const startMs = performance.now();
     const limitMs = flags.time === undefined ? Number.POSITIVE_INFINITY : parseDuration(flags.time);
     const result = explore({
       scenario,
       defect,
       maxStates: parseCount(flags.maxStates, '--max-states'),
       depth: flags.depth === undefined ? undefined : parseCount(flags.depth, '--depth'),
-      stop: () => performance.now() - began > limitMs,
+      stop: () => performance.now() - startMs > limitMs,
     });
-    const seconds = (performance.now() - began) / 1_000;
+    const seconds = (performance.now() - startMs) / 1_000;
     if (flags.json === true) output.out(JSON.stringify(explorationJson(result, seconds)));
     else output.out(describeExploration(result, seconds));
     const { violation } = result;
@@ -92,7 +92,10 @@ export async function runExplore(flags: ExploreFlags, args: readonly string[], o
   return code;
 }
 
-/** The selected scenarios, with bounds from flags. Throws `N3X_INVALID`. */
+/**
+ * The selected scenarios, with bounds from flags. `preferred`, the scenario of a planted bug, replaces `all`. Throws
+ * `N3X_INVALID`.
+ */
 function scenariosOf(flags: ExploreFlags, preferred: string | undefined): Scenario[] {
   const name = flags.scenario === 'all' ? (preferred ?? 'all') : flags.scenario;
   const found = name === 'all' ? Object.values(SCENARIOS) : [SCENARIOS[name] ?? unknownScenario(name)];
@@ -100,9 +103,9 @@ function scenariosOf(flags: ExploreFlags, preferred: string | undefined): Scenar
     const budgets = { ...scenario.budgets };
     for (const kind of BUDGETS) {
       const given = flags[BUDGET_FLAGS[kind]];
-      if (typeof given === 'string') budgets[kind] = atMost(BUDGET_FLAGS[kind], given, BUDGET_MAX);
+      if (typeof given === 'string') budgets[kind] = parseBound(BUDGET_FLAGS[kind], given, BUDGET_MAX);
     }
-    const inFlight = flags.inFlight === undefined ? scenario.inFlight : atMost('in-flight', flags.inFlight, 100);
+    const inFlight = flags.inFlight === undefined ? scenario.inFlight : parseBound('in-flight', flags.inFlight, 100);
     if (flags.nodes === undefined) return { ...scenario, budgets, inFlight };
     const nodes = parseCount(flags.nodes, '--nodes', 5);
     const voters = Array.from({ length: nodes }, (_, i) => i + 1);
@@ -114,8 +117,8 @@ function unknownScenario(name: string): never {
   throw invalid(`unknown scenario ${name}: choose all, ${Object.keys(SCENARIOS).join(', ')}`);
 }
 
-function atMost(flag: string, text: string, most: number): number {
-  return parseCount(text, `--${flag}`, most, 0);
+function parseBound(flag: string, text: string, max: number): number {
+  return parseCount(text, `--${flag}`, max, 0);
 }
 
 function invalid(message: string): N3xError {
@@ -138,8 +141,8 @@ function describeExploration(result: Exploration, seconds: number): string {
   const { scenario, states, steps, depth, isComplete, cut, violation } = result;
   const speed = `${states} states and ${steps} steps in ${seconds.toFixed(1)} s, ${perSecond(result, seconds)} states per s`;
   const extent = isComplete ? `complete at depth ${depth}` : `depth ${depth}, not complete`;
-  const left = cut === 0 ? '' : `, ${cut} steps skipped because too many messages were in flight`;
-  const line = `${scenario}: ${speed}; ${extent}${left}`;
+  const skippedNote = cut === 0 ? '' : `, ${cut} steps skipped because too many messages were in flight`;
+  const line = `${scenario}: ${speed}; ${extent}${skippedNote}`;
   if (violation === undefined) return line;
   const path = violation.steps.map((step, at) => `  ${String(at + 1).padStart(2)}. ${describeStep(step)}`);
   return [line, `VIOLATED ${violation.rule}: ${violation.message}`, ...path].join('\n');

@@ -52,9 +52,9 @@ export function withOneRunFlags(command: Command): Command {
 export function requestOf(flags: RunFlags): Omit<RunRequest, 'seed'> {
   const { hosts = 'auto', duration = '60s', profile = 'auto', workload = 'auto', faults, planted } = flags;
   const count = parseHosts(hosts);
-  const grows = workload === 'auto' || WORKLOADS[workload]?.membership === true;
+  const hostsMayJoin = workload === 'auto' || WORKLOADS[workload]?.membership === true;
   const schedule =
-    faults === undefined ? undefined : readSchedule(faults, count === 'auto' ? HOSTS_AUTO_MAX : count, grows);
+    faults === undefined ? undefined : readSchedule(faults, count === 'auto' ? HOSTS_AUTO_MAX : count, hostsMayJoin);
   return {
     hosts: count,
     durationMs: parseDuration(duration),
@@ -65,11 +65,11 @@ export function requestOf(flags: RunFlags): Omit<RunRequest, 'seed'> {
   };
 }
 
-function readSchedule(path: string, hosts: number, grows: boolean): readonly TimedFault[] {
+function readSchedule(path: string, hosts: number, hostsMayJoin: boolean): readonly TimedFault[] {
   const text = readInput(path);
   try {
     const schedule = parseSchedule(text);
-    checkFaultHosts(schedule, hosts, grows);
+    checkFaultHosts(schedule, hosts, hostsMayJoin);
     return schedule;
   } catch (error) {
     if (error instanceof N3xError) throw new N3xError(error.code, `${path}: ${error.message}`);
@@ -89,9 +89,10 @@ export function caseOf(flags: OneRunFlags, file?: string): GivenCase {
   const path = file ?? flags.case;
   if (path === undefined) return { request: fixRequest({ ...requestOf(flags), seed: parseSeed(flags.seed ?? '1') }) };
   const { seed, hosts, duration, profile, workload, faults, planted } = flags;
-  const other = { seed, hosts, duration, profile, workload, faults, planted };
-  const given = Object.entries(file === undefined ? other : { ...other, case: flags.case });
-  const flag = given.find(([, value]) => value !== undefined)?.[0];
-  if (flag !== undefined) throw new N3xError(ERROR_CODES.invalid, `${path} already defines the run: remove --${flag}`);
+  const runFlags = { seed, hosts, duration, profile, workload, faults, planted };
+  const given = Object.entries(file === undefined ? runFlags : { ...runFlags, case: flags.case });
+  const conflictingFlag = given.find(([, value]) => value !== undefined)?.[0];
+  if (conflictingFlag !== undefined)
+    throw new N3xError(ERROR_CODES.invalid, `${path} already defines the run: remove --${conflictingFlag}`);
   return { ...readCase(path), path };
 }

@@ -1,4 +1,4 @@
-/** The verb `fleet`: overloads a large cluster, and prints how it recovers. */
+/** The verb `fleet`: overloads a fleet (a large simulated cluster) with a fault, and prints how it recovers. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
 import { FLEET_FAULTS, type FleetFault } from '../fleet/faults.ts';
@@ -7,8 +7,8 @@ import { needsThread, plantedBug, runPlanted } from './planted.ts';
 import { EXIT, type ProgramOutput } from './program-output.ts';
 import { parseCount } from './run-options.ts';
 
-/** Agents use relays from 17 hosts on, and a cluster takes at most 1,000. */
-const HOSTS = { least: 17, most: 1_000 };
+/** The minimum and maximum number of hosts. Agents use relays from 17 hosts on, and a cluster takes at most 1,000. */
+const HOST_RANGE = { least: 17, most: 1_000 };
 
 /** Flags of `fleet`. */
 export interface FleetFlags {
@@ -44,15 +44,16 @@ function describeTrial(name: string, { violation, ...result }: TrialResult): str
   return `${name}: VIOLATED ${violation.rule}: ${violation.message}; ${costs}`;
 }
 
-/** Runs the trials. Returns the exit code. */
+/** Runs one trial for each selected fault. Returns the exit code. */
 export async function runFleet(flags: FleetFlags, args: readonly string[], output: ProgramOutput): Promise<number> {
   const faults = faultsOf(flags.fault);
   const options = {
-    hosts: parseCount(flags.hosts, '--hosts', HOSTS.most, HOSTS.least),
+    hosts: parseCount(flags.hosts, '--hosts', HOST_RANGE.most, HOST_RANGE.least),
     seed: parseCount(flags.seed, '--seed', Number.MAX_SAFE_INTEGER, 0),
     oneMachine: flags.oneMachine,
   };
   const bug = flags.planted === undefined ? undefined : plantedBug(flags.planted);
+  // A bug with `make` tampers with a host's inputs and outputs instead of rewriting the source.
   if (bug?.make !== undefined) {
     const message = `${bug.name} is planted between a loop and its world, so fleet cannot use it: use run`;
     throw new N3xError(ERROR_CODES.invalid, message);

@@ -1,4 +1,4 @@
-/** The verb `forecasts`: measures how often the forecast of a host's death comes true in simulated clusters. */
+/** The verb `forecasts`: measures how often n3x correctly predicts what a host's death does to a simulated cluster. */
 import { RUNS_MAX } from '@n3x/core/api/whatif';
 import { type Command, Option } from 'commander';
 import { FORECAST_ERRORS, type Trial, trial } from '../whatif/trial.ts';
@@ -13,7 +13,8 @@ export interface ForecastFlags {
 }
 
 /** The command fails if the forecasts come true in less than this fraction of the clusters. */
-const HELD_MIN = 0.95;
+const MIN_CORRECT_FRACTION = 0.95;
+/** The two ways of making a forecast. */
 const METHODS = ['scheduler', 'simulator'] as const;
 
 /** Adds the flags. */
@@ -32,18 +33,19 @@ export function runForecasts(flags: ForecastFlags, { out }: ProgramOutput): numb
   const runs = parseCount(flags.runs, '--runs', RUNS_MAX);
   const trials: Trial[] = [];
   for (let seed = first; seed <= last; seed++) {
-    const one = trial(seed, runs, FORECAST_ERRORS[flags.overlook ?? '']);
-    trials.push(one);
+    const result = trial(seed, runs, FORECAST_ERRORS[flags.overlook ?? '']);
+    trials.push(result);
     for (const method of METHODS) {
-      const misses = [...one[method].outcomes, ...one[method].hosts];
+      const misses = [...result[method].outcomes, ...result[method].hosts];
       if (misses.length > 0) out(`seed ${seed}, ${method}: ${misses.join('; ')}`);
     }
   }
   const sum = (key: keyof Trial['vms']) => trials.reduce((total, { vms }) => total + vms[key], 0);
-  const had = [...Map.groupBy(trials.flatMap((one) => one.had).sort(), (word) => word)];
+  // Group the cases that the trials have exercised, to count the clusters with each.
+  const cases = [...Map.groupBy(trials.flatMap((one) => one.had).sort(), (word) => word)];
   out(`${trials.length} clusters, ${sum('interrupted')} interrupted VMs`);
-  out(`clusters by case: ${had.map(([word, { length }]) => `${word} ${length}`).join(', ')}`);
-  const held = METHODS.map((method) => {
+  out(`clusters by case: ${cases.map(([word, { length }]) => `${word} ${length}`).join(', ')}`);
+  const correctFractions = METHODS.map((method) => {
     const right = trials.filter((one) => one[method].outcomes.length === 0);
     const exact = right.filter((one) => one[method].hosts.length === 0).length;
     out(
@@ -52,5 +54,5 @@ export function runForecasts(flags: ForecastFlags, { out }: ProgramOutput): numb
     return exact / trials.length;
   });
   out(`simulator: ${sum('inTime')} of ${sum('timed')} VMs were ready again within their range`);
-  return Math.min(...held) >= HELD_MIN ? EXIT.passed : EXIT.violated;
+  return Math.min(...correctFractions) >= MIN_CORRECT_FRACTION ? EXIT.passed : EXIT.violated;
 }

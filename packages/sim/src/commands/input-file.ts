@@ -1,4 +1,4 @@
-/** Input and output files of commands. */
+/** Reads and writes the files of the simulator's commands, with plain error messages. */
 import { accessSync, closeSync, constants, openSync, readFileSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -6,7 +6,7 @@ import { decodeText } from '@n3x/core/base/text-file';
 
 const INPUT_BYTES_MAX = 256 * 1_048_576;
 
-function reason(error: unknown): string {
+function describeFileError(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   const known: Readonly<Record<string, string>> = {
     ENOENT: 'no such file or directory',
@@ -19,14 +19,14 @@ function reason(error: unknown): string {
 }
 
 function fileError(path: string, verb: string, error: unknown): N3xError {
-  return new N3xError(ERROR_CODES.invalid, `${path} cannot be ${verb}: ${reason(error)}`);
+  return new N3xError(ERROR_CODES.invalid, `${path} cannot be ${verb}: ${describeFileError(error)}`);
 }
 
 /** The text of a file. Throws `N3X_INVALID` naming the file and why it cannot be read. */
 export function readInput(path: string): string {
   try {
-    const found = statSync(path);
-    if (found.size > INPUT_BYTES_MAX || found.isCharacterDevice() || found.isBlockDevice())
+    const stats = statSync(path);
+    if (stats.size > INPUT_BYTES_MAX || stats.isCharacterDevice() || stats.isBlockDevice())
       throw new Error('it is a device, or larger than 256 MiB');
     return decodeText(readFileSync(path));
   } catch (error) {
@@ -41,10 +41,11 @@ export function readInput(path: string): string {
 export function checkOutputs(...paths: readonly (string | undefined)[]): void {
   for (const path of paths) {
     if (path === undefined) continue;
-    const there = statSync(path, { throwIfNoEntry: false });
-    if (there?.isDirectory() === true) throw fileError(path, 'written', Object.assign(new Error(), { code: 'EISDIR' }));
+    const existing = statSync(path, { throwIfNoEntry: false });
+    if (existing?.isDirectory() === true)
+      throw fileError(path, 'written', Object.assign(new Error(), { code: 'EISDIR' }));
     try {
-      accessSync(there === undefined ? dirname(path) : path, constants.W_OK);
+      accessSync(existing === undefined ? dirname(path) : path, constants.W_OK);
     } catch (error) {
       throw fileError(path, 'written', error);
     }

@@ -1,4 +1,7 @@
-/** The verb `mutants`: reports which checker finds each planted bug, and after how many seeds. */
+/**
+ * The verb `mutants`: reports which checker finds each planted bug (a deliberate bug, also called a mutant or
+ * mutation), and after how many seeds.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { MUTATIONS } from '../mutations/mutants.ts';
 import type { Mutation } from '../mutations/mutation.ts';
@@ -12,6 +15,7 @@ import { JOBS_MAX, parseCount } from './run-options.ts';
 export interface MutantReport {
   readonly name: string;
   readonly summary: string;
+  /** Number of seeds within which a search must find the bug. */
   readonly budget: number;
   /** The profile and workload of the searches. */
   readonly where: string;
@@ -28,11 +32,11 @@ const SEED_GAP = 1_000;
  * Searches for one planted bug `searches` times, each time from other seeds. Rejects when the planted code never runs.
  */
 export async function searchMutant(mutation: Mutation, searches: number): Promise<MutantReport> {
-  const firsts = Array.from({ length: searches }, (_, at) => 1 + at * SEED_GAP);
-  const hunts = await search(mutation, firsts);
-  const broken = new Map<string, number>();
-  for (const { found } of hunts) {
-    if (found !== undefined) broken.set(found.rule, (broken.get(found.rule) ?? 0) + 1);
+  const firstSeeds = Array.from({ length: searches }, (_, at) => 1 + at * SEED_GAP);
+  const results = await search(mutation, firstSeeds);
+  const countsByRule = new Map<string, number>();
+  for (const { found } of results) {
+    if (found !== undefined) countsByRule.set(found.rule, (countsByRule.get(found.rule) ?? 0) + 1);
   }
   const { name, summary, budget, profile = 'hostile', workload } = mutation;
   return {
@@ -40,8 +44,8 @@ export async function searchMutant(mutation: Mutation, searches: number): Promis
     summary,
     budget,
     where: `${mutation.fleet === undefined ? profile : 'fleet'}, ${workload}`,
-    seeds: hunts.map(({ found, seeds }) => (found === undefined ? null : seeds)),
-    rules: [...broken].sort(([, a], [, b]) => b - a).map(([rule]) => rule),
+    seeds: results.map(({ found, seeds }) => (found === undefined ? null : seeds)),
+    rules: [...countsByRule].sort(([, a], [, b]) => b - a).map(([rule]) => rule),
   };
 }
 
@@ -104,7 +108,7 @@ const BEGIN = '<!-- planted bugs: begin -->';
 const END = '<!-- planted bugs: end -->';
 
 /** The text of a file before and after the table. Throws `N3X_INVALID` when the file has no marks for one. */
-function aroundTable(path: string): readonly [before: string, after: string] {
+function readAroundTable(path: string): readonly [before: string, after: string] {
   const text = readInput(path);
   const begin = text.indexOf(BEGIN);
   const end = text.indexOf(END);
@@ -119,7 +123,7 @@ function aroundTable(path: string): readonly [before: string, after: string] {
  * writable.
  */
 export function writeTable(path: string, table: string): void {
-  const [before, after] = aroundTable(path);
+  const [before, after] = readAroundTable(path);
   writeOutput(path, `${before}\n${table}\n${after}`);
 }
 
@@ -128,7 +132,9 @@ export interface MutantFlags {
   readonly only: readonly string[];
   readonly searches?: string;
   readonly jobs: string;
+  /** Searches only for a part of the bugs, such as `2/6`, and prints no table. True selects the default part. */
   readonly check?: string | true;
+  /** The file into which the table is written. */
   readonly write?: string;
   readonly json?: boolean;
 }
@@ -139,9 +145,9 @@ export async function runMutants(flags: MutantFlags, { out, err }: ProgramOutput
   const searches = parseCount(flags.searches ?? (check === undefined ? '5' : '1'), '--searches');
   const jobs = parseCount(flags.jobs, '--jobs', JOBS_MAX);
   const chosen = chooseMutants(flags.only);
-  const [part, parts] = check === undefined ? [1, 1] : parsePart(check === true ? USUAL_PART : check);
+  const [part, parts] = check === undefined ? [1, 1] : parsePart(check === true ? DEFAULT_PART : check);
   // Searches take minutes, so report a missing place for the table first.
-  if (write !== undefined) aroundTable(write);
+  if (write !== undefined) readAroundTable(write);
   if (check !== undefined) err(`part ${part} of ${parts}`);
   const reports = await searchMutants(partOf(chosen, part, parts), {
     searches,
@@ -156,7 +162,7 @@ export async function runMutants(flags: MutantFlags, { out, err }: ProgramOutput
 }
 
 /** The part of the planted bugs that `--check` searches for by default. */
-const USUAL_PART = '1/8';
+const DEFAULT_PART = '1/8';
 
 /** Parses a part such as `2/6`. Throws `N3X_INVALID`. */
 export function parsePart(check: string): readonly [part: number, parts: number] {

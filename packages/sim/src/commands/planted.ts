@@ -1,6 +1,7 @@
 /**
- * Runs with a planted bug. A bug in the messages between a loop and its world is planted in the run itself. A bug in
- * the core's source must be planted in a thread before the core is loaded there.
+ * Runs a command with a *planted bug*: a deliberate bug that tests the checkers. A bug in the messages between a host's
+ * loop and the simulated world is planted in the run itself. A bug in the core's source must be planted in a thread
+ * before the core is loaded there.
  */
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';

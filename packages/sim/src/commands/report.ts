@@ -4,7 +4,7 @@ import type { RunOptions, RunResult } from '../simulator.ts';
 import type { FixedRequest } from './run-options.ts';
 
 /** The parts that identify a run on a command line. */
-type Named = Pick<RunOptions, 'seed' | 'hosts' | 'durationMs'> & {
+type RunIdentity = Pick<RunOptions, 'seed' | 'hosts' | 'durationMs'> & {
   readonly profile: string | RunOptions['profile'];
   readonly workload: string | RunOptions['workload'];
 } & Partial<Pick<FixedRequest, 'planted'>>;
@@ -14,7 +14,7 @@ function nameOf(named: string | { readonly name: string }): string {
 }
 
 /** The flags that select a run. They do not cover faults and operations given as data, which are in a file. */
-export function runFlags({ seed, hosts, durationMs, profile, workload, planted }: Named): string {
+export function runFlags({ seed, hosts, durationMs, profile, workload, planted }: RunIdentity): string {
   const parts = [`--seed ${seed}`, `--hosts ${hosts}`, `--duration ${durationMs}ms`];
   parts.push(`--profile ${nameOf(profile)}`, `--workload ${nameOf(workload)}`);
   if (planted !== undefined) parts.push(`--planted ${planted}`);
@@ -22,7 +22,7 @@ export function runFlags({ seed, hosts, durationMs, profile, workload, planted }
 }
 
 /** The command that repeats a run. */
-export function replayCommand(named: Named): string {
+export function replayCommand(named: RunIdentity): string {
   return `n3x-sim replay ${runFlags(named)}`;
 }
 
@@ -62,15 +62,16 @@ export function describeResult(
   repeat = replayCommand(options),
 ): string {
   const { seed, violation, counts, virtualMs, convergedAfterMs } = result;
-  const what = `seed ${seed}: ${options.hosts} hosts, profile ${options.profile.name}, workload ${options.workload.name}`;
-  const lines = [what];
+  const heading = `seed ${seed}: ${options.hosts} hosts, profile ${options.profile.name}, workload ${options.workload.name}`;
+  const lines = [heading];
   if (violation === undefined)
     lines.push(`passed; settled ${((convergedAfterMs ?? 0) / 1_000).toFixed(1)} s after the last fault`);
   else {
     lines.push(`VIOLATED ${violation.rule} at ${(violation.atMs / 1_000).toFixed(3)} s`, `  ${violation.message}`);
-    const happened = result.faults.filter(({ atMs }) => atMs <= violation.atMs - result.workAtMs);
-    const shown = happened.slice(-FAULTS_SHOWN);
-    const which = shown.length < happened.length ? `, the last ${shown.length} of ${happened.length}` : '';
+    // The times of faults count from `workAtMs`, the end of the run's setup.
+    const earlierFaults = result.faults.filter(({ atMs }) => atMs <= violation.atMs - result.workAtMs);
+    const shown = earlierFaults.slice(-FAULTS_SHOWN);
+    const which = shown.length < earlierFaults.length ? `, the last ${shown.length} of ${earlierFaults.length}` : '';
     lines.push(`faults until then${which}:`, ...shown.map((fault) => `  ${formatFault(fault)}`));
     lines.push(
       `repeat:  ${repeat}`,

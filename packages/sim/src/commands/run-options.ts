@@ -9,7 +9,10 @@ import { WORKLOADS } from '../workloads/workloads.ts';
 import { readInput } from './input-file.ts';
 import { needsThread, plantedBug } from './planted.ts';
 
-/** Parts of a profile that a run can take from the profile `calm` instead. */
+/**
+ * A profile describes the faults and timings of a world. A run can take these parts from the fault-free profile `calm`
+ * instead.
+ */
 export const CALM_PARTS = ['links', 'disk', 'driver', 'clocks'] as const;
 
 /** One of {@link CALM_PARTS}. */
@@ -56,15 +59,18 @@ function hostsOf(seed: number): number {
   return seed % 4 === 0 ? 3 : HOSTS_AUTO_MAX;
 }
 
-/** Chooses by name. `auto` alternates between all of `names` by the seed. Throws `N3X_INVALID` for an unknown name. */
+/**
+ * Chooses from `from` by name. For `auto`, the index `at` selects one of `autoNames`, wrapping around. Throws `N3X_INVALID`
+ * for an unknown name.
+ */
 function choose<T>(
   kind: string,
   name: string,
   from: Readonly<Record<string, T>>,
-  names: readonly string[],
+  autoNames: readonly string[],
   at: number,
 ): T {
-  const chosen = name === 'auto' ? names[at % names.length] : name;
+  const chosen = name === 'auto' ? autoNames[at % autoNames.length] : name;
   const found = chosen === undefined ? undefined : from[chosen];
   if (found === undefined) throw invalid(`unknown ${kind} ${name}: choose auto, ${Object.keys(from).join(', ')}`);
   return found;
@@ -108,15 +114,16 @@ function resolveChoices({
   const chosen = isFile(profile)
     ? parseProfile(readInput(profile), profile)
     : choose('profile', profile, PROFILES, profiles, seed);
-  const isPair = chosen.oneByOne === true && seed % 4 === 1;
+  // A profile with one fault at a time (`oneByOne`) runs on two hosts for every fourth seed.
+  const usesTwoHosts = chosen.oneByOne === true && seed % 4 === 1;
   return {
-    hosts: hosts === 'auto' ? (isPair ? 2 : hostsOf(seed)) : hosts,
+    hosts: hosts === 'auto' ? (usesTwoHosts ? 2 : hostsOf(seed)) : hosts,
     profile: chosen,
     workload: choose('workload', workload, WORKLOADS, workloads, Math.floor(seed / profiles.length)),
   };
 }
 
-/** Whether a profile is a file. */
+/** Whether the profile is given as the path of a file rather than by name. */
 function isFile(profile: string): boolean {
   return /\.(?:toml|json)$/i.test(profile);
 }
@@ -140,11 +147,11 @@ export function parseSeed(text: string): number {
   return seed;
 }
 
-/** Parses the value of `flag`: a whole number from `least` to `most`. */
-export function parseCount(text: string, flag: string, most = Number.MAX_SAFE_INTEGER, least = 1): number {
+/** Parses the value of `flag`: a whole number from `min` to `max`. */
+export function parseCount(text: string, flag: string, max = Number.MAX_SAFE_INTEGER, min = 1): number {
   const count = Number(text);
-  if (!/^\d+$/.test(text) || !(count >= least && count <= most)) {
-    const range = most === Number.MAX_SAFE_INTEGER ? `from ${least}` : `from ${least} to ${most}`;
+  if (!/^\d+$/.test(text) || !(count >= min && count <= max)) {
+    const range = max === Number.MAX_SAFE_INTEGER ? `from ${min}` : `from ${min} to ${max}`;
     throw invalid(`${flag} takes a whole number ${range}, not ${text}`);
   }
   return count;

@@ -16,7 +16,7 @@ import { describeResult, replayCommand, resultJson } from './report.ts';
 import { resolveRequest } from './run-options.ts';
 
 /** Flags of `run` and `replay`. */
-export interface KeepFlags extends OneRunFlags {
+export interface RunOutputFlags extends OneRunFlags {
   /** Output files: the clients' requests and answers, the trace, the run as a case file, and an HTML page. */
   readonly history?: string;
   readonly trace?: string;
@@ -25,31 +25,36 @@ export interface KeepFlags extends OneRunFlags {
 }
 
 /** `run`: one run, without printing its trace. */
-export function runRun(found: GivenCase, flags: KeepFlags, output: ProgramOutput): number {
-  return runCase(found, flags, output);
+export function runRun(givenCase: GivenCase, flags: RunOutputFlags, output: ProgramOutput): number {
+  return runCase(givenCase, flags, output);
 }
 
 /** `replay`: one run with its trace. If a trace file is given, compares the two. */
-export function runReplay(given: GivenCase, flags: KeepFlags, output: ProgramOutput): number {
+export function runReplay(given: GivenCase, flags: RunOutputFlags, output: ProgramOutput): number {
   const { trace: expected, ...found } = given;
   let lineCount = 0;
-  let differs: { line: number; was: string; is: string } | undefined;
+  // The first difference between the two traces. Line numbers include the header line of the trace file.
+  let firstDifference: { line: number; was: string; is: string } | undefined;
   const onLine = (line: string): void => {
     if (flags.json !== true && expected === undefined) output.out(line);
     const was = expected?.[lineCount++];
-    if (expected !== undefined && was !== line) differs ??= { line: lineCount + 1, was: was ?? 'nothing', is: line };
+    if (expected !== undefined && was !== line)
+      firstDifference ??= { line: lineCount + 1, was: was ?? 'nothing', is: line };
   };
   const code = runCase(found, flags, output, onLine, () => {
     if (expected === undefined) return {};
-    if (lineCount < expected.length) differs ??= { line: lineCount + 2, was: expected[lineCount] ?? '', is: 'nothing' };
-    return { same: differs === undefined, lines: expected.length };
+    if (lineCount < expected.length)
+      firstDifference ??= { line: lineCount + 2, was: expected[lineCount] ?? '', is: 'nothing' };
+    return { same: firstDifference === undefined, lines: expected.length };
   });
   if (expected === undefined) return code;
-  if (differs === undefined) {
+  if (firstDifference === undefined) {
     if (flags.json !== true) output.out(`# the trace is the same in all ${expected.length} lines`);
     return code;
   }
-  output.err(`the trace differs at line ${differs.line} of ${found.path}:\n  was ${differs.was}\n  is  ${differs.is}`);
+  output.err(
+    `the trace differs at line ${firstDifference.line} of ${found.path}:\n  was ${firstDifference.was}\n  is  ${firstDifference.is}`,
+  );
   return EXIT.failed;
 }
 
@@ -58,18 +63,18 @@ export function runReplay(given: GivenCase, flags: KeepFlags, output: ProgramOut
  * line of the trace. The last parameter is called once after the run, and returns extra fields for the JSON output.
  */
 function runCase(
-  found: GivenCase,
-  flags: KeepFlags,
+  givenCase: GivenCase,
+  flags: RunOutputFlags,
   output: ProgramOutput,
   onLine?: (line: string) => void,
   extraFields: () => Record<string, unknown> = () => ({}),
 ): number {
-  const { request } = found;
+  const { request } = givenCase;
   const options = resolveRequest(request);
   checkOutputs(flags.html, flags.history, flags.write);
   const traceFile = flags.trace === undefined ? undefined : new LineFile(flags.trace);
-  traceFile?.line(traceHeader(found));
-  const line =
+  traceFile?.line(traceHeader(givenCase));
+  const traceOptions =
     onLine === undefined && traceFile === undefined
       ? {}
       : {
@@ -79,22 +84,23 @@ function runCase(
           },
         };
   const recorder = flags.html === undefined ? undefined : new RunRecorder();
-  const record = recorder === undefined ? {} : { onEvent: recorder.take, onSecond: recorder.look };
+  const recorderOptions = recorder === undefined ? {} : { onEvent: recorder.take, onSecond: recorder.look };
   const wholeHistory = flags.history !== undefined || flags.write !== undefined;
-  const began = performance.now();
-  const result = simulate({ ...options, ...line, ...record, wholeHistory });
-  const realMs = performance.now() - began;
+  const startMs = performance.now();
+  const result = simulate({ ...options, ...traceOptions, ...recorderOptions, wholeHistory });
+  const realMs = performance.now() - startMs;
   traceFile?.close();
   if (flags.html !== undefined && recorder !== undefined) {
     const story = result.violation === undefined ? undefined : storyOf(request);
-    writeOutput(flags.html, pageOfRun(found, result, recorder, repeatCommand(found, flags), story));
+    writeOutput(flags.html, pageOfRun(givenCase, result, recorder, repeatCommand(givenCase, flags), story));
   }
-  writeRunFiles(found, result, flags);
+  writeRunFiles(givenCase, result, flags);
   const { planted } = request;
-  const repeat = repeatCommand(found, flags);
+  const repeat = repeatCommand(givenCase, flags);
   if (flags.json === true) {
     output.out(JSON.stringify({ ...resultJson(options, result, realMs, planted), replay: repeat, ...extraFields() }));
   } else {
+    // The call has a side effect: `replay` uses it to notice a trace that ends too early.
     extraFields();
     const text = describeResult(options, result, realMs, repeat);
     output.out(onLine === undefined ? text : text.replace(/^/gm, '# '));
@@ -118,7 +124,7 @@ function repeatCommand({ request, path }: GivenCase, flags: OneRunFlags): string
 }
 
 /** Writes the client history (`--history`) and the case file (`--write`), if requested. */
-function writeRunFiles({ request }: Case, result: RunResult, { history, write }: KeepFlags): void {
+function writeRunFiles({ request }: Case, result: RunResult, { history, write }: RunOutputFlags): void {
   if (history !== undefined) writeOutput(history, historyText(result.history));
   if (write === undefined) return;
   const { violation } = result;

@@ -18,12 +18,12 @@ export interface ShrinkFlags extends OneRunFlags {
 const OPERATIONS_SHOWN = 20;
 
 /** Shrinks a failing run and writes the result to a file. */
-export function runShrink(found: GivenCase, flags: ShrinkFlags, { out, err }: ProgramOutput): number {
-  const { request } = found;
+export function runShrink(givenCase: GivenCase, flags: ShrinkFlags, { out, err }: ProgramOutput): number {
+  const { request } = givenCase;
   const limits = { maxRuns: parseCount(flags.runs, '--runs'), limitMs: parseDuration(flags.time) };
   const path = flags.write ?? `n3x-sim-${request.seed}.case.json`;
   checkOutputs(path);
-  const began = performance.now();
+  const startMs = performance.now();
   const shrunk = shrink(request, {
     ...limits,
     onStep: ({ what, before, after, runs }) =>
@@ -38,7 +38,7 @@ export function runShrink(found: GivenCase, flags: ShrinkFlags, { out, err }: Pr
   const { steps, runs, isSmallest } = shrunk;
   if (flags.json === true) {
     out(JSON.stringify({ verdict: 'violated', file: path, case: caseJson(small), steps, runs, isSmallest }));
-  } else out(describe(shrunk, path, performance.now() - began));
+  } else out(describe(shrunk, path, performance.now() - startMs));
   return EXIT.violated;
 }
 
@@ -49,7 +49,7 @@ function formatRounded(value: number): string {
 function describe({ request, violation, runs, isSmallest }: Shrunk, path: string, realMs: number): string {
   const { hosts, profile, calm = [], workload, durationMs, faults, operations } = request;
   const shown = operations.slice(0, OPERATIONS_SHOWN);
-  const left = operations.length - shown.length;
+  const omitted = operations.length - shown.length;
   return [
     `${isSmallest ? 'smallest found' : 'limit reached'} after ${runs} runs in ${(realMs / 1_000).toFixed(1)} s`,
     `VIOLATED ${violation.rule} at ${(violation.atMs / 1_000).toFixed(3)} s`,
@@ -62,7 +62,7 @@ function describe({ request, violation, runs, isSmallest }: Shrunk, path: string
       ({ atMs, client, operation }) =>
         `  at ${atMs}ms client ${client} ${operation.type === 'read' ? 'reads' : operation.command.type} ${operation.object}`,
     ),
-    ...(left > 0 ? [`  and ${left} more`] : []),
+    ...(omitted > 0 ? [`  and ${omitted} more`] : []),
     `repeat:  n3x-sim replay ${path}`,
     `explain: n3x-sim explain ${path}`,
   ].join('\n');

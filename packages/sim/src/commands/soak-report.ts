@@ -5,6 +5,7 @@ export interface SoakResult {
   readonly seed: number;
   readonly verdict: 'passed' | 'violated';
   readonly violation?: { readonly rule: string; readonly message: string; readonly atMs: number };
+  /** The command that repeats the run. */
   readonly replay?: string;
   readonly profile: string;
   readonly workload: string;
@@ -20,7 +21,7 @@ const SEEDS_SHOWN = 8;
 /** Maximum length of a violation's message in a line. */
 const MESSAGE_SHOWN = 300;
 
-/** Why a soak ended. */
+/** Why a soak ended: all seeds have run, or it reached its limit of time or of violations. */
 export type SoakEnd = 'seeds' | 'time' | 'violations';
 
 /** The totals of a soak. */
@@ -50,8 +51,8 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
   const violated = results.filter(({ verdict }) => verdict === 'violated').sort((a, b) => a.seed - b.seed);
   const byRule = Map.groupBy(violated, ({ violation }) => violation?.rule ?? '');
   const byProfile = Map.groupBy(results, ({ profile }) => profile);
-  const sum = (of: readonly SoakResult[], figure: (result: SoakResult) => number): number =>
-    of.reduce((total, result) => total + figure(result), 0);
+  const sum = (group: readonly SoakResult[], figure: (result: SoakResult) => number): number =>
+    group.reduce((total, result) => total + figure(result), 0);
   const names = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))];
   return {
     seeds: results.length,
@@ -61,16 +62,16 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
     realMs: Math.round(realMs),
     virtualMs: sum(results, ({ virtualMs }) => virtualMs),
     rules: [...byRule]
-      .map(([rule, of]) => ({ rule, seeds: of.map(({ seed }) => seed) }))
+      .map(([rule, group]) => ({ rule, seeds: group.map(({ seed }) => seed) }))
       .sort((a, b) => b.seeds.length - a.seeds.length),
     profiles: [...byProfile.keys()].sort().map((profile) => {
-      const of = byProfile.get(profile) ?? [];
-      const count = (name: string): number => sum(of, ({ counts }) => counts[name] ?? 0);
+      const group = byProfile.get(profile) ?? [];
+      const count = (name: string): number => sum(group, ({ counts }) => counts[name] ?? 0);
       return {
         profile,
-        runs: of.length,
-        virtualMs: sum(of, ({ virtualMs }) => virtualMs),
-        realMs: sum(of, (result) => result.realMs),
+        runs: group.length,
+        virtualMs: sum(group, ({ virtualMs }) => virtualMs),
+        realMs: sum(group, (result) => result.realMs),
         faults: count('faults'),
         elections: count('elections'),
         entries: count('entries'),
@@ -87,9 +88,9 @@ export function summarise(results: readonly SoakResult[], wanted: number, realMs
 /** One line: progress, speed, and the estimated time left. */
 export function describeProgress(summary: SoakSummary): string {
   const { seeds, wanted, realMs, passed } = summary;
-  const left = seeds === 0 ? Number.POSITIVE_INFINITY : (realMs / seeds) * (wanted - seeds);
-  const bad = seeds - passed;
-  return `${describeRate(summary)}${bad > 0 ? `, ${bad} violated` : ''}, ${seeds === wanted ? 'done' : `${duration(left)} to go`}`;
+  const remainingMs = seeds === 0 ? Number.POSITIVE_INFINITY : (realMs / seeds) * (wanted - seeds);
+  const violatedCount = seeds - passed;
+  return `${describeRate(summary)}${violatedCount > 0 ? `, ${violatedCount} violated` : ''}, ${seeds === wanted ? 'done' : `${formatDuration(remainingMs)} to go`}`;
 }
 
 /** One violation as soon as it is found: its rule, the evidence, and the command that repeats it. */
@@ -99,7 +100,7 @@ export function describeViolation({ seed, violation, replay }: SoakResult): stri
   return `seed ${seed}: ${violation?.rule}: ${shown}\n  ${replay ?? ''}`;
 }
 
-const ENDS: Readonly<Record<SoakEnd, string>> = {
+const END_NOTES: Readonly<Record<SoakEnd, string>> = {
   seeds: '',
   time: ' (time limit reached)',
   violations: ' (limit of violations reached)',
@@ -108,7 +109,7 @@ const ENDS: Readonly<Record<SoakEnd, string>> = {
 /** The summary as text. */
 export function describeSummary(summary: SoakSummary): string {
   const { seeds, passed, end, rules, profiles, violated } = summary;
-  const lines = [`${describeRate(summary)}${ENDS[end]}: ${passed} passed, ${seeds - passed} violated`];
+  const lines = [`${describeRate(summary)}${END_NOTES[end]}: ${passed} passed, ${seeds - passed} violated`];
   for (const { rule, seeds } of rules) {
     lines.push(`  ${rule}: seeds ${firstFew(seeds, SEEDS_SHOWN)}`);
   }
@@ -132,12 +133,12 @@ export function describeSummary(summary: SoakSummary): string {
 function describeRate({ seeds, wanted, realMs, virtualMs }: SoakSummary): string {
   const seconds = Math.max(1, realMs) / 1_000;
   return (
-    `${seeds} of ${wanted} seeds in ${duration(realMs)}, ${(seeds / seconds).toFixed(1)} seeds per s, ` +
+    `${seeds} of ${wanted} seeds in ${formatDuration(realMs)}, ${(seeds / seconds).toFixed(1)} seeds per s, ` +
     `${(virtualMs / 1_000 / seconds).toFixed(0)} virtual s per s`
   );
 }
 
-function duration(ms: number): string {
+function formatDuration(ms: number): string {
   if (!Number.isFinite(ms)) return 'an unknown time';
   const seconds = Math.round(ms / 1_000);
   if (seconds < 120) return `${seconds} s`;

@@ -29,16 +29,17 @@ export interface SoakOptions {
  */
 export async function soak(options: SoakOptions): Promise<SoakEnd> {
   const [first, last] = options.seeds;
-  const end = performance.now() + options.limitMs;
+  const deadlineMs = performance.now() + options.limitMs;
   let next = first;
   let violations = 0;
-  const shouldContinue = (): boolean => next <= last && performance.now() < end && violations < options.maxViolations;
+  const mayStartSeed = (): boolean =>
+    next <= last && performance.now() < deadlineMs && violations < options.maxViolations;
   const { planted } = options.request;
   const workerData = planted === undefined ? {} : plantedData(plantedBug(planted));
-  const thread = async (): Promise<void> => {
+  const runThread = async (): Promise<void> => {
     const worker = new Worker(new URL('./soak-worker.ts', import.meta.url), { workerData });
     try {
-      while (shouldContinue()) {
+      while (mayStartSeed()) {
         const result = await runOn(worker, { ...options.request, seed: next++ });
         if (result.verdict === 'violated') violations++;
         options.onResult(result);
@@ -47,23 +48,23 @@ export async function soak(options: SoakOptions): Promise<SoakEnd> {
       await worker.terminate();
     }
   };
-  await Promise.all(Array.from({ length: Math.min(options.jobs, last - first + 1) }, thread));
+  await Promise.all(Array.from({ length: Math.min(options.jobs, last - first + 1) }, runThread));
   if (next > last) return 'seeds';
   return violations >= options.maxViolations ? 'violations' : 'time';
 }
 
 function runOn(worker: Worker, request: RunRequest): Promise<SoakResult> {
   return new Promise((resolve, reject) => {
-    const done = (): void => {
+    const removeListeners = (): void => {
       worker.off('message', succeed);
       worker.off('error', fail);
     };
     const succeed = (result: SoakResult): void => {
-      done();
+      removeListeners();
       resolve(result);
     };
     const fail = (error: Error): void => {
-      done();
+      removeListeners();
       reject(new Error(`seed ${request.seed}: ${error.message}`, { cause: error }));
     };
     worker.on('message', succeed);
@@ -96,18 +97,18 @@ export async function runSoak(flags: SoakFlags, { out, err }: ProgramOutput): Pr
   const limitMs = flags.time === undefined ? DAY_MS : parseDuration(flags.time);
   const wanted = seeds[1] - seeds[0] + 1;
   const results: SoakResult[] = [];
-  const began = performance.now();
-  let lastProgressAt = began;
+  const startMs = performance.now();
+  let lastProgressAt = startMs;
   const onResult = (result: SoakResult): void => {
     results.push(result);
     if (result.violation !== undefined) err(describeViolation(result));
     const now = performance.now();
     if (now - lastProgressAt < PROGRESS_MS) return;
     lastProgressAt = now;
-    err(describeProgress(summarise(results, wanted, now - began, 'seeds')));
+    err(describeProgress(summarise(results, wanted, now - startMs, 'seeds')));
   };
   const end = await soak({ seeds, jobs, limitMs, maxViolations, request, onResult });
-  const summary = summarise(results, wanted, performance.now() - began, end);
+  const summary = summarise(results, wanted, performance.now() - startMs, end);
   out(flags.json === true ? JSON.stringify(summary) : describeSummary(summary));
   return summary.violated.length === 0 ? EXIT.passed : EXIT.violated;
 }

@@ -1,6 +1,6 @@
 /** Implements `n3x-sim whatif`. It answers a what-if question from n3xctl by simulating a backup of a real cluster. */
 import { BackupReader } from '@n3x/core/api/backup-file';
-import { FIRST_RUN_PATIENCE, type WhatifReply, type WhatifRequest, whatifRequestSchema } from '@n3x/core/api/whatif';
+import { FIRST_RUN_TIME_FACTOR, type WhatifReply, type WhatifRequest, whatifRequestSchema } from '@n3x/core/api/whatif';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { ClusterState } from '@n3x/core/machine/state/state';
@@ -37,7 +37,9 @@ export function replyTo(input: Buffer): WhatifReply {
   }
   if (hosts * (hosts + vms) > SIZE_MAX) return { unable: `${hosts} hosts with ${vms} VMs are too many for it` };
   const original = new Original(ClusterState.fromRecords(index, records), leader, madeAtMs);
-  const isLate = (done: number) => performance.now() - startMs > timeMs * (done === 0 ? FIRST_RUN_PATIENCE : 1);
+  // The first run may take longer than the time limit, so that there is at least one result.
+  const isLate = (finishedRuns: number) =>
+    performance.now() - startMs > timeMs * (finishedRuns === 0 ? FIRST_RUN_TIME_FACTOR : 1);
   try {
     return { answer: answer(original, question, runs, isLate, shapes) };
   } catch (error) {

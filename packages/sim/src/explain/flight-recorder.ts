@@ -31,9 +31,9 @@ export interface Leadership {
   untilMs: number | undefined;
 }
 
-/** Maximum number of kept events of one kind. */
+/** Maximum number of kept faults, and of kept leadership periods. */
 const KEPT_MAX = 20_000;
-/** Maximum number of kept events in the window. The last ones stay. */
+/** Number of the latest events that the window keeps at least. It is trimmed at twice this size. */
 const WINDOW_MAX = 100_000;
 
 /**
@@ -74,8 +74,8 @@ export class FlightRecorder {
   readonly #faults: StoryEvent[] = [];
   readonly #hosts = new Map<string, HostAtEnd>();
   readonly #leaderships: Leadership[] = [];
-  readonly #sent = new Map<PeerMessage, number>();
-  readonly #names = new Map<number, string>();
+  readonly #sentMs = new Map<PeerMessage, number>();
+  readonly #namesById = new Map<number, string>();
 
   /** Keeps everything from `fromMs` to `toMs`. */
   constructor(fromMs: number, toMs: number) {
@@ -100,7 +100,7 @@ export class FlightRecorder {
 
   /** Name of the host with this Raft id. */
   nameOf(id: number): string {
-    return this.#names.get(id) ?? `id ${id}`;
+    return this.#namesById.get(id) ?? `id ${id}`;
   }
 
   /** Leaders and their periods. */
@@ -113,24 +113,24 @@ export class FlightRecorder {
     if (atMs > this.#toMs) return;
     this.#track(atMs, event);
     if (event.type === 'message') {
-      this.#message(atMs, event);
+      this.#recordMessage(atMs, event);
       return;
     }
     if (event.type === 'fault' || event.type === 'note') this.#addFault({ atMs, event });
     if (atMs >= this.#fromMs) this.#addToWindow({ atMs, event });
   }
 
-  #message(atMs: number, event: Extract<TraceEvent, { type: 'message' }>): void {
+  #recordMessage(atMs: number, event: Extract<TraceEvent, { type: 'message' }>): void {
     const { type, message } = event.event;
     if (message === undefined) return;
     if (type === 'sent') {
       // Bounds the map by emptying it. This also removes old messages that will never arrive.
-      if (this.#sent.size > WINDOW_MAX) this.#sent.clear();
-      this.#sent.set(message, atMs);
+      if (this.#sentMs.size > WINDOW_MAX) this.#sentMs.clear();
+      this.#sentMs.set(message, atMs);
       return;
     }
     if (atMs < this.#fromMs || type === 'doubled') return;
-    const sentMs = this.#sent.get(message);
+    const sentMs = this.#sentMs.get(message);
     this.#addToWindow(sentMs === undefined ? { atMs, event } : { atMs, event, sentMs });
   }
 
@@ -148,7 +148,7 @@ export class FlightRecorder {
     const before = 'host' in event ? this.#hosts.get(event.host) : undefined;
     switch (event.type) {
       case 'start':
-        this.#names.set(event.id, event.host);
+        this.#namesById.set(event.id, event.host);
         this.#hosts.set(event.host, { isUp: true, role: 'starting', term: before?.term ?? 0, applied: event.applied });
         return;
       case 'stop':

@@ -3,7 +3,7 @@ import { describeEvent, describeMessage } from '../trace/format.ts';
 import type { StoryEvent } from './flight-recorder.ts';
 
 /** Characters between two columns. */
-const COLUMN = 9;
+const COLUMN_WIDTH = 9;
 /** Maximum number of columns. With more, lines are too long to read. */
 const HOSTS_MAX = 9;
 /** Transit time in ms from which a message counts as late. */
@@ -23,7 +23,7 @@ interface Row {
 
 /** Draws a line with one symbol in every column. */
 function drawColumns(count: number, mark: (at: number) => string): string {
-  return Array.from({ length: count }, (_, at) => mark(at).padEnd(at === count - 1 ? 1 : COLUMN)).join('');
+  return Array.from({ length: count }, (_, at) => mark(at).padEnd(at === count - 1 ? 1 : COLUMN_WIDTH)).join('');
 }
 
 /**
@@ -31,10 +31,10 @@ function drawColumns(count: number, mark: (at: number) => string): string {
  */
 function arrow(count: number, from: number, to: number, arrives: boolean): string {
   const line = [...drawColumns(count, () => '│')];
-  const left = Math.min(from, to) * COLUMN;
-  const right = Math.max(from, to) * COLUMN;
-  for (let at = left + 1; at < right; at++) line[at] = at % COLUMN === 0 ? '┼' : '─';
-  line[from * COLUMN] = from < to ? '├' : '┤';
+  const left = Math.min(from, to) * COLUMN_WIDTH;
+  const right = Math.max(from, to) * COLUMN_WIDTH;
+  for (let at = left + 1; at < right; at++) line[at] = at % COLUMN_WIDTH === 0 ? '┼' : '─';
+  line[from * COLUMN_WIDTH] = from < to ? '├' : '┤';
   line[from < to ? right - 1 : left + 1] = arrives ? (from < to ? '▶' : '◀') : '✗';
   return line.join('');
 }
@@ -43,7 +43,7 @@ function arrow(count: number, from: number, to: number, arrives: boolean): strin
  * Converts an event to a line of the chart. Returns undefined for a message whose sender or receiver has no column, or
  * whose content is unknown.
  */
-function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: StoryEvent): Row | undefined {
+function rowOf(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: StoryEvent): Row | undefined {
   if (event.type === 'fault' || event.type === 'note') {
     return { atMs, lanes: drawColumns(hosts.length, () => '┆'), text: `${event.type}: ${event.text}` };
   }
@@ -54,13 +54,13 @@ function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: 
     return { atMs, lanes, text: `${host} ${event.type} ${text}`.trim() };
   }
   const { from, to, type, message } = event.event;
-  const a = hosts.indexOf(nameOf(from));
-  const b = hosts.indexOf(nameOf(to));
-  if (a < 0 || b < 0 || message === undefined) return undefined;
-  const lateMs = sentMs === undefined ? 0 : atMs - sentMs;
-  const late = lateMs > LATE_MS ? `, ${lateMs.toFixed(0)} ms on the way` : '';
+  const fromColumn = hosts.indexOf(nameOf(from));
+  const toColumn = hosts.indexOf(nameOf(to));
+  if (fromColumn < 0 || toColumn < 0 || message === undefined) return undefined;
+  const transitMs = sentMs === undefined ? 0 : atMs - sentMs;
+  const late = transitMs > LATE_MS ? `, ${transitMs.toFixed(0)} ms on the way` : '';
   const fate = type === 'delivered' ? '' : ` (${type})`;
-  const lanes = arrow(hosts.length, a, b, type === 'delivered');
+  const lanes = arrow(hosts.length, fromColumn, toColumn, type === 'delivered');
   return { atMs, lanes, text: `${describeMessage(message)}${fate}${late}` };
 }
 
@@ -68,19 +68,19 @@ function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: 
 export function messageChart(hosts: readonly string[], nameOf: NameOf, events: readonly StoryEvent[]): string[] {
   const columns = hosts.slice(0, HOSTS_MAX);
   const head = drawColumns(columns.length, (at) => columns[at] ?? '');
-  const width = Math.max(head.length, (columns.length - 1) * COLUMN + 1);
+  const width = Math.max(head.length, (columns.length - 1) * COLUMN_WIDTH + 1);
   const lines = [`${'s'.padStart(11)}  ${head}`];
   let last: Row | undefined;
-  let times = 1;
+  let repeats = 1;
   const flushRepeats = (): void => {
-    if (times > 1) lines[lines.length - 1] += ` (${times} times)`;
-    times = 1;
+    if (repeats > 1) lines[lines.length - 1] += ` (${repeats} times)`;
+    repeats = 1;
   };
   for (const event of events) {
-    const next = row(columns, nameOf, event);
+    const next = rowOf(columns, nameOf, event);
     if (next === undefined) continue;
     if (last !== undefined && last.lanes === next.lanes && last.text === next.text) {
-      times++;
+      repeats++;
       continue;
     }
     flushRepeats();

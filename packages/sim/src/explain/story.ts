@@ -6,18 +6,19 @@ import type { KnownViolation } from '../commands/case-file.ts';
 import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
 import { WrittenPromises } from '../trace/written-promises.ts';
-import { type Meaning, RULES, type StoryKind } from '../world/rule.ts';
+import { RULES, type RuleExplanation, type StoryKind } from '../world/rule.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
 import { messageChart } from './message-chart.ts';
 
-const GENERIC_MEANING: Meaning = {
+/** The explanation for a rule that declares none. `shows` lists the kinds of events for the message chart. */
+const GENERIC_MEANING: RuleExplanation = {
   promise: 'This is a rule of the simulator.',
   broken: 'The rule is violated. Look at the last events before the violation.',
   shows: ['votes', 'entries', 'snapshots', 'writes', 'applies', 'clients'],
 };
 
 /** The explanation of a rule, or a generic one. */
-function meaningOf(rule: string): Meaning {
+function meaningOf(rule: string): RuleExplanation {
   return RULES.get(rule) ?? GENERIC_MEANING;
 }
 
@@ -44,7 +45,7 @@ export interface HostStory {
 export interface Story extends KnownViolation {
   /** When the violation happened. Some are detected only at the end. */
   readonly happenedMs: number;
-  readonly meaning: Omit<Meaning, 'shows'>;
+  readonly meaning: Omit<RuleExplanation, 'shows'>;
   /** Votes in the terms that the violation names. */
   readonly votes: readonly string[];
   readonly leaders: readonly string[];
@@ -111,6 +112,7 @@ export class StoryTeller {
     };
   }
 
+  /** Lists the votes in the terms that the violation names, and marks a host that voted for two candidates. */
   #votes(): string[] {
     const votes = new Map<string, { voter: string; term: number; given: string[] }>();
     for (const { atMs, event, sentMs } of this.#recorder.window) {
@@ -143,35 +145,36 @@ export class StoryTeller {
    */
   #faults(): string[] {
     const { atMs, hosts } = this.#focus;
-    const faults = this.#recorder.faults.filter(({ event }) => event.type === 'fault' || !isVerdict(event));
+    const faults = this.#recorder.faults.filter(({ event }) => event.type === 'fault' || !isViolationNote(event));
     const isRelevant = ({ atMs: beganMs, event }: StoryEvent): boolean => {
       const text = 'text' in event ? event.text : '';
       const named = hosts.some((host) => new RegExp(`\\b${host}\\b`).test(text));
-      return beganMs + lastsMs(text) + AFTEREFFECT_MS * (named ? 4 : 1) >= atMs;
+      return beganMs + faultDurationMs(text) + AFTEREFFECT_MS * (named ? 4 : 1) >= atMs;
     };
     const relevant = faults.filter(isRelevant);
     const listed = (relevant.length > 0 ? relevant : faults).slice(-FAULTS_SHOWN);
     return listed.map(({ atMs: beganMs, event }) => {
       const text = 'text' in event ? event.text : '';
-      const lasts = lastsMs(text) > 0 && beganMs + lastsMs(text) > atMs;
-      return `${seconds(beganMs)}  ${text}${lasts ? ' (lasts)' : ''}`;
+      const isStillActive = faultDurationMs(text) > 0 && beganMs + faultDurationMs(text) > atMs;
+      return `${seconds(beganMs)}  ${text}${isStillActive ? ' (lasts)' : ''}`;
     });
   }
 
+  /** Describes a host's state at the moment of the story, and its last events. */
   #host(name: string): HostStory {
-    const at = this.#recorder.hosts.get(name);
+    const atEnd = this.#recorder.hosts.get(name);
     const state =
-      at === undefined
+      atEnd === undefined
         ? 'never started'
-        : `${at.isUp ? at.role : `down, was ${at.role}`} in term ${at.term}, applied ${at.applied}`;
-    const mine: string[] = [];
+        : `${atEnd.isUp ? atEnd.role : `down, was ${atEnd.role}`} in term ${atEnd.term}, applied ${atEnd.applied}`;
+    const descriptions: string[] = [];
     const { window } = this.#recorder;
-    for (let place = window.length - 1; place >= 0 && mine.length < HOST_EVENTS; place--) {
-      const event = window[place];
-      const told = event === undefined ? undefined : this.#describeFor(name, event);
-      if (told !== undefined && told !== mine.at(-1)) mine.push(told);
+    for (let index = window.length - 1; index >= 0 && descriptions.length < HOST_EVENTS; index--) {
+      const event = window[index];
+      const description = event === undefined ? undefined : this.#describeFor(name, event);
+      if (description !== undefined && description !== descriptions.at(-1)) descriptions.push(description);
     }
-    return { name, state, events: mine.reverse() };
+    return { name, state, events: descriptions.reverse() };
   }
 
   /**
@@ -198,7 +201,7 @@ export class StoryTeller {
   /** The last events that are relevant to the rule, for the chart. */
   #chartEvents(shows: readonly StoryKind[]): StoryEvent[] {
     const { terms, hosts, object } = this.#focus;
-    const first = Math.min(...terms, Number.POSITIVE_INFINITY);
+    const earliestTerm = Math.min(...terms, Number.POSITIVE_INFINITY);
     const isShown = ({ event }: StoryEvent): boolean => {
       switch (event.type) {
         case 'start':
@@ -207,10 +210,13 @@ export class StoryTeller {
         case 'fault':
           return true;
         case 'note':
-          return !isVerdict(event);
+          return !isViolationNote(event);
         case 'write':
-          // Written votes and terms are relevant to elections, and written entries to everything.
-          return shows.includes('writes') && ((shows.includes('entries') && event.last > 0) || isNewWrite(event));
+          // Show a write if it has a new term or vote, or a snapshot. Show written entries only if the rule concerns
+          // them.
+          return (
+            shows.includes('writes') && ((shows.includes('entries') && event.last > 0) || writesTermOrSnapshot(event))
+          );
         case 'apply':
           return shows.includes('applies') && (hosts.length === 0 || hosts.includes(event.host));
         case 'invoke':
@@ -224,20 +230,21 @@ export class StoryTeller {
           const kind = kindOf(message);
           if (kind === undefined || message === undefined || !shows.includes(kind) || isIdle(message)) return false;
           // Votes of older terms no longer matter.
-          return kind !== 'votes' || message.type !== 'raft' || !(message.message.term < first);
+          return kind !== 'votes' || message.type !== 'raft' || !(message.message.term < earliestTerm);
         }
       }
     };
     const promises = new WrittenPromises();
-    const isNewWrite = (event: Extract<TraceEvent, { type: 'write' }>): boolean =>
+    const writesTermOrSnapshot = (event: Extract<TraceEvent, { type: 'write' }>): boolean =>
       promises.news(event).term > 0 || event.snapshot > 0;
-    const asked = new Set<string>();
+    // The ids of the requests that the chart shows, so that it shows their answers too.
+    const shownRequestIds = new Set<string>();
     const answersShownRequest = ({ text }: { readonly text: string }): boolean =>
-      asked.has(text.split(' ', 1)[0] ?? '');
+      shownRequestIds.has(text.split(' ', 1)[0] ?? '');
     return this.#recorder.window
       .filter((recorded) => {
         const shown = isShown(recorded);
-        if (shown && recorded.event.type === 'invoke') asked.add(recorded.event.text.split(' ', 1)[0] ?? '');
+        if (shown && recorded.event.type === 'invoke') shownRequestIds.add(recorded.event.text.split(' ', 1)[0] ?? '');
         return shown;
       })
       .slice(-CHART_ROWS);
@@ -245,7 +252,7 @@ export class StoryTeller {
 }
 
 /** Whether this note is the violation itself, which the story already shows at the top. */
-function isVerdict(event: TraceEvent): boolean {
+function isViolationNote(event: TraceEvent): boolean {
   return event.type === 'note' && [...RULES.keys()].some((rule) => event.text.startsWith(`${rule}: `));
 }
 
@@ -261,7 +268,7 @@ function isIdle(peer: NonNullable<Parameters<typeof kindOf>[0]>): boolean {
 }
 
 /** Duration of a fault according to its text, in ms. 0 when the text has none. */
-function lastsMs(text: string): number {
+function faultDurationMs(text: string): number {
   const match = /\bfor (\d+(?:\.\d+)?)(ms|s)\b/.exec(text);
   return match === null ? 0 : Number(match[1]) * (match[2] === 's' ? 1_000 : 1);
 }
@@ -289,13 +296,13 @@ export function describeStory(story: Story): string {
 }
 
 /** Line length of prose in characters. */
-const LINE = 100;
+const LINE_LENGTH = 100;
 
 function wrapped(text: string): string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of text.split(' ')) {
-    if (line !== '' && line.length + 1 + word.length > LINE) {
+    if (line !== '' && line.length + 1 + word.length > LINE_LENGTH) {
       lines.push(line);
       line = word;
     } else line = line === '' ? word : `${line} ${word}`;

@@ -4,15 +4,15 @@
  */
 import type { NodeId } from '@n3x/core/raft/types';
 
-/** Renames every node. Zero and the storage's addresses keep their names. */
+/** Maps each node id to a new one. Zero (no node) and the ids that address a node's storage stay unchanged. */
 export type Renaming = (id: NodeId) => NodeId;
 
 export const NO_RENAMING: Renaming = (id) => id;
 
 /** Fields that hold a node. */
-const NODES = new Set(['id', 'from', 'to', 'vote', 'leader', 'leadTransferee', 'node']);
+const NODE_FIELDS = new Set(['id', 'from', 'to', 'vote', 'leader', 'leadTransferee', 'node']);
 /** Fields that hold an ascending list of nodes. */
-const NODE_LISTS = new Set(['voters', 'votersOutgoing', 'learners', 'learnersNext']);
+const NODE_LIST_FIELDS = new Set(['voters', 'votersOutgoing', 'learners', 'learnersNext']);
 
 /** The text of `value`. Lists of members (objects with an `id`) are sorted by their new names. */
 export function canonical(value: unknown, rename: Renaming): string {
@@ -31,11 +31,11 @@ export function canonical(value: unknown, rename: Renaming): string {
   }
   if (value === null) return '-';
   if (value instanceof Uint8Array) return `"${String.fromCharCode(...value)}"`;
-  if (Array.isArray(value)) return list(value, rename);
-  return record(value, rename);
+  if (Array.isArray(value)) return serialiseList(value, rename);
+  return serialiseRecord(value, rename);
 }
 
-function list(values: readonly unknown[], rename: Renaming): string {
+function serialiseList(values: readonly unknown[], rename: Renaming): string {
   const ordered = values.every(isMember) ? values.toSorted((a, b) => rename(a.id) - rename(b.id)) : values;
   return `[${ordered.map((value) => canonical(value, rename)).join(',')}]`;
 }
@@ -44,21 +44,21 @@ function isMember(value: unknown): value is { readonly id: NodeId } {
   return typeof value === 'object' && value !== null && 'id' in value && typeof value.id === 'number';
 }
 
-function record(value: object, rename: Renaming): string {
+function serialiseRecord(value: object, rename: Renaming): string {
   let text = '{';
   // The order of optional fields depends on the code that made the object.
   for (const [name, field] of Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (field === undefined) continue;
     text += `${name}:`;
-    if (NODES.has(name) && typeof field === 'number') text += String(rename(field));
-    else if (NODE_LISTS.has(name) && Array.isArray(field)) text += nodes(field, rename);
+    if (NODE_FIELDS.has(name) && typeof field === 'number') text += String(rename(field));
+    else if (NODE_LIST_FIELDS.has(name) && Array.isArray(field)) text += serialiseNodeIds(field, rename);
     else text += canonical(field, rename);
     text += ' ';
   }
   return `${text}}`;
 }
 
-function nodes(ids: readonly unknown[], rename: Renaming): string {
+function serialiseNodeIds(ids: readonly unknown[], rename: Renaming): string {
   const renamed = ids.map((id) => (typeof id === 'number' ? rename(id) : 0));
   return `(${renamed.sort((a, b) => a - b).join(' ')})`;
 }

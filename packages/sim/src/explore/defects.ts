@@ -8,7 +8,7 @@ import type { Defect } from './defect.ts';
  * Returns the highest index that a majority of the voters has acknowledged to this leader, assuming that node `from`
  * has acknowledged `index`.
  */
-function acknowledged(raw: RawNode, from: NodeId, index: LogIndex): LogIndex {
+function majorityMatchIndex(raw: RawNode, from: NodeId, index: LogIndex): LogIndex {
   const { progress, confState } = raw.status();
   const matches = confState.voters.map((id) => Math.max(progress.get(id)?.match ?? 0, id === from ? index : 0));
   return matches.sort((a, b) => b - a)[Math.floor(matches.length / 2)] ?? 0;
@@ -52,10 +52,11 @@ export const DEFECTS: readonly Defect[] = [
     scenario: 'old-terms',
     receive: (message, raw) => {
       if (message.type !== 'MsgAppResp' || message.reject || raw.softState.role !== 'leader') return [message];
-      const index = Math.min(acknowledged(raw, message.from, message.index), raw.lastIndex);
+      const index = Math.min(majorityMatchIndex(raw, message.from, message.index), raw.lastIndex);
       const term = raw.termAt(index) ?? 0;
       if (index === 0 || term === 0) return [message];
-      // The only message that can tell a node about committed entries without a leader.
+      // Make the leader commit that index by forging a vote rejection. It is the only message that can tell a node
+      // about committed entries without coming from a leader.
       const commitNotice = { from: message.from, to: raw.id, term: raw.term, reject: true, committed: { index, term } };
       return [message, { type: 'MsgVoteResp', ...commitNotice }];
     },
@@ -70,6 +71,7 @@ export const DEFECTS: readonly Defect[] = [
       const granted = new Set(raw.image().votes.flatMap((vote) => (vote.granted ? [vote.id] : [])));
       granted.add(message.from);
       const wins = votersOutgoing.filter((id) => granted.has(id)).length * 2 > votersOutgoing.length;
+      // Once the outgoing voters have elected the node, forge the missing votes of the incoming ones.
       const others = wins ? voters.filter((id) => !granted.has(id) && id !== raw.id) : [];
       return [message, ...others.map((from) => ({ ...message, from }))];
     },
@@ -83,6 +85,7 @@ export const DEFECTS: readonly Defect[] = [
       if (message.type !== 'MsgVoteResp' || message.reject || message.from !== raw.id) return [message];
       const sides = { incoming: new Set(voters), outgoing: new Set(votersOutgoing) };
       if (jointVote(sides, new Map([[raw.id, true]])) === 'won') return [message];
+      // When the candidate counts its own vote, forge a second vote.
       const other = [...jointIds(sides)].find((id) => id !== raw.id) ?? raw.id;
       return [message, { ...message, from: other }];
     },
@@ -132,7 +135,7 @@ export const DEFECTS: readonly Defect[] = [
       const { commit } = disk.initialState().hardState;
       if (last < disk.firstIndex() || commit >= last) return;
       const [before] = last > disk.firstIndex() ? disk.entries(last - 1, last, 0) : [];
-      // Appending replaces everything that follows.
+      // Appending replaces everything that follows, so appending the last but one entry again drops the last.
       if (before !== undefined) disk.append([before]);
     },
   },

@@ -64,7 +64,7 @@ function orbits(space: Space, by: Space): { readonly all: Set<string>; readonly 
   for (let row = work.pop(); row !== undefined; row = work.pop()) {
     if (all.has(row.join())) continue;
     all.add(row.join());
-    found.add(by.canonical(row).join());
+    found.add(by.canonicalRow(row).join());
     for (const { next } of space.steps(row)) {
       assert(Array.isArray(next), 'plain nodes break no rule');
       work.push(next);

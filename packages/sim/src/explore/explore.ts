@@ -65,9 +65,13 @@ class Search {
   readonly #space: Space;
   readonly #visited = new Visited();
   readonly #queue = new RowQueue();
+  /**
+   * Numbers the distinct steps, so that a path can be stored as numbers. A step's number is its index in the list
+   * below.
+   */
   readonly #stepNumbers = new Numbers();
   readonly #stepList: Step[] = [];
-  #steps = 0;
+  #stepsTried = 0;
   #depth = 0;
 
   constructor(options: ExploreOptions) {
@@ -84,15 +88,15 @@ class Search {
       if (!(error instanceof Violation)) throw error;
       return this.#result(false, { error, path: [] });
     }
-    this.#visited.add(this.#space.canonical(first), 0);
+    this.#visited.add(this.#space.canonicalRow(first), 0);
     this.#queue.push(0, first);
     const { depth = Number.POSITIVE_INFINITY, stop } = this.#options;
-    /** First state of the next level. */
-    let level = 1;
+    /** Number of the first state at the next depth. States are numbered in the order in which they are found. */
+    let nextLevelStart = 1;
     for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-      if (next.number >= level) {
+      if (next.number >= nextLevelStart) {
         this.#depth++;
-        level = this.#visited.size;
+        nextLevelStart = this.#visited.size;
       }
       if (this.#depth >= depth) break;
       const found = this.#expand(next.number, next.row);
@@ -114,9 +118,9 @@ class Search {
    */
   #expand(number: number, row: Row): { error: Violation; path: Step[] } | undefined {
     for (const { choice, next } of this.#space.steps(row)) {
-      this.#steps++;
+      this.#stepsTried++;
       if (next instanceof Violation) return { error: next, path: [...this.#path(number), choice.step] };
-      const added = this.#visited.add(this.#space.canonical(next), number);
+      const added = this.#visited.add(this.#space.canonicalRow(next), number);
       if (added === undefined) continue;
       this.#visited.reach(added, this.#stepNumber(choice));
       this.#queue.push(added, next);
@@ -138,7 +142,7 @@ class Search {
     return {
       scenario: this.#options.scenario.name,
       states: this.#visited.size,
-      steps: this.#steps,
+      steps: this.#stepsTried,
       depth: this.#depth,
       isComplete,
       cut: this.#space.cut,

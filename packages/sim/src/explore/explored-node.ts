@@ -50,7 +50,7 @@ interface Write {
  * A fake random source that always gives the shortest election timeout. A longer timeout is equivalent to a node that
  * has to wait.
  */
-const SHORTEST = { below: () => 0, fork: () => SHORTEST };
+const SHORTEST_TIMEOUT = { below: () => 0, fork: () => SHORTEST_TIMEOUT };
 const ENCODER = new TextEncoder();
 
 /** The result of an input. */
@@ -59,17 +59,18 @@ export interface NodeOutput {
   readonly reads: readonly ReadState[];
 }
 
+/** A Raft node with its disk and its pending writes. It takes one input at a time. */
 export class ExploredNode {
   readonly id: NodeId;
   readonly #scenario: Scenario;
   readonly #defect: Defect | undefined;
   readonly #disk: Disk;
   /** Applied states, back to the earliest possible state after a restart. */
-  #states: SnapshotMeta[];
+  #appliedStates: SnapshotMeta[];
   #raw: RawNode;
-  #writes: Write[] = [];
+  #pendingWrites: Write[] = [];
   /** The term and vote that the node read from the disk at its last start. */
-  #handed: HardState;
+  #hardStateAtStart: HardState;
   #sent: Message[] = [];
   #reads: ReadState[] = [];
 
@@ -79,9 +80,9 @@ export class ExploredNode {
     this.#defect = defect;
     const first = firstState(scenario);
     const base = scenario.voters.includes(id) ? first : undefined;
-    this.#states = base === undefined ? [] : [base];
-    this.#disk = new Disk(base, () => this.#states.at(-1));
-    this.#handed = this.#disk.initialState().hardState;
+    this.#appliedStates = base === undefined ? [] : [base];
+    this.#disk = new Disk(base, () => this.#appliedStates.at(-1));
+    this.#hardStateAtStart = this.#disk.initialState().hardState;
     this.#raw = this.#start();
   }
 
@@ -97,7 +98,7 @@ export class ExploredNode {
 
   /** Number of pending writes. */
   get writes(): number {
-    return this.#writes.length;
+    return this.#pendingWrites.length;
   }
 
   /** Returns everything that determines the node's next action, as plain data. */
@@ -108,10 +109,10 @@ export class ExploredNode {
       hard: this.#disk.initialState(),
       before: { index: firstIndex - 1, term: this.#disk.term(firstIndex - 1) },
       entries: lastIndex < firstIndex ? [] : this.#disk.entries(firstIndex, lastIndex + 1, Number.POSITIVE_INFINITY),
-      states: this.#states,
-      handed: { term: this.#handed.term, vote: this.#handed.vote },
+      states: this.#appliedStates,
+      handed: { term: this.#hardStateAtStart.term, vote: this.#hardStateAtStart.vote },
       // Vote requests leave together, so their order carries no information.
-      writes: this.#writes.map(({ append, votes }) => ({
+      writes: this.#pendingWrites.map(({ append, votes }) => ({
         append,
         votes: votes.map(({ to, ...rest }) => ({ id: to, rest })),
       })),
@@ -136,9 +137,9 @@ export class ExploredNode {
     try {
       this.#perform(input);
       this.#flush();
-      while (this.#scenario.atomicWrites && this.#writes.length > 0) {
-        this.#completeFirst();
-        this.#completeIdle();
+      while (this.#scenario.atomicWrites && this.#pendingWrites.length > 0) {
+        this.#completeOldestWrite();
+        this.#completeUnsyncedWrites();
         this.#flush();
       }
     } catch (error) {
@@ -169,8 +170,8 @@ export class ExploredNode {
         raw.readIndex(input.context);
         return;
       case 'store':
-        this.#completeFirst();
-        this.#completeIdle();
+        this.#completeOldestWrite();
+        this.#completeUnsyncedWrites();
         return;
       case 'crash':
         this.#crash();
@@ -192,12 +193,12 @@ export class ExploredNode {
 
   /** Creates the RawNode from the disk, at the first start or after a crash. */
   #start(): RawNode {
-    const base = this.#states[0];
+    const base = this.#appliedStates[0];
     if (base !== undefined) this.#disk.setConfState(base.confState);
-    this.#states = base === undefined ? [] : [base];
+    this.#appliedStates = base === undefined ? [] : [base];
     const { hardState } = this.#disk.initialState();
     const read = this.#defect?.readHardState?.(hardState) ?? hardState;
-    this.#handed = read;
+    this.#hardStateAtStart = read;
     const disk = this.#disk;
     // With a defect, the node may read something other than the written data. The rules still use the written data.
     const storage =
@@ -216,14 +217,14 @@ export class ExploredNode {
       ...this.#scenario.raft,
       id: this.id,
       storage,
-      random: SHORTEST,
+      random: SHORTEST_TIMEOUT,
       asyncStorageWrites: true,
       applied: base?.index ?? 0,
     });
   }
 
   #crash(): void {
-    this.#writes = [];
+    this.#pendingWrites = [];
     this.#defect?.restart?.(this.#disk);
     this.#raw = this.#start();
   }
@@ -231,13 +232,14 @@ export class ExploredNode {
   #compact(): void {
     const { applied } = this.#raw;
     this.#disk.compact(applied);
-    this.#states = this.#states.filter(({ index }) => index >= applied);
+    this.#appliedStates = this.#appliedStates.filter(({ index }) => index >= applied);
   }
 
   #receive(message: Message): void {
     for (const one of this.#defect?.receive?.(message, this.#raw) ?? [message]) this.#raw.step(one);
   }
 
+  /** Handles everything that the node has ready: writes, entries to apply, outgoing messages and reads. */
   #flush(): void {
     while (this.#raw.hasReady()) {
       const ready = this.#raw.ready();
@@ -256,41 +258,42 @@ export class ExploredNode {
 
   /** As in production, a candidate requests votes only after its own vote, its term and its log are durable. */
   #askForVote(message: MsgVote): void {
-    const last = this.#writes.at(-1);
+    const last = this.#pendingWrites.at(-1);
     if (last === undefined || this.#defect?.asksBeforeSync === true) this.#send(message);
     else last.votes.push(message);
   }
 
   #append(append: MsgStorageAppend): void {
-    const early = this.#defect?.sendsBeforeSync === true;
+    const respondsEarly = this.#defect?.sendsBeforeSync === true;
     const { responses } = append;
-    this.#writes.push({ append: early ? { ...append, responses: [] } : append, votes: [] });
-    if (early) this.#deliver(responses);
-    this.#completeIdle();
+    this.#pendingWrites.push({ append: respondsEarly ? { ...append, responses: [] } : append, votes: [] });
+    if (respondsEarly) this.#deliver(responses);
+    this.#completeUnsyncedWrites();
   }
 
   /**
    * Completes the leading writes that change no entry, snapshot, term or vote. Such writes are not synced, so nothing
    * waits for the disk.
    */
-  #completeIdle(): void {
-    for (let write = this.#writes[0]; write !== undefined; write = this.#writes[0]) {
+  #completeUnsyncedWrites(): void {
+    for (let write = this.#pendingWrites[0]; write !== undefined; write = this.#pendingWrites[0]) {
       const { entries, snapshot, hardState } = write.append;
       const { term, vote } = this.#disk.initialState().hardState;
-      const same = hardState === undefined || (hardState.term === term && hardState.vote === vote);
-      if (entries.length > 0 || snapshot !== undefined || !same) return;
-      this.#completeFirst();
+      const keepsTermAndVote = hardState === undefined || (hardState.term === term && hardState.vote === vote);
+      if (entries.length > 0 || snapshot !== undefined || !keepsTermAndVote) return;
+      this.#completeOldestWrite();
     }
   }
 
-  #completeFirst(): void {
-    const write = this.#writes.shift();
+  /** Makes the oldest pending write durable, and releases the messages that waited for it. */
+  #completeOldestWrite(): void {
+    const write = this.#pendingWrites.shift();
     if (write === undefined) return;
     const { hardState, snapshot, entries, responses } = write.append;
     if (hardState !== undefined) this.#writeHardState(hardState);
     if (snapshot !== undefined) {
       this.#disk.applySnapshot(snapshot);
-      this.#states = [snapshot];
+      this.#appliedStates = [snapshot];
     }
     this.#disk.append(entries);
     this.#deliver(responses);
@@ -311,9 +314,9 @@ export class ExploredNode {
 
   #apply(apply: MsgStorageApply): void {
     for (const { index, term, ...entry } of apply.entries) {
-      const before = this.#states.at(-1)?.confState;
+      const before = this.#appliedStates.at(-1)?.confState;
       const confState = entry.type === 'confChange' ? this.#raw.applyConfChange(entry.change, index).confState : before;
-      if (confState !== undefined) this.#states.push({ index, term, confState });
+      if (confState !== undefined) this.#appliedStates.push({ index, term, confState });
     }
     this.#deliver(apply.responses);
   }
@@ -333,29 +336,29 @@ export class ExploredNode {
 
   /**
    * Throws a violation if a message claims something that is not on the sender's disk, because the sender may crash at
-   * any moment (Raft thesis, section 3.8).
+   * any moment (Ongaro's dissertation on Raft, section 3.8).
    */
   #checkPromise(message: Message): void {
     const { term, vote } = this.#disk.initialState().hardState;
-    const broken = (what: string): never => {
+    const fail = (what: string): never => {
       throw new Violation(DURABLE_PROMISES, `${describeMessage(message)}, but ${what}`);
     };
     switch (message.type) {
       case 'MsgVote':
         if (term < message.term || (term === message.term && vote !== this.id)) {
-          broken(`its disk has term ${term} and a vote for ${vote}`);
+          fail(`its disk has term ${term} and a vote for ${vote}`);
         }
         return;
       case 'MsgVoteResp':
         if (message.reject) return;
         if (term < message.term || (term === message.term && vote !== message.to)) {
-          broken(`its disk has term ${term} and a vote for ${vote}`);
+          fail(`its disk has term ${term} and a vote for ${vote}`);
         }
         return;
       case 'MsgAppResp':
         if (message.reject) return;
-        if (term < message.term) broken(`its disk has term ${term}`);
-        if (message.index > this.#disk.lastIndex()) broken(`its log on disk ends at ${this.#disk.lastIndex()}`);
+        if (term < message.term) fail(`its disk has term ${term}`);
+        if (message.index > this.#disk.lastIndex()) fail(`its log on disk ends at ${this.#disk.lastIndex()}`);
         return;
       default:
         return;

@@ -28,15 +28,17 @@ export class Numbers {
 export class Interned<Value> {
   readonly #numbers = new Numbers();
   readonly #values = new Map<number, Value>();
-  /** By renaming, then by number. -1 while unknown. */
+  /**
+   * The cached numbers of mirror images: by the index of the renaming, then by the value's number. -1 while unknown.
+   */
   readonly #mirrored: number[][];
   readonly #renamings: readonly Renaming[];
-  readonly #plain: (value: Value) => unknown;
+  readonly #toPlainData: (value: Value) => unknown;
 
   /** `plain` returns the data that distinguishes two values. */
   constructor(renamings: readonly Renaming[], plain: (value: Value) => unknown) {
     this.#renamings = renamings;
-    this.#plain = plain;
+    this.#toPlainData = plain;
     this.#mirrored = renamings.map(() => []);
   }
 
@@ -47,7 +49,7 @@ export class Interned<Value> {
 
   /** The number of `value`. Of several values with the same text, the first is kept. */
   add(value: Value): number {
-    const { id } = this.#numbers.of(canonical(this.#plain(value), NO_RENAMING));
+    const { id } = this.#numbers.of(canonical(this.#toPlainData(value), NO_RENAMING));
     if (!this.#values.has(id)) this.#values.set(id, value);
     return id;
   }
@@ -59,14 +61,14 @@ export class Interned<Value> {
     return value;
   }
 
-  /** The number of the mirror image of `id` under a renaming. */
+  /** The number of the mirror image of `id` under the renaming with the given index. Renaming 0 changes nothing. */
   mirror(renaming: number, id: number): number {
     const known = this.#mirrored[renaming]?.[id];
     if (known !== undefined && known >= 0) return known;
     const list = this.#mirrored[renaming];
     const rename = this.#renamings[renaming];
     assert(list !== undefined && rename !== undefined, `there is no renaming ${renaming}`);
-    const mirrored = renaming === 0 ? id : this.#numbers.of(canonical(this.#plain(this.get(id)), rename)).id;
+    const mirrored = renaming === 0 ? id : this.#numbers.of(canonical(this.#toPlainData(this.get(id)), rename)).id;
     while (list.length <= id) list.push(-1);
     list[id] = mirrored;
     return mirrored;

@@ -12,17 +12,17 @@ import { LEADER_APPEND_ONLY, LOG_MATCHING } from '../checkers/log-matching.ts';
 import { Violation } from '../world/observer.ts';
 import type { NodeView, Transition } from './node-table.ts';
 
-/** Plain data. Lists ascend by term, index and context. */
+/** The history of one path, as plain data. Lists ascend by term, index and context. */
 export interface Ledger {
   readonly leaders: readonly { readonly id: NodeId; readonly term: Term }[];
-  /** Starts at the first index after the common first state. */
+  /** The committed entries. The list starts at the first index after the initial state that all voters share. */
   readonly committed: readonly {
     /** The interned number of the entry's content. */
     readonly entry: number;
     /** The lowest term in which a node considered it committed. */
     readonly inTerm: Term;
   }[];
-  /** Reads in progress, with the highest committed index at the time when each began. */
+  /** Reads in progress. `context` identifies a read, and `least` is the highest committed index when it began. */
   readonly reads: readonly { readonly context: string; readonly least: LogIndex }[];
 }
 
@@ -39,17 +39,18 @@ export interface Move {
 
 /** Checks moves against the rules. */
 export class Rules {
-  readonly #base: LogIndex;
+  readonly #baseIndex: LogIndex;
   /** The size of a majority, if the configuration never changes. */
   readonly #majority: number | null;
-  readonly #matching = new Map<string, string | null>();
+  /** Cache by pair of logs: how they violate log matching, or null if they do not. */
+  readonly #mismatchCache = new Map<string, string | null>();
 
   /**
    * `base` is the index of the first state. `majority` is the number of nodes that must hold a committed entry, or null
    * when it varies.
    */
   constructor(base: LogIndex, majority: number | null) {
-    this.#base = base;
+    this.#baseIndex = base;
     this.#majority = majority;
   }
 
@@ -67,8 +68,8 @@ export class Rules {
   }
 
   /** The ledger after the start of a read. */
-  reading(ledger: Ledger, context: string): Ledger {
-    const least = this.#base + ledger.committed.length;
+  afterReadStart(ledger: Ledger, context: string): Ledger {
+    const least = this.#baseIndex + ledger.committed.length;
     return { ...ledger, reads: [...ledger.reads, { context, least }] };
   }
 
@@ -93,11 +94,11 @@ export class Rules {
   /** Checks that a leader has all entries committed in earlier terms. */
   #checkCompleteness(leader: NodeView, committed: Ledger['committed']): void {
     committed.forEach(({ entry, inTerm }, at) => {
-      const index = this.#base + 1 + at;
+      const index = this.#baseIndex + 1 + at;
       if (inTerm >= leader.term || index <= leader.beforeIndex) return;
-      const own = leader.log[index - leader.beforeIndex - 1];
-      if (own === entry) return;
-      const what = own === undefined ? 'lacks it' : 'has another';
+      const leaderEntry = leader.log[index - leader.beforeIndex - 1];
+      if (leaderEntry === entry) return;
+      const what = leaderEntry === undefined ? 'lacks it' : 'has another';
       const text = `${leader.id} leads in term ${leader.term}; entry ${index} was committed in term ${inTerm}, but its log ${what}`;
       throw new Violation(LEADER_COMPLETENESS, text);
     });
@@ -108,10 +109,14 @@ export class Rules {
     if (after.committed <= before.committed) return committed;
     const list = committed.slice();
     let changed = false;
-    for (let index = Math.max(before.committed, after.beforeIndex, this.#base) + 1; index <= after.committed; index++) {
+    for (
+      let index = Math.max(before.committed, after.beforeIndex, this.#baseIndex) + 1;
+      index <= after.committed;
+      index++
+    ) {
       const entry = after.log[index - after.beforeIndex - 1];
-      const known = list[index - this.#base - 1];
-      if (entry === undefined || (known === undefined && index !== this.#base + 1 + list.length)) {
+      const known = list[index - this.#baseIndex - 1];
+      if (entry === undefined || (known === undefined && index !== this.#baseIndex + 1 + list.length)) {
         throw new Violation(
           COMMITTED_AGREE,
           `${after.id} considers entry ${index} committed, but no node has the entries before it`,
@@ -124,7 +129,7 @@ export class Rules {
         );
       }
       if (known !== undefined && known.inTerm <= after.term) continue;
-      list[index - this.#base - 1] = { entry, inTerm: after.term };
+      list[index - this.#baseIndex - 1] = { entry, inTerm: after.term };
       changed = true;
     }
     if (!changed) return committed;
@@ -137,7 +142,7 @@ export class Rules {
     const majority = this.#majority;
     if (majority === null) return;
     committed.forEach(({ entry }, at) => {
-      const index = this.#base + 1 + at;
+      const index = this.#baseIndex + 1 + at;
       let holders = 0;
       for (const { durable } of nodes) {
         if (index <= durable.beforeIndex || durable.log[index - durable.beforeIndex - 1] === entry) holders++;
@@ -151,10 +156,10 @@ export class Rules {
   #checkLogMatching(a: NodeView, b: NodeView): void {
     if (a.id === b.id || a.log.length === 0 || b.log.length === 0) return;
     const key = `${a.beforeIndex}/${a.beforeTerm}:${a.log.join(',')} ${b.beforeIndex}/${b.beforeTerm}:${b.log.join(',')}`;
-    let found = this.#matching.get(key);
+    let found = this.#mismatchCache.get(key);
     if (found === undefined) {
-      found = mismatch(a, b);
-      this.#matching.set(key, found);
+      found = findLogMismatch(a, b);
+      this.#mismatchCache.set(key, found);
     }
     if (found !== null) throw new Violation(LOG_MATCHING, found);
   }
@@ -192,20 +197,21 @@ function sameLog(a: NodeView, b: NodeView): boolean {
 }
 
 /** Describes how two logs violate log matching. Returns null if they do not. */
-function mismatch(a: NodeView, b: NodeView): string | null {
+function findLogMismatch(a: NodeView, b: NodeView): string | null {
   const first = Math.max(a.beforeIndex, b.beforeIndex) + 1;
   const last = Math.min(a.beforeIndex + a.log.length, b.beforeIndex + b.log.length);
-  let shared = false;
+  let sharesLaterEntry = false;
   for (let index = last; index >= first; index--) {
     const x = a.log[index - a.beforeIndex - 1];
     const y = b.log[index - b.beforeIndex - 1];
     const xTerm = a.logTerms[index - a.beforeIndex - 1];
     const yTerm = b.logTerms[index - b.beforeIndex - 1];
     if (x === y) {
-      shared = true;
+      sharesLaterEntry = true;
       continue;
     }
-    if (shared) return `${a.id} and ${b.id} have the same entry after ${index}, but different ones at ${index}`;
+    if (sharesLaterEntry)
+      return `${a.id} and ${b.id} have the same entry after ${index}, but different ones at ${index}`;
     if (xTerm === yTerm) return `${a.id} and ${b.id} have different entries ${index} of term ${xTerm}`;
   }
   return null;

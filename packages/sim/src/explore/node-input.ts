@@ -30,7 +30,7 @@ export type NodeInput =
   | { readonly type: 'transfer'; readonly to: NodeId };
 
 /** An input other than a message. */
-export type OwnInput = Exclude<NodeInput, { readonly type: 'message' }>;
+export type LocalInput = Exclude<NodeInput, { readonly type: 'message' }>;
 
 /** One step of an exploration: an input of one node, and its effect on the messages in flight. */
 export interface Step {

@@ -10,7 +10,7 @@ import { canonical, NO_RENAMING, type Renaming } from './canonical.ts';
 import type { Defect } from './defect.ts';
 import { ExploredNode } from './explored-node.ts';
 import { Interned, Numbers } from './interning.ts';
-import type { NodeInput, OwnInput } from './node-input.ts';
+import type { LocalInput, NodeInput } from './node-input.ts';
 import type { Scenario } from './scenario.ts';
 
 /** Facts about a node that the rules need. */
@@ -23,16 +23,18 @@ export interface NodeView {
   readonly applied: LogIndex;
   readonly firstIndex: LogIndex;
   readonly isVoter: boolean;
+  /** Number of writes that are not durable yet. */
   readonly writes: number;
-  /** Position before the first entry. */
+  /** Index and term just before the first entry of `log`. */
   readonly beforeIndex: LogIndex;
   readonly beforeTerm: Term;
   /**
-   * Numbers of the entries after it, durable or not. Entries with the same index, term and content have the same
-   * number.
+   * The interned numbers of the node's entries, durable or not. Entries with the same index, term and content have the
+   * same number.
    */
   readonly log: readonly number[];
   readonly logTerms: readonly Term[];
+  /** The term and the log as they are on disk. */
   readonly durable: {
     readonly term: Term;
     readonly beforeIndex: LogIndex;
@@ -51,10 +53,12 @@ export interface Transition {
 
 interface NodeState {
   readonly id: NodeId;
+  /** Everything that determines the node's behaviour, as plain data. Equal images mean equal states. */
   readonly image: unknown;
   readonly view: NodeView;
   /** How it was first reached: an input and the previous state. Null for an initial state. */
   readonly from: { readonly state: number; readonly input: NodeInput } | null;
+  /** The cached result of each input, by the input's number. */
   readonly next: Map<number, Transition | Violation>;
 }
 
@@ -69,7 +73,7 @@ export class NodeTable {
   readonly #states: Interned<NodeState>;
   readonly #inputs = new Numbers();
   readonly #entries = new Numbers();
-  readonly #live = new Map<number, ExploredNode>();
+  readonly #cachedNodes = new Map<number, ExploredNode>();
   #replayed = 0;
   #transitions = 0;
 
@@ -106,7 +110,7 @@ export class NodeTable {
   }
 
   /** Returns a negative number that identifies an input other than a message, for {@link take}. */
-  input(input: OwnInput): number {
+  input(input: LocalInput): number {
     return -1 - this.#inputs.of(JSON.stringify(input)).id;
   }
 
@@ -145,9 +149,9 @@ export class NodeTable {
 
   /** Returns a real node in this state, either from the cache or by replaying the inputs that led to it. */
   #nodeInState(state: number, { id, from }: NodeState): ExploredNode {
-    const live = this.#live.get(state);
+    const live = this.#cachedNodes.get(state);
     if (live !== undefined) {
-      this.#live.delete(state);
+      this.#cachedNodes.delete(state);
       return live;
     }
     const inputs: NodeInput[] = [];
@@ -166,11 +170,11 @@ export class NodeTable {
       from,
       next: new Map(),
     });
-    this.#live.set(state, node);
-    if (this.#live.size > KEPT_NODES) {
-      const oldest = this.#live.keys().next();
+    this.#cachedNodes.set(state, node);
+    if (this.#cachedNodes.size > KEPT_NODES) {
+      const oldest = this.#cachedNodes.keys().next();
       assert(oldest.done !== true, 'there is an oldest node');
-      this.#live.delete(oldest.value);
+      this.#cachedNodes.delete(oldest.value);
     }
     return state;
   }

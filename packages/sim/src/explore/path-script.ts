@@ -20,9 +20,9 @@ export interface WrittenPath {
  * Converts the steps to a script that begins with the given comment lines. Throws when correct nodes cannot follow the
  * path, for example after a planted bug.
  */
-export function pathScript(scenario: Scenario, steps: readonly Step[], about: readonly string[]): WrittenPath {
+export function pathScript(scenario: Scenario, steps: readonly Step[], commentLines: readonly string[]): WrittenPath {
   const script = new PathScript(scenario);
-  script.begin(about);
+  script.begin(commentLines);
   for (const step of steps) script.step(step);
   script.end();
   return { text: script.text, environment: script.environment };
@@ -42,7 +42,7 @@ class PathScript {
     return this.#text;
   }
 
-  begin(about: readonly string[]): void {
+  begin(commentLines: readonly string[]): void {
     const { nodes, voters, raft } = this.#scenario;
     const { preVote = true, checkQuorum = true, maxSizePerMsg, maxInflightMsgs } = raft;
     const options = [
@@ -55,23 +55,25 @@ class PathScript {
       ...(maxInflightMsgs === undefined ? [] : [`inflight=${maxInflightMsgs}`]),
     ].join(' ');
     const { index } = firstState(this.#scenario);
-    this.#appendBlock(about, [`add-nodes ${voters.length} voters=(${voters.join(',')}) index=${index} ${options}`]);
+    this.#appendBlock(commentLines, [
+      `add-nodes ${voters.length} voters=(${voters.join(',')}) index=${index} ${options}`,
+    ]);
     if (nodes > voters.length) this.#appendBlock([], [`add-nodes ${nodes - voters.length} ${options}`]);
   }
 
   step(step: Step): void {
     const { node, input } = step;
-    const about = [describeStep(step).replace(/\n/g, ' ')];
+    const commentLines = [describeStep(step).replace(/\n/g, ' ')];
     const flush = `flush ${node}${this.#scenario.atomicWrites ? ' writes=true' : ''}`;
     if (input.type !== 'change') {
-      this.#appendBlock(about, [...this.#commands(step), flush]);
+      this.#appendBlock(commentLines, [...this.#commands(step), flush]);
       return;
     }
     const words = input.change.split(' ');
     const transition = words.find((word) => word === 'explicit' || word === 'implicit');
     const changes = words.filter((word) => word !== transition).join(' ');
     const directive = `propose-conf-change ${node}${transition === undefined ? '' : ` transition=${transition}`}`;
-    this.#appendBlock(about, changes === '' ? [directive] : [directive, changes]);
+    this.#appendBlock(commentLines, changes === '' ? [directive] : [directive, changes]);
     this.#appendBlock([], [flush]);
   }
 
@@ -80,6 +82,7 @@ class PathScript {
     for (const { id } of this.environment.nodes) this.#appendBlock([], [`raft-log ${id}`]);
   }
 
+  /** The directives that perform a step, except for a configuration change. */
   #commands({ node, input, keep, lost }: Step): string[] {
     switch (input.type) {
       case 'message':
@@ -113,21 +116,25 @@ class PathScript {
     return lost === null ? [] : [this.#delivery(lost, ' lost=true')];
   }
 
+  /**
+   * The directive that delivers this message. It names the message by its position among those with the same sender,
+   * receiver and type.
+   */
   #delivery(message: Message, options: string): string {
     const { from, to, type } = message;
-    const alike = this.environment.underWay.filter((m) => m.from === from && m.to === to && m.type === type);
+    const similarMessages = this.environment.underWay.filter((m) => m.from === from && m.to === to && m.type === type);
     const wanted = canonical(message, NO_RENAMING);
-    const at = alike.findIndex((other) => canonical(other, NO_RENAMING) === wanted);
+    const at = similarMessages.findIndex((other) => canonical(other, NO_RENAMING) === wanted);
     if (at < 0) throw new Error(`no such message is in flight: ${wanted}`);
     return `deliver-one ${to} from=${from} type=${type}${at === 0 ? '' : ` at=${at + 1}`}${options}`;
   }
 
   /** Runs one directive, and appends it to the script with its comments and its output. */
-  #appendBlock(about: readonly string[], lines: readonly string[]): void {
+  #appendBlock(commentLines: readonly string[], lines: readonly string[]): void {
     const [first = '', ...input] = lines;
     const position = `line ${this.#text.split('\n').length}`;
     const output = this.#handle({ ...parseDirective(first, position), input: input.join('\n'), position });
-    const comments = about.map((line) => `# ${line}\n`).join('');
+    const comments = commentLines.map((line) => `# ${line}\n`).join('');
     this.#text += `${this.#text === '' ? '' : '\n'}${comments}${lines.join('\n')}\n----\n${output || 'ok'}\n`;
   }
 }

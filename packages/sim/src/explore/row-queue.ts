@@ -3,13 +3,14 @@
  * because it holds millions of rows.
  */
 
-const CHUNK = 1 << 18;
+/** Number of integers in a chunk. Each row is stored as its length, its number, and then its values. */
+const CHUNK_LENGTH = 1 << 18;
 
 /** A queue of numbered rows. */
 export class RowQueue {
   #chunks: Int32Array<ArrayBuffer>[] = [];
-  #head = 0;
-  #tail = CHUNK;
+  #readOffset = 0;
+  #writeOffset = CHUNK_LENGTH;
   #length = 0;
 
   /** Number of waiting rows. */
@@ -20,16 +21,16 @@ export class RowQueue {
   /** Adds a row. */
   push(number: number, row: readonly number[]): void {
     let chunk = this.#chunks.at(-1);
-    if (chunk === undefined || this.#tail + row.length + 2 > CHUNK) {
+    if (chunk === undefined || this.#writeOffset + row.length + 2 > CHUNK_LENGTH) {
       // The rest of the chunk stays empty, marked by a row length of -1.
-      if (chunk !== undefined && this.#tail < CHUNK) chunk[this.#tail] = -1;
-      chunk = new Int32Array(CHUNK);
+      if (chunk !== undefined && this.#writeOffset < CHUNK_LENGTH) chunk[this.#writeOffset] = -1;
+      chunk = new Int32Array(CHUNK_LENGTH);
       this.#chunks.push(chunk);
-      this.#tail = 0;
+      this.#writeOffset = 0;
     }
-    chunk[this.#tail++] = row.length;
-    chunk[this.#tail++] = number;
-    for (const value of row) chunk[this.#tail++] = value;
+    chunk[this.#writeOffset++] = row.length;
+    chunk[this.#writeOffset++] = number;
+    for (const value of row) chunk[this.#writeOffset++] = value;
     this.#length++;
   }
 
@@ -37,16 +38,16 @@ export class RowQueue {
   shift(): { readonly number: number; readonly row: number[] } | undefined {
     if (this.#length === 0) return undefined;
     let chunk = this.#chunks[0];
-    if (chunk !== undefined && (this.#head >= CHUNK || chunk[this.#head] === -1)) {
+    if (chunk !== undefined && (this.#readOffset >= CHUNK_LENGTH || chunk[this.#readOffset] === -1)) {
       this.#chunks.shift();
       chunk = this.#chunks[0];
-      this.#head = 0;
+      this.#readOffset = 0;
     }
     if (chunk === undefined) return undefined;
-    const size = chunk[this.#head] ?? 0;
-    const number = chunk[this.#head + 1] ?? 0;
-    const row = Array.from(chunk.subarray(this.#head + 2, this.#head + 2 + size));
-    this.#head += size + 2;
+    const size = chunk[this.#readOffset] ?? 0;
+    const number = chunk[this.#readOffset + 1] ?? 0;
+    const row = Array.from(chunk.subarray(this.#readOffset + 2, this.#readOffset + 2 + size));
+    this.#readOffset += size + 2;
     this.#length--;
     return { number, row };
   }

@@ -1,4 +1,4 @@
-/** The starting point and the bounds of an exploration, as plain data. */
+/** Defines a scenario: the starting point and the bounds for an exhaustive search of a small Raft group's states. */
 import type { RaftOptions } from '@n3x/core/raft/config';
 import type { NodeId, SnapshotMeta } from '@n3x/core/raft/types';
 

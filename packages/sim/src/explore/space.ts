@@ -10,7 +10,7 @@ import { type Renaming, renamings } from './canonical.ts';
 import type { Defect } from './defect.ts';
 import { Interned } from './interning.ts';
 import { EMPTY_LEDGER, type Ledger, Rules } from './ledger.ts';
-import { changeOf, type OwnInput, type Step } from './node-input.ts';
+import { changeOf, type LocalInput, type Step } from './node-input.ts';
 import { NodeTable, type NodeView } from './node-table.ts';
 import { BUDGET_MAX, BUDGETS, type Budget, firstState, type Scenario } from './scenario.ts';
 
@@ -34,8 +34,9 @@ export interface Outcome {
   readonly next: Row | Violation;
 }
 
+/** The remaining budgets are packed into one number, with this many bits for each kind. */
 const BUDGET_BITS = 3;
-/** Maximum number of steps until the opening has settled. */
+/** Maximum number of steps until a step of the opening (the scenario's fixed first steps) has settled. */
 const SETTLING_STEPS = 1_000;
 
 /** All possible steps of a scenario. */
@@ -54,9 +55,10 @@ export class Space {
     this.scenario = scenario;
     const { nodes, voters, changes, budgets, opening } = scenario;
     for (const kind of BUDGETS) assert(budgets[kind] <= BUDGET_MAX, `at most ${BUDGET_MAX} ${kind}`);
-    const named =
+    // Nodes that a configuration change names are not interchangeable, so renamings leave them alone.
+    const fixedNodes =
       budgets.changes === 0 ? [] : changes.flatMap((text) => changeOf(text).changes.map(({ node }) => node));
-    const all = renamings(nodes, new Set(named));
+    const all = renamings(nodes, new Set(fixedNodes));
     this.#renamings = options.symmetry === false ? all.slice(0, 1) : all;
     this.table = new NodeTable(scenario, this.#renamings, options.defect);
     this.#ledgers = new Interned(this.#renamings, (ledger) => ledger);
@@ -73,9 +75,9 @@ export class Space {
   /** The first state of an exploration. Throws a {@link Violation} when the opening violates a rule. */
   first(): Row {
     const { nodes, budgets, opening } = this.scenario;
-    const left = BUDGETS.reduce((sum, kind, at) => sum + (budgets[kind] << (at * BUDGET_BITS)), 0);
+    const packedBudgets = BUDGETS.reduce((sum, kind, at) => sum + (budgets[kind] << (at * BUDGET_BITS)), 0);
     const ids = Array.from({ length: nodes }, (_, i) => i + 1);
-    let row: Row = [...ids.map((id) => this.table.first(id)), this.#ledgers.add(EMPTY_LEDGER), left];
+    let row: Row = [...ids.map((id) => this.table.first(id)), this.#ledgers.add(EMPTY_LEDGER), packedBudgets];
     for (const text of opening) {
       row = this.#applyOpeningStep(
         row,
@@ -116,7 +118,7 @@ export class Space {
   }
 
   /** Builds the choice for an input other than a message. */
-  #localChoice(node: number, input: OwnInput, budget: Budget | null): Choice {
+  #localChoice(node: number, input: LocalInput, budget: Budget | null): Choice {
     return { step: { node, input, keep: false, lost: null }, input: this.table.input(input), budget, gone: -1 };
   }
 
@@ -133,7 +135,7 @@ export class Space {
 
   #loss(number: number): Choice {
     const lost = this.table.messages.get(number);
-    const input: OwnInput = { type: lost.type === 'MsgSnap' ? 'snapshotLost' : 'unreachable', peer: lost.to };
+    const input: LocalInput = { type: lost.type === 'MsgSnap' ? 'snapshotLost' : 'unreachable', peer: lost.to };
     const step = { node: lost.from, input, keep: false, lost };
     return { step, input: this.table.input(input), budget: 'drops', gone: number };
   }
@@ -144,7 +146,7 @@ export class Space {
   }
 
   /** The messages in flight. */
-  underWay(row: Row): Message[] {
+  messagesInFlight(row: Row): Message[] {
     return row.slice(this.scenario.nodes + 2).map((number) => this.table.messages.get(number));
   }
 
@@ -174,28 +176,29 @@ export class Space {
     }
   }
 
-  *#inputs(row: Row, view: NodeView): Generator<readonly [OwnInput, Budget | null]> {
+  /** Yields the inputs other than messages that a node can get now, each with the budget that it uses. */
+  *#inputs(row: Row, view: NodeView): Generator<readonly [LocalInput, Budget | null]> {
     const { scenario } = this;
-    const has = (budget: Budget): boolean => this.#budgetLeft(row, budget) > 0;
-    const nth = (budget: Budget): number => scenario.budgets[budget] - this.#budgetLeft(row, budget) + 1;
+    const hasBudget = (budget: Budget): boolean => this.#budgetLeft(row, budget) > 0;
+    const nextOrdinal = (budget: Budget): number => scenario.budgets[budget] - this.#budgetLeft(row, budget) + 1;
     const leads = view.role === 'leader';
     if (view.writes > 0) yield [{ type: 'store' }, null];
-    if (!leads && view.isVoter && has('elections')) yield [{ type: 'election' }, 'elections'];
-    if (leads && has('beats')) yield [{ type: 'beat' }, 'beats'];
-    if (leads && has('proposals')) yield [{ type: 'propose', data: `p${nth('proposals')}` }, 'proposals'];
-    if (leads && has('changes')) {
+    if (!leads && view.isVoter && hasBudget('elections')) yield [{ type: 'election' }, 'elections'];
+    if (leads && hasBudget('beats')) yield [{ type: 'beat' }, 'beats'];
+    if (leads && hasBudget('proposals')) yield [{ type: 'propose', data: `p${nextOrdinal('proposals')}` }, 'proposals'];
+    if (leads && hasBudget('changes')) {
       for (const change of scenario.changes) yield [{ type: 'change', change }, 'changes'];
     }
-    if (view.leader !== 0 && has('reads')) yield [{ type: 'read', context: `r${nth('reads')}` }, 'reads'];
-    if (view.applied >= view.firstIndex && view.applied > view.durable.beforeIndex && has('compactions')) {
+    if (view.leader !== 0 && hasBudget('reads')) yield [{ type: 'read', context: `r${nextOrdinal('reads')}` }, 'reads'];
+    if (view.applied >= view.firstIndex && view.applied > view.durable.beforeIndex && hasBudget('compactions')) {
       yield [{ type: 'compact' }, 'compactions'];
     }
-    if (leads && has('transfers')) {
+    if (leads && hasBudget('transfers')) {
       for (let to = 1; to <= scenario.nodes; to++) {
         if (to !== view.id) yield [{ type: 'transfer', to }, 'transfers'];
       }
     }
-    if (has('crashes')) yield [{ type: 'crash' }, 'crashes'];
+    if (hasBudget('crashes')) yield [{ type: 'crash' }, 'crashes'];
   }
 
   #budgetLeft(row: Row, budget: Budget): number {
@@ -203,7 +206,7 @@ export class Space {
   }
 
   /** The state after a step. Undefined when the step has no relevant effect or exceeds the bounds. */
-  #apply(row: Row, views: readonly NodeView[], choice: Choice, opening: boolean): Row | Violation | undefined {
+  #apply(row: Row, views: readonly NodeView[], choice: Choice, isOpening: boolean): Row | Violation | undefined {
     const { nodes, inFlight } = this.scenario;
     const { step, budget } = choice;
     const at = step.node - 1;
@@ -211,9 +214,9 @@ export class Space {
     try {
       const transition = this.table.take(state, choice.input, () => step.input);
       const { to, sent, reads } = transition;
-      // Skips the delivery of a message that has no effect. The message stays in flight and may have an effect later,
+      // Skip a step that has no effect. If it is a delivery, the message stays in flight and may have an effect later,
       // so the current state already covers the state without it.
-      if (!opening && to === state && sent.length === 0 && reads.length === 0) return undefined;
+      if (!isOpening && to === state && sent.length === 0 && reads.length === 0) return undefined;
       const next = row.slice(0, nodes + 2);
       next[at] = to;
       const before = views[at];
@@ -221,12 +224,13 @@ export class Space {
       const after = this.table.view(to);
       const nowViews = views.with(at, after);
       const ledger = this.#ledgers.get(row[nodes] ?? 0);
-      const begun = step.input.type === 'read' ? this.#rules.reading(ledger, step.input.context) : ledger;
-      const ledgerAfter = this.#rules.after(begun, { before, after, transition, nodes: nowViews });
+      const ledgerWithRead =
+        step.input.type === 'read' ? this.#rules.afterReadStart(ledger, step.input.context) : ledger;
+      const ledgerAfter = this.#rules.after(ledgerWithRead, { before, after, transition, nodes: nowViews });
       if (ledgerAfter !== ledger) next[nodes] = this.#ledgers.add(ledgerAfter);
       if (budget !== null) next[nodes + 1] = (row[nodes + 1] ?? 0) - (1 << (BUDGETS.indexOf(budget) * BUDGET_BITS));
-      this.#messagesAfter(row, choice.gone, sent, nowViews, next);
-      if (opening || next.length - nodes - 2 <= inFlight) return next;
+      this.#appendMessagesInFlight(row, choice.gone, sent, nowViews, next);
+      if (isOpening || next.length - nodes - 2 <= inFlight) return next;
       this.cut++;
       return undefined;
     } catch (error) {
@@ -236,7 +240,13 @@ export class Space {
   }
 
   /** Appends the messages in flight after a step to `next`. */
-  #messagesAfter(row: Row, gone: number, sent: readonly number[], views: readonly NodeView[], next: Row): void {
+  #appendMessagesInFlight(
+    row: Row,
+    gone: number,
+    sent: readonly number[],
+    views: readonly NodeView[],
+    next: Row,
+  ): void {
     const { nodes } = this.scenario;
     const list: number[] = [];
     let isGone = false;
@@ -247,17 +257,18 @@ export class Space {
     }
     if (sent.length > 0) list.push(...sent);
     list.sort((a, b) => a - b);
-    for (const number of list) if (!this.#isDead(this.table.messages.get(number), views)) next.push(number);
+    for (const number of list) if (!this.#isObsolete(this.table.messages.get(number), views)) next.push(number);
   }
 
   /**
    * Whether a message can never have an effect again: its recipient has a later term on disk and ignores such messages
    * (`packages/core/src/raft/step.ts`). States leave them out.
    */
-  #isDead(message: Message, views: readonly NodeView[]): boolean {
+  #isObsolete(message: Message, views: readonly NodeView[]): boolean {
     const receiver = views[message.to - 1];
     if (receiver === undefined) return true;
     if (message.term === 0 || message.term >= receiver.durable.term) return false;
+    // A node still answers an outdated pre-vote. With pre-vote or check-quorum, it also answers an outdated leader.
     if (message.type === 'MsgPreVote') return false;
     const { preVote = true, checkQuorum = true } = this.scenario.raft;
     return (!preVote && !checkQuorum) || (message.type !== 'MsgApp' && message.type !== 'MsgHeartbeat');
@@ -267,7 +278,7 @@ export class Space {
    * Returns the one row that represents a state and all its mirror images, which differ only by a permutation of the
    * node ids.
    */
-  canonical(row: Row): Row {
+  canonicalRow(row: Row): Row {
     const { nodes } = this.scenario;
     let best: Row | undefined;
     for (let renaming = 0; renaming < this.#renamings.length; renaming++) {
@@ -292,7 +303,7 @@ export class Space {
 }
 
 /** Parses a line of {@link Scenario.opening}. */
-function openingStep<T>(text: string, make: (node: NodeId, input: OwnInput) => T): T {
+function openingStep<T>(text: string, make: (node: NodeId, input: LocalInput) => T): T {
   const [verb, node, ...rest] = text.split(' ');
   const what = rest.join(' ');
   if (verb === 'elect') return make(Number(node), { type: 'election' });

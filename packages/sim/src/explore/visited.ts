@@ -8,10 +8,12 @@ const FIRST_CAPACITY = 1 << 16;
 
 /** A hash set of rows (states encoded as numbers), with the path to each row. */
 export class Visited {
+  /** The two halves of the hash in each slot. The table uses open addressing. */
   #high: Uint32Array<ArrayBuffer>;
   #low: Uint32Array<ArrayBuffer>;
-  /** Number of the state, from 1. 0 for an empty slot. */
+  /** For each slot: the number of its state plus 1, or 0 if the slot is empty. */
   #slot: Uint32Array<ArrayBuffer>;
+  /** By the number of a state: the previous state, and the step from there. */
   #parent: Uint32Array<ArrayBuffer>;
   #step: Uint32Array<ArrayBuffer>;
   #size = 0;

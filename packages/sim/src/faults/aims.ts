@@ -13,7 +13,7 @@ import { MirrorFaults } from './mirror-faults.ts';
 import { Outages } from './outages.ts';
 import { PoolFaults } from './pool-faults.ts';
 
-/** Chances in permille. */
+/** The chance of each aimed fault in permille. The last three fields instead switch a whole group of faults on. */
 export interface AimedRates {
   /** Power fails right after a host has voted or requested a vote. */
   readonly vote: number;
@@ -41,28 +41,28 @@ export interface AimedRates {
 }
 
 /** Maximum time in ms from the message to the failure, and from the failure to the restart. */
-const AFTER_MS = 4;
-const DOWN_MS = 400;
+const MAX_FAULT_DELAY_MS = 4;
+const MAX_DOWN_MS = 400;
 /** Minimum and maximum time in ms for which a leader is cut off. */
 const CUT_OFF_MS = [300, 2_500] as const;
 /** Time in ms between a leader's wake-up and the recovery of the network. */
 const AWAKE_MS = 200;
 /** In ms: maximum time from the start of a step to its fault, and duration of that fault. */
-const STEP_MS = 300;
+const MAX_STEP_DELAY_MS = 300;
 const BRIEF_MS = [300, 4_000] as const;
 
 /** Aims faults at hosts while it is switched on. */
 export class AimedFaults implements WorldObserver {
   readonly #random: Random;
   readonly #rates: AimedRates;
-  readonly #later: (delayMs: number, fault: Fault) => void;
-  readonly #names: () => readonly { readonly id: NodeId; readonly name: string }[];
+  readonly #schedule: (delayMs: number, fault: Fault) => void;
+  readonly #hosts: () => readonly { readonly id: NodeId; readonly name: string }[];
   readonly #outages: Outages | undefined;
   readonly #pools: PoolFaults | undefined;
   readonly #mirrors: MirrorFaults | undefined;
   #isOn = false;
 
-  /** `later` schedules a fault, `names` lists all hosts, and `nowMs` is the true time. */
+  /** `later` schedules a fault after a delay, `names` lists all hosts, and `nowMs` returns the true time. */
   constructor(
     random: Random,
     rates: AimedRates,
@@ -72,8 +72,8 @@ export class AimedFaults implements WorldObserver {
   ) {
     this.#random = random;
     this.#rates = rates;
-    this.#later = later;
-    this.#names = names;
+    this.#schedule = later;
+    this.#hosts = names;
     this.#outages = rates.outages && new Outages(random.fork('outages'), nowMs, later);
     this.#mirrors = rates.mirrors && new MirrorFaults(random.fork('mirrors'), nowMs, later);
     this.#pools = rates.pools && new PoolFaults(random.fork('pools'), nowMs, later);
@@ -87,34 +87,35 @@ export class AimedFaults implements WorldObserver {
   sending(host: ObservedHost, to: NodeId, peer: PeerMessage): void {
     if (!this.#isOn) return;
     if (host.loop !== undefined) this.#mirrors?.look(host.loop.state);
-    if (peer.type === 'snapshotAck') this.#powerOff(host, this.#rates.snapshot ?? 0);
+    if (peer.type === 'snapshotAck') this.#maybePowerOff(host, this.#rates.snapshot ?? 0);
     if (peer.type !== 'raft') return;
     const { message } = peer;
     if (message.type === 'MsgApp') {
-      if (message.entries.length > 0) this.#cutOff(host, to);
+      if (message.entries.length > 0) this.#maybeCutOffLeader(host, to);
       return;
     }
+    // Votes, vote requests and acknowledgements are promises that the sender must still keep after a power failure.
     const rate =
       message.type === 'MsgVote' || (message.type === 'MsgVoteResp' && !message.reject)
         ? this.#rates.vote
         : message.type === 'MsgAppResp' && !message.reject
           ? this.#rates.acknowledgement
           : 0;
-    this.#powerOff(host, rate);
+    this.#maybePowerOff(host, rate);
   }
 
   answered(_host: ObservedHost, _requestId: string, outcome: CommandOutcome): void {
     const { answer = 0 } = this.#rates;
     if (!this.#isOn || answer === 0 || outcome.type !== 'result' || !outcome.result.ok) return;
     if (this.#random.below(1_000) >= answer) return;
-    this.#later(0, { type: 'crash', host: 'leader', downMs: 1 + this.#random.below(DOWN_MS) });
+    this.#schedule(0, { type: 'crash', host: 'leader', downMs: 1 + this.#random.below(MAX_DOWN_MS) });
   }
 
   snapshot(host: ObservedHost, { type, id }: SnapshotEvent): void {
     if (!this.#isOn) return;
     if (type === 'fetched') this.#outages?.fetched(host, id);
     if (type === 'fetched') this.#pools?.fetched(host);
-    if (type !== 'incremental') this.#disturb(host);
+    if (type !== 'incremental') this.#maybeBriefFault(host);
   }
 
   volume(host: ObservedHost, uid: string, event: VolumeEvent): void {
@@ -122,21 +123,22 @@ export class AimedFaults implements WorldObserver {
     if (event === 'written') this.#outages?.written(host);
     if (event === 'restored') this.#outages?.restored(host);
     if (event === 'copied') this.#pools?.copied(host, uid);
-    if (event === 'restored' || event === 'copied') this.#disturb(host);
+    if (event === 'restored' || event === 'copied') this.#maybeBriefFault(host);
   }
 
+  /** Aims faults at a host that converts one of a guest's own files into a volume, or back. */
   place(host: ObservedHost, { type }: PlaceEvent): void {
     if (!this.#isOn || (type !== 'adopting' && type !== 'releasing')) return;
     this.#outages?.restored(host);
-    this.#disturb(host);
+    this.#maybeBriefFault(host);
   }
 
   /** With the probability `step`, schedules a brief random fault on the host. */
-  #disturb({ name: host }: ObservedHost): void {
+  #maybeBriefFault({ name: host }: ObservedHost): void {
     const { step = 0 } = this.#rates;
     if (step === 0 || this.#random.below(1_000) >= step) return;
-    const [least, most] = BRIEF_MS;
-    const forMs = least + this.#random.below(most - least);
+    const [minMs, maxMs] = BRIEF_MS;
+    const forMs = minMs + this.#random.below(maxMs - minMs);
     const faults: readonly Fault[] = [
       { type: 'power', host, downMs: forMs },
       { type: 'crash', host, downMs: forMs },
@@ -144,35 +146,35 @@ export class AimedFaults implements WorldObserver {
       { type: 'full-driver', host, forMs },
     ];
     const fault = faults[this.#random.below(faults.length)];
-    if (fault !== undefined) this.#later(this.#random.below(STEP_MS), fault);
+    if (fault !== undefined) this.#schedule(this.#random.below(MAX_STEP_DELAY_MS), fault);
   }
 
   /** With a probability of `rate` permille, schedules a brief power failure of the host. */
-  #powerOff(host: ObservedHost, rate: number): void {
+  #maybePowerOff(host: ObservedHost, rate: number): void {
     if (rate === 0 || this.#random.below(1_000) >= rate) return;
-    const downMs = 1 + this.#random.below(DOWN_MS);
-    this.#later(this.#random.below(AFTER_MS * 1_000) / 1_000, { type: 'power', host: host.name, downMs });
+    const downMs = 1 + this.#random.below(MAX_DOWN_MS);
+    this.#schedule(this.#random.below(MAX_FAULT_DELAY_MS * 1_000) / 1_000, { type: 'power', host: host.name, downMs });
   }
 
   /**
    * With the probability `append`, partitions the leader from the other hosts, alone or together with the follower
    * `to`, and heals the network later.
    */
-  #cutOff(host: ObservedHost, to: NodeId): void {
+  #maybeCutOffLeader(host: ObservedHost, to: NodeId): void {
     const { append = 0 } = this.#rates;
     if (append === 0 || this.#random.below(1_000) >= append) return;
     const alone = this.#random.below(3) === 0;
-    const all = this.#names();
-    const near = all.filter(({ id }) => id === host.id || (id === to && !alone)).map(({ name }) => name);
-    const far = all.map(({ name }) => name).filter((name) => !near.includes(name));
-    const beginMs = this.#random.below(AFTER_MS * 1_000) / 1_000;
-    const [shortest, longest] = CUT_OFF_MS;
-    this.#later(beginMs, { type: 'partition', groups: [near, far] });
-    const forMs = shortest + this.#random.below(longest - shortest);
+    const all = this.#hosts();
+    const leaderSide = all.filter(({ id }) => id === host.id || (id === to && !alone)).map(({ name }) => name);
+    const otherSide = all.map(({ name }) => name).filter((name) => !leaderSide.includes(name));
+    const beginMs = this.#random.below(MAX_FAULT_DELAY_MS * 1_000) / 1_000;
+    const [minCutMs, maxCutMs] = CUT_OFF_MS;
+    this.#schedule(beginMs, { type: 'partition', groups: [leaderSide, otherSide] });
+    const forMs = minCutMs + this.#random.below(maxCutMs - minCutMs);
     const { sleep = 0 } = this.#rates;
     if (sleep > 0 && this.#random.below(1_000) < sleep) {
-      this.#later(beginMs, { type: 'stall', host: host.name, forMs: Math.max(shortest, forMs - AWAKE_MS) });
+      this.#schedule(beginMs, { type: 'stall', host: host.name, forMs: Math.max(minCutMs, forMs - AWAKE_MS) });
     }
-    this.#later(beginMs + forMs, { type: 'heal' });
+    this.#schedule(beginMs + forMs, { type: 'heal' });
   }
 }

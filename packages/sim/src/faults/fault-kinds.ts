@@ -26,6 +26,7 @@ export type NetworkFault =
   /** Hosts in different groups cannot communicate. A host in no group reaches all. */
   | { readonly type: 'partition'; readonly groups: readonly (readonly FaultTarget[])[]; readonly forMs?: number }
   | ({ readonly type: 'cut'; readonly forMs?: number } & FaultLink)
+  // Ends the cuts of a link.
   | ({ readonly type: 'mend' } & FaultLink)
   /** Alternately cuts and restores the link, every `everyMs`. */
   | ({ readonly type: 'flap'; readonly everyMs: number; readonly forMs: number } & FaultLink)

@@ -156,10 +156,10 @@ function parseLine([at, when = '', type = '', ...rest]: readonly string[]): Time
   return fault === undefined ? `write ${type} as in \`at ${formatTime(atMs)} ${FAULT_FORMS[type]}\`` : { atMs, fault };
 }
 
-const TARGET = /^[a-z][a-z0-9-]*$/;
+const TARGET_PATTERN = /^[a-z][a-z0-9-]*$/;
 
-function target(word: string | undefined): string | undefined {
-  return word !== undefined && TARGET.test(word) ? word : undefined;
+function parseTarget(word: string | undefined): string | undefined {
+  return word !== undefined && TARGET_PATTERN.test(word) ? word : undefined;
 }
 
 /** Removes `KEYWORD TIME` from the end. If the words end differently, returns them unchanged and without a time. */
@@ -169,8 +169,8 @@ function takeTime(words: readonly string[], keyword: string): readonly [rest: re
 }
 
 function parseLink([first, arrow, second, ...rest]: readonly string[]): FaultLink | undefined {
-  const from = target(first);
-  const to = target(second);
+  const from = parseTarget(first);
+  const to = parseTarget(second);
   if (from === undefined || to === undefined || rest.length > 0 || (arrow !== '>' && arrow !== '-')) return undefined;
   return { from, to, both: arrow === '-' };
 }
@@ -226,7 +226,7 @@ function parseLinkFault(type: 'cut' | 'mend' | 'flap' | 'slow-link', all: readon
 function parseClockFault(type: 'drift' | 'jump', all: readonly string[]): Fault | undefined {
   const [words, forMs] = takeTime(all, 'for');
   const [name, amount = ''] = words;
-  const host = target(name);
+  const host = parseTarget(name);
   if (host === undefined || words.length !== 2 || forMs !== undefined) return undefined;
   if (type === 'jump') {
     const byMs = parseTime(amount);
@@ -238,7 +238,7 @@ function parseClockFault(type: 'drift' | 'jump', all: readonly string[]): Fault 
 
 function parseMisbehaviour(all: readonly string[]): Fault | undefined {
   const [words, forMs] = takeTime(all, 'for');
-  const host = target(words[0]);
+  const host = parseTarget(words[0]);
   const how = MISBEHAVIOURS.find((one) => one === words[1]);
   if (host === undefined || how === undefined || words.length !== 2 || forMs === undefined) return undefined;
   return { type: 'misbehave', host, how, forMs };
@@ -247,7 +247,7 @@ function parseMisbehaviour(all: readonly string[]): Fault | undefined {
 /** Parses a fault whose arguments are one host and an optional duration. */
 function parseHostFault(type: Fault['type'], all: readonly string[]): Fault | undefined {
   const [words, forMs] = takeTime(all, 'for');
-  const host = target(words[0]);
+  const host = parseTarget(words[0]);
   if (host === undefined || words.length !== 1) return undefined;
   if (type === 'crash' || type === 'stop' || type === 'power' || type === 'shutdown') {
     return forMs === undefined ? { type, host } : { type, host, downMs: forMs };
@@ -266,7 +266,10 @@ function parsePartition(all: readonly string[]): Fault | undefined {
     .join(' ')
     .split('|')
     .map((group) => group.trim().split(/\s+/));
-  const named = groups.flat();
-  const isValid = groups.length > 1 && named.every((name) => TARGET.test(name)) && new Set(named).size === named.length;
+  const hostNames = groups.flat();
+  const isValid =
+    groups.length > 1 &&
+    hostNames.every((name) => TARGET_PATTERN.test(name)) &&
+    new Set(hostNames).size === hostNames.length;
   return isValid ? { type: 'partition', groups, ...(forMs !== undefined && { forMs }) } : undefined;
 }

@@ -10,7 +10,7 @@ import type { FaultLink, Misbehaviour, NetworkFault } from './fault-kinds.ts';
 const SLOW_FACTOR = 100;
 
 /** Actions that the nemesis delegates, because they need a simulated operator or another part of the run. */
-export interface NemesisHelp {
+export interface NemesisDelegate {
   /** Whether the cluster can permanently lose the data of `host`. */
   mayLose(host: SimulatedHost): boolean;
   /** `host` has lost its data directory. Removes it, and lets its machine join as a new host. */
@@ -28,8 +28,8 @@ type HostFault = Extract<Fault, { host: FaultTarget }>;
 /** Applies faults to one world. */
 export class Nemesis {
   readonly #world: World;
-  readonly #tell: (fault: Fault) => void;
-  readonly #help: NemesisHelp;
+  readonly #onFault: (fault: Fault) => void;
+  readonly #delegate: NemesisDelegate;
   /**
    * Functions that revert the lasting faults. Blocked network paths have their own set, because `heal` ends them
    * together.
@@ -39,22 +39,22 @@ export class Nemesis {
   /** Functions that revert the `cut` faults, by direction (`from>to`). */
   readonly #cuts = new Map<string, Set<() => void>>();
   /** Increases when everything is reverted, which cancels the later steps of faults. */
-  #era = 0;
+  #revertCount = 0;
 
-  /** `tell` is called with every fault when it happens. */
-  constructor(world: World, tell: (fault: Fault) => void, help: NemesisHelp) {
+  /** `onFault` is called with every fault when it happens. */
+  constructor(world: World, onFault: (fault: Fault) => void, delegate: NemesisDelegate) {
     this.#world = world;
-    this.#tell = tell;
-    this.#help = help;
+    this.#onFault = onFault;
+    this.#delegate = delegate;
   }
 
   /** Plans the faults of `schedule`, with times relative to `fromMs`. */
   plan(schedule: readonly TimedFault[], fromMs: number): void {
-    const era = this.#era;
+    const revertCountAtStart = this.#revertCount;
     for (const { atMs, fault } of schedule) {
       this.#world.timeline.at(fromMs + atMs, () => {
-        if (era !== this.#era) return;
-        this.#tell(fault);
+        if (revertCountAtStart !== this.#revertCount) return;
+        this.#onFault(fault);
         this.inflict(fault);
       });
     }
@@ -63,8 +63,8 @@ export class Nemesis {
   /**
    * Ends all faults permanently: every daemon runs, and every disk and link works. Clocks and builds stay as they are.
    */
-  relent(): void {
-    this.#era++;
+  endAllFaults(): void {
+    this.#revertCount++;
     this.#heal();
     for (const undo of [...this.#otherUndos]) undo();
     for (const host of this.#world.hosts) {
@@ -88,7 +88,7 @@ export class Nemesis {
         this.#onNetwork(fault);
         return;
       case 'join':
-        this.#help.join();
+        this.#delegate.join();
         return;
       default: {
         const isAll = (fault.type === 'shutdown' || fault.type === 'power') && fault.host === 'all';
@@ -134,23 +134,23 @@ export class Nemesis {
 
   /** Alternately cuts and restores a link. */
   #flap(fault: Extract<NetworkFault, { type: 'flap' }>): void {
-    const ways = this.#directions(fault);
-    const cut: Obstacle = (sender, receiver) => ways.some(([from, to]) => sender === from && receiver === to);
-    let open: (() => void) | undefined;
+    const directions = this.#directions(fault);
+    const cut: Obstacle = (sender, receiver) => directions.some(([from, to]) => sender === from && receiver === to);
+    let unblock: (() => void) | undefined;
     let ended = false;
-    const turn = (): void => {
+    const toggle = (): void => {
       if (ended) return;
-      if (open === undefined) open = this.#world.network.block(cut);
+      if (unblock === undefined) unblock = this.#world.network.block(cut);
       else {
-        open();
-        open = undefined;
+        unblock();
+        unblock = undefined;
       }
-      this.#world.timeline.after(fault.everyMs, turn);
+      this.#world.timeline.after(fault.everyMs, toggle);
     };
-    turn();
+    toggle();
     const end = (): void => {
       ended = true;
-      open?.();
+      unblock?.();
     };
     this.#revertAfter(this.#networkUndos, end, fault.forMs);
   }
@@ -232,13 +232,13 @@ export class Nemesis {
         host.volumes.mirrors?.powerOff(true);
         return;
       case 'rot':
-        if (this.#help.mayLose(host)) host.disk.rot();
+        if (this.#delegate.mayLose(host)) host.disk.corrupt();
         return;
       case 'wipe':
-        if (this.#help.mayLose(host)) this.#help.wipe(host);
+        if (this.#delegate.mayLose(host)) this.#delegate.wipe(host);
         return;
       case 'remove':
-        this.#help.remove(host);
+        this.#delegate.remove(host);
         return;
       case 'upgrade':
         host.upgrade();
@@ -253,7 +253,7 @@ export class Nemesis {
         host.clock.jumpWall(fault.byMs);
         return;
       case 'misbehave':
-        this.#revertAfter(this.#otherUndos, this.#help.misbehave(host, fault.how), fault.forMs);
+        this.#revertAfter(this.#otherUndos, this.#delegate.misbehave(host, fault.how), fault.forMs);
         return;
     }
   }
@@ -263,9 +263,9 @@ export class Nemesis {
    * or at once if all faults were reverted meanwhile.
    */
   #stop(host: SimulatedHost, what: 'stop' | 'shutdown', downMs: number | undefined): void {
-    const era = this.#era;
+    const revertCountAtStart = this.#revertCount;
     host.orderly[what === 'stop' ? 'begin' : 'shutDown'](() => {
-      if (era !== this.#era) host.start();
+      if (revertCountAtStart !== this.#revertCount) host.start();
       else if (downMs !== undefined) this.#later(downMs, () => host.start());
     });
   }
@@ -286,13 +286,13 @@ export class Nemesis {
   }
 
   /** Registers the revert of a fault and runs it after `forMs`. Returns a function that runs it earlier. */
-  #revertAfter(among: Set<() => void>, undo: () => void, forMs: number | undefined): () => void {
-    const once = (): void => {
-      if (among.delete(once)) undo();
+  #revertAfter(undos: Set<() => void>, undo: () => void, forMs: number | undefined): () => void {
+    const undoOnce = (): void => {
+      if (undos.delete(undoOnce)) undo();
     };
-    among.add(once);
-    if (forMs !== undefined) this.#later(forMs, once);
-    return once;
+    undos.add(undoOnce);
+    if (forMs !== undefined) this.#later(forMs, undoOnce);
+    return undoOnce;
   }
 
   #heal(): void {
@@ -305,10 +305,11 @@ export class Nemesis {
     return target === 'leader' ? this.#world.leader : this.#world.host(target);
   }
 
+  /** Runs an action after a delay, unless all faults have been ended meanwhile. */
   #later(delayMs: number, action: () => void): void {
-    const era = this.#era;
+    const revertCountAtStart = this.#revertCount;
     this.#world.timeline.after(delayMs, () => {
-      if (era === this.#era) action();
+      if (revertCountAtStart === this.#revertCount) action();
     });
   }
 }

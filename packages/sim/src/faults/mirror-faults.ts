@@ -3,7 +3,7 @@
  * network or disk.
  */
 import type { Random } from '@n3x/core/base/random';
-import { mirrored } from '@n3x/core/machine/mirror/mirrored';
+import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Fault } from './fault.ts';
 
@@ -11,7 +11,7 @@ import type { Fault } from './fault.ts';
  * Minimum and maximum durations in ms: of a host's outage, of a brief fault, and of the pause between two faults of one
  * kind.
  */
-const AWAY_MS = [9_000, 18_000] as const;
+const OUTAGE_MS = [9_000, 18_000] as const;
 const BRIEF_MS = [300, 5_000] as const;
 const PAUSE_MS = [500, 10_000] as const;
 
@@ -19,7 +19,7 @@ const PAUSE_MS = [500, 10_000] as const;
 export class MirrorFaults {
   readonly #random: Random;
   readonly #nowMs: () => number;
-  readonly #later: (delayMs: number, fault: Fault) => void;
+  readonly #schedule: (delayMs: number, fault: Fault) => void;
   #nextOutageMs = 0;
   #nextStorageMs = 0;
 
@@ -27,7 +27,7 @@ export class MirrorFaults {
   constructor(random: Random, nowMs: () => number, later: (delayMs: number, fault: Fault) => void) {
     this.#random = random;
     this.#nowMs = nowMs;
-    this.#later = later;
+    this.#schedule = later;
   }
 
   /**
@@ -37,15 +37,17 @@ export class MirrorFaults {
   look(state: ClusterState): void {
     const nowMs = this.#nowMs();
     if (nowMs < Math.min(this.#nextOutageMs, this.#nextStorageMs)) return;
-    const known = mirrored(state, this.#pick([...state.table('mirror').all()])?.name ?? '');
-    if (known === undefined) return;
-    const { place, link } = known;
+    const mirroredVolume = findMirrored(state, this.#pick([...state.table('mirror').all()])?.name ?? '');
+    if (mirroredVolume === undefined) return;
+    // `place` names the volume's host, and `link.peer` the host with its mirror.
+    const { place, link } = mirroredVolume;
     if (nowMs >= this.#nextOutageMs) this.#nextOutageMs = nowMs + this.#planOutage(place.host);
     else this.#nextStorageMs = nowMs + this.#planStorageFault((this.#pick([place, link.peer]) ?? place).host);
   }
 
+  /** Schedules an outage of the host. Returns the time in ms until it is over. Repeated types are more likely. */
   #planOutage(host: string): number {
-    const forMs = this.#between(AWAY_MS);
+    const forMs = this.#randomBetween(OUTAGE_MS);
     return this.#plan(forMs, [
       ...(['power', 'power', 'crash'] as const).map((type) => ({ type, host, downMs: forMs })),
       ...(['isolate', 'isolate', 'mute', 'deaf', 'stall'] as const).map((type) => ({ type, host, forMs })),
@@ -53,15 +55,15 @@ export class MirrorFaults {
   }
 
   #planStorageFault(host: string): number {
-    const forMs = this.#between(BRIEF_MS);
+    const forMs = this.#randomBetween(BRIEF_MS);
     return this.#plan(forMs, [{ type: this.#random.below(8) === 0 ? 'lose-mirrors' : 'cut-storage', host, forMs }]);
   }
 
   /** Schedules one of these faults after a pause. Returns the time in ms until it is over. */
   #plan(forMs: number, faults: readonly Fault[]): number {
     const fault = this.#pick(faults);
-    const pauseMs = this.#between(PAUSE_MS);
-    if (fault !== undefined) this.#later(pauseMs, fault);
+    const pauseMs = this.#randomBetween(PAUSE_MS);
+    if (fault !== undefined) this.#schedule(pauseMs, fault);
     return pauseMs + forMs;
   }
 
@@ -69,7 +71,7 @@ export class MirrorFaults {
     return from.length === 0 ? undefined : from[this.#random.below(from.length)];
   }
 
-  #between([least, most]: readonly [number, number]): number {
-    return least + this.#random.below(most - least);
+  #randomBetween([min, max]: readonly [number, number]): number {
+    return min + this.#random.below(max - min);
   }
 }

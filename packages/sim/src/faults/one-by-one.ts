@@ -9,15 +9,15 @@ import type { Fault, TimedFault } from './fault-kinds.ts';
 /** Time in ms that the cluster gets to recover after the end of a fault. */
 export const RECOVERY_MS = 20_000;
 /** Time in ms before the first fault, in which VMs start. */
-const FIRST_MS = 8_000;
+const FIRST_FAULT_MS = 8_000;
 /**
  * Minimum and maximum durations in ms of a fault, and of a restart of n3xd. The lease that covers a restart lasts
  * longer than the restart.
  */
-const LASTS_MS = [8_000, 40_000] as const;
+const FAULT_DURATION_MS = [8_000, 40_000] as const;
 const RESTART_MS = [1_000, 7_000] as const;
 
-const LASTING = [
+const LASTING_TYPES = [
   'stuck-disk',
   'small-packets',
   'isolate',
@@ -43,16 +43,17 @@ export function oneByOne(
   durationMs: number,
   only?: Fault['type'],
 ): TimedFault[] {
-  const between = ([least, most]: readonly [number, number]): number => least + random.below(most - least);
+  const randomBetween = ([min, max]: readonly [number, number]): number => min + random.below(max - min);
   const faults: TimedFault[] = [];
-  for (let atMs = FIRST_MS + random.below(2_000); atMs < durationMs; ) {
+  for (let atMs = FIRST_FAULT_MS + random.below(2_000); atMs < durationMs; ) {
     const host = random.below(2) === 0 ? 'leader' : (names[random.below(names.length)] ?? 'leader');
-    const forMs = between(LASTS_MS);
+    const forMs = randomBetween(FAULT_DURATION_MS);
     const kinds: readonly Fault[] = [
-      ...LASTING.map((type) => ({ type, host, forMs })),
+      ...LASTING_TYPES.map((type) => ({ type, host, forMs })),
       ...(['crash', 'power', 'shutdown'] as const).map((type) => ({ type, host, downMs: forMs })),
       { type: 'shutdown', host: 'all', downMs: forMs },
-      { type: 'stop', host, downMs: between(RESTART_MS) },
+      { type: 'stop', host, downMs: randomBetween(RESTART_MS) },
+      // `no-fence` is drawn only on request.
       ...(only === 'no-fence' ? [{ type: only, host, forMs }] : []),
       // The network switch between all hosts fails.
       { type: 'partition', groups: names.map((name) => [name]), forMs },

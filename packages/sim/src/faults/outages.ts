@@ -9,10 +9,10 @@ import type { ObservedHost } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 
 /** Minimum and maximum durations in ms of an outage and of a lag. */
-const AWAY_MS = [9_000, 13_000] as const;
+const OUTAGE_MS = [9_000, 13_000] as const;
 const LAG_MS = [8_000, 18_000] as const;
 /** Time in ms by which most VMs have their first replica. */
-const FIRST_MS = 7_000;
+const FIRST_OUTAGE_MS = 7_000;
 /** Minimum time in ms between the starts of two outages, and of two lags. */
 const OUTAGE_APART_MS = 3_000;
 const LAG_APART_MS = 5_000;
@@ -21,7 +21,7 @@ const LAG_APART_MS = 5_000;
  */
 const PREFER_SEVERAL_MS = 3_000;
 /** Maximum time in ms from an event to its fault. */
-const DELAY_MS = 300;
+const MAX_DELAY_MS = 300;
 
 /** Returns the highest number of replicas that any fenced VM on this host has. */
 function maxReplicas(state: ClusterState, hostId: number): number {
@@ -29,25 +29,26 @@ function maxReplicas(state: ClusterState, hostId: number): number {
     ({ purpose, holders }) => purpose === 'replica' && holders.length > 1,
   );
   const vms = [...state.vmsOnHost(hostId)].filter(({ spec }) => isFenced(spec));
-  const ofVm = (vm: Vm) => replicas.filter(({ parts }) => parts[0]?.uid === vmVolumes(vm)[0]?.uid);
-  return Math.max(0, ...vms.map((vm) => ofVm(vm).length));
+  // A snapshot's parts are its volumes. The first volume identifies the VM.
+  const replicasOf = (vm: Vm) => replicas.filter(({ parts }) => parts[0]?.uid === vmVolumes(vm)[0]?.uid);
+  return Math.max(0, ...vms.map((vm) => replicasOf(vm).length));
 }
 
 /** Decides when and how hosts become unavailable. A majority of the hosts is always spared. */
 export class Outages {
   readonly #random: Random;
   readonly #nowMs: () => number;
-  readonly #later: (delayMs: number, fault: Fault) => void;
+  readonly #schedule: (delayMs: number, fault: Fault) => void;
   /** When each host is back, by its name. */
-  readonly #backMs = new Map<string, number>();
-  #nextOutageMs = FIRST_MS;
+  readonly #returnMsByHost = new Map<string, number>();
+  #nextOutageMs = FIRST_OUTAGE_MS;
   #nextLagMs = 0;
 
   /** `later` schedules a fault. */
   constructor(random: Random, nowMs: () => number, later: (delayMs: number, fault: Fault) => void) {
     this.#random = random;
     this.#nowMs = nowMs;
-    this.#later = later;
+    this.#schedule = later;
   }
 
   /**
@@ -56,9 +57,9 @@ export class Outages {
    */
   written(host: ObservedHost): void {
     const state = host.loop?.state;
-    const lateMs = this.#nowMs() - this.#nextOutageMs;
-    if (lateMs < 0 || state === undefined) return;
-    if (maxReplicas(state, host.id) >= (lateMs < PREFER_SEVERAL_MS ? 2 : 1)) this.#startOutage(host);
+    const overdueMs = this.#nowMs() - this.#nextOutageMs;
+    if (overdueMs < 0 || state === undefined) return;
+    if (maxReplicas(state, host.id) >= (overdueMs < PREFER_SEVERAL_MS ? 2 : 1)) this.#startOutage(host);
   }
 
   /**
@@ -77,7 +78,7 @@ export class Outages {
     const source = loop?.state.table('snapshot').get(id)?.holders[0]?.host;
     if (this.#nowMs() < this.#nextLagMs || source === undefined) return;
     this.#nextLagMs = this.#nowMs() + LAG_APART_MS;
-    const forMs = this.#between(LAG_MS);
+    const forMs = this.#randomBetween(LAG_MS);
     const full = { type: 'full-driver', host, forMs } as const;
     // Never cut a link to the leader. That would amount to another outage, which may cost the quorum.
     const mayCut = ![host, source].includes(loop?.state.host(loop.status.leaderId)?.name ?? host);
@@ -87,10 +88,10 @@ export class Outages {
   /** Starts an outage of the host, unless it already has one or no majority would remain. */
   #startOutage({ name: host, loop }: ObservedHost): void {
     const nowMs = this.#nowMs();
-    const away = [...this.#backMs].flatMap(([name, backMs]) => (backMs > nowMs ? [name] : []));
+    const away = [...this.#returnMsByHost].flatMap(([name, backMs]) => (backMs > nowMs ? [name] : []));
     if (away.includes(host) || 2 * (away.length + 1) >= [...(loop?.state.hosts() ?? [])].length) return;
-    const forMs = this.#between(AWAY_MS);
-    this.#backMs.set(host, nowMs + forMs);
+    const forMs = this.#randomBetween(OUTAGE_MS);
+    this.#returnMsByHost.set(host, nowMs + forMs);
     this.#nextOutageMs = nowMs + OUTAGE_APART_MS;
     // With every fault except `power`, the guests continue to write until the lease ends.
     this.#plan([
@@ -100,13 +101,13 @@ export class Outages {
     ]);
   }
 
-  #between([least, most]: readonly [number, number]): number {
-    return least + this.#random.below(most - least);
+  #randomBetween([min, max]: readonly [number, number]): number {
+    return min + this.#random.below(max - min);
   }
 
   /** Schedules one of these faults. */
   #plan(faults: readonly Fault[]): void {
     const fault = faults[this.#random.below(faults.length)];
-    if (fault !== undefined) this.#later(this.#random.below(DELAY_MS), fault);
+    if (fault !== undefined) this.#schedule(this.#random.below(MAX_DELAY_MS), fault);
   }
 }

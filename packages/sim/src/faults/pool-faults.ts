@@ -7,22 +7,22 @@ import type { Fault } from './fault.ts';
 /**
  * Minimum and maximum duration of a fault in ms. Many faults outlast the time after which a replica host is replaced.
  */
-const LASTING_MS = [6_000, 30_000] as const;
+const FAULT_DURATION_MS = [6_000, 30_000] as const;
 /** Minimum time in ms from the start of one fault to the next fault that a fetch triggers. */
-const APART_MS = 7_000;
+const MIN_INTERVAL_MS = 7_000;
 
 /** Decides when a pool fails or is full. */
 export class PoolFaults {
   readonly #random: Random;
   readonly #nowMs: () => number;
-  readonly #later: (delayMs: number, fault: Fault) => void;
-  #nextMs = 0;
+  readonly #schedule: (delayMs: number, fault: Fault) => void;
+  #nextAllowedMs = 0;
 
   /** `later` schedules a fault. */
   constructor(random: Random, nowMs: () => number, later: (delayMs: number, fault: Fault) => void) {
     this.#random = random;
     this.#nowMs = nowMs;
-    this.#later = later;
+    this.#schedule = later;
   }
 
   /**
@@ -41,14 +41,14 @@ export class PoolFaults {
     const source = loop && volumeOf(loop.state, uid)?.volume.place?.host;
     if (source === undefined) return;
     // Few moves get this far, so skip the minimum interval and give each move a fault.
-    this.#nextMs = 0;
+    this.#nextAllowedMs = 0;
     this.#plan('broken-pool', source);
   }
 
   #plan(type: 'broken-pool' | 'full-driver', host: string): void {
-    if (this.#nowMs() < this.#nextMs) return;
-    this.#nextMs = this.#nowMs() + APART_MS;
-    const [least, most] = LASTING_MS;
-    this.#later(0, { type, host, forMs: least + this.#random.below(most - least) });
+    if (this.#nowMs() < this.#nextAllowedMs) return;
+    this.#nextAllowedMs = this.#nowMs() + MIN_INTERVAL_MS;
+    const [minMs, maxMs] = FAULT_DURATION_MS;
+    this.#schedule(0, { type, host, forMs: minMs + this.#random.below(maxMs - minMs) });
   }
 }

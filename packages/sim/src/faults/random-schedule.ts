@@ -9,7 +9,7 @@ import { type Fault, type FaultLink, MISBEHAVIOURS, type TimedFault } from './fa
 import { oneByOne } from './one-by-one.ts';
 
 /** Minimum and maximum duration of a fault in ms. */
-const LASTS_MS = [300, 8_000] as const;
+const DEFAULT_DURATION_MS = [300, 8_000] as const;
 const MINUTE_MS = 60_000;
 /**
  * Fraction of a run during which the initial hosts are upgraded, and the maximum downtime of a host for its upgrade, in
@@ -18,28 +18,31 @@ const MINUTE_MS = 60_000;
 const UPGRADING_SHARE = 0.7;
 const UPGRADE_MS_MAX = 8_000;
 /** How many of ten faults on one host hit the leader. */
-const AT_LEADER = 3;
+const LEADER_HITS_IN_TEN = 3;
 
 /** The inputs for drawing a random fault. */
-interface Draw {
+interface DrawContext {
   readonly random: Random;
+  /** The names of the hosts. */
   readonly names: readonly string[];
+  /** Maximum drift of a clock, in parts per million. */
   readonly driftPpm: number;
+  /** Minimum and maximum duration of a fault. */
   readonly lastsMs: readonly [number, number];
 }
 
-function drawDuration({ random, lastsMs }: Draw): number {
+function drawDuration({ random, lastsMs }: DrawContext): number {
   // Short durations are more frequent.
   const [from, to] = lastsMs;
   const share = (random.below(1_000) * random.below(1_000)) / 1_000_000;
   return Math.round(from + (to - from) * share);
 }
 
-function drawHost({ random, names }: Draw): string {
-  return random.below(10) < AT_LEADER ? 'leader' : (names[random.below(names.length)] ?? 'leader');
+function drawHost({ random, names }: DrawContext): string {
+  return random.below(10) < LEADER_HITS_IN_TEN ? 'leader' : (names[random.below(names.length)] ?? 'leader');
 }
 
-function shuffled({ random, names }: Pick<Draw, 'random' | 'names'>): string[] {
+function shuffled({ random, names }: Pick<DrawContext, 'random' | 'names'>): string[] {
   const all = [...names];
   for (let at = all.length - 1; at > 0; at--) {
     const other = random.below(at + 1);
@@ -50,18 +53,18 @@ function shuffled({ random, names }: Pick<Draw, 'random' | 'names'>): string[] {
   return all;
 }
 
-function anyOf<T>({ random }: Draw, choices: readonly [T, ...T[]]): T {
+function anyOf<T>({ random }: DrawContext, choices: readonly [T, ...T[]]): T {
   return choices[random.below(choices.length)] ?? choices[0];
 }
 
 /** Draws a link between two random hosts. */
-function drawLink(draw: Draw, both: boolean): FaultLink {
+function drawLink(draw: DrawContext, both: boolean): FaultLink {
   const [from = 'leader', to = 'leader'] = shuffled(draw);
   return { from, to, both };
 }
 
 /** For each kind of fault, a function that draws one. */
-const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
+const KINDS: Readonly<Record<keyof FaultRates, (draw: DrawContext) => Fault>> = {
   crash: (draw) => ({ type: 'crash', host: drawHost(draw), downMs: drawDuration(draw) }),
   stop: (draw) => ({ type: 'stop', host: drawHost(draw), downMs: drawDuration(draw) }),
   shutdown: (draw) => ({
@@ -153,17 +156,18 @@ export function drawSchedule(
   for (const kind of Object.keys(KINDS) as (keyof FaultRates)[]) {
     const rate = profile.faults[kind];
     if (rate === undefined) continue;
-    const draw: Draw = {
+    const draw: DrawContext = {
       random: random.fork(kind),
       names,
       driftPpm: profile.driftPpm,
-      lastsMs: profile.lastsMs ?? LASTS_MS,
+      lastsMs: profile.lastsMs ?? DEFAULT_DURATION_MS,
     };
     // One chance per step, so that faults can come at any distance from each other.
     const stepMs = 100;
-    const chances = Math.round((rate * 1_000_000 * stepMs) / MINUTE_MS);
+    // `rate` is the mean number of such faults per minute. Convert it to a chance per step, in parts per million.
+    const chancePpm = Math.round((rate * 1_000_000 * stepMs) / MINUTE_MS);
     for (let atMs = 0; atMs < durationMs; atMs += stepMs) {
-      if (draw.random.below(1_000_000) >= chances) continue;
+      if (draw.random.below(1_000_000) >= chancePpm) continue;
       faults.push({ atMs, fault: KINDS[kind](draw) });
     }
   }

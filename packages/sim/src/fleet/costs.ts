@@ -12,6 +12,7 @@ export const COSTS = {
   /** A message in a packet, and each KiB of it. */
   message: 0.02,
   kib: 0.013,
+  /** One tick of a server's loop. */
   tick: 0.2,
   /** Storing and applying a batch of entries, and each entry of it. */
   batch: 1,

@@ -10,10 +10,11 @@ export interface FleetFault {
   inflict(fleet: Fleet): readonly FleetHost[];
 }
 
+/** A burst of writes: its duration, the number of concurrent writes, and their sizes. */
 const BURST = { ms: 20_000, inFlight: 64, largeEvery: 10, smallBytes: 200, largeBytes: 4_000 };
 
-function between(fleet: Fleet, leastMs: number, mostMs: number): number {
-  return leastMs + fleet.random.below(mostMs - leastMs);
+function randomBetween(fleet: Fleet, minMs: number, maxMs: number): number {
+  return minMs + fleet.random.below(maxMs - minMs);
 }
 
 function leaderOf({ leader }: Fleet): FleetHost {
@@ -22,9 +23,9 @@ function leaderOf({ leader }: Fleet): FleetHost {
 }
 
 /** Stalls the processors of half of the agents for 5 to 20 s. Returns those agents. */
-function pause(fleet: Fleet): readonly FleetHost[] {
+function pauseHalfOfAgents(fleet: Fleet): readonly FleetHost[] {
   const paused = fleet.agents.filter(({ id }) => id % 2 === 1);
-  const ms = between(fleet, 5_000, 20_000);
+  const ms = randomBetween(fleet, 5_000, 20_000);
   for (const processor of new Set(paused.map(({ processor }) => processor))) processor.stall(ms);
   fleet.run(ms);
   return paused;
@@ -63,12 +64,12 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
     summary: 'all servers are killed, and start again after 2 to 60 s',
     inflict(fleet) {
       for (const server of fleet.servers) server.kill('process');
-      fleet.run(between(fleet, 2_000, 60_000));
+      fleet.run(randomBetween(fleet, 2_000, 60_000));
       for (const server of fleet.servers) server.start();
       return fleet.agents;
     },
   },
-  pause: { summary: 'half of the agents stand still for 5 to 20 s', inflict: pause },
+  pause: { summary: 'half of the agents stand still for 5 to 20 s', inflict: pauseHalfOfAgents },
   rack: {
     summary: 'three in ten hosts lose their power, all of them agents',
     inflict(fleet) {
@@ -81,15 +82,16 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
     summary: 'a relay stands still for 5 to 30 s, and the leader is killed within 3 s after that',
     inflict(fleet) {
       const relay = fleet.servers.find((server) => server !== fleet.leader);
-      const ms = between(fleet, 5_000, 30_000);
+      const ms = randomBetween(fleet, 5_000, 30_000);
       relay?.processor.stall(ms);
-      fleet.run(ms + between(fleet, 500, 3_000));
+      fleet.run(ms + randomBetween(fleet, 500, 3_000));
       leaderOf(fleet).kill('process');
       return [];
     },
   },
   burst: { summary: 'clients keep 64 writes in flight for 20 s', inflict: burst },
   'thin-burst': {
+    /** Thin links are those of the few agents at remote sites. They normally have 256 kbit/s. */
     summary: 'like burst, while the thin links have 128 kbit/s and so cannot keep up',
     inflict(fleet) {
       fleet.network.slowdown = 2;
@@ -98,7 +100,7 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
   },
   'narrow-pause': {
     summary: 'like pause, while all agents have 40 kbit/s',
-    inflict: (fleet) => pause(narrowLinks(fleet)),
+    inflict: (fleet) => pauseHalfOfAgents(narrowLinks(fleet)),
   },
   'narrow-burst': {
     summary: 'like burst with small writes, while all agents have 40 kbit/s',

@@ -21,9 +21,9 @@ import { FleetNetwork } from './network.ts';
 import { type Cores, Processor } from './processor.ts';
 import type { FleetTransport } from './transport.ts';
 
-const SERVERS = [1, 2, 3];
-const COMMAND_MS = 30_000;
-const NOTHING = new Uint8Array();
+const SERVER_IDS = [1, 2, 3];
+const COMMAND_TIMEOUT_MS = 30_000;
+const NO_BYTES = new Uint8Array();
 
 export const INFORMED = rule('S3 lease-informed', {
   summary: 'an agent of a fleet that gets a new lease knows of every VM that was taken from it',
@@ -49,17 +49,17 @@ function firstState(
 ): { readonly state: ClusterState; readonly stored: StoredState } {
   const sample = new SampleCluster();
   const { state } = sample;
-  const learners = ids.slice(SERVERS.length);
+  const learners = ids.slice(SERVER_IDS.length);
   for (const id of ids.slice(1))
-    sample.join(`n${id}`, { settings: { role: SERVERS.includes(id) ? 'server' : 'agent' } });
-  sample.members(SERVERS, learners);
+    sample.join(`n${id}`, { settings: { role: SERVER_IDS.includes(id) ? 'server' : 'agent' } });
+  sample.members(SERVER_IDS, learners);
   for (const host of [...state.hosts()])
     state.put({ ...host, reachable: true, addresses: haveAddresses ? [`/memory/${host.id}`] : [] });
   for (const id of learners) {
     sample.create(`vm${id}`, { source: { kind: 'inline' } });
     assert(sample.assign(`vm${id}`, id).ok, `host ${id} takes a VM`);
   }
-  const confState = { voters: SERVERS, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
+  const confState = { voters: SERVER_IDS, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
   const meta = { index: state.index, term: 1, confState };
   const records = new Map([...state.records()].filter(([key]) => !/^(event|request|token)\//.test(key)));
   const hardState = { term: 1, vote: 0, commit: meta.index };
@@ -75,8 +75,8 @@ export class Fleet {
   readonly agents: readonly FleetHost[];
   /** The host on which each guest executes, by the uid of its VM. */
   readonly #guests = new Map<string, NodeId>();
-  readonly #answers = new Map<number, () => void>();
-  #commands = 0;
+  readonly #callbacksByCommand = new Map<number, () => void>();
+  #lastCommandId = 0;
 
   constructor({ hosts, seed, oneMachine = false }: FleetOptions) {
     const { time, network } = this;
@@ -84,11 +84,11 @@ export class Fleet {
     const ids = Array.from({ length: hosts }, (_, at) => at + 1);
     const { state, stored } = firstState(ids, !oneMachine);
     // The simulated disks do not store state records, so encoding is skipped.
-    const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
+    const codec = Object.assign(new SharedCodec(), { encode: () => NO_BYTES });
     const cores: Cores | undefined = oneMachine ? { count: 2, threads: [] } : undefined;
-    const shared = cores && [new Processor(time, cores), new Processor(time, cores)];
+    const sharedProcessors = cores && [new Processor(time, cores), new Processor(time, cores)];
     const all = ids.map((id) => {
-      const isServer = SERVERS.includes(id);
+      const isServer = SERVER_IDS.includes(id);
       const host = new FleetHost({
         id,
         isServer,
@@ -97,7 +97,7 @@ export class Fleet {
         network,
         codec,
         stored,
-        processor: isServer ? new Processor(time, cores) : (shared?.[id % 2] ?? new Processor(time)),
+        processor: isServer ? new Processor(time, cores) : (sharedProcessors?.[id % 2] ?? new Processor(time)),
         random: this.random.fork(`host ${id}`),
         commandDone: (number) => this.#answered(number),
         onLease: (known) => this.#checkInformed(id, known),
@@ -107,8 +107,8 @@ export class Fleet {
       host.start();
       return host;
     });
-    this.servers = all.slice(0, SERVERS.length);
-    this.agents = all.slice(SERVERS.length);
+    this.servers = all.slice(0, SERVER_IDS.length);
+    this.agents = all.slice(SERVER_IDS.length);
   }
 
   /** The running server with the highest term among those that consider themselves leader. */
@@ -132,11 +132,11 @@ export class Fleet {
 
   /** Sends a command to the servers in turn. `done` is called with any answer. */
   command(command: Command, done?: () => void): void {
-    const id = ++this.#commands;
-    if (done !== undefined) this.#answers.set(id, done);
-    const deadlineMs = this.time.nowMs + COMMAND_MS;
+    const id = ++this.#lastCommandId;
+    if (done !== undefined) this.#callbacksByCommand.set(id, done);
+    const deadlineMs = this.time.nowMs + COMMAND_TIMEOUT_MS;
     const input = { type: 'command', id, requestId: `test${id}`, command, principal: 'root', deadlineMs } as const;
-    this.servers[id % SERVERS.length]?.tell(input);
+    this.servers[id % SERVER_IDS.length]?.tell(input);
   }
 
   /** Lets time pass. Throws a {@link Violation} when a guest executes twice, or could. */
@@ -145,8 +145,8 @@ export class Fleet {
   }
 
   #answered(id: number): void {
-    const done = this.#answers.get(id);
-    this.#answers.delete(id);
+    const done = this.#callbacksByCommand.get(id);
+    this.#callbacksByCommand.delete(id);
     done?.();
   }
 

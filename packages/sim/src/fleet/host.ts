@@ -15,7 +15,7 @@ import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
 import { HostClock } from '../world/clock.ts';
 import { BARE_MACHINE, type DriverProfile } from '../world/driver-parts.ts';
-import { unstarted } from '../world/micro-vm.ts';
+import { unbuiltVm } from '../world/micro-vm.ts';
 import { SimulatedDriver } from '../world/simulated-driver.ts';
 import { SimulatedFence } from '../world/simulated-fence.ts';
 import { NOBODY } from '../world/tenant.ts';
@@ -28,10 +28,11 @@ import type { Processor } from './processor.ts';
 import { timedSystem } from './timed-system.ts';
 import { FleetTransport } from './transport.ts';
 
-/** Longer than in n3xd, so that a run takes less real time. */
+/** Time between an agent's ticks. It is longer than in n3xd, so that a run takes less real time. */
 const AGENT_TICK_MS = 200;
+/** Duration of a write to the disk. */
 const SYNC_MS = 2;
-const GUESTS: DriverProfile = {
+const FAULTLESS_DRIVER: DriverProfile = {
   buildMs: [1_000, 3_000],
   bootMs: [1_000, 3_000],
   stopMs: [100, 500],
@@ -43,7 +44,7 @@ const GUESTS: DriverProfile = {
 };
 
 /** What a host needs from its fleet. */
-export interface HostParts {
+export interface FleetHostOptions {
   readonly id: NodeId;
   readonly isServer: boolean;
   /** CPU time in ms for applying a batch of entries, and for each entry in it. */
@@ -71,24 +72,24 @@ export class FleetHost {
   readonly lease = new LeaseWatch();
   /** Number of handshakes that this host has begun for peers that dialled it. */
   handshakes = 0;
-  readonly #parts: HostParts;
+  readonly #parts: FleetHostOptions;
   readonly #driver: SimulatedDriver;
   readonly #fence: SimulatedFence;
   /** Only a server keeps its log, because only servers restart. They replay the whole log. */
   #stored: StoredState;
   #daemon: Daemon | undefined;
-  #runs = 0;
+  #daemonStarts = 0;
   /** The position in the log up to which the CPU cost of applying has been charged. */
   #charged = { index: 0, hostsVersion: 0 };
   /** The index at the last pass of the controllers, and the ticks since that pass. */
   #lastPass = { index: 0, ticks: 0 };
-  #isWakeDue = false;
+  #isWakeScheduled = false;
 
-  constructor(parts: HostParts) {
+  constructor(parts: FleetHostOptions) {
     const { time, random, onGuest } = parts;
     this.#parts = parts;
     this.#stored = parts.stored;
-    this.#driver = new SimulatedDriver(time, random.fork('driver'), () => time.nowMs, GUESTS, {
+    this.#driver = new SimulatedDriver(time, random.fork('driver'), () => time.nowMs, FAULTLESS_DRIVER, {
       ...BARE_MACHINE,
       onProcess: onGuest,
       onFrozen: (uid, isFrozen) => onGuest(uid, !isFrozen),
@@ -117,7 +118,7 @@ export class FleetHost {
    */
   keep({ name, uid, generation, assignment }: Vm): void {
     this.#driver.vms.set(name, {
-      ...unstarted(name, uid, NOBODY),
+      ...unbuiltVm(name, uid, NOBODY),
       epoch: assignment?.epoch ?? 0,
       builtGeneration: generation,
       startedGeneration: generation,
@@ -131,7 +132,7 @@ export class FleetHost {
   /** Starts the daemon. */
   start(): void {
     const { id, isServer, time, network, processor, codec, commandDone } = this.#parts;
-    const random = this.#parts.random.fork(`run ${++this.#runs}`);
+    const random = this.#parts.random.fork(`run ${++this.#daemonStarts}`);
     const onHandshake = (): void => void this.handshakes++;
     const transport = new FleetTransport({ id, network, processor, random, handle: this.#handle, onHandshake });
     const tell = (input: LoopInput): void =>
@@ -161,7 +162,13 @@ export class FleetHost {
         },
       },
     };
-    const options = { ...DEFAULT_LOOP_OPTIONS, tickMs, hostId: id, bootId: `run${this.#runs}`, bootstrapPeers: [] };
+    const options = {
+      ...DEFAULT_LOOP_OPTIONS,
+      tickMs,
+      hostId: id,
+      bootId: `run${this.#daemonStarts}`,
+      bootstrapPeers: [],
+    };
     const daemon = { loop: new HostLoop(options, ports, this.#stored, codec), transport };
     this.#daemon = daemon;
     // A real server has stored its state, and would not apply these entries again.
@@ -197,17 +204,23 @@ export class FleetHost {
     processor.defer(this.#flush);
   };
 
+  /** Ticks the loop, and charges a server for the tick and a leader for each pass of its controllers. */
   #tick(loop: HostLoop): void {
     const { processor } = this;
     const { state } = loop;
     this.#handle({ type: 'tick', nowMs: processor.nowMs, wallMs: Math.round(processor.nowMs) });
     if (this.#parts.isServer) processor.spend(COSTS.tick);
-    const isDue = state.index !== this.#lastPass.index || ++this.#lastPass.ticks >= DEFAULT_LOOP_OPTIONS.controlTicks;
-    if (!this.#parts.isServer || !isDue || loop.status.role !== 'leader') return;
+    const isPassDue =
+      state.index !== this.#lastPass.index || ++this.#lastPass.ticks >= DEFAULT_LOOP_OPTIONS.controlTicks;
+    if (!this.#parts.isServer || !isPassDue || loop.status.role !== 'leader') return;
     this.#lastPass = { index: state.index, ticks: 0 };
     processor.spend(COSTS.pass * state.hostCount);
   }
 
+  /**
+   * Lets the loop process its inputs, charges the CPU time for the applied entries, and schedules the next flush or
+   * wake-up.
+   */
   readonly #flush = (): void => {
     const { loop, processor } = this;
     if (loop === undefined) return;
@@ -224,14 +237,15 @@ export class FleetHost {
     if (this.lease.sinceMs === processor.nowMs) this.#parts.onLease(loop.state);
     if (index !== before && !loop.isUnderLoad) processor.defer(this.#flush);
     const { wakeMs } = loop;
-    if (wakeMs === null || this.#isWakeDue) return;
-    this.#isWakeDue = true;
+    if (wakeMs === null || this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
     processor.after(wakeMs, () => {
-      this.#isWakeDue = false;
+      this.#isWakeScheduled = false;
       this.#handle({ type: 'wake' });
     });
   };
 
+  /** Adds a write to the stored log. New entries replace those at the same and later indexes. */
   #store({ snapshot, entries = [], hardState = this.#stored.hardState }: StorageWrite): void {
     assert(snapshot === undefined, 'no server of a fleet falls behind the log');
     const kept = this.#stored.entries;

@@ -42,7 +42,7 @@ export class FleetNetwork<Transport> {
   }
 
   /** Sends a packet at `atMs`. `arrive` runs in the kernel of the receiver. */
-  carry(from: NodeId, to: NodeId, atMs: number, bytes: number, arrive: () => void): void {
+  sendPacket(from: NodeId, to: NodeId, atMs: number, bytes: number, arrive: () => void): void {
     if (this.cutOff.has(from) || this.cutOff.has(to)) return;
     const uplink = this.#uplinkOf(to);
     let sentMs = atMs;

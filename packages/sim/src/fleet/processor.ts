@@ -22,12 +22,12 @@ export class Processor {
   #input: Job[] = [];
   #deferred = new Set<Job>();
   /** The time when the work done so far ends. During a turn, it is ahead of the world's time. */
-  #freeMs = 0;
+  #busyUntilMs = 0;
   #stalledUntilMs = 0;
   #busyMs = 0;
   /** Slowdown of the current turn because other threads share the cores. */
-  #factor = 1;
-  #isPlanned = false;
+  #slowdown = 1;
+  #isTurnScheduled = false;
 
   /** Without `cores`, the thread has a core to itself. */
   constructor(time: Timeline, cores?: Cores) {
@@ -38,7 +38,7 @@ export class Processor {
 
   /** The time that a job sees. */
   get nowMs(): number {
-    return Math.max(this.#time.nowMs, this.#freeMs);
+    return Math.max(this.#time.nowMs, this.#busyUntilMs);
   }
 
   /** How long the thread has waited for work, in total. */
@@ -48,52 +48,53 @@ export class Processor {
 
   /** Charges CPU time to the thread. Call this from a job, for the work that the job has done. */
   spend(ms: number): void {
-    this.#freeMs += ms * this.#factor;
-    this.#busyMs += ms * this.#factor;
+    this.#busyUntilMs += ms * this.#slowdown;
+    this.#busyMs += ms * this.#slowdown;
   }
 
   /** Stops the thread for a while, as SIGSTOP does. */
   stall(ms: number): void {
-    this.#freeMs = this.nowMs + ms;
-    this.#stalledUntilMs = this.#freeMs;
+    this.#busyUntilMs = this.nowMs + ms;
+    this.#stalledUntilMs = this.#busyUntilMs;
     this.#busyMs += ms;
   }
 
   /** Runs a job in the next turn. */
   post(job: Job): void {
     this.#input.push(job);
-    this.#plan();
+    this.#scheduleTurn();
   }
 
   /** Sets a timer. */
   after(ms: number, job: Job): void {
     this.#time.at(this.nowMs + ms, () => {
       this.#timers.push(job);
-      this.#plan();
+      this.#scheduleTurn();
     });
   }
 
   /** Runs a job once at the end of this turn, as `setImmediate` does. From a deferred job, that is the next turn. */
   defer(job: Job): void {
     this.#deferred.add(job);
-    this.#plan();
+    this.#scheduleTurn();
   }
 
-  #plan(): void {
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
-    this.#time.at(this.#freeMs, this.#turn);
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
+    this.#time.at(this.#busyUntilMs, this.#turn);
   }
 
   readonly #turn = (): void => {
     const { nowMs } = this.#time;
-    if (nowMs < this.#freeMs) {
-      this.#time.at(this.#freeMs, this.#turn);
+    if (nowMs < this.#busyUntilMs) {
+      this.#time.at(this.#busyUntilMs, this.#turn);
       return;
     }
-    const others = this.#cores?.threads.filter((one) => one.#freeMs > nowMs && one.#stalledUntilMs <= nowMs) ?? [];
-    this.#factor = Math.max(1, (others.length + 1) / (this.#cores?.count ?? 1));
-    this.#freeMs = nowMs;
+    const busyThreads =
+      this.#cores?.threads.filter((one) => one.#busyUntilMs > nowMs && one.#stalledUntilMs <= nowMs) ?? [];
+    this.#slowdown = Math.max(1, (busyThreads.length + 1) / (this.#cores?.count ?? 1));
+    this.#busyUntilMs = nowMs;
     const jobs = this.#timers.concat(this.#input);
     this.#timers = [];
     this.#input = [];
@@ -101,8 +102,8 @@ export class Processor {
     const deferred = this.#deferred;
     this.#deferred = new Set();
     this.#run(deferred);
-    this.#isPlanned = false;
-    if (this.#input.length + this.#deferred.size > 0) this.#plan();
+    this.#isTurnScheduled = false;
+    if (this.#input.length + this.#deferred.size > 0) this.#scheduleTurn();
   };
 
   #run(jobs: Iterable<Job>): void {

@@ -5,33 +5,33 @@ import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@
 
 const ACTION_MS = 500;
 const WATCH_MS = 60_000;
-const OLD = sampleSystem('old');
-const NEW = sampleSystem('new');
+const OLD_SYSTEM = sampleSystem('old');
+const NEW_SYSTEM = sampleSystem('new');
 const PASSED = { ok: true, message: '' };
 
 /** Returns the observed system after an action has succeeded. */
 function applyAction(system: ObservedSystem, action: SystemAction): ObservedSystem {
   const { change, ...rest } = system;
-  const changed = (part: Partial<ObservedChange>) =>
+  const withChange = (part: Partial<ObservedChange>) =>
     change === undefined ? system : { ...system, change: { ...change, ...part } };
   switch (action.type) {
     case 'lock':
       return { ...system, locked: action };
     case 'build':
-      return { ...system, built: { createdIndex: action.createdIndex, to: NEW, way: 'live', message: '' } };
+      return { ...system, built: { createdIndex: action.createdIndex, to: NEW_SYSTEM, way: 'live', message: '' } };
     case 'arm':
       return {
         ...system,
         change: { token: action.change.token, decision: 'open', armed: true, isOver: false, message: '' },
       };
     case 'activate':
-      return { ...changed({ activated: PASSED }), running: NEW };
+      return { ...withChange({ activated: PASSED }), running: NEW_SYSTEM };
     case 'check':
-      return changed({ checked: PASSED });
+      return withChange({ checked: PASSED });
     case 'keep':
-      return changed({ decision: 'keep' });
+      return withChange({ decision: 'keep' });
     case 'commit':
-      return { ...changed({ isOver: true }), next: NEW };
+      return { ...withChange({ isOver: true }), next: NEW_SYSTEM };
     case 'forget':
       return rest;
     case 'watch':
@@ -47,7 +47,7 @@ export function timedSystem(
   wait: (then: () => void, ms: number) => unknown,
   buildMs = ACTION_MS,
 ): SystemPort {
-  let system: ObservedSystem = { running: OLD, next: OLD };
+  let system: ObservedSystem = { running: OLD_SYSTEM, next: OLD_SYSTEM };
   tell({ type: 'systemObserved', system });
   const finish = (token: number, action: SystemAction): void => {
     system = applyAction(system, action);

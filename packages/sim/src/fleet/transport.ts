@@ -5,7 +5,7 @@
 import { backoffDelay } from '@n3x/core/base/backoff';
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
-import { CROWD_MS, type Dialling, type PeerAddress, type TransportPort } from '@n3x/core/ports/transport';
+import { BACKOFF_PER_HOST_MS, type Dialling, type PeerAddress, type TransportPort } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { HANDSHAKE_TURN_MS, HandshakeQueue } from '@n3x/core/wire/handshake-queue';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
@@ -14,7 +14,13 @@ import { COSTS } from './costs.ts';
 import type { FleetNetwork } from './network.ts';
 import type { Processor } from './processor.ts';
 
-/** In ms, as in the real transport. */
+/**
+ * Times in ms, as in the real transport:
+ * - `openMs`: the time limit for each stage of opening a connection.
+ * - `courtesyMs`: how long the host with the higher id waits, so that the other one dials first.
+ * - `checkMs`: the interval between checks of the connections.
+ * - `deadMs`: how long a ping may stay unanswered.
+ */
 const TUNING = {
   backoffFirstMs: 50,
   backoffLastMs: 2_000,
@@ -23,19 +29,19 @@ const TUNING = {
   checkMs: 1_000,
   deadMs: 5_000,
 };
-/** A link between an agent and its relay is pinged only in every nth check. */
+/** Sparse links, such as that between an agent and its relay, are pinged only once in this many checks. */
 const SPARSE_CHECKS = 10;
-/** Round trips of a handshake after TCP's. The time limit begins again after each but the first. */
+/** Round trips of a handshake after TCP's. The dial's time limit starts anew after each one except the first. */
 const ROUND_TRIPS = 4;
 /** Connections that Linux keeps for Node to accept. */
 const BACKLOG = 511;
 /** Maximum number of connections in their first two round trips. libp2p closes further ones. */
 const PENDING_MAX = 64;
-/** The headers of a packet, and the size of one without a message. */
+/** Size of a packet's headers, which is also the size of a packet without a message. */
 const PACKET_BYTES = 90;
 /**
- * Maximum size of a packet in bytes. While a message of this size is in transit, its data shows that the sender is
- * alive.
+ * Size in bytes from which a message counts as bulk. While such a message is in transit, its data shows that the sender
+ * is alive.
  */
 const BULK_BYTES = 16 * 1024;
 
@@ -43,8 +49,10 @@ const BULK_BYTES = 16 * 1024;
 interface Dial {
   readonly from: FleetTransport;
   readonly to: NodeId;
+  /** Number of earlier failures, which determines the back-off. */
   readonly attempts: number;
   isOver: boolean;
+  /** The time at which the attempt fails. */
   dueMs: number;
   /** The round trips that the listener has answered. */
   trip: number;
@@ -57,7 +65,9 @@ class End {
   isOpen = true;
   /** Whether the loop has been told about this connection. */
   isAnnounced = false;
+  /** Whether a message was sent since the last ping. */
   hasSent = false;
+  /** The deadline for the answer to a ping. Undefined if no ping is outstanding. */
   answerDueMs: number | undefined;
   /** The number of the last job that wrote to this end. Messages of one job share a packet. */
   job = 0;
@@ -70,7 +80,7 @@ class End {
 }
 
 /** What a transport needs from its daemon. */
-export interface TransportParts {
+export interface TransportOptions {
   readonly id: NodeId;
   readonly network: FleetNetwork<FleetTransport>;
   readonly processor: Processor;
@@ -82,22 +92,25 @@ export interface TransportParts {
 
 /** The transport of one run of a daemon. */
 export class FleetTransport implements TransportPort {
-  readonly #parts: TransportParts;
-  readonly #ends = new Map<NodeId, End>();
+  readonly #parts: TransportOptions;
+  readonly #connections = new Map<NodeId, End>();
   /**
    * For each wanted peer without a connection: the current attempt, which may still be waiting for its back-off to end.
    */
   readonly #dials = new Map<NodeId, Dial>();
+  /** Incoming dials that the process has not accepted yet. */
   readonly #backlog: Dial[] = [];
+  /** Incoming dials in their first two round trips. */
   #pending: Dial[] = [];
   readonly #queue: HandshakeQueue<Dial>;
+  /** `only` has the peers to dial. With `answers`, the host also talks to any other peer that connects to it. */
   #dialling: Dialling = { only: new Set(), answers: true };
-  #peers = 0;
-  #checks = 0;
-  #isQueueDue = false;
+  #peerCount = 0;
+  #checkCount = 0;
+  #isQueueRunScheduled = false;
   #isRunning = true;
 
-  constructor(parts: TransportParts) {
+  constructor(parts: TransportOptions) {
     this.#parts = parts;
     const { processor } = parts;
     this.#queue = new HandshakeQueue({
@@ -105,7 +118,7 @@ export class FleetTransport implements TransportPort {
       idleMs: () => processor.idleMs,
       addressOf: ({ from }) => from.#parts.id,
       isOver: ({ isOver, trip }) => isOver || trip > 2,
-      begin: (dial) => this.#begin(dial),
+      begin: (dial) => this.#beginHandshake(dial),
       refuse: (dial) => this.#refuse(dial),
     });
     parts.network.transports.set(parts.id, this);
@@ -114,21 +127,21 @@ export class FleetTransport implements TransportPort {
 
   /** The process ends, and its kernel closes its sockets. */
   kill(): void {
-    for (const end of this.#ends.values()) this.#reset(end);
+    for (const end of this.#connections.values()) this.#reset(end);
     for (const dial of this.#dials.values()) dial.isOver = true;
     this.#isRunning = false;
     this.#parts.network.transports.delete(this.#parts.id);
   }
 
   setPeers(peers: readonly PeerAddress[], dialling?: Dialling): void {
-    this.#peers = peers.length;
+    this.#peerCount = peers.length;
     this.#dialling = dialling ?? { only: new Set(peers.map(({ id }) => id)), answers: true };
     // The loop must not get an input while it flushes.
-    this.#parts.processor.post(this.#relink);
+    this.#parts.processor.post(this.#reconcilePeers);
   }
 
   send(to: NodeId, message: PeerMessage): void {
-    const end = this.#ends.get(to);
+    const end = this.#connections.get(to);
     if (end?.isAnnounced !== true) return;
     const { id, processor } = this.#parts;
     const bytes = messageBytes(message);
@@ -137,14 +150,14 @@ export class FleetTransport implements TransportPort {
     end.hasSent = true;
     const bulk = Number(bytes >= BULK_BYTES);
     end.other.bulk += bulk;
-    this.#write(end, bytes, costMs, (there) => {
-      there.bulk -= bulk;
-      there.transport.#parts.handle({ type: 'received', from: id, message });
+    this.#write(end, bytes, costMs, (remoteEnd) => {
+      remoteEnd.bulk -= bulk;
+      remoteEnd.transport.#parts.handle({ type: 'received', from: id, message });
     });
   }
 
   /** Brings the connections and dials in line with the wanted peers. */
-  readonly #relink = (): void => {
+  readonly #reconcilePeers = (): void => {
     if (!this.#isRunning) return;
     const { only, answers } = this.#dialling;
     for (const [id, dial] of this.#dials) {
@@ -152,9 +165,9 @@ export class FleetTransport implements TransportPort {
       dial.isOver = true;
       this.#dials.delete(id);
     }
-    if (!answers) for (const [id, end] of this.#ends) if (end.isAnnounced && !only.has(id)) this.#abort(end);
+    if (!answers) for (const [id, end] of this.#connections) if (end.isAnnounced && !only.has(id)) this.#abort(end);
     for (const id of only) {
-      const end = this.#ends.get(id);
+      const end = this.#connections.get(id);
       if (end !== undefined) this.#announce(end);
       else if (!this.#dials.has(id)) this.#dialLater(id, 0, this.#parts.id > id ? TUNING.courtesyMs : 0);
     }
@@ -164,25 +177,25 @@ export class FleetTransport implements TransportPort {
    * Sends a packet to a peer's process, which then runs `job`. If that process has ended, `refused` runs on this
    * transport instead.
    */
-  #send(to: FleetTransport, bytes: number, job: () => void, refused?: () => void): void {
+  #sendPacket(to: FleetTransport, bytes: number, job: () => void, refused?: () => void): void {
     const { id, network, processor } = this.#parts;
-    network.carry(id, to.#parts.id, processor.nowMs, PACKET_BYTES + bytes, () => {
+    network.sendPacket(id, to.#parts.id, processor.nowMs, PACKET_BYTES + bytes, () => {
       if (to.#isRunning) to.#parts.processor.post(() => to.#isRunning && job());
-      else if (refused !== undefined) to.#send(this, 0, refused);
+      else if (refused !== undefined) to.#sendPacket(this, 0, refused);
     });
   }
 
   /** Writes to a connection. Both sides pay `costMs`. */
-  #write(end: End, bytes: number, costMs: number, read: (there: End) => void): void {
-    const there = end.other;
+  #write(end: End, bytes: number, costMs: number, read: (remoteEnd: End) => void): void {
+    const remoteEnd = end.other;
     const closed = (): void => this.#closed(end);
     this.#parts.processor.spend(costMs);
-    const take = (): void => {
-      there.transport.#parts.processor.spend(costMs);
-      if (there.isOpen) read(there);
-      else there.transport.#send(this, 0, closed);
+    const receive = (): void => {
+      remoteEnd.transport.#parts.processor.spend(costMs);
+      if (remoteEnd.isOpen) read(remoteEnd);
+      else remoteEnd.transport.#sendPacket(this, 0, closed);
     };
-    this.#send(there.transport, bytes, take, closed);
+    this.#sendPacket(remoteEnd.transport, bytes, receive, closed);
   }
 
   #after(ms: number, job: () => void): void {
@@ -199,20 +212,21 @@ export class FleetTransport implements TransportPort {
     const { id, network, processor } = this.#parts;
     processor.spend(COSTS.socket);
     dial.dueMs = processor.nowMs + TUNING.openMs;
-    this.#watch(dial);
-    network.carry(id, dial.to, processor.nowMs, PACKET_BYTES, () => {
+    this.#watchDeadline(dial);
+    network.sendPacket(id, dial.to, processor.nowMs, PACKET_BYTES, () => {
       const peer = network.transports.get(dial.to);
       if (peer === undefined) processor.post(() => this.#failed(dial));
+      // The first dial in an empty backlog makes the peer start accepting.
       else if (peer.#backlog.length < BACKLOG && peer.#backlog.push(dial) === 1)
         peer.#parts.processor.post(peer.#accept);
     });
   }
 
   /** Fails the dial when its deadline passes. */
-  #watch(dial: Dial): void {
+  #watchDeadline(dial: Dial): void {
     const leftMs = dial.dueMs - this.#parts.processor.nowMs;
     if (leftMs < 1) this.#failed(dial);
-    else this.#after(leftMs, () => dial.isOver || this.#watch(dial));
+    else this.#after(leftMs, () => dial.isOver || this.#watchDeadline(dial));
   }
 
   #failed(dial: Dial): void {
@@ -221,11 +235,15 @@ export class FleetTransport implements TransportPort {
     this.#redial(dial.to, dial.attempts + 1);
   }
 
+  /**
+   * Dials again after a back-off with jitter. A host that talks only to the peers that it dials waits longer in a
+   * larger cluster.
+   */
   #redial(to: NodeId, attempts: number): void {
-    const crowd = this.#dialling.answers ? 0 : this.#peers;
+    const crowd = this.#dialling.answers ? 0 : this.#peerCount;
     const pauseMs = backoffDelay(attempts, [
-      Math.max(TUNING.backoffFirstMs, crowd * CROWD_MS.first),
-      Math.max(TUNING.backoffLastMs, crowd * CROWD_MS.last),
+      Math.max(TUNING.backoffFirstMs, crowd * BACKOFF_PER_HOST_MS.first),
+      Math.max(TUNING.backoffLastMs, crowd * BACKOFF_PER_HOST_MS.last),
     ]);
     this.#dialLater(to, attempts, pauseMs * (0.5 + this.#parts.random.below(1_000) / 2_000));
   }
@@ -241,20 +259,21 @@ export class FleetTransport implements TransportPort {
   };
 
   #runQueueLater(): void {
-    if (this.#isQueueDue || this.#queue.isEmpty) return;
-    this.#isQueueDue = true;
+    if (this.#isQueueRunScheduled || this.#queue.isEmpty) return;
+    this.#isQueueRunScheduled = true;
     this.#after(HANDSHAKE_TURN_MS, () => {
-      this.#isQueueDue = false;
+      this.#isQueueRunScheduled = false;
       this.#queue.run();
       this.#runQueueLater();
     });
   }
 
   #refuse(dial: Dial): void {
-    this.#send(dial.from, 0, () => dial.from.#failed(dial));
+    this.#sendPacket(dial.from, 0, () => dial.from.#failed(dial));
   }
 
-  #begin(dial: Dial): void {
+  /** Begins the handshake for an incoming dial, or refuses it if too many are pending. */
+  #beginHandshake(dial: Dial): void {
     this.#pending = this.#pending.filter(({ isOver, trip }) => !isOver && trip <= 2);
     if (this.#pending.length >= PENDING_MAX) this.#refuse(dial);
     else if (!dial.isOver) {
@@ -269,11 +288,11 @@ export class FleetTransport implements TransportPort {
     if (dial.isOver) return;
     dial.trip++;
     this.#parts.processor.spend(COSTS.handshake / ROUND_TRIPS);
-    this.#send(dial.from, 0, () => dial.from.#continue(dial, this));
+    this.#sendPacket(dial.from, 0, () => dial.from.#continueHandshake(dial, this));
   }
 
   /** The dialler's part of a round trip. */
-  #continue(dial: Dial, peer: FleetTransport): void {
+  #continueHandshake(dial: Dial, peer: FleetTransport): void {
     if (dial.isOver) return;
     const { trip } = dial;
     const { processor } = this.#parts;
@@ -281,35 +300,38 @@ export class FleetTransport implements TransportPort {
     if (trip > 1) dial.dueMs = processor.nowMs + TUNING.openMs;
     if (trip < ROUND_TRIPS) {
       const failed = (): void => this.#failed(dial);
-      this.#send(peer, 0, () => peer.#answer(dial), failed);
+      this.#sendPacket(peer, 0, () => peer.#answer(dial), failed);
       return;
     }
-    const here = new End(this);
-    here.other = new End(peer);
-    here.other.other = here;
-    this.#write(here, 0, 0, (there) => peer.#opened(there));
-    this.#opened(here);
+    const localEnd = new End(this);
+    localEnd.other = new End(peer);
+    localEnd.other.other = localEnd;
+    this.#write(localEnd, 0, 0, (remoteEnd) => peer.#opened(remoteEnd));
+    this.#opened(localEnd);
   }
 
+  /** Adopts a new connection, which replaces any earlier connection or dial to that peer. */
   #opened(end: End): void {
     const { id } = end.other.transport.#parts;
-    const former = this.#ends.get(id);
+    const former = this.#connections.get(id);
     if (former !== undefined) this.#abort(former);
     const dial = this.#dials.get(id);
     if (dial !== undefined) dial.isOver = true;
     this.#dials.delete(id);
-    this.#ends.set(id, end);
+    this.#connections.set(id, end);
     if (this.#dialling.answers || this.#dialling.only.has(id)) this.#announce(end);
   }
 
+  /** Tells the loop once that the peer is connected. */
   #announce(end: End): void {
     if (end.isAnnounced) return;
     end.isAnnounced = true;
     this.#parts.handle({ type: 'peer', id: end.other.transport.#parts.id, connected: true });
   }
 
+  /** Tells the other end that the connection is closed. */
   #reset({ other }: End): void {
-    this.#send(other.transport, 0, () => other.transport.#closed(other));
+    this.#sendPacket(other.transport, 0, () => other.transport.#closed(other));
   }
 
   #abort(end: End): void {
@@ -321,8 +343,8 @@ export class FleetTransport implements TransportPort {
     if (!end.isOpen) return;
     end.isOpen = false;
     const { id } = end.other.transport.#parts;
-    if (this.#ends.get(id) !== end) return;
-    this.#ends.delete(id);
+    if (this.#connections.get(id) !== end) return;
+    this.#connections.delete(id);
     this.#parts.processor.spend(COSTS.socket);
     if (this.#dialling.only.has(id)) this.#redial(id, 1);
     if (end.isAnnounced) this.#parts.handle({ type: 'peer', id, connected: false });
@@ -333,8 +355,8 @@ export class FleetTransport implements TransportPort {
     this.#after(TUNING.checkMs, () => {
       const lateMs = Math.max(0, this.#parts.processor.nowMs - dueMs - TUNING.checkMs / 2);
       this.#checkLater();
-      this.#checks++;
-      for (const [id, end] of this.#ends) this.#check(id, end, lateMs);
+      this.#checkCount++;
+      for (const [id, end] of this.#connections) this.#check(id, end, lateMs);
     });
   }
 
@@ -345,17 +367,18 @@ export class FleetTransport implements TransportPort {
   #check(id: NodeId, end: End, lateMs: number): void {
     const { nowMs } = this.#parts.processor;
     if (end.answerDueMs !== undefined) {
+      // Bulk data in transit proves that the connection works, so it renews the deadline.
       end.answerDueMs = end.bulk + end.other.bulk > 0 ? nowMs + TUNING.deadMs : end.answerDueMs + lateMs;
       if (nowMs > end.answerDueMs) this.#abort(end);
       return;
     }
     const isSparse = !this.#dialling.answers || !this.#dialling.only.has(id);
-    if (!end.hasSent || (isSparse && (this.#checks + id) % SPARSE_CHECKS !== 0)) return;
+    if (!end.hasSent || (isSparse && (this.#checkCount + id) % SPARSE_CHECKS !== 0)) return;
     end.hasSent = false;
     end.answerDueMs = nowMs + TUNING.deadMs;
     const answered = (): void => {
       end.answerDueMs = undefined;
     };
-    this.#write(end, 0, COSTS.packet, (there) => there.transport.#write(there, 0, COSTS.packet, answered));
+    this.#write(end, 0, COSTS.packet, (remoteEnd) => remoteEnd.transport.#write(remoteEnd, 0, COSTS.packet, answered));
   }
 }

@@ -42,7 +42,7 @@ export interface TrialResult {
   readonly busiest: number;
 }
 
-function counts(fleet: Fleet) {
+function totalsOf(fleet: Fleet) {
   return {
     handshakes: fleet.servers.reduce((sum, { handshakes }) => sum + handshakes, 0),
     entries: fleet.state.index,
@@ -51,7 +51,12 @@ function counts(fleet: Fleet) {
 }
 
 /** Throws a violation of the rule `name` if `fails` is true for the lease of any host. */
-function check(name: string, hosts: readonly FleetHost[], fails: (lease: LeaseWatch) => boolean, what: string): void {
+function assertLeases(
+  name: string,
+  hosts: readonly FleetHost[],
+  fails: (lease: LeaseWatch) => boolean,
+  what: string,
+): void {
   const failed = hosts.filter(({ lease }) => fails(lease));
   const [first] = failed;
   if (first !== undefined) throw new Violation(name, `${failed.length} agents ${what}, such as n${first.id}`);
@@ -62,7 +67,7 @@ function settle(fleet: Fleet): void {
   fleet.run(20_000 + fleet.state.hostCount * 105);
   const { nowMs } = fleet.time;
   const fails = (lease: LeaseWatch): boolean => lease.untilMs < nowMs || lease.lapses(0, nowMs) > 0;
-  check(RECOVERS, fleet.agents, fails, 'did not get and keep a lease after the first start');
+  assertLeases(RECOVERS, fleet.agents, fails, 'did not get and keep a lease after the first start');
 }
 
 /** Runs one trial. The same options give the same result. */
@@ -71,13 +76,13 @@ export function tryFleet(fault: FleetFault, options: FleetOptions): TrialResult 
   const fleet = new Fleet(options);
   try {
     settle(fleet);
-    const before = counts(fleet);
+    const before = totalsOf(fleet);
     const touched = new Set(fault.inflict(fleet));
     const endedMs = fleet.time.nowMs;
     const recovery = watchRecovery(fleet);
     const { nowMs } = fleet.time;
     const living = fleet.agents.filter(({ loop }) => loop !== undefined);
-    const after = counts(fleet);
+    const after = totalsOf(fleet);
     result = {
       ...recovery,
       lapses: living.reduce((sum, { lease }) => sum + lease.lapses(0, nowMs), 0),
@@ -86,10 +91,15 @@ export function tryFleet(fault: FleetFault, options: FleetOptions): TrialResult 
       elections: after.elections - before.elections,
     };
     const isLate = (lease: LeaseWatch): boolean => lease.untilMs < nowMs || lease.sinceMs > endedMs + RECOVERY_MS;
-    check(RECOVERS, living, isLate, 'had no lease 60 s after the fault or later');
+    assertLeases(RECOVERS, living, isLate, 'had no lease 60 s after the fault or later');
     const spared = living.filter((host) => !touched.has(host));
-    check(SPARED, spared, (lease) => lease.lapses(0, nowMs) > 0, 'lost their leases without a fault');
-    check(RECOVERS, living, (lease) => lease.lapses(endedMs, nowMs) > 0, 'lost a lease that they got after the fault');
+    assertLeases(SPARED, spared, (lease) => lease.lapses(0, nowMs) > 0, 'lost their leases without a fault');
+    assertLeases(
+      RECOVERS,
+      living,
+      (lease) => lease.lapses(endedMs, nowMs) > 0,
+      'lost a lease that they got after the fault',
+    );
     return result;
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
@@ -97,6 +107,7 @@ export function tryFleet(fault: FleetFault, options: FleetOptions): TrialResult 
   }
 }
 
+/** Runs the fleet second by second after a fault, and measures the time to recover and the peak load of the servers. */
 function watchRecovery(fleet: Fleet): Pick<TrialResult, 'recoverySeconds' | 'busiest'> {
   const found = { recoverySeconds: 0, busiest: 0 };
   const idleTimes = (): number[] => fleet.servers.map(({ processor }) => processor.idleMs);

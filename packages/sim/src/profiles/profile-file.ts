@@ -1,8 +1,7 @@
 /**
- * Custom profiles from a file in TOML, or in JSON if its name ends in `.json`. A file extends another profile
- * (`extends`, or
- * `calm` by default) and lists only the differences. Times are in ms, chances in permille, and fault rates per virtual
- * minute.
+ * Reads a custom profile (the links, disks, clocks and fault rates of a simulation) from a file in TOML, or in JSON if
+ * its name ends in `.json`. A file extends another profile (`extends`, or `calm` by default) and lists only the
+ * differences. Times are in ms, chances in permille, and fault rates per virtual minute.
  *
  *     extends = "default"
  *     summary = "two sites and a slow line"
@@ -101,6 +100,7 @@ export const profileFileSchema = z.strictObject({
     })
     .partial()
     .optional(),
+  /** Chances of faults that are aimed at critical moments, such as a power cut right after a vote. */
   aims: z.strictObject({ vote: permille, acknowledgement: permille, append: permille.optional() }).optional(),
   agents: z.int().min(0).max(20).optional(),
   codec: z.literal('wire').optional(),
@@ -109,10 +109,11 @@ export const profileFileSchema = z.strictObject({
   driftPpm: z.int().min(0).max(900_000).optional(),
 });
 
+/** Whether each point has a higher permille than the previous one, and no lower latency. */
 function isRising(points: readonly (readonly [number, number])[]): boolean {
-  return points.every(([at, value], place) => {
-    const [before, least] = points[place - 1] ?? [-1, 0];
-    return at > before && value >= least;
+  return points.every(([at, value], index) => {
+    const [previousPermille, previousMs] = points[index - 1] ?? [-1, 0];
+    return at > previousPermille && value >= previousMs;
   });
 }
 
@@ -121,13 +122,13 @@ function isRising(points: readonly (readonly [number, number])[]): boolean {
  * place and problem.
  */
 export function parseProfile(text: string, path: string): Profile {
-  const data = path.toLowerCase().endsWith('.json') ? json(text, path) : toml(text, path);
+  const data = path.toLowerCase().endsWith('.json') ? parseJson(text, path) : parseToml(text, path);
   const parsed = profileFileSchema.safeParse(data);
   if (!parsed.success) {
     const [first, ...more] = describeIssues(parsed.error, profileFileSchema, data);
-    const place = first === undefined || first.path === '' ? '' : `${first.path}: `;
+    const location = first === undefined || first.path === '' ? '' : `${first.path}: `;
     const others = more.length === 0 ? '' : ` (and ${more.length} more)`;
-    throw invalidProfile(path, `${place}${first?.message ?? 'it is no profile'}${others}`);
+    throw invalidProfile(path, `${location}${first?.message ?? 'it is no profile'}${others}`);
   }
   return profileOf(parsed.data, path);
 }
@@ -137,7 +138,7 @@ function profileOf(file: z.infer<typeof profileFileSchema>, path: string): Profi
   const base = PROFILES[from];
   if (base === undefined) throw invalidProfile(path, `unknown profile ${from}`);
   const { electionTicks, heartbeatTicks, driftPpm } = file;
-  const made: Profile = {
+  const profile: Profile = {
     ...base,
     name: path,
     summary: summary ?? `${base.summary}, changed by ${path}`,
@@ -150,10 +151,10 @@ function profileOf(file: z.infer<typeof profileFileSchema>, path: string): Profi
     ...definedFields({ agents, codec }),
     ...(aims === undefined ? {} : { aims: { ...aims, append: aims.append ?? 0 } }),
   };
-  if (made.disk.minMs > made.disk.maxMs) throw invalidProfile(path, 'disk: minMs is greater than maxMs');
-  const { electionTicks: election = 10, heartbeatTicks: heartbeat = 1 } = made.loop ?? {};
+  if (profile.disk.minMs > profile.disk.maxMs) throw invalidProfile(path, 'disk: minMs is greater than maxMs');
+  const { electionTicks: election = 10, heartbeatTicks: heartbeat = 1 } = profile.loop ?? {};
   if (heartbeat >= election) throw invalidProfile(path, 'heartbeatTicks must be less than electionTicks');
-  return made;
+  return profile;
 }
 
 /** Returns only the fields that are not undefined. */
@@ -166,7 +167,7 @@ function invalidProfile(path: string, message: string): N3xError {
   return new N3xError(ERROR_CODES.invalid, `${path}: ${message}`);
 }
 
-function json(text: string, path: string): unknown {
+function parseJson(text: string, path: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -177,7 +178,7 @@ function json(text: string, path: string): unknown {
   }
 }
 
-function toml(text: string, path: string): unknown {
+function parseToml(text: string, path: string): unknown {
   try {
     return parse(text, { unsafeKeyBehaviour: 'throw', maxDepth: 8 });
   } catch (error) {

@@ -9,7 +9,10 @@ import type { DiskLatency } from '../world/disk.ts';
 import type { DriverProfile } from '../world/driver-parts.ts';
 import { LINK_PROFILES, type LinkProfile } from '../world/link-profile.ts';
 
-/** Mean number of each fault per virtual minute in the whole cluster. Missing faults never happen. */
+/**
+ * Mean number of each fault per virtual minute in the whole cluster. Missing faults never happen.
+ * `faults/fault-kinds.ts` describes the faults.
+ */
 export interface FaultRates {
   readonly crash?: number;
   readonly power?: number;
@@ -57,7 +60,7 @@ export interface Profile {
   readonly disk: DiskLatency;
   readonly driver: DriverProfile;
   readonly faults: FaultRates;
-  /** Duration in ms of faults that end on their own. */
+  /** Minimum and maximum duration in ms of faults that end on their own. */
   readonly lastsMs?: readonly [number, number];
   /** In place of `faults`: one fault at a time, each after the cluster has recovered. */
   readonly oneByOne?: true;
@@ -84,7 +87,7 @@ export interface Profile {
 export const SSD: DiskLatency = { minMs: 0.05, maxMs: 2, slowPermille: 5, slowMs: 50 };
 const MEMORY_CARD: DiskLatency = { minMs: 2, maxMs: 20, slowPermille: 30, slowMs: 800 };
 
-/** A driver that never fails. */
+/** A VM driver that never fails. */
 export const STEADY: DriverProfile = {
   buildMs: [200, 3_000],
   bootMs: [300, 2_000],
@@ -95,8 +98,10 @@ export const STEADY: DriverProfile = {
   exitPermille: 0,
   illPermille: 0,
 };
+/** A driver that sometimes fails or hangs, and whose guests sometimes exit or become unhealthy (`illPermille`). */
 const SHAKY: DriverProfile = { ...STEADY, failPermille: 100, hangPermille: 20, exitPermille: 100, illPermille: 50 };
 
+/** A driver whose guests often exit, stand still or become unhealthy. */
 const CRASHING: DriverProfile = {
   ...STEADY,
   failPermille: 50,
@@ -115,7 +120,7 @@ const LEASE_DRIFT_PPM = 47_000;
  * Shared settings of the profiles that test leases. Hosts are unavailable for longer than a lease, and builds after a
  * failover finish almost immediately.
  */
-const LEASED = {
+const LEASE_TEST_SETTINGS = {
   links: {
     ...LINK_PROFILES.default,
     name: 'leases',
@@ -297,19 +302,19 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     faults: { drift: 6, stall: 10, partition: 10, cut: 10, isolate: 6, crash: 4 },
   },
   leases: {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'leases',
     summary: 'hosts that stall, stop or are cut off for longer than a lease',
     driftPpm: 200,
   },
   'leases-drift': {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'leases-drift',
     summary: 'like leases, with the largest clock error that leases tolerate',
     driftPpm: LEASE_DRIFT_PPM,
   },
   restarting: {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'restarting',
     summary: 'orderly restarts of daemons, shorter and longer than their lease',
     driftPpm: 200,
@@ -349,7 +354,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     faults: {},
   },
   growing: {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'growing',
     summary: 'hosts join, while fencing watchdogs take no new deadline and hosts are cut off',
     driftPpm: LEASE_DRIFT_PPM,
@@ -357,7 +362,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     faults: { join: 3, brokenSwitch: 4, isolate: 3, stall: 1, stuckDisk: 1 },
   },
   shutdowns: {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'shutdowns',
     summary: 'orderly shutdowns and restarts, amid hanging disks and links that lose large packets',
     driftPpm: LEASE_DRIFT_PPM,
@@ -376,7 +381,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     },
   },
   blackouts: {
-    ...LEASED,
+    ...LEASE_TEST_SETTINGS,
     name: 'blackouts',
     summary: 'power cuts of all hosts at once, and hosts that come back late',
     driftPpm: LEASE_DRIFT_PPM,

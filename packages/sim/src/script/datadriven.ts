@@ -29,6 +29,7 @@ export class ScriptError extends Error {
   }
 }
 
+/** Matches one argument. The groups are its key, a list in parentheses, and a single value. */
 const ARGUMENT = /^([^\s=]+)(?:=(?:\(([^)]*)\)|(\S*)))?\s*/;
 const SEPARATOR = '----';
 
@@ -96,13 +97,17 @@ export function runScript(path: string, text: string, handle: Handler, options: 
 
 /** The lines around the first difference: `-` expected, `+` actual. */
 function differences(expected: readonly string[], actual: readonly string[]): string {
-  let same = 0;
-  while (same < expected.length && expected[same] === actual[same]) same++;
-  let tail = 0;
-  const longest = Math.min(expected.length, actual.length) - same;
-  while (tail < longest && expected[expected.length - 1 - tail] === actual[actual.length - 1 - tail]) tail++;
+  let prefixLength = 0;
+  while (prefixLength < expected.length && expected[prefixLength] === actual[prefixLength]) prefixLength++;
+  let suffixLength = 0;
+  const maxSuffixLength = Math.min(expected.length, actual.length) - prefixLength;
+  while (
+    suffixLength < maxSuffixLength &&
+    expected[expected.length - 1 - suffixLength] === actual[actual.length - 1 - suffixLength]
+  )
+    suffixLength++;
   const shown = (lines: readonly string[], mark: string): string[] =>
-    lines.slice(same, lines.length - tail).map((line) => `${mark}${line}`);
-  const before = expected.slice(Math.max(0, same - 3), same).map((line) => ` ${line}`);
+    lines.slice(prefixLength, lines.length - suffixLength).map((line) => `${mark}${line}`);
+  const before = expected.slice(Math.max(0, prefixLength - 3), prefixLength).map((line) => ` ${line}`);
   return [...before, ...shown(expected, '-'), ...shown(actual, '+')].join('\n');
 }

@@ -34,6 +34,7 @@ export interface Recipient {
 export class Environment {
   readonly output = new Output();
   readonly #nodes: ScriptedNode[] = [];
+  /** The content of the state machine at each index. All nodes share it, to check that they agree. */
   readonly #contents = new Map<LogIndex, string>();
   #messages: Message[] = [];
   /** Group of each node. Nodes in different groups cannot reach each other. Empty without a partition. */
@@ -76,7 +77,8 @@ export class Environment {
   }
 
   /**
-   * Handles one Ready: writes, applies, queues messages and advances. In async mode, queues the storage's work instead.
+   * Handles one Ready (a node's batch of pending work): writes, applies, queues messages and advances. In async mode,
+   * queues the storage's work instead.
    */
   processReady(id: NodeId): void {
     const node = this.node(id);
@@ -140,6 +142,7 @@ export class Environment {
     for (const { id, drop } of recipients) {
       for (const message of this.#takeMessages(id, drop, type)) {
         count++;
+        // A message is lost if it is dropped, crosses a partition, or goes to a node that is down.
         const lost =
           drop || (!isLocal(message) && (this.#isPartitioned(message) || this.#nodes[id - 1]?.raw === undefined));
         this.output.print(`${lost ? 'dropped: ' : ''}${describeMessage(message)}`);
@@ -179,8 +182,8 @@ export class Environment {
   #flushPass(id: NodeId, writes: boolean): boolean {
     const node = this.node(id);
     const append = node.appendWork[0];
-    const own = this.#messages.find((message) => message.to === id && isLocal(message));
-    if (own !== undefined) this.deliverOne(own, { keep: false, lost: false });
+    const localMessage = this.#messages.find((message) => message.to === id && isLocal(message));
+    if (localMessage !== undefined) this.deliverOne(localMessage, { keep: false, lost: false });
     else if (append !== undefined && needsNoSync(append, node)) this.processAppend(id);
     else if (node.applyWork.length > 0) this.processApply(id);
     else if (this.raw(id).hasReady()) this.processReady(id);
@@ -189,6 +192,10 @@ export class Environment {
     return true;
   }
 
+  /**
+   * Removes and returns the messages to a node. Messages within the node cannot be dropped, so `drop` leaves them in
+   * flight.
+   */
   #takeMessages(id: NodeId, drop: boolean, type: Message['type'] | undefined): Message[] {
     const wanted = (m: Message): boolean =>
       m.to === id && !(drop && isLocal(m)) && (type === undefined || m.type === type);
@@ -258,14 +265,15 @@ export class Environment {
       }
       const { leader, role } = raw.softState;
       const { voters, votersOutgoing } = raw.confState;
-      const votes = voters.includes(id) || votersOutgoing.includes(id) ? 'Voter' : 'Non-Voter';
-      this.output.print(`${id}: ${describeRole(role)} (${votes}) Term:${raw.term} Lead:${leader}`);
+      const voterLabel = voters.includes(id) || votersOutgoing.includes(id) ? 'Voter' : 'Non-Voter';
+      this.output.print(`${id}: ${describeRole(role)} (${voterLabel}) Term:${raw.term} Lead:${leader}`);
     }
   }
 
   /** Stops a node immediately. With `loseUnsynced`, its queued writes are lost; otherwise they still happen. */
   crash(id: NodeId, loseUnsynced: boolean): void {
     const node = this.node(id);
+    // Throws if the node is already down.
     this.raw(id);
     if (!loseUnsynced) for (const work of node.appendWork) node.append(work);
     node.appendWork = [];
@@ -296,8 +304,8 @@ export class Environment {
 /** Whether a write contains nothing new that must survive: no entries, and an unchanged term and vote. */
 function needsNoSync({ entries, snapshot, hardState }: MsgStorageAppend, { storage }: ScriptedNode): boolean {
   const { term, vote } = storage.initialState().hardState;
-  const same = hardState === undefined || (hardState.term === term && hardState.vote === vote);
-  return entries.length === 0 && snapshot === undefined && same;
+  const keepsTermAndVote = hardState === undefined || (hardState.term === term && hardState.vote === vote);
+  return entries.length === 0 && snapshot === undefined && keepsTermAndVote;
 }
 
 /** Whether a message stays within its node. */

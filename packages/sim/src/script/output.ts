@@ -12,11 +12,11 @@ export class Output {
   level: OutputLevel = 'warn';
   #lines: string[] = [];
   #depth = 0;
-  #muted = false;
+  #hasHiddenResults = false;
 
   /** Adds a result of one or more lines. */
   print(text: string): void {
-    if (this.level === 'none') this.#muted = true;
+    if (this.level === 'none') this.#hasHiddenResults = true;
     else this.#add(text);
   }
 
@@ -43,9 +43,9 @@ export class Output {
   /** Returns and clears the text. Returns `ok (quiet)` when all of it was hidden. */
   take(): string {
     const text = this.#lines.join('\n');
-    const quiet = this.#muted && text === '';
+    const quiet = this.#hasHiddenResults && text === '';
     this.#lines = [];
-    this.#muted = false;
+    this.#hasHiddenResults = false;
     return quiet ? 'ok (quiet)' : text;
   }
 

@@ -1,4 +1,4 @@
-/** Runs a Raft script in a separate environment. */
+/** Runs Raft test scripts, each in its own environment of nodes. */
 import { Arguments } from './arguments.ts';
 import { type Directive, parseDirective, runScript } from './datadriven.ts';
 import { Environment } from './environment.ts';
@@ -14,9 +14,10 @@ const TAKES_INPUT = 'propose-conf-change';
 /** Handles the directives of one script. Errors of a command are part of its output, except syntax errors. */
 export function raftHandler(env: Environment = new Environment()): (directive: Directive) => string {
   return (directive) => {
-    const more = directive.command === TAKES_INPUT ? [] : directive.input.split('\n').filter((line) => line !== '');
+    const furtherCommands =
+      directive.command === TAKES_INPUT ? [] : directive.input.split('\n').filter((line) => line !== '');
     run(env, directive);
-    for (const line of more) {
+    for (const line of furtherCommands) {
       run(env, { ...parseDirective(line, directive.position), input: '', position: directive.position });
     }
     return env.output.take();

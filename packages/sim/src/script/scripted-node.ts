@@ -1,4 +1,6 @@
-/** One node of a script: its RawNode, storage, queued work, and the history of its state machine. */
+/**
+ * Implements one node of a Raft test script: its RawNode, storage, queued work, and the history of its state machine.
+ */
 import { SeededRandom } from '@n3x/core/base/random';
 import type { RaftOptions } from '@n3x/core/raft/config';
 import type { RaftEvent } from '@n3x/core/raft/events';

@@ -1,4 +1,7 @@
-/** Commands that execute a script message by message, in the form that an exploration writes. */
+/**
+ * Defines the commands of a Raft test script that act on single messages. The state explorer writes its paths with
+ * them.
+ */
 import { describeMessage } from '@n3x/core/raft/describe';
 import type { Verb } from './verbs-raft.ts';
 
@@ -16,8 +19,8 @@ export const DRIVER_VERBS: Readonly<Record<string, Verb>> = {
     const at = args.count('at') ?? 1;
     const keep = args.flag('keep') ?? false;
     const lost = args.flag('lost') ?? false;
-    const alike = env.underWay.filter((m) => m.to === to && m.from === from && m.type === type);
-    const found = alike[at - 1] ?? args.fail('no such message is in flight');
+    const matching = env.underWay.filter((m) => m.to === to && m.from === from && m.type === type);
+    const found = matching[at - 1] ?? args.fail('no such message is in flight');
     env.output.print(`${lost ? 'dropped: ' : ''}${describeMessage(found)}`);
     env.deliverOne(found, { keep, lost });
   },

@@ -1,4 +1,4 @@
-/** Commands that cause faults and repair them. */
+/** Defines the commands of a Raft test script that cause faults and repair them. */
 import type { Verb } from './verbs-raft.ts';
 
 /** Crashes and partitions. */

@@ -124,6 +124,7 @@ function addNodes(env: Environment, args: Arguments): void {
 
 function proposeConfChange(env: Environment, args: Arguments, input: string): void {
   const raw = env.raw(args.number('node'));
+  // `v1` is the old form of a configuration change in etcd, which changes one node.
   const simple = args.flag('v1') ?? false;
   const transition = args.choice('transition', ['auto', 'implicit', 'explicit']) ?? 'auto';
   const changes = parseChanges(input);
@@ -152,13 +153,13 @@ function eachNode(env: Environment, args: Arguments, title: string, work: (id: n
 
 function deliverMessages(env: Environment, args: Arguments): void {
   const type = args.text('type');
-  const known =
+  const messageType =
     type === undefined ? undefined : (MESSAGE_TYPES.find((name) => name === type) ?? args.fail(`no type ${type}`));
   const dropped = args.ids('drop');
   const recipients: Recipient[] = args.numbers('node').map((id) => ({ id, drop: false }));
   recipients.push(...dropped.map((id) => ({ id, drop: true })));
   if (recipients.length === 0) args.fail('name recipients');
-  if (env.deliver(recipients, known) === 0) env.output.print('no messages');
+  if (env.deliver(recipients, messageType) === 0) env.output.print('no messages');
 }
 
 const MESSAGE_TYPES: readonly Message['type'][] = [
@@ -184,12 +185,12 @@ const MESSAGE_TYPES: readonly Message['type'][] = [
 function stabilize(env: Environment, args: Arguments): void {
   const level = args.choice('log-level', OUTPUT_LEVELS);
   const named = args.numbers('node');
-  const before = env.output.level;
+  const previousLevel = env.output.level;
   if (level !== undefined) env.output.level = level;
   try {
     env.stabilize(named.length > 0 ? named : env.nodes.map((node) => node.id));
   } finally {
-    env.output.level = before;
+    env.output.level = previousLevel;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 /** Splits `items` into `count` parts of nearly equal length. No part is empty if there are enough items. */
-function parts<T>(items: readonly T[], count: number): readonly (readonly T[])[] {
+function splitEvenly<T>(items: readonly T[], count: number): readonly (readonly T[])[] {
   return Array.from({ length: count }, (_, at) =>
     items.slice(Math.floor((at * items.length) / count), Math.floor(((at + 1) * items.length) / count)),
   );
@@ -16,17 +16,19 @@ function parts<T>(items: readonly T[], count: number): readonly (readonly T[])[]
  */
 export function minimise<T>(items: readonly T[], fails: (items: readonly T[]) => boolean): readonly T[] {
   if (items.length === 0 || fails([])) return [];
-  let left = items;
-  let count = 2;
-  while (left.length > 1) {
-    const cut = parts(left, count);
-    const alone = count === 2 ? cut.find((part) => fails(part)) : undefined;
-    const less = alone ?? cut.map((_, without) => cut.filter((_, at) => at !== without).flat()).find(fails);
-    if (less !== undefined) {
-      left = less;
-      count = alone === undefined ? Math.max(2, count - 1) : 2;
-    } else if (count < left.length) count = Math.min(left.length, 2 * count);
+  let smallest = items;
+  let chunkCount = 2;
+  while (smallest.length > 1) {
+    const chunks = splitEvenly(smallest, chunkCount);
+    // Try each half alone, then the list without each chunk. If none of these fails, use smaller chunks.
+    const failingHalf = chunkCount === 2 ? chunks.find((part) => fails(part)) : undefined;
+    const smaller =
+      failingHalf ?? chunks.map((_, without) => chunks.filter((_, at) => at !== without).flat()).find(fails);
+    if (smaller !== undefined) {
+      smallest = smaller;
+      chunkCount = failingHalf === undefined ? Math.max(2, chunkCount - 1) : 2;
+    } else if (chunkCount < smallest.length) chunkCount = Math.min(smallest.length, 2 * chunkCount);
     else break;
   }
-  return left;
+  return smallest;
 }

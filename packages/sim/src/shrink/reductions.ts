@@ -35,9 +35,9 @@ export interface Reduction {
 }
 
 /** Minimum duration in ms of a fault or run. */
-const SHORTEST_MS = 10;
+const MIN_DURATION_MS = 10;
 /** How often a time may be halved. */
-const HALVINGS = 12;
+const MAX_HALVINGS = 12;
 
 /** Removes everything after the violation. */
 const afterViolation: Reduction = {
@@ -80,7 +80,10 @@ const operations: Reduction = {
   reduce: (run) => void minimise(run.request.operations, (operations) => run.fails({ operations })),
 };
 
-/** Removes loss, delays, duplicates and reordering, slow disks, failing builds, and clock drift. */
+/**
+ * Removes loss, delays, duplicates and reordering, slow disks, failing builds, and clock drift. It tries the fault-free
+ * profile `calm` as a whole, and then part by part.
+ */
 const backgroundTrouble: Reduction = {
   name: 'parts with trouble',
   size: ({ profile, calm = [] }) => (profile === 'calm' ? 0 : CALM_PARTS.length - calm.length),
@@ -112,55 +115,59 @@ const hosts: Reduction = {
 };
 
 /**
- * Tries smaller and smaller values towards `least`, halving the distance each time. Stops at the first one that does
+ * Tries smaller and smaller values towards `min`, halving the distance each time. Stops at the first one that does
  * not fail.
  */
-function halve(from: number, least: number, fails: (value: number) => boolean): void {
+function halve(from: number, min: number, fails: (value: number) => boolean): void {
   let value = from;
-  for (let turn = 0; turn < HALVINGS && value > least; turn++) {
-    const next = round(least + (value - least) / 2);
+  for (let turn = 0; turn < MAX_HALVINGS && value > min; turn++) {
+    const next = roundDown(min + (value - min) / 2);
     if (next >= value || !fails(next)) return;
     value = next;
   }
 }
 
 /** Rounds down to two significant digits, for readability. */
-function round(value: number): number {
+function roundDown(value: number): number {
   const unit = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, value))) - 1);
   return Math.floor(value / unit) * unit;
 }
 
+/** Shortens each fault. */
 const faultTimes: Reduction = {
   name: 'ms of faults',
-  size: (request) => request.faults.reduce((total, { fault }) => total + (lengthOf(fault) ?? 0), 0),
+  size: (request) => request.faults.reduce((total, { fault }) => total + (durationOf(fault) ?? 0), 0),
   reduce: (run) => {
     run.request.faults.forEach(({ fault }, at) => {
-      const length = lengthOf(fault);
+      const length = durationOf(fault);
       if (length === undefined) return;
       const fails = (ms: number): boolean => {
-        const now = run.request.faults;
-        return run.fails({ faults: now.map((timed, other) => (other === at ? withLength(timed, ms) : timed)) });
+        const currentFaults = run.request.faults;
+        return run.fails({
+          faults: currentFaults.map((timed, other) => (other === at ? withDuration(timed, ms) : timed)),
+        });
       };
-      halve(length, SHORTEST_MS, fails);
-      for (const ms of [round(length)])
-        if (ms < length && lengthOf(run.request.faults[at]?.fault) === length) fails(ms);
+      halve(length, MIN_DURATION_MS, fails);
+      // If halving did not help, try at least to round the duration.
+      for (const ms of [roundDown(length)])
+        if (ms < length && durationOf(run.request.faults[at]?.fault) === length) fails(ms);
     });
   },
 };
 
-function lengthOf(fault: TimedFault['fault'] | undefined): number | undefined {
+function durationOf(fault: TimedFault['fault'] | undefined): number | undefined {
   if (fault === undefined) return undefined;
   if ('forMs' in fault) return fault.forMs;
   return 'downMs' in fault ? fault.downMs : undefined;
 }
 
-function withLength({ atMs, fault }: TimedFault, ms: number): TimedFault {
+function withDuration({ atMs, fault }: TimedFault, ms: number): TimedFault {
   if ('forMs' in fault) return { atMs, fault: { ...fault, forMs: ms } };
   return 'downMs' in fault ? { atMs, fault: { ...fault, downMs: ms } } : { atMs, fault };
 }
 
 /** Removes idle time before the first event and between events, by making the following events happen earlier. */
-const waiting: Reduction = {
+const idleTime: Reduction = {
   name: 'ms until the last fault or operation',
   size: (request) => Math.max(0, ...timesOf(request)),
   reduce: (run) => {
@@ -170,9 +177,9 @@ const waiting: Reduction = {
       const times = timesOf(run.request);
       const begin = times[at] ?? 0;
       const gap = begin - (times[at - 1] ?? 0);
-      if (gap < SHORTEST_MS) continue;
-      const moved = (left: number): boolean => run.fails(shiftEarlier(run.request, begin, gap - left));
-      if (!moved(0)) halve(gap, 0, moved);
+      if (gap < MIN_DURATION_MS) continue;
+      const failsWithGap = (newGapMs: number): boolean => run.fails(shiftEarlier(run.request, begin, gap - newGapMs));
+      if (!failsWithGap(0)) halve(gap, 0, failsWithGap);
     }
   },
 };
@@ -195,6 +202,7 @@ function shiftEarlier(
   return { faults: move(faults), operations: move(operations) };
 }
 
+/** Shortens the run: first towards its last fault or operation, then further by dropping the last ones. */
 const duration: Reduction = {
   name: 'ms of load and faults',
   size: ({ durationMs }) => durationMs,
@@ -203,7 +211,9 @@ const duration: Reduction = {
     if (last < run.request.durationMs && run.fails({ durationMs: last })) return;
     halve(run.request.durationMs, last, (durationMs) => run.fails({ durationMs }));
     const { request } = run;
-    halve(request.durationMs, SHORTEST_MS, (durationMs) => run.fails({ durationMs, ...upTo(run.request, durationMs) }));
+    halve(request.durationMs, MIN_DURATION_MS, (durationMs) =>
+      run.fails({ durationMs, ...upTo(run.request, durationMs) }),
+    );
   },
 };
 
@@ -216,11 +226,11 @@ const roundTimes: Reduction = {
   size: (request) => timesOf(request).filter((atMs) => !Number.isInteger(atMs)).length,
   reduce: (run) => {
     for (const unit of [1_000, 100, 10, 1]) {
-      const to = <T extends { readonly atMs: number }>(list: readonly T[]): T[] =>
+      const rounded = <T extends { readonly atMs: number }>(list: readonly T[]): T[] =>
         list.map((item) => ({ ...item, atMs: Math.round(item.atMs / unit) * unit }));
       const { faults, operations } = run.request;
-      if (run.fails({ faults: to(faults), operations: to(operations) })) return;
-      if (run.fails({ operations: to(operations) })) continue;
+      if (run.fails({ faults: rounded(faults), operations: rounded(operations) })) return;
+      if (run.fails({ operations: rounded(operations) })) continue;
     }
   },
 };
@@ -228,5 +238,5 @@ const roundTimes: Reduction = {
 /** All reductions, the most effective first. */
 export const REDUCTIONS: readonly Reduction[] = [
   ...[afterViolation, faults, clients, operations, backgroundTrouble, membership, hosts],
-  ...[faultTimes, waiting, duration, roundTimes],
+  ...[faultTimes, idleTime, duration, roundTimes],
 ];

@@ -10,6 +10,7 @@ import { scriptOf } from './script.ts';
 
 /** One reduction in one round. */
 export interface ShrinkStep {
+  /** The name of the reduction. `before` and `after` are the quantity that it reduces. */
   readonly what: string;
   readonly before: number;
   readonly after: number;
@@ -43,12 +44,12 @@ const ROUNDS_MAX = 8;
 
 /** The smallest run found that violates the same rule as `request`. Undefined when `request` passes. */
 export function shrink(request: FixedRequest, { maxRuns, limitMs, onStep }: ShrinkLimits): Shrunk | undefined {
-  const end = performance.now() + limitMs;
+  const deadlineMs = performance.now() + limitMs;
   const first = simulate({ ...resolveRequest(request), wholeHistory: true });
   if (first.violation === undefined) return undefined;
   const { rule } = first.violation;
   const current = new Current(asData(request, first), first.violation, first.workAtMs, () => {
-    return current.runs < maxRuns && performance.now() < end;
+    return current.runs < maxRuns && performance.now() < deadlineMs;
   });
   const steps: ShrinkStep[] = [];
   if (!current.fails({})) {
@@ -73,7 +74,13 @@ export function shrink(request: FixedRequest, { maxRuns, limitMs, onStep }: Shri
     if (JSON.stringify(current.request) === before) break;
   }
   const { violation, runs } = current;
-  return { request: current.request, violation, steps, runs, isSmallest: runs < maxRuns && performance.now() < end };
+  return {
+    request: current.request,
+    violation,
+    steps,
+    runs,
+    isSmallest: runs < maxRuns && performance.now() < deadlineMs,
+  };
 }
 
 function asData(request: FixedRequest, result: RunResult): ShrinkableRequest {
@@ -83,7 +90,7 @@ function asData(request: FixedRequest, result: RunResult): ShrinkableRequest {
 /** The smallest run so far. */
 class Current implements Reducible {
   readonly #isWithinLimits: () => boolean;
-  /** Requests that are known to pass. */
+  /** Requests that are known not to violate the same rule. */
   readonly #passed = new Set<string>();
   #request: ShrinkableRequest;
   #violation: KnownViolation;

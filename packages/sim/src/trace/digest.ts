@@ -1,5 +1,6 @@
 /** A running digest of a trace. Two runs with equal digests are almost certainly equal. */
 
+/** The 32-bit FNV prime. */
 const PRIME = 0x01000193;
 
 /** Mixes a word into the second half of the digest. */
@@ -23,16 +24,17 @@ export class Digest {
   number(value: number): void {
     this.#count++;
     const small = value | 0;
+    // A fast path for small whole numbers. It mixes in the same three words as the general case.
     if (small === value && small >= 0) {
-      this.#word(small);
-      this.#word(0);
-      this.#word(0);
+      this.#mixWord(small);
+      this.#mixWord(0);
+      this.#mixWord(0);
       return;
     }
     const whole = Math.floor(value);
-    this.#word(whole | 0);
-    this.#word(Math.floor(whole / 0x1_0000_0000) | 0);
-    this.#word(Math.round((value - whole) * 1_000_000));
+    this.#mixWord(whole | 0);
+    this.#mixWord(Math.floor(whole / 0x1_0000_0000) | 0);
+    this.#mixWord(Math.round((value - whole) * 1_000_000));
   }
 
   /** Adds a string, followed by an end marker. */
@@ -50,7 +52,7 @@ export class Digest {
     }
     this.#high = high;
     this.#low = low;
-    this.#word(0x1_0000);
+    this.#mixWord(0x1_0000);
   }
 
   /** 16 hex digits. */
@@ -59,7 +61,7 @@ export class Digest {
     return word(this.#high) + word(this.#low);
   }
 
-  #word(word: number): void {
+  #mixWord(word: number): void {
     this.#high = Math.imul(this.#high ^ word, PRIME);
     this.#low = mixLow(this.#low, word);
   }

@@ -12,22 +12,22 @@ import { formatEvent } from './format.ts';
 export class Trace implements WorldObserver {
   readonly #digest = new Digest();
   readonly #now: () => number;
-  readonly #line: ((text: string) => void) | undefined;
-  readonly #event: ((atMs: number, event: TraceEvent) => void) | undefined;
+  readonly #onLine: ((text: string) => void) | undefined;
+  readonly #onEvent: ((atMs: number, event: TraceEvent) => void) | undefined;
   /** The role, term and applied index that were last recorded for each host. */
   readonly #lastStatus = new Map<string, { role: Role; term: number; applied: number }>();
-  #events = 0;
+  #eventCount = 0;
 
   /** `now` returns virtual ms. `line` receives each line if text is wanted, and `event` each event. */
   constructor(now: () => number, line?: (text: string) => void, event?: (atMs: number, event: TraceEvent) => void) {
     this.#now = now;
-    this.#line = line;
-    this.#event = event;
+    this.#onLine = line;
+    this.#onEvent = event;
   }
 
   /** Number of events so far. */
   get events(): number {
-    return this.#events;
+    return this.#eventCount;
   }
 
   /** Digest of everything so far. */
@@ -37,21 +37,21 @@ export class Trace implements WorldObserver {
 
   /** Records one event. */
   record(event: TraceEvent): void {
-    this.#events++;
+    this.#eventCount++;
     const now = this.#now();
     this.#digest.number(now);
     this.#digest.text(event.type);
     if (event.type === 'message') mixMessage(this.#digest, event.event);
     else mixFields(this.#digest, event);
-    this.#line?.(formatEvent(now, event));
-    this.#event?.(now, event);
+    this.#onLine?.(formatEvent(now, event));
+    this.#onEvent?.(now, event);
   }
 
   /** Records a network event. */
   network(event: NetworkEvent): void {
     // The trace records a message only when it arrives or is lost. Its sending is reported only to the event callback.
     if (event.type !== 'sent') this.record({ type: 'message', event });
-    else this.#event?.(this.#now(), { type: 'message', event });
+    else this.#onEvent?.(this.#now(), { type: 'message', event });
   }
 
   started(host: ObservedHost, stored: StoredState): void {
@@ -73,13 +73,15 @@ export class Trace implements WorldObserver {
     this.record({ type: 'write', host: host.name, first, last, term, vote, snapshot: snapshot?.meta.index ?? 0 });
   }
 
+  /** Called after a host has processed an input. Records changes of its role, term and applied index. */
   settled(host: ObservedHost, { role, term, appliedIndex }: LoopStatus): void {
     const { loop, name } = host;
     if (loop === undefined) return;
-    const stood = this.#lastStatus.get(name);
-    if (stood !== undefined && stood.role === role && stood.term === term && stood.applied === appliedIndex) return;
-    if (stood?.role !== role || stood.term !== term) this.record({ type: 'role', host: name, role, term });
-    if (stood?.applied !== appliedIndex) {
+    const previous = this.#lastStatus.get(name);
+    if (previous !== undefined && previous.role === role && previous.term === term && previous.applied === appliedIndex)
+      return;
+    if (previous?.role !== role || previous.term !== term) this.record({ type: 'role', host: name, role, term });
+    if (previous?.applied !== appliedIndex) {
       this.record({ type: 'apply', host: name, index: appliedIndex, hash: loop.state.hash() });
     }
     this.#lastStatus.set(name, { role, term, applied: appliedIndex });

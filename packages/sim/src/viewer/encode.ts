@@ -45,14 +45,14 @@ export function encodeRun({ recording, tables }: RecordedRun): Uint8Array {
   const write = <Name extends string>(
     table: keyof Tables,
     names: readonly Name[],
-    of: Record<Name, readonly number[]>,
+    columnsByName: Record<Name, readonly number[]>,
   ) => {
-    const lengths = new Set(names.map((name) => of[name].length));
+    const lengths = new Set(names.map((name) => columnsByName[name].length));
     if (lengths.size > 1) throw new Error(`the columns of ${table} have different lengths`);
     rows[table] = [...lengths][0] ?? 0;
     for (const name of names) {
       let last = 0;
-      for (const value of of[name]) {
+      for (const value of columnsByName[name]) {
         if (!Number.isSafeInteger(value)) throw new Error(`${table}.${name} has ${value}, which is not a whole number`);
         const difference = value - last;
         columns.number(difference >= 0 ? 2 * difference : -2 * difference - 1);

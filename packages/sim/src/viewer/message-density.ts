@@ -20,7 +20,7 @@ export class MessageDensity {
   #counts = new Map<number, number>();
   #sliceUs = FIRST_SLICE_US;
 
-  /** Length of a slice. It doubles when the run exceeds the maximum number of slices. */
+  /** Length of a slice in microseconds. It doubles when the run exceeds the maximum number of slices. */
   get sliceUs(): number {
     return this.#sliceUs;
   }

@@ -6,7 +6,7 @@ import { simulate } from '../simulator.ts';
 import { Finder } from './page/find.ts';
 import { decodeRun, type RecordedRun } from './page/recording.ts';
 import { RunModel } from './page/run-model.ts';
-import { lengthText } from './page/texts.ts';
+import { durationText } from './page/texts.ts';
 import { pageOfRun } from './page-of-run.ts';
 import { pageScript } from './page-script.ts';
 import { RunRecorder } from './recorder.ts';
@@ -107,5 +107,5 @@ t.test('what happened is found by its words', async (t) => {
 });
 
 t.test('lengths of time carry over', async (t) => {
-  t.same([599_700_000, 59_600_000, 61_000_000].map(lengthText), ['10 min 0 s', '1 min 0 s', '1 min 1 s']);
+  t.same([599_700_000, 59_600_000, 61_000_000].map(durationText), ['10 min 0 s', '1 min 0 s', '1 min 1 s']);
 });

@@ -25,9 +25,9 @@ function pageOf(run: RecordedRun): string {
     // Escape text that would end the script element early.
     script: `<script type="module">\n${pageScript().replace(/<\/(?=script)/gi, '<\\/')}\n</script>`,
   };
-  return pagePart('page.html').replace(/<!-- (\w+) -->/g, (place, name: string) => {
+  return pagePart('page.html').replace(/<!-- (\w+) -->/g, (placeholder, name: string) => {
     const part = parts[name];
-    if (part === undefined) throw new Error(`page.html has the unknown placeholder ${place}`);
+    if (part === undefined) throw new Error(`page.html has the unknown placeholder ${placeholder}`);
     return part;
   });
 }
@@ -47,7 +47,7 @@ export function pageOfRun(
   const { tables, ...recorded } = recorder.finish(result.virtualMs);
   const workBegin = Math.round(result.workAtMs * 1_000);
   const { counts } = result;
-  const text = faults === undefined && operations === undefined ? '' : formatCase({ request });
+  const caseText = faults === undefined && operations === undefined ? '' : formatCase({ request });
   const recording: Recording = {
     title: `n3x-sim seed ${seed}: ${hosts} hosts, ${profile}, ${workload}${story === undefined ? '' : `, violated ${story.rule}`}`,
     command,
@@ -58,7 +58,7 @@ export function pageOfRun(
       ['virtual time', `${(result.virtualMs / 1_000).toFixed(1)} s`],
       ...Object.entries(counts).map(([name, value]) => [splitCamelCase(name), String(value)] as const),
       ['digest', result.digest],
-      ...(text !== '' && text.length <= CASE_MAX ? [['case', text] as const] : []),
+      ...(caseText !== '' && caseText.length <= CASE_MAX ? [['case', caseText] as const] : []),
     ],
     ...recorded,
     endUs: Math.max(1, Math.round(result.virtualMs * 1_000)),

@@ -18,7 +18,7 @@ export function pagePart(name: string): string {
 const IMPORT = /^import (?:type )?(?:\{[^}]*\}|\* as \w+) from '\.\/([\w-]+\.ts)';\n/gm;
 
 /** The needed modules, each after its imports. Throws for an import from elsewhere. */
-function inOrder(): string[] {
+function modulesInOrder(): string[] {
   const known = new Set(readdirSync(PAGE).filter((name) => name.endsWith('.ts')));
   const order: string[] = [];
   const visit = (name: string): void => {
@@ -36,7 +36,7 @@ function inOrder(): string[] {
  * Strips the TypeScript types from a module. Suppresses Node's warning that this feature is experimental, because users
  * need not see it.
  */
-function strip(source: string): string {
+function stripTypes(source: string): string {
   const { emitWarning } = process;
   process.emitWarning = () => undefined;
   try {
@@ -52,13 +52,13 @@ function strip(source: string): string {
  */
 export function pageScript(): string {
   const names = new Map<string, string>();
-  const parts = inOrder().map((file) => {
-    const code = strip(pagePart(file).replace(IMPORT, ''))
+  const parts = modulesInOrder().map((file) => {
+    const code = stripTypes(pagePart(file).replace(IMPORT, ''))
       .replace(/^export (?=const |function |class |async )/gm, '')
       .replace(/[ \t]+$/gm, '')
       .replace(/\n{3,}/g, '\n\n');
-    const left = /^(import|export) .*/m.exec(code)?.[0];
-    if (left !== undefined) throw new Error(`${file} has ${left}, which the page does not support`);
+    const unsupported = /^(import|export) .*/m.exec(code)?.[0];
+    if (unsupported !== undefined) throw new Error(`${file} has ${unsupported}, which the page does not support`);
     for (const [, name = ''] of code.matchAll(/^(?:const|let|async function|function|class) (\w+)/gm)) {
       const other = names.get(name);
       if (other !== undefined) throw new Error(`${other} and ${file} both have ${name}`);

@@ -20,22 +20,22 @@ const TEXT_MAX = 120;
 type Row<Table extends keyof Tables> = { -readonly [Name in keyof Tables[Table]]: number };
 
 /** A time in ms as whole microseconds. */
-function us(ms: number): number {
+function toMicroseconds(ms: number): number {
   return Math.round(ms * 1_000);
 }
 
 /** Interns strings: gives each distinct string an index, in the order of first use. */
 class Places {
-  readonly #places = new Map<string, number>();
+  readonly #indexes = new Map<string, number>();
 
   of(text: string): number {
-    const place = this.#places.get(text) ?? this.#places.size;
-    this.#places.set(text, place);
-    return place;
+    const index = this.#indexes.get(text) ?? this.#indexes.size;
+    this.#indexes.set(text, index);
+    return index;
   }
 
   all(): string[] {
-    return [...this.#places.keys()];
+    return [...this.#indexes.keys()];
   }
 }
 
@@ -49,45 +49,45 @@ export class RunRecorder {
   readonly #texts = new Places();
   readonly #hostOfId = new Map<number, number>();
   readonly #messages = new Sample<Row<'messages'>>(MESSAGES_MAX);
-  readonly #underWay = new Map<PeerMessage, Row<'messages'>>();
+  readonly #inFlight = new Map<PeerMessage, Row<'messages'>>();
   /** Duplicates of messages in flight. */
-  readonly #twins = new Map<PeerMessage, Row<'messages'>>();
+  readonly #duplicates = new Map<PeerMessage, Row<'messages'>>();
   readonly #density = new MessageDensity();
   readonly #roles = new Sample<Row<'roles'>>(OTHERS_MAX);
   readonly #writes = new Sample<Row<'writes'>>(OTHERS_MAX);
   readonly #applies = new Sample<Row<'applies'>>(OTHERS_MAX);
   readonly #operations = new Sample<Row<'operations'>>(OTHERS_MAX);
-  readonly #open = new Map<string, Row<'operations'>>();
+  readonly #openOperations = new Map<string, Row<'operations'>>();
   readonly #promises = new WrittenPromises();
   readonly #faults = new FaultSpans();
   readonly #notes = new Sample<Row<'notes'>>(NOTES_MAX);
   readonly #vms: Row<'vms'>[] = [];
-  readonly #running = new Map<string, Row<'vms'>>();
+  readonly #runningVms = new Map<string, Row<'vms'>>();
   readonly #vmNames = new Map<string, string>();
 
   /** Records an event of the trace. */
   readonly take = (atMs: number, event: TraceEvent): void => {
-    const at = us(atMs);
+    const at = toMicroseconds(atMs);
     switch (event.type) {
       case 'message':
-        this.#message(at, event.event);
+        this.#recordMessage(at, event.event);
         return;
       case 'start':
         this.#hostOfId.set(event.id, this.#hosts.of(event.host));
         this.#faults.started(atMs, event.host);
-        this.#role(at, event.host, 'starting', 0);
+        this.#recordRole(at, event.host, 'starting', 0);
         return;
       case 'stop':
-        this.#role(at, event.host, 'down', 0);
-        this.#note(at, `${event.host} ends${event.kind === 'power' ? ' with its power' : ''}`);
+        this.#recordRole(at, event.host, 'down', 0);
+        this.#recordNote(at, `${event.host} ends${event.kind === 'power' ? ' with its power' : ''}`);
         return;
       case 'role':
-        this.#role(at, event.host, event.role, event.term);
+        this.#recordRole(at, event.host, event.role, event.term);
         return;
       case 'write': {
         const { first, last, snapshot } = event;
-        const news = this.#promises.news(event);
-        this.#writes.push({ at, host: this.#hosts.of(event.host), first, last, snapshot, ...news });
+        const changedVote = this.#promises.news(event);
+        this.#writes.push({ at, host: this.#hosts.of(event.host), first, last, snapshot, ...changedVote });
         return;
       }
       case 'apply':
@@ -97,46 +97,46 @@ export class RunRecorder {
         this.#faults.add(atMs, event.text);
         return;
       case 'note':
-        this.#note(at, event.text);
+        this.#recordNote(at, event.text);
         return;
       case 'invoke':
       case 'return':
-        this.#operation(at, event);
+        this.#recordOperation(at, event);
     }
   };
 
   /** Records the running VMs. Called once per virtual second. */
   readonly look = (atMs: number, world: World): void => {
-    const at = us(atMs);
+    const at = toMicroseconds(atMs);
     const seen = new Set<string>();
     for (const host of world.hosts) {
       for (const { uid, name } of host.loop?.state.vms() ?? []) this.#vmNames.set(uid, name);
       for (const uid of host.driver.running()) {
         const key = `${host.name} ${uid}`;
         seen.add(key);
-        const row = this.#running.get(key);
+        const row = this.#runningVms.get(key);
         if (row !== undefined) row.until = at;
         else if (this.#vms.length < OTHERS_MAX) {
           const name = this.#texts.of(this.#vmNames.get(uid) ?? uid);
-          const begun = { from: at, until: at, host: this.#hosts.of(host.name), name };
-          this.#running.set(key, begun);
-          this.#vms.push(begun);
+          const newRow = { from: at, until: at, host: this.#hosts.of(host.name), name };
+          this.#runningVms.set(key, newRow);
+          this.#vms.push(newRow);
         }
       }
     }
-    for (const key of this.#running.keys()) if (!seen.has(key)) this.#running.delete(key);
+    for (const key of this.#runningVms.keys()) if (!seen.has(key)) this.#runningVms.delete(key);
   };
 
   /** The tables, and the derived parts of the recording. `endMs` is the end of the run. */
   finish(endMs: number): { tables: Tables } & Pick<Recording, 'hosts' | 'types' | 'texts' | 'sliceUs' | 'messages'> {
-    const end = us(endMs);
+    const end = toMicroseconds(endMs);
     const messages = this.#messages.rows();
     for (const row of messages) if (row.fate === UNDERWAY) row.flight = Math.max(0, end - row.sent);
     const operations = this.#operations.rows();
     for (const row of operations) if (row.outcome === OPEN) row.until = end;
     const faults = this.#faults.spans.map(({ fromMs, untilMs, text, hosts }) => ({
-      from: us(fromMs),
-      until: us(Math.min(endMs, untilMs ?? endMs)),
+      from: toMicroseconds(fromMs),
+      until: toMicroseconds(Math.min(endMs, untilMs ?? endMs)),
       text: this.#texts.of(text),
       hosts: hosts.reduce((bits, name) => bits + 2 ** Math.min(this.#hosts.of(name), 50), 0),
     }));
@@ -162,40 +162,42 @@ export class RunRecorder {
     };
   }
 
-  #role(at: number, host: string, role: (typeof ROLES)[number], term: number): void {
+  #recordRole(at: number, host: string, role: (typeof ROLES)[number], term: number): void {
     this.#roles.push({ at, host: this.#hosts.of(host), role: ROLES.indexOf(role), term }, true);
   }
 
-  #note(at: number, text: string): void {
+  #recordNote(at: number, text: string): void {
     this.#notes.push({ at, text: this.#texts.of(text) });
   }
 
-  #message(at: number, { type, from, to, message }: Extract<TraceEvent, { type: 'message' }>['event']): void {
+  /** Adds a row when a message is sent, and completes it when the message arrives or is lost. */
+  #recordMessage(at: number, { type, from, to, message }: Extract<TraceEvent, { type: 'message' }>['event']): void {
     if (message === undefined) return;
     if (type === 'sent' || type === 'shed') {
       const row = this.#rowOf(at, from, to, message);
-      if (type === 'sent') this.#underWay.set(message, row);
+      if (type === 'sent') this.#inFlight.set(message, row);
       else row.fate = FATES.indexOf('shed');
       this.#density.add(at, row.from, row.type);
       this.#messages.push(row, isImportant(message));
       return;
     }
-    const row = this.#underWay.get(message);
+    const row = this.#inFlight.get(message);
     if (row === undefined) return;
     if (type === 'doubled') {
-      const twin = { ...row, fate: FATES.indexOf('doubled') };
-      this.#messages.push(twin, isImportant(message));
-      this.#twins.set(message, twin);
+      const duplicate = { ...row, fate: FATES.indexOf('doubled') };
+      this.#messages.push(duplicate, isImportant(message));
+      this.#duplicates.set(message, duplicate);
       return;
     }
-    const twin = this.#twins.get(message);
+    const duplicate = this.#duplicates.get(message);
+    // The first arrival or loss completes the original's row, and the second one the duplicate's.
     if (row.fate === UNDERWAY) {
       row.flight = at - row.sent;
       row.fate = FATES.indexOf(type === 'delivered' ? 'delivered' : 'lost');
-      if (twin !== undefined) return;
-    } else if (twin !== undefined) twin.flight = at - twin.sent;
-    this.#underWay.delete(message);
-    this.#twins.delete(message);
+      if (duplicate !== undefined) return;
+    } else if (duplicate !== undefined) duplicate.flight = at - duplicate.sent;
+    this.#inFlight.delete(message);
+    this.#duplicates.delete(message);
   }
 
   #rowOf(sent: number, from: number, to: number, message: PeerMessage): Row<'messages'> {
@@ -204,19 +206,20 @@ export class RunRecorder {
     return { sent, flight: 0, ...hosts, type: this.#types.of(name), fate: UNDERWAY, ...contentOf(message) };
   }
 
-  #operation(at: number, event: Extract<TraceEvent, { type: 'invoke' | 'return' }>): void {
+  /** Adds a row for a client's request, or completes it with the answer. */
+  #recordOperation(at: number, event: Extract<TraceEvent, { type: 'invoke' | 'return' }>): void {
     const [requestId = ''] = event.text.split(' ', 1);
     const text = event.text.length > TEXT_MAX ? `${event.text.slice(0, TEXT_MAX)}...` : event.text;
     if (event.type === 'invoke') {
       const asked = { client: event.client, host: 0, outcome: OPEN, asked: this.#texts.of(text), answered: 0 };
       const row = { from: at, until: at, ...asked };
-      this.#open.set(requestId, row);
+      this.#openOperations.set(requestId, row);
       this.#operations.push(row);
       return;
     }
-    const row = this.#open.get(requestId);
+    const row = this.#openOperations.get(requestId);
     if (row === undefined) return;
-    this.#open.delete(requestId);
+    this.#openOperations.delete(requestId);
     const answer = text.slice(requestId.length + 1);
     Object.assign(row, { until: at, outcome: outcomeOf(answer), answered: this.#texts.of(answer) });
     if (event.host !== '') row.host = 1 + this.#hosts.of(event.host);

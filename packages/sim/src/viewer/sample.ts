@@ -10,7 +10,7 @@ class EvenShare<Row> {
   readonly #max: number;
   #kept: Kept<Row>[] = [];
   #stride = 1;
-  #all = 0;
+  #addedCount = 0;
 
   constructor(max: number) {
     this.#max = max;
@@ -21,7 +21,7 @@ class EvenShare<Row> {
   }
 
   push(kept: Kept<Row>): void {
-    if (this.#all++ % this.#stride !== 0) return;
+    if (this.#addedCount++ % this.#stride !== 0) return;
     this.#kept.push(kept);
     if (this.#kept.length <= this.#max) return;
     this.#stride *= 2;
@@ -31,31 +31,33 @@ class EvenShare<Row> {
 
 /** A list of bounded length. */
 export class Sample<Row> {
-  readonly #even: EvenShare<Row>;
+  readonly #evenSample: EvenShare<Row>;
   readonly #important: EvenShare<Row>;
   readonly #lastMax: number;
-  #last: Kept<Row>[] = [];
-  #all = 0;
+  #lastRows: Kept<Row>[] = [];
+  #addedCount = 0;
 
   /**
    * Keeps at most `max` rows. Half are an even sample of all rows, a quarter are a sample of the important rows, and a
    * quarter are the last rows without gaps. Until there are more than half of `max` rows, it keeps all of them.
    */
   constructor(max: number) {
-    this.#even = new EvenShare(Math.floor(max / 2));
+    this.#evenSample = new EvenShare(Math.floor(max / 2));
     this.#important = new EvenShare(Math.floor(max / 4));
     this.#lastMax = Math.floor(max / 4);
   }
 
   /** Number of added rows. */
   get all(): number {
-    return this.#all;
+    return this.#addedCount;
   }
 
   /** The kept rows, in the order of their addition. */
   rows(): Row[] {
-    const last = this.#last.slice(-this.#lastMax);
-    const kept = new Map([...this.#even.kept, ...this.#important.kept, ...last].map((one) => [one.sequence, one.row]));
+    const last = this.#lastRows.slice(-this.#lastMax);
+    const kept = new Map(
+      [...this.#evenSample.kept, ...this.#important.kept, ...last].map((one) => [one.sequence, one.row]),
+    );
     return [...kept].sort(([a], [b]) => a - b).map(([, row]) => row);
   }
 
@@ -63,10 +65,10 @@ export class Sample<Row> {
    * Adds a row. An important row also enters a separate sample, in which it competes only with other important rows.
    */
   push(row: Row, isImportant = false): void {
-    const kept = { sequence: this.#all++, row };
-    this.#even.push(kept);
+    const kept = { sequence: this.#addedCount++, row };
+    this.#evenSample.push(kept);
     if (isImportant) this.#important.push(kept);
-    this.#last.push(kept);
-    if (this.#last.length > 2 * this.#lastMax) this.#last = this.#last.slice(-this.#lastMax);
+    this.#lastRows.push(kept);
+    if (this.#lastRows.length > 2 * this.#lastMax) this.#lastRows = this.#lastRows.slice(-this.#lastMax);
   }
 }

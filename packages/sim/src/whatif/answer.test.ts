@@ -1,8 +1,8 @@
 import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
-import type { Question, Shaped, WhatifAnswer } from '@n3x/core/api/whatif';
+import type { Question, ShapedHost, WhatifAnswer } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
-import { complete } from '@n3x/core/base/steps';
+import { runToEnd } from '@n3x/core/base/steps';
 import { forecastDeaths, forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { clusterWith } from '@n3x/core/forecast/test-cluster';
@@ -13,14 +13,14 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInParams } from '@n3x/core/model/host/link-profile';
 import { networkSpecSchema } from '@n3x/core/model/network/network';
 import t from 'tap';
-import { declaring } from '../world/guest-places.ts';
+import { declarationText } from '../world/guest-places.ts';
 import { processorOf } from '../world/processors.ts';
 import { answer } from './answer.ts';
 import { Original } from './twin.ts';
-import { grownCluster, stateOf } from './varied-cluster.ts';
+import { buildCluster, stateOf } from './varied-cluster.ts';
 
 const DATA = sampleSpec({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] } });
-const world = grownCluster(new SeededRandom(1), 3, 3, [
+const world = buildCluster(new SeededRandom(1), 3, 3, [
   { type: 'vmCreate', name: 'db', uid: 'db', spec: DATA, power: 'running' },
   {
     type: 'vmSetCreate',
@@ -60,10 +60,10 @@ t.test('a death says which VMs must be built, and counts no build on a ready hos
 });
 
 t.test('a guest from a flake fails over with the volume of its own image', async (t) => {
-  const source = { kind: 'flake', ref: `github:people/${declaring(['var'])}`, attribute: 'db' } as const;
+  const source = { kind: 'flake', ref: `github:people/${declarationText(['var'])}`, attribute: 'db' } as const;
   const spec = sampleSpec({ source, failover: 'restart', maxLossSeconds: 30 });
   const create = { type: 'vmCreate', name: 'db', uid: 'db', spec, power: 'running' } as const;
-  const grown = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
+  const grown = buildCluster(new SeededRandom(1), 3, 3, [create], 'instant');
   const state = stateOf(grown);
   const vm = state.vm('db');
   assert(vm?.volumes?.length === 1, 'its image is a volume');
@@ -77,13 +77,13 @@ t.test('a guest from a flake fails over with the volume of its own image', async
 t.test('a VM with a fresh replica fails over with its data, as the quick forecast says', async (t) => {
   const spec = { ...DATA, failover: 'restart', maxLossSeconds: 30 } as const;
   const create = { type: 'vmCreate', name: 'db', uid: 'db', spec, power: 'running' } as const;
-  const replicated = grownCluster(new SeededRandom(1), 3, 3, [create], 'instant');
+  const replicated = buildCluster(new SeededRandom(1), 3, 3, [create], 'instant');
   const state = stateOf(replicated);
   const wallMs = replicated.leader?.clock.wallMs ?? 0;
   const host = state.host(state.vm('db')?.assignment?.hostId);
   assert(host !== undefined, 'the VM has a host');
   const holder = state.host(state.vm('db')?.replication?.hostIds[0])?.name;
-  const quick = (afterMs: number) => complete(forecastHost(snapshotOf(state, wallMs + afterMs), host, 'dies')).vms;
+  const quick = (afterMs: number) => runToEnd(forecastHost(snapshotOf(state, wallMs + afterMs), host, 'dies')).vms;
   const moves = { outcome: 'moves', message: /^continues from its replica, and loses at most 30 ?s of writes$/ };
   const got = answer(new Original(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);
   t.match(got, { ok: true, vms: [{ ...moves, hosts: [holder] }] });
@@ -91,7 +91,7 @@ t.test('a VM with a fresh replica fails over with its data, as the quick forecas
   const tooOld = { outcome: 'down', reason: 'HasData', message: /older than its --max-loss/, remedy: /--accept-loss$/ };
   t.match(quick(24_000), [tooOld], 'the replica gets too old while the lease runs out');
   t.match(
-    complete(forecastDeaths(snapshotOf(state, wallMs))).flatMap(({ vms }) => vms),
+    runToEnd(forecastDeaths(snapshotOf(state, wallMs))).flatMap(({ vms }) => vms),
     [moves],
   );
 });
@@ -151,7 +151,7 @@ t.test('a link profile slows a drain, and a dead link costs a host its VMs', asy
   const links = { ...builtInParams('default'), lossPermille: 1_000 };
   state.put({ ...cluster, linkProfiles: [{ name: 'dead', number: 1, links }] });
   const own = new Original(state, 'n1', original.atMs);
-  const shaped = (profile: string, shapes: Shaped[] = []) =>
+  const shaped = (profile: string, shapes: ShapedHost[] = []) =>
     answer(own, { type: 'shaped', host: 'n3', profile }, 1, undefined, shapes);
   t.match(shaped('constrained'), { ok: true, summary: 'the cluster goes on; no VM is interrupted' });
   t.match(shaped('dead'), { ok: false, summary: /^the leader loses n3/, vms: [{ from: 'n3', outcome: 'moves' }] });
@@ -171,7 +171,7 @@ t.test('a drain names the CPU flag that costs a restart', async (t) => {
   t.match(got.vms[0]?.message, note);
   t.notMatch(got.summary, 'no VM is interrupted');
   const host = lab.state.host(1);
-  t.match(host && complete(forecastHost(snapshotOf(lab.state, lab.wallMs), host, 'drains')).vms[0]?.message, note);
+  t.match(host && runToEnd(forecastHost(snapshotOf(lab.state, lab.wallMs), host, 'drains')).vms[0]?.message, note);
 });
 
 t.test('a drain prefers the host that takes a guest live', async (t) => {
@@ -215,7 +215,7 @@ for (const engine of ['drbd', 'rbd'] as const) {
     t.match(ask('drains').summary, /^the drain completes in .*; no VM is interrupted$/);
     t.match(ask('dies').summary, /1 of 1 VM would run again/);
     const host = lab.state.host(1);
-    t.has(host && complete(forecastHost(snapshotOf(lab.state, SAMPLE_START_MS), host, 'drains')).vms[0], {
+    t.has(host && runToEnd(forecastHost(snapshotOf(lab.state, SAMPLE_START_MS), host, 'drains')).vms[0], {
       isLive: true,
     });
   });

@@ -3,12 +3,12 @@
  * simulated copy of the cluster), and summarises the runs.
  */
 import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
-import type { Question, Range, Shaped, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
+import type { Question, Range, ShapedHost, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
-import { afterwards } from '@n3x/core/forecast/forecast';
+import { loadAfterwards } from '@n3x/core/forecast/forecast';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
-import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
-import { coldNote } from '@n3x/core/machine/move/obstacles';
+import { ASSUMED, vmCountText } from '@n3x/core/forecast/views';
+import { offlineNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { linkParamsOf, profileText } from '@n3x/core/model/host/link-profile';
 import { Violation } from '../world/observer.ts';
@@ -16,13 +16,17 @@ import { Run, type RunFate, Unable } from './run.ts';
 import { type Ending, play, REBOOT_SECONDS, SHAPED_SECONDS, unfinishedRollouts } from './scenarios.ts';
 import type { Original } from './twin.ts';
 
-interface Result {
+/**
+ * The result of one run. A *fate* is what became of one VM. `tight` has the warnings that quorum or capacity is tight
+ * afterwards.
+ */
+interface RunSummary {
   readonly ending: Ending;
   readonly fates: readonly RunFate[];
   readonly tight: readonly string[];
 }
 
-/** Outcomes, the worst first. */
+/** The outcomes for a VM, the worst first. */
 const OUTCOMES: readonly VmAnswer['outcome'][] = ['down', 'stays', 'moves', 'restarts'];
 /** Maximum number of warnings that quorum or capacity is tight afterwards. */
 const TIGHT_MAX = 16;
@@ -87,13 +91,13 @@ function isPlanned(question: Question): boolean {
  */
 function noteOf({ state }: Original, question: Question, fates: readonly RunFate[]): string {
   const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
-  return moves.map(({ name, to }) => coldNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
+  return moves.map(({ name, to }) => offlineNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
 }
 
 /**
  * Combines each VM's fates in all runs into one answer, which reports the worst outcome. Sorts the worst answers first.
  */
-function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
+function vmAnswers(original: Original, question: Question, results: readonly RunSummary[]): VmAnswer[] {
   const answers: VmAnswer[] = [];
   for (const fates of Map.groupBy(
     results.flatMap(({ fates }) => fates),
@@ -102,16 +106,16 @@ function vmAnswers(original: Original, question: Question, results: readonly Res
     const [worst] = fates.sort(byOutcome);
     if (worst === undefined) continue;
     const { to: _to, runner: _runner, isLive: _isLive, ...fate } = worst;
-    const back = fates.filter(({ to }) => to !== null);
-    const runner = runnerOf(original, back);
+    const runningAgain = fates.filter(({ to }) => to !== null);
+    const runner = runnerOf(original, runningAgain);
     answers.push({
       ...fate,
       message: fate.message || noteOf(original, question, fates),
       ...(runner === undefined ? {} : { runner }),
       runs: fates.filter(({ outcome }) => outcome === worst.outcome).length,
-      hosts: tally(back.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
-      downMs: rangeOf(back.map(({ downMs }) => downMs)),
-      unknown: back[0] === undefined ? [] : unknownSteps(original, question, back[0], runner),
+      hosts: tally(runningAgain.flatMap(({ to }) => to ?? [])).map(({ text }) => text),
+      downMs: rangeOf(runningAgain.map(({ downMs }) => downMs)),
+      unknown: runningAgain[0] === undefined ? [] : unknownSteps(original, question, runningAgain[0], runner),
       ...(fates.every(({ isLive }) => isLive) && { isLive: true, downMs: null, unknown: [] }),
     });
   }
@@ -123,24 +127,26 @@ function runsAgain({ outcome }: VmAnswer): boolean {
 }
 
 /** Builds the one-line summary. It names the most frequent bad ending, or the most frequent ending if none is bad. */
-function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string {
+function summaryOf(results: readonly RunSummary[], vms: readonly VmAnswer[]): string {
   const endings = results.map(({ ending }) => ending);
   const bad = endings.filter(({ ok }) => !ok);
   const [first] = tally((bad.length > 0 ? bad : endings).map(({ text }) => text));
   if (first === undefined) return 'every run broke a rule';
-  const took = rangeOf(endings.flatMap(({ text, tookMs }) => (text === first.text ? (tookMs ?? []) : [])));
+  const tookRange = rangeOf(endings.flatMap(({ text, tookMs }) => (text === first.text ? (tookMs ?? []) : [])));
   const share = first.runs === results.length ? '' : `in ${first.runs} of ${results.length} runs `;
-  const ending = `${share}${first.text}${took === null ? '' : ` in ${rangeText(took)}`}`;
+  const ending = `${share}${first.text}${tookRange === null ? '' : ` in ${rangeText(tookRange)}`}`;
   if (vms.every(({ isLive }) => isLive)) return `${ending}; no VM is interrupted`;
-  const back = vms.filter(runsAgain);
-  const down = rangeOf(back.flatMap(({ downMs }) => downMs ?? []));
-  const unknown = [...new Set(back.flatMap((vm) => vm.unknown))];
-  const plus = unknown.length === 0 ? '' : `, plus an unknown time to ${new Intl.ListFormat('en-GB').format(unknown)}`;
+  const runningAgain = vms.filter(runsAgain);
+  const downRange = rangeOf(runningAgain.flatMap(({ downMs }) => downMs ?? []));
+  const unknown = [...new Set(runningAgain.flatMap((vm) => vm.unknown))];
+  const unknownNote =
+    unknown.length === 0 ? '' : `, plus an unknown time to ${new Intl.ListFormat('en-GB').format(unknown)}`;
   const verb = vms.some(({ outcome }) => outcome === 'stays') ? 'move and run' : 'run';
-  return `${ending}; ${back.length} of ${vmCount(vms.length)} would ${verb} again${down === null ? '' : ` within ${rangeText(down)}`}${plus}`;
+  return `${ending}; ${runningAgain.length} of ${vmCountText(vms.length)} would ${verb} again${downRange === null ? '' : ` within ${rangeText(downRange)}`}${unknownNote}`;
 }
 
-function assumptions({ state }: Original, question: Question, shapes: readonly Shaped[]): string[] {
+/** Lists what the simulation assumes, for the user to read with the answer. */
+function assumptions({ state }: Original, question: Question, shapes: readonly ShapedHost[]): string[] {
   const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
   if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
   if (isPlanned(question)) assumed.push('A live migration takes a few seconds');
@@ -160,14 +166,14 @@ function assumptions({ state }: Original, question: Question, shapes: readonly S
   if (question.type !== 'rollout' || question.request !== undefined) {
     for (const { name } of unfinishedRollouts(state)) assumed.push(`The unfinished rollout ${name} does not go on`);
   }
-  const all = question.type === 'shaped' ? [...shapes, question] : shapes;
-  for (const { host, profile } of all)
+  const shapedHosts = question.type === 'shaped' ? [...shapes, question] : shapes;
+  for (const { host, profile } of shapedHosts)
     assumed.push(`${host} is behind the link ${profileText(profile, linkParamsOf(state.cluster, profile))}`);
   if (question.type === 'shaped') assumed.push(`The shaping of ${question.host} ends after ${SHAPED_SECONDS} s`);
-  if (all.length > 0) assumed.push('Shaped links carry only the messages of n3xd, and lose whole messages');
+  if (shapedHosts.length > 0) assumed.push('Shaped links carry only the messages of n3xd, and lose whole messages');
   return [
     ...assumed,
-    `${all.length > 0 ? 'Otherwise hosts' : 'Hosts'} are on one switch, with default timeouts`,
+    `${shapedHosts.length > 0 ? 'Otherwise hosts' : 'Hosts'} are on one switch, with default timeouts`,
     'Not simulated: guests, disk speed, bandwidth, people',
   ];
 }
@@ -182,22 +188,22 @@ export function answer(
   question: Question,
   runs: number,
   isLate: (done: number) => boolean = () => false,
-  shapes: readonly Shaped[] = [],
+  shapes: readonly ShapedHost[] = [],
 ): WhatifAnswer {
-  const results: Result[] = [];
+  const results: RunSummary[] = [];
   const violations: WhatifAnswer['violations'] = [];
-  const late = new Unable('no run finished in time: raise --time');
+  const timeoutError = new Unable('no run finished in time: raise --time');
   for (let seed = 1; seed <= runs; seed++) {
     try {
       const run = new Run(original, seed, () => {
-        if (isLate(seed - 1)) throw late;
+        if (isLate(seed - 1)) throw timeoutError;
       });
       for (const one of shapes) run.shape(one);
       const ending = play(run, question);
       const fates = run.fates();
-      results.push({ ending, fates, tight: run.hasLostQuorum ? [] : afterwards(run.state, fates).tight });
+      results.push({ ending, fates, tight: run.hasLostQuorum ? [] : loadAfterwards(run.state, fates).tight });
     } catch (error) {
-      if (error === late && seed > 1) break;
+      if (error === timeoutError && seed > 1) break;
       if (!(error instanceof Violation)) throw error;
       violations.push({ seed, rule: error.rule, message: error.message });
     }

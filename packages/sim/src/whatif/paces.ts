@@ -16,25 +16,25 @@ const STEP_MAX_MS = 1_800_000;
 
 /** Widens a range to cover half to twice the measured `ms`, without exceeding the given maximum. */
 function widened(range: Range | undefined, ms: number, maxMs = Number.POSITIVE_INFINITY): Range {
-  const [least, most] = range ?? [ms, ms];
-  const top = Math.min(maxMs, Math.max(most, ms * SPREAD));
-  return [Math.floor(Math.min(least, ms / SPREAD, top)), Math.ceil(top)];
+  const [low, high] = range ?? [ms, ms];
+  const top = Math.min(maxMs, Math.max(high, ms * SPREAD));
+  return [Math.floor(Math.min(low, ms / SPREAD, top)), Math.ceil(top)];
 }
 
-/** The times by the name of the VM. */
+/** Measures the pace of each VM from the times between its phase changes. The keys are the VMs' names. */
 export function pacesOf(state: ClusterState): Map<string, Pace> {
   const paces = new Map<string, Pace>();
-  const begun = new Map<string, { readonly step: string; readonly atMs: number }>();
+  const currentSteps = new Map<string, { readonly step: string; readonly atMs: number }>();
   for (const { about, reason, message, atMs } of state.events()) {
     const vm = about.kind === 'vm' ? state.vm(about.name) : undefined;
     if (vm === undefined || atMs < vm.createdAtMs) continue;
-    // The message of a phase change begins with the new phase. An assignment starts the build, unless it is a move,
-    // whose target has built the VM beforehand.
+    // The message of a phase change begins with the new phase. An assignment starts the build, unless it is a move (its
+    // message contains ", off "), whose target has built the VM beforehand.
     const step = reason === 'Assigned' && !message.includes(', off ') ? 'building' : (message.split(':')[0] ?? '');
     if (!vmPhaseSchema.safeParse(step).success && reason !== 'Assigned') continue;
-    const last = begun.get(vm.name);
-    begun.set(vm.name, { step, atMs });
-    // Two hosts with different clocks may have written the two events.
+    const last = currentSteps.get(vm.name);
+    currentSteps.set(vm.name, { step, atMs });
+    // Skip implausible durations, since two hosts with different clocks may have written the two events.
     if (last === undefined || atMs < last.atMs || atMs - last.atMs > STEP_MAX_MS) continue;
     const pace = paces.get(vm.name) ?? {};
     const ms = atMs - last.atMs;
@@ -50,10 +50,10 @@ export function pacesOf(state: ClusterState): Map<string, Pace> {
 /** The times for one run. The first two seeds take the two extremes, so that even a few runs show the whole range. */
 export function pacesFor(seed: number, paces: ReadonlyMap<string, Pace>): ReadonlyMap<string, Pace> {
   if (seed > 2) return paces;
-  const end = ([least, most]: Range): Range => (seed === 1 ? [most, most] : [least, least]);
+  const extremeOf = ([low, high]: Range): Range => (seed === 1 ? [high, high] : [low, low]);
   const extreme = ({ buildMs, bootMs }: Pace): Pace => ({
-    ...(buildMs && { buildMs: end(buildMs) }),
-    ...(bootMs && { bootMs: end(bootMs) }),
+    ...(buildMs && { buildMs: extremeOf(buildMs) }),
+    ...(bootMs && { bootMs: extremeOf(bootMs) }),
   });
   return new Map([...paces].map(([name, pace]) => [name, extreme(pace)]));
 }

@@ -3,7 +3,7 @@
  * VMs.
  */
 import type { VmFate } from '@n3x/core/api/forecast-routes';
-import type { Shaped, VmAnswer } from '@n3x/core/api/whatif';
+import type { ShapedHost, VmAnswer } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
@@ -12,7 +12,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/host/lease-timing';
 import { linkParamsOf, unknownProfileText } from '@n3x/core/model/host/link-profile';
-import { displacedBy } from '@n3x/core/model/move/move';
+import { preemptedBy } from '@n3x/core/model/move/move';
 import { isFenced, isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
 import { ElectionSafety } from '../checkers/election-safety.ts';
@@ -46,20 +46,24 @@ interface Tracked {
 /** Time in ms without a change of a VM after which the cluster counts as settled. */
 const QUIET_MS = 2_000;
 /** Time limit in ms of an election or a command. */
-const ANSWER_MS = 30_000;
+const ANSWER_TIMEOUT_MS = 30_000;
 
+/**
+ * One simulation of a what-if question, for one seed. The *event* is what the question asks about, such as a host's
+ * death.
+ */
 export class Run {
   readonly original: Original;
   readonly world: World;
   readonly random: Random;
   /** Called when a machine loses its power or reboots. */
   onPowerOff: (host: ObservedHost) => void = () => undefined;
-  readonly #check: () => void;
+  readonly #checkTimeLimit: () => void;
   readonly #tracked = new Map<string, Tracked>();
   readonly #dead = new Set<string>();
   #state: ClusterState;
-  #version = -1;
-  #changedMs = 0;
+  #vmTableVersion = -1;
+  #vmsChangedMs = 0;
   /** The last time at which the cluster had a leader. */
   #hadLeaderMs = 0;
   /** The last time at which a host was rebooting. That host's return may restore the quorum. */
@@ -70,7 +74,7 @@ export class Run {
     this.original = original;
     this.random = new SeededRandom(seed);
     this.#state = original.state;
-    this.#check = check;
+    this.#checkTimeLimit = check;
     const names = new Map([...original.state.vms()].map(({ uid, name }) => [uid, name]));
     const elections = new ElectionSafety();
     const observers = new Observers([
@@ -87,7 +91,8 @@ export class Run {
       },
     ]);
     this.world = original.twin(seed, observers);
-    if (!this.until(() => this.world.leader !== undefined, ANSWER_MS)) throw new Unable('the cluster has no quorum');
+    if (!this.until(() => this.world.leader !== undefined, ANSWER_TIMEOUT_MS))
+      throw new Unable('the cluster has no quorum');
     // The event may come at any moment between two renewals of a lease.
     const renewMs = Math.ceil(renewEveryMs(leaseTimingOf(this.#state.cluster?.settings)));
     this.until(() => false, 1_000 + this.random.below(renewMs));
@@ -112,25 +117,25 @@ export class Run {
 
   /** Advances the time until `ready` holds or `limitMs` have passed. Returns whether it holds. */
   until(ready: () => boolean, limitMs = Number.POSITIVE_INFINITY): boolean {
-    const looked = (): boolean => {
+    const refreshAndTest = (): boolean => {
       this.#refresh();
       return ready();
     };
-    return this.world.runUntil(looked, limitMs, () => undefined);
+    return this.world.runUntil(refreshAndTest, limitMs, () => undefined);
   }
 
   /** Sends a user's command. Throws the `N3xError` with which the cluster refuses it. */
   send(command: Command): void {
     const outcomes: (CommandOutcome | undefined)[] = [];
-    this.world.leader?.command('whatif', command, ANSWER_MS, (outcome) => outcomes.push(outcome));
-    this.until(() => outcomes.length > 0, ANSWER_MS);
+    this.world.leader?.command('whatif', command, ANSWER_TIMEOUT_MS, (outcome) => outcomes.push(outcome));
+    this.until(() => outcomes.length > 0, ANSWER_TIMEOUT_MS);
     const [outcome] = outcomes;
     if (outcome?.type !== 'result') throw new Unable('the simulated cluster did not take the command');
     if (!outcome.result.ok) throw new N3xError(outcome.result.error.code, outcome.result.error.message);
   }
 
   /** Gives a host a link profile of the cluster. Throws `N3X_NOT_FOUND` for an unknown host or profile. */
-  shape({ host, profile }: Shaped): void {
+  shape({ host, profile }: ShapedHost): void {
     const id = this.#state.hostByName(host)?.id;
     const links = linkParamsOf(this.#state.cluster, profile);
     if (id === undefined) throw new N3xError('N3X_NOT_FOUND', `host ${host} does not exist`);
@@ -140,7 +145,7 @@ export class Run {
 
   /** Counts the VMs of a host as affected, even if nothing happens to them. */
   track(host: string): void {
-    for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id)) this.#entry(name);
+    for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id)) this.#trackedOf(name);
   }
 
   /** Cuts a host's power permanently. */
@@ -152,12 +157,12 @@ export class Run {
 
   /** Advances the time until nothing happens to VMs any more. Returns the time of the last change. */
   settle(isBusy: () => boolean = () => false): number {
-    this.#changedMs = this.nowMs;
-    const isQuiet = () => this.nowMs - this.#changedMs >= QUIET_MS && this.#hadLeaderMs === this.nowMs;
-    const isNoticed = () => [...this.#dead].every((name) => this.#state.hostByName(name)?.reachable !== true);
-    const isUnderWay = () => [...this.#tracked.keys()].some((name) => this.#isUnderWay(name));
-    this.until(() => this.hasLostQuorum || (isQuiet() && isNoticed() && !isUnderWay() && !isBusy()));
-    return this.#changedMs;
+    this.#vmsChangedMs = this.nowMs;
+    const isQuiet = () => this.nowMs - this.#vmsChangedMs >= QUIET_MS && this.#hadLeaderMs === this.nowMs;
+    const areDeathsNoticed = () => [...this.#dead].every((name) => this.#state.hostByName(name)?.reachable !== true);
+    const isUnderWay = () => [...this.#tracked.keys()].some((name) => this.#isStillChanging(name));
+    this.until(() => this.hasLostQuorum || (isQuiet() && areDeathsNoticed() && !isUnderWay() && !isBusy()));
+    return this.#vmsChangedMs;
   }
 
   /** Returns the fate of every VM that the event affected. */
@@ -173,6 +178,7 @@ export class Run {
     });
   }
 
+  /** Classifies what became of a VM. `from` is the name of its original host. */
   #fateOf(vm: Vm, from: string, tracked: Tracked): Omit<RunFate, 'downMs' | 'isLive'> {
     const { downMs, downSinceMs, wasInterrupted, preemptedFor } = tracked;
     const host = this.#state.host(vm.assignment?.hostId);
@@ -191,9 +197,10 @@ export class Run {
   }
 
   /** Whether a VM is still expected to change: it waits for a failover, is moving, or is starting. */
-  #isUnderWay(name: string): boolean {
+  #isStillChanging(name: string): boolean {
     const vm = this.#state.vm(name);
     if (vm === undefined || vm.assignment === null) return false;
+    // The VM's host is dead, so only a fenced VM will still fail over.
     if (this.world.hostById(vm.assignment.hostId)?.isRetired !== false) return isFenced(vm.spec);
     const mayStart = shouldRun(vm) && !isHalted(vm) && vm.status.phase !== 'failed';
     return vm.moving !== undefined || (mayStart && !this.#isReady(vm));
@@ -204,7 +211,7 @@ export class Run {
     return guest?.ready === true && !guest.frozen;
   }
 
-  #entry(name: string): Tracked {
+  #trackedOf(name: string): Tracked {
     const tracked = this.#tracked.get(name) ?? { downSinceMs: undefined, downMs: 0 };
     this.#tracked.set(name, tracked);
     return tracked;
@@ -219,31 +226,31 @@ export class Run {
       this.#markInterrupted(name);
       return;
     }
-    const tracked = this.#entry(name);
+    const tracked = this.#trackedOf(name);
     tracked.wasPaused = true;
     tracked.downSinceMs ??= this.nowMs;
   }
 
   #markInterrupted(name: string): void {
-    const tracked = this.#entry(name);
+    const tracked = this.#trackedOf(name);
     tracked.wasInterrupted = true;
     tracked.downSinceMs ??= this.nowMs;
-    tracked.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
+    tracked.preemptedFor ??= preemptedBy(this.#state.vm(name) ?? {});
   }
 
   /** Takes the leader's state, updates the timestamps, and ends the downtime of VMs that are ready again. */
   #refresh(): void {
-    this.#check();
+    this.#checkTimeLimit();
     if (this.world.hosts.some(({ isUp, isRetired }) => !isUp && !isRetired)) this.#rebootedMs = this.nowMs;
-    const led = this.world.leader?.loop?.state;
-    if (led !== undefined) {
-      this.#state = led;
+    const leaderState = this.world.leader?.loop?.state;
+    if (leaderState !== undefined) {
+      this.#state = leaderState;
       this.#hadLeaderMs = this.nowMs;
     }
     const { version } = this.#state.table('vm');
-    if (version !== this.#version) {
-      this.#version = version;
-      this.#changedMs = this.nowMs;
+    if (version !== this.#vmTableVersion) {
+      this.#vmTableVersion = version;
+      this.#vmsChangedMs = this.nowMs;
     }
     for (const [name, tracked] of this.#tracked) {
       const vm = this.#state.vm(name);

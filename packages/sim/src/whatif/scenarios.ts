@@ -4,7 +4,7 @@
  */
 import type { Question } from '@n3x/core/api/whatif';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { RETURN_MS, SILENT_MS } from '@n3x/core/control/rollouts';
+import { SILENT_MS, SWITCH_SILENCE_MS } from '@n3x/core/control/rollouts';
 import { hostNames } from '@n3x/core/control/voters-note';
 import { shouldRun } from '@n3x/core/forecast/forecast';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
@@ -46,6 +46,7 @@ function playDeath(run: Run, host: string): Ending {
 function playDrain(run: Run, name: string): Ending {
   const startMs = run.nowMs;
   const drain = () => run.state.hostByName(name)?.drain;
+  // A host that is already unreachable has no machine in the twin, so treat it as dead.
   if (run.world.host(name) === undefined) run.kill(name);
   else run.track(name);
   if (!isDraining(drain())) run.send({ type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL });
@@ -72,10 +73,10 @@ function playUpdate(run: Run, { name, spec, rebuild, limits }: QuestionOf<'updat
         run.world.hostById(assignment?.hostId) !== undefined,
     );
   const tookMs = run.settle(isBuilding) - startMs;
-  const left = vms().find((vm) => vm.revision?.state === 'pending' || vm.memberOf?.template !== set()?.current);
-  return left === undefined
+  const outdated = vms().find((vm) => vm.revision?.state === 'pending' || vm.memberOf?.template !== set()?.current);
+  return outdated === undefined
     ? { text: 'the update completes', ok: true, tookMs }
-    : { text: `the update gets stuck at ${left.name}`, ok: false };
+    : { text: `the update gets stuck at ${outdated.name}`, ok: false };
 }
 
 /** The rollouts that are planned or under way. */
@@ -91,24 +92,24 @@ function restOfRollout(state: ClusterState): {
   request: NonNullable<QuestionOf<'rollout'>['request']>;
   known: RolloutHost[];
 } {
-  const [open, other] = unfinishedRollouts(state);
+  const [unfinished, other] = unfinishedRollouts(state);
   const known = [...state.table('rollouthost').all()].filter(
-    (part) => part.rollout === open?.name && !isHostDone(part),
+    (rolloutHost) => rolloutHost.rollout === unfinished?.name && !isHostDone(rolloutHost),
   );
-  if (open === undefined || other !== undefined || known.length === 0) {
+  if (unfinished === undefined || other !== undefined || known.length === 0) {
     const problem = other === undefined ? 'no rollout has hosts left' : 'several rollouts are unfinished';
     throw new N3xError(ERROR_CODES.notFound, `${problem}: describe one with a file or with --flake`);
   }
-  return { request: { ...open.spec, hosts: known.map(({ host }) => host), plan: false }, known };
+  return { request: { ...unfinished.spec, hosts: known.map(({ host }) => host), plan: false }, known };
 }
 
 /** Keeps each machine off for the time of a real reboot. */
 function slowReboots(run: Run, timeoutSeconds: number): void {
   const { world, random } = run;
-  const [least, most] = REBOOT_SECONDS;
+  const [minSeconds, maxSeconds] = REBOOT_SECONDS;
   run.onPowerOff = ({ name }) => {
     // On a real host the time limit starts again after the boot. Here it runs from the power-off.
-    const seconds = Math.min(least + random.below(most - least + 1), timeoutSeconds / 2);
+    const seconds = Math.min(minSeconds + random.below(maxSeconds - minSeconds + 1), timeoutSeconds / 2);
     world.timeline.after(0, () => world.host(name)?.keepDown('process'));
     world.timeline.after(seconds * 1000, () => world.host(name)?.start());
   };
@@ -118,6 +119,7 @@ function playRollout(run: Run, question: QuestionOf<'rollout'>): Ending {
   const { request, known } = question.request
     ? { request: question.request, known: [] }
     : restOfRollout(run.original.state);
+  // Each host activates its new system live or by a reboot: as it has already found out, or else as the question says.
   for (const { id, system } of run.world.hosts) {
     system.sureWay = known.find(({ hostId }) => hostId === id)?.way ?? (question.live ? 'live' : 'reboot');
   }
@@ -125,36 +127,41 @@ function playRollout(run: Run, question: QuestionOf<'rollout'>): Ending {
   const startMs = run.nowMs;
   const flake = request.flake === undefined ? undefined : 'sim:new.0';
   run.send(rolloutCommand(run.state, { ...request, flake, plan: false }));
-  const parts = () => [...run.state.table('rollouthost').all()];
+  const rolloutHosts = () => [...run.state.table('rollouthost').all()];
   const currentRollout = () => [...run.state.table('rollout').all()][0];
-  let steps = '';
-  let steppedMs = startMs;
+  let lastSteps = '';
+  let lastProgressMs = startMs;
   const isOver = (): boolean => {
-    const next = parts()
+    const next = rolloutHosts()
       .map(({ step }) => step)
       .join();
-    if (next !== steps) {
-      steps = next;
-      steppedMs = run.nowMs;
+    if (next !== lastSteps) {
+      lastSteps = next;
+      lastProgressMs = run.nowMs;
     }
     // The rollout is stuck when every timer that could advance it has run out.
     const replaceSeconds = run.state.cluster?.settings.replaceAfterSeconds ?? 0;
-    const silentSeconds = request.timeoutSeconds + (SILENT_MS + RETURN_MS.reboot) / 1000;
-    const turnSeconds = parts().some(isTaken) ? silentSeconds + request.drainSeconds : 0;
-    const patienceMs = (request.soakSeconds + replaceSeconds + turnSeconds + REBOOT_SECONDS[1]) * 1000;
-    return run.hasLostQuorum || currentRollout()?.state !== 'running' || run.nowMs - steppedMs > patienceMs;
+    const silentSeconds = request.timeoutSeconds + (SILENT_MS + SWITCH_SILENCE_MS.reboot) / 1000;
+    const turnSeconds = rolloutHosts().some(isTaken) ? silentSeconds + request.drainSeconds : 0;
+    const stuckAfterMs = (request.soakSeconds + replaceSeconds + turnSeconds + REBOOT_SECONDS[1]) * 1000;
+    return run.hasLostQuorum || currentRollout()?.state !== 'running' || run.nowMs - lastProgressMs > stuckAfterMs;
   };
   if (question.lost !== undefined) {
-    const turn = run.random.below(parts().length);
-    run.until(() => isOver() || parts().filter((part) => isTaken(part) || isHostDone(part)).length > turn);
+    const turn = run.random.below(rolloutHosts().length);
+    run.until(
+      () =>
+        isOver() ||
+        rolloutHosts().filter((rolloutHost) => isTaken(rolloutHost) || isHostDone(rolloutHost)).length > turn,
+    );
     run.until(isOver, run.random.below(DEATH_WITHIN_MS));
     run.kill(question.lost);
   }
   run.until(isOver);
   const tookMs = run.nowMs - startMs;
   run.settle();
-  const left = parts().filter(({ step }) => !['updated', 'unchanged', 'tried'].includes(step));
-  const without = left.length === 0 ? '' : ` without ${hostNames(left.map(({ host }) => ({ name: host })))}`;
+  const notUpdated = rolloutHosts().filter(({ step }) => !['updated', 'unchanged', 'tried'].includes(step));
+  const without =
+    notUpdated.length === 0 ? '' : ` without ${hostNames(notUpdated.map(({ host }) => ({ name: host })))}`;
   if (currentRollout()?.state === 'done') return { text: `the rollout completes${without}`, ok: true, tookMs };
   if (currentRollout()?.state === 'paused')
     return { text: `the rollout pauses (${currentRollout()?.message})`, ok: false };
@@ -166,10 +173,10 @@ function playRollout(run: Run, question: QuestionOf<'rollout'>): Ending {
 /** Applies the link profile to the host for a while. Then removes it and lets the cluster recover. */
 function playShaping(run: Run, question: QuestionOf<'shaped'>): Ending {
   const lost = new Set<string>();
-  let hasStopped = false;
+  let quorumWasLost = false;
   run.shape(question);
   run.until(() => {
-    hasStopped ||= run.hasLostQuorum;
+    quorumWasLost ||= run.hasLostQuorum;
     for (const { id, name } of run.world.hosts) if (run.state.host(id)?.reachable === false) lost.add(name);
     return false;
   }, SHAPED_SECONDS * 1000);
@@ -177,12 +184,12 @@ function playShaping(run: Run, question: QuestionOf<'shaped'>): Ending {
   const allReachable = () => run.world.hosts.every(({ id }) => run.state.host(id)?.reachable);
   run.until(() => !run.hasLostQuorum && allReachable(), SHAPED_SECONDS * 1000);
   run.settle();
-  if (hasStopped) return { text: 'the cluster loses its quorum meanwhile', ok: false };
+  if (quorumWasLost) return { text: 'the cluster loses its quorum meanwhile', ok: false };
   if (lost.size > 0) return { text: `the leader loses ${[...lost].sort().join(', ')} meanwhile`, ok: false };
   return run.fates().length > 0 ? { text: 'leases run out', ok: false } : GOES_ON;
 }
 
-function playOut(run: Run, question: Question): Ending {
+function playByType(run: Run, question: Question): Ending {
   if (question.type === 'shaped') return playShaping(run, question);
   if (question.type === 'updates') return playUpdate(run, question);
   if (question.type === 'rollout') return playRollout(run, question);
@@ -191,6 +198,6 @@ function playOut(run: Run, question: Question): Ending {
 
 /** Simulates the question's event, and returns how the run ended. */
 export function play(run: Run, question: Question): Ending {
-  const ending = playOut(run, question);
+  const ending = playByType(run, question);
   return run.hasLostQuorum ? { text: 'the cluster loses its quorum and stops', ok: false } : ending;
 }

@@ -5,7 +5,7 @@
 import type { Range } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
-import { complete } from '@n3x/core/base/steps';
+import { runToEnd } from '@n3x/core/base/steps';
 import { forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
@@ -57,7 +57,7 @@ export interface Trial {
 const WATCH_MS = 30_000;
 
 /** What was observed of an interrupted VM: the host on which it is ready in the end, and its downtime. */
-interface Seen {
+interface Observation {
   host: string | undefined;
   downMs: number;
 }
@@ -73,15 +73,15 @@ function readyVms(world: World): Map<string, string> {
 }
 
 /** Kills the victim host and watches the cluster. Returns the VMs that were interrupted. */
-function watchDeath(world: World, victim: string): Map<string, Seen> {
+function watchDeath(world: World, victim: string): Map<string, Observation> {
   const before = readyVms(world);
-  const seen = new Map<string, Seen>();
+  const seen = new Map<string, Observation>();
   world.host(victim)?.wipe();
   for (let ms = 0; ms < WATCH_MS; ms += 100) {
     advanceTime(world, 100);
-    const now = readyVms(world);
+    const readyNow = readyVms(world);
     for (const name of before.keys()) {
-      const host = now.get(name);
+      const host = readyNow.get(name);
       const downMs = seen.get(name)?.downMs;
       if (host === undefined) seen.set(name, { host, downMs: (downMs ?? 0) + 100 });
       else if (downMs !== undefined) seen.set(name, { host, downMs });
@@ -96,25 +96,26 @@ function watchDeath(world: World, victim: string): Map<string, Seen> {
  */
 function missesOf(
   predicted: ReadonlyMap<string, string | undefined>,
-  seen: ReadonlyMap<string, Seen>,
+  seen: ReadonlyMap<string, Observation>,
   isQuorumRight: boolean,
 ): Misses {
   const misses: Misses = { outcomes: isQuorumRight ? [] : ['the quorum'], hosts: [] };
-  const text = (isHit: boolean, host: string | undefined) => (isHit ? (host ?? 'down') : 'untouched');
+  const fateText = (isInterrupted: boolean, host: string | undefined) =>
+    isInterrupted ? (host ?? 'down') : 'untouched';
   for (const name of new Set([...predicted.keys(), ...seen.keys()])) {
-    const wanted = predicted.get(name);
-    const found = seen.get(name)?.host;
-    const forecast = text(predicted.has(name), wanted);
-    const fact = text(seen.has(name), found);
+    const predictedHost = predicted.get(name);
+    const actualHost = seen.get(name)?.host;
+    const forecast = fateText(predicted.has(name), predictedHost);
+    const fact = fateText(seen.has(name), actualHost);
     if (forecast !== fact)
-      misses[wanted && found ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
+      misses[predictedHost && actualHost ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
   }
   return misses;
 }
 
 /** Whether a duration is within a range as users read it, in whole seconds. */
-export function isWithin([least, most]: Range, ms: number): boolean {
-  return ms >= Math.floor(least / 1000) * 1000 && ms <= (Math.floor(most / 1000) + 1) * 1000;
+export function isWithin([minMs, maxMs]: Range, ms: number): boolean {
+  return ms >= Math.floor(minMs / 1000) * 1000 && ms <= (Math.floor(maxMs / 1000) + 1) * 1000;
 }
 
 /**
@@ -135,28 +136,32 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
     [...state.hosts()].filter(({ reachable }) => reachable),
   );
   const { wallMs } = leader.clock;
-  const quick = complete(forecastHost(snapshotOf(state, wallMs), victim, 'dies'));
-  const full = answer(new Original(state, leader.name, wallMs), { type: 'dies', host: victim.name }, runs);
+  const schedulerForecast = runToEnd(forecastHost(snapshotOf(state, wallMs), victim, 'dies'));
+  const simulatorForecast = answer(new Original(state, leader.name, wallMs), { type: 'dies', host: victim.name }, runs);
   const seen = watchDeath(world, victim.name);
   const hasQuorum = world.leader !== undefined;
-  const times = full.vms.flatMap(({ name, downMs, unknown }) => {
+  // For each VM with a complete forecast of its downtime: whether the real downtime was within it.
+  const timingHits = simulatorForecast.vms.flatMap(({ name, downMs, unknown }) => {
     const fact = seen.get(name);
     return downMs === null || unknown.length > 0 || fact?.host === undefined ? [] : isWithin(downMs, fact.downMs);
   });
-  const had = quick.vms.flatMap(({ name, reason }) => [reason, state.vm(name)?.memberOf ? 'Set' : '']);
+  const cases = schedulerForecast.vms.flatMap(({ name, reason }) => [reason, state.vm(name)?.memberOf ? 'Set' : '']);
   return {
     seed,
-    had: [...new Set([...had, victim.id === leader.id ? 'Leader' : ''])].filter((word) => word !== ''),
+    had: [...new Set([...cases, victim.id === leader.id ? 'Leader' : ''])].filter((word) => word !== ''),
     scheduler: missesOf(
-      new Map(quick.vms.map(({ name, to }) => [name, to ?? undefined])),
+      new Map(schedulerForecast.vms.map(({ name, to }) => [name, to ?? undefined])),
       seen,
-      quick.quorum.holds === hasQuorum,
+      schedulerForecast.quorum.holds === hasQuorum,
     ),
     simulator: missesOf(
-      new Map(full.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]])),
+      new Map(
+        simulatorForecast.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]]),
+      ),
       seen,
-      full.violations.length === 0 && full.endings.every(({ text }) => text === GOES_ON.text) === hasQuorum,
+      simulatorForecast.violations.length === 0 &&
+        simulatorForecast.endings.every(({ text }) => text === GOES_ON.text) === hasQuorum,
     ),
-    vms: { interrupted: seen.size, timed: times.length, inTime: times.filter(Boolean).length },
+    vms: { interrupted: seen.size, timed: timingHits.length, inTime: timingHits.filter(Boolean).length },
   };
 }

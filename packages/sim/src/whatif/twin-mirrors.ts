@@ -3,7 +3,7 @@
  * that was behind stays behind.
  */
 import type { LoopInput } from '@n3x/core/loop/input';
-import { mirrored } from '@n3x/core/machine/mirror/mirrored';
+import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { DrbdSetup, MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -13,14 +13,15 @@ import type { World } from '../world/world.ts';
 const POLL_MS = 1_000;
 
 /** One host's side of a mirror. */
-type Part = Omit<ObservedMirror, 'drbd'> & { readonly setup?: DrbdSetup };
+type MirrorSide = Omit<ObservedMirror, 'drbd'> & { readonly setup?: DrbdSetup };
 
 /** The mirror drivers of all hosts. */
 export class TwinMirrors {
   readonly #state: ClusterState;
   readonly #world: () => World;
   /** By the id of the host, and the name of the mirror. */
-  readonly #parts = new Map<number, Map<string, Part>>();
+  readonly #sidesByHost = new Map<number, Map<string, MirrorSide>>();
+  /** Counts the Ceph clients, to give each a different address. */
   #clients = 0;
 
   /** `state` is the real cluster's state. */
@@ -30,14 +31,14 @@ export class TwinMirrors {
   }
 
   /** Gives a machine the mirrors that the state has on it. */
-  give({ id, volumes }: SimulatedHost): void {
-    const parts = new Map<string, Part>();
-    this.#parts.set(id, parts);
+  installOn({ id, volumes }: SimulatedHost): void {
+    const sides = new Map<string, MirrorSide>();
+    this.#sidesByHost.set(id, sides);
     for (const { name, pool, sizeMib, members, opened } of this.#state.table('mirror').all()) {
       const epoch = members.find(({ hostId }) => hostId === id)?.epoch;
-      const isOpen = opened !== undefined && mirrored(this.#state, name)?.place.hostId === id;
+      const isOpen = opened !== undefined && findMirrored(this.#state, name)?.place.hostId === id;
       const client = isOpen && opened.client !== undefined && { client: opened.client };
-      if (epoch !== undefined) parts.set(name, { name, pool, sizeMib, epoch, isOpen, isFormatted: true, ...client });
+      if (epoch !== undefined) sides.set(name, { name, pool, sizeMib, epoch, isOpen, isFormatted: true, ...client });
     }
     volumes.mirrors = {
       data: {
@@ -48,11 +49,11 @@ export class TwinMirrors {
         finish: () => undefined,
         read: () => 0,
       },
-      isOpen: (name, epoch) => parts.get(name)?.isOpen === true && parts.get(name)?.epoch === epoch,
+      isOpen: (name, epoch) => sides.get(name)?.isOpen === true && sides.get(name)?.epoch === epoch,
       isWaiting: () => false,
       hasImages: () => false,
       powerOff: () => {
-        for (const [name, { client: _, ...part }] of parts) parts.set(name, { ...part, isOpen: false });
+        for (const [name, { client: _, ...part }] of sides) sides.set(name, { ...part, isOpen: false });
       },
       cut: () => () => undefined,
     };
@@ -63,52 +64,63 @@ export class TwinMirrors {
     return {
       ...inner,
       ports: (host, ports, deliver) => {
-        const own = { ...ports, mirrors: { perform: this.#attach(host.id, deliver) } };
-        return inner.ports?.(host, own, deliver) ?? own;
+        const withMirrors = { ...ports, mirrors: { perform: this.#attach(host.id, deliver) } };
+        return inner.ports?.(host, withMirrors, deliver) ?? withMirrors;
       },
     };
   }
 
+  /**
+   * Starts the mirror driver of one daemon, which reports regularly. Returns the function that performs its actions.
+   */
   #attach(hostId: number, deliver: (input: LoopInput) => void): (token: number, action: MirrorAction) => void {
     const { timeline } = this.#world();
     // The host keeps the address that it has reported, whichever network that is on.
     const members = [...this.#state.table('mirror').all()].flatMap((mirror) => mirror.members);
     const storageAddress = members.find((one) => one.hostId === hostId && one.address !== undefined)?.address;
-    const tell = () =>
+    const report = () =>
       deliver({ type: 'mirrorsObserved', mirrors: this.#inspect(hostId), ...(storageAddress && { storageAddress }) });
     const poll = (): void => {
-      tell();
+      report();
       timeline.after(POLL_MS, poll);
     };
     timeline.after(1, poll);
     return (token, action) =>
       timeline.after(1, () => {
-        this.#act(hostId, action);
-        tell();
+        this.#perform(hostId, action);
+        report();
         deliver({ type: 'mirrorDone', token, outcome: { ok: true } });
       });
   }
 
+  /**
+   * Returns what a host observes of its mirrors. A DRBD link is in sync if it was in the real cluster and the peer is
+   * up.
+   */
   #inspect(hostId: number): ObservedMirror[] {
-    return [...(this.#parts.get(hostId)?.values() ?? [])].map(({ setup, ...part }) => {
+    return [...(this.#sidesByHost.get(hostId)?.values() ?? [])].map(({ setup, ...part }) => {
       if (setup === undefined) return part;
-      const known = mirrored(this.#state, part.name);
+      const known = findMirrored(this.#state, part.name);
       const other = known?.mirror.members.find((one) => one.hostId !== hostId)?.hostId ?? 0;
-      const isEqual = known?.link.peer?.inSync === true && this.#world().hostById(other)?.isUp === true;
-      return { ...part, drbd: { setup, disk: 'good', link: isEqual ? 'equal' : 'searching', hasCompared: true } };
+      const isInSync = known?.link.peer?.inSync === true && this.#world().hostById(other)?.isUp === true;
+      return { ...part, drbd: { setup, disk: 'good', link: isInSync ? 'equal' : 'searching', hasCompared: true } };
     });
   }
 
-  #act(hostId: number, action: MirrorAction): void {
-    const parts = this.#parts.get(hostId);
+  /**
+   * Applies an action to the host's side of a mirror. `stamp` notes that the image has all data of an epoch, and
+   * `shutOut` blocks another host's Ceph client.
+   */
+  #perform(hostId: number, action: MirrorAction): void {
+    const sides = this.#sidesByHost.get(hostId);
     const { name, pool, sizeMib, engine } = action.mirror;
-    const part = parts?.get(name) ?? { name, pool, sizeMib, epoch: 0, isOpen: false, isFormatted: true };
-    const set = (changes: Partial<Part>) => parts?.set(name, { ...part, ...changes });
+    const side = sides?.get(name) ?? { name, pool, sizeMib, epoch: 0, isOpen: false, isFormatted: true };
+    const set = (changes: Partial<MirrorSide>) => sides?.set(name, { ...side, ...changes });
     if (action.type === 'setUp') set({ setup: action.setup });
     if (action.type === 'shutOut') set({ shutOut: action.client });
     if (action.type === 'stamp') set({ epoch: action.epoch });
     if (action.type === 'close') set({ isOpen: false });
-    if (action.type === 'remove' || (action.type === 'close' && engine === 'rbd')) parts?.delete(name);
+    if (action.type === 'remove' || (action.type === 'close' && engine === 'rbd')) sides?.delete(name);
     if (action.type !== 'open') return;
     set({ epoch: action.epoch, isOpen: true, ...(engine === 'rbd' && { client: `192.0.2.1:0/${++this.#clients}` }) });
   }

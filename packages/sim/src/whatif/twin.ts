@@ -13,7 +13,7 @@ import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import { STEADY } from '../profiles/profile.ts';
 import type { DriverProfile } from '../world/driver-parts.ts';
-import { type MicroVm, unstarted } from '../world/micro-vm.ts';
+import { type MicroVm, unbuiltVm } from '../world/micro-vm.ts';
 import { Observers, type WorldObserver } from '../world/observer.ts';
 import { SecretMachines } from '../world/secret-machines.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
@@ -31,7 +31,7 @@ import { TwinMirrors } from './twin-mirrors.ts';
  * The kinds of objects that a twin omits. History would only cost time. Rollouts depend on files on the hosts, which
  * the state does not contain.
  */
-const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
+const OMITTED_KINDS: ReadonlySet<RecordObject['kind']> = new Set([
   'event',
   'request',
   'rollout',
@@ -60,7 +60,7 @@ function microVmOf(state: ClusterState, vm: Vm, host: SimulatedHost): MicroVm {
   const runs = status.phase === 'running' || status.phase === 'unhealthy';
   const runner = status.currentRunner ?? `/nix/store/${vm.uid}`;
   return {
-    ...unstarted(vm.name, vm.uid, host.driver.tenant),
+    ...unbuiltVm(vm.name, vm.uid, host.driver.tenant),
     epoch: vm.assignment?.epoch ?? 0,
     builtGeneration: generation,
     startedGeneration: generation,
@@ -84,6 +84,7 @@ function giveSnapshots(state: ClusterState, { id: hostId, volumes }: SimulatedHo
   }
 }
 
+/** Gives a host the complete copies of images that it has in the real cluster. */
 function giveImages(state: ClusterState, host: SimulatedHost, images: SimulatedImages): void {
   images.isFlaky = false;
   for (const image of state.table('image').all()) {
@@ -111,6 +112,7 @@ export class Original {
   readonly leader: string;
   /** Wall clock of that moment. */
   readonly atMs: number;
+  /** How long each VM takes to build and to boot, by its name. */
   readonly paces: ReadonlyMap<string, Pace>;
   readonly #snapshot: StorageWrite['snapshot'];
   readonly #codec = new SharedCodec();
@@ -124,7 +126,7 @@ export class Original {
       [...state.hosts()].filter((host) => kinds.includes(host.membership)).map(({ id }) => id);
     const confState = { ...BOOTSTRAP_CONF_STATE, voters: ids('voter'), learners: ids('learner', 'leaving') };
     const records = [...state.objects()]
-      .filter(({ kind }) => !LEFT_OUT.has(kind))
+      .filter(({ kind }) => !OMITTED_KINDS.has(kind))
       .map((object) => [recordKey(object), encodeRecord(simplified(object))] as const);
     this.#snapshot = { meta: { index: state.index, term: 1, confState }, records };
   }
@@ -139,8 +141,8 @@ export class Original {
       state.table('secret').size > 0 ? new SecretMachines(() => world, random.fork('secrets')) : undefined;
     const images = state.table('image').size > 0 ? new SimulatedImages(() => world, random.fork('images')) : undefined;
     const mirrors = state.table('mirror').size > 0 ? new TwinMirrors(state, () => world) : undefined;
-    const original = mirrors?.around(this.#asOriginal()) ?? this.#asOriginal();
-    const tampering = images?.around(original) ?? original;
+    const baseTampering = mirrors?.around(this.#matchOriginal()) ?? this.#matchOriginal();
+    const tampering = images?.around(baseTampering) ?? baseTampering;
     const world: World = calmWorld({
       random,
       cluster: state.cluster.settings,
@@ -160,6 +162,7 @@ export class Original {
       if (!member.reachable || member.membership === 'lost' || member.membership === 'joining') continue;
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
+      // `isFlaky = false` turns off the random failures of a simulated component.
       host.volumes.isFlaky = false;
       // A twin cannot evaluate the Nix code of real guests, so their other images and shares stay as the state records
       // them.
@@ -168,7 +171,7 @@ export class Original {
       transfers.attach(host);
       if (secrets !== undefined) secrets.of(host).keys = member.sealKeys ?? [];
       giveSnapshots(state, host);
-      mirrors?.give(host);
+      mirrors?.installOn(host);
       if (images !== undefined) giveImages(state, host, images);
       giveRunners(state, host, driver);
       for (const vm of state.vmsOnHost(member.id)) {
@@ -189,7 +192,7 @@ export class Original {
    * Filters the hosts' inputs so that the twin matches the real cluster. Reports of simulated host facts are dropped,
    * so the real facts stay. Until there is a leader, only the real leader gets ticks, so it wins the election.
    */
-  #asOriginal(): Tampering {
+  #matchOriginal(): Tampering {
     let hasWon = false;
     return {
       input: (host, input) => {

@@ -55,7 +55,7 @@ export function stateOf(world: World): ClusterState {
  * Builds a cluster with `hosts` hosts and applies the commands. `snapshots` is the snapshot capability of the hosts'
  * pools.
  */
-export function grownCluster(
+export function buildCluster(
   random: Random,
   hosts: number,
   voters: 3 | 5,
@@ -104,7 +104,7 @@ export function variedCluster(random: Random): World {
   const commands: Command[] = [];
   for (let at = 1; at <= hosts; at++)
     commands.push({ type: 'hostSet', name: `n${at}`, labels: { zone: `z${at % 2}` } });
-  for (let left = (hosts * SIMULATED_FACTS.vcpu * (30 + random.below(81))) / 100; left > 0; ) {
+  for (let vcpuLeft = (hosts * SIMULATED_FACTS.vcpu * (30 + random.below(81))) / 100; vcpuLeft > 0; ) {
     const name = `vm${commands.length}`;
     const size = { vcpu: 1 + random.below(5), memoryMib: 1024 * (1 + random.below(8)) };
     const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, ...size, ...oneOf(random, TRAITS) });
@@ -115,10 +115,10 @@ export function variedCluster(random: Random): World {
         : { type: 'vmSetCreate', name, uid: name, template: spec, replicas, maxUnavailable: 1, onFailure: 'pause' },
     );
     if (replicas === 1 && random.below(12) === 0) commands.push({ type: 'vmSetPower', name, power: 'stopped' });
-    left -= replicas * spec.vcpu;
+    vcpuLeft -= replicas * spec.vcpu;
   }
   if (random.below(6) === 0) commands.push({ type: 'hostSet', name: `n${hosts}`, cordoned: true });
-  const world = grownCluster(random.fork('world'), hosts, hosts >= 5 && random.below(2) === 0 ? 5 : 3, commands);
+  const world = buildCluster(random.fork('world'), hosts, hosts >= 5 && random.below(2) === 0 ? 5 : 3, commands);
   if (hosts > 2 && random.below(10) === 0) {
     oneOf(random, world.hosts).wipe();
     advanceTime(world, 30_000);

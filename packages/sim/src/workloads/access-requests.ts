@@ -33,7 +33,7 @@ interface Actor {
   readonly grant: Grant | undefined;
 }
 
-function by(sender: Sender, ...commands: RoutedCommand[]): Requests {
+function requestsFrom(sender: Sender, ...commands: RoutedCommand[]): Requests {
   return { sender, commands };
 }
 
@@ -55,26 +55,27 @@ export class AccessRequests {
   next(state: ClusterState): readonly Requests[] {
     const missing = PROJECTS.find((name) => state.table('project').get(name) === undefined);
     if (missing !== undefined && this.#oneIn(2)) {
-      return [by(this.#admin(state), { type: 'projectCreate', name: missing, quotas: {} })];
+      return [requestsFrom(this.#drawAdmin(state), { type: 'projectCreate', name: missing, quotas: {} })];
     }
-    const kind = this.#random.below(20);
+    const roll = this.#random.below(20);
     const actors = this.#actors(state);
-    if (kind < 6 || actors.length === 0) return [by(this.#admin(state), this.#grantingCommand(state))];
-    if (kind < 8) return this.#logins();
-    const actor = this.#any(actors);
-    const project = (this.#oneIn(5) ? undefined : actor.grant?.project) ?? this.#any(PROJECTS);
+    if (roll < 6 || actors.length === 0) return [requestsFrom(this.#drawAdmin(state), this.#grantingCommand(state))];
+    if (roll < 8) return this.#logins();
+    const actor = this.#pick(actors);
+    const project = (this.#oneIn(5) ? undefined : actor.grant?.project) ?? this.#pick(PROJECTS);
     const approved = state.table('project').get(project)?.approved?.sources ?? [];
-    const source = this.#any(approved.length === 0 || this.#oneIn(4) ? SOURCES : approved);
-    const use = by(actor.sender, this.#privilegedCommand(state, actor, project, source));
-    if (kind < 15) return [use];
-    const revoker = this.#oneIn(4) ? this.#any(actors).sender : this.#admin(state);
-    return [by(revoker, ...this.#revokingCommands(actor, project, source)), use];
+    const source = this.#pick(approved.length === 0 || this.#oneIn(4) ? SOURCES : approved);
+    const usingRequests = requestsFrom(actor.sender, this.#privilegedCommand(state, actor, project, source));
+    if (roll < 15) return [usingRequests];
+    const revoker = this.#oneIn(4) ? this.#pick(actors).sender : this.#drawAdmin(state);
+    return [requestsFrom(revoker, ...this.#revokingCommands(actor, project, source)), usingRequests];
   }
 
+  /** Lists every user, and every key except invitations, each with one of its grants. */
   #actors(state: ClusterState): Actor[] {
     const grantOf = (user = ''): Grant | undefined => {
       const grants = state.table('user').get(user)?.grants ?? [];
-      return grants.length === 0 ? undefined : this.#any(grants);
+      return grants.length === 0 ? undefined : this.#pick(grants);
     };
     const keys = [...state.table('key').all()].filter(({ type }) => type !== 'invitation');
     return [
@@ -83,9 +84,10 @@ export class AccessRequests {
     ];
   }
 
-  #admin(state: ClusterState): Sender {
+  /** Draws a sender with admin rights: an admin, or the host's socket. */
+  #drawAdmin(state: ClusterState): Sender {
     const admins = this.#actors(state).filter(({ grant }) => grant?.role === 'admin');
-    return admins.length === 0 || this.#oneIn(3) ? 'socket' : this.#any(admins).sender;
+    return admins.length === 0 || this.#oneIn(3) ? 'socket' : this.#pick(admins).sender;
   }
 
   /**
@@ -93,42 +95,42 @@ export class AccessRequests {
    * source.
    */
   #grantingCommand(state: ClusterState): RoutedCommand {
-    const name = this.#any(USERS);
+    const name = this.#pick(USERS);
     const user = state.table('user').get(name);
     if (user?.disabled === true) return { type: 'userSet', name, disabled: false };
-    const kind = this.#random.below(6);
-    if (user === undefined || kind < 2) return this.#invitation(name, user === undefined);
-    if (kind < 3) return this.#machineKey(this.#grant());
+    const roll = this.#random.below(6);
+    if (user === undefined || roll < 2) return this.#inviteCommand(name, user === undefined);
+    if (roll < 3) return this.#createKeyCommand(this.#drawGrant());
     // Users get few grants, so that each grant matters.
-    if (kind < 5 && user.grants.length < 2) return { type: 'userGrant', name, grant: this.#grant() };
-    return setSource(this.#any(PROJECTS), 'approve', this.#any(SOURCES));
+    if (roll < 5 && user.grants.length < 2) return { type: 'userGrant', name, grant: this.#drawGrant() };
+    return setSource(this.#pick(PROJECTS), 'approve', this.#pick(SOURCES));
   }
 
   /** Draws two logins with one invitation: either from two clients, or from one client that repeats its login. */
   #logins(): Requests[] {
     if (this.#invitations.length === 0) return [];
-    const invitation = this.#any(this.#invitations);
-    const first = this.#secret();
-    return [first, this.#oneIn(4) ? first : this.#secret()].map((secretHash) =>
-      by({ key: invitation }, { type: 'keyLogin', invitation, secretHash }),
+    const invitation = this.#pick(this.#invitations);
+    const first = this.#newSecretHash();
+    return [first, this.#oneIn(4) ? first : this.#newSecretHash()].map((secretHash) =>
+      requestsFrom({ key: invitation }, { type: 'keyLogin', invitation, secretHash }),
     );
   }
 
   /** Draws a command that needs a right. */
   #privilegedCommand(
     state: ClusterState,
-    { grant = this.#grant() }: Actor,
+    { grant = this.#drawGrant() }: Actor,
     project: string,
     ref: string,
   ): RoutedCommand {
-    const kind = this.#random.below(10);
-    if (kind < 2) return this.#machineKey(this.#oneIn(2) ? grant : this.#grant(project));
-    if (kind < 5 && grant.role === 'admin') return this.#invitation(this.#any(USERS), false);
-    if (kind < (grant.role === 'owner' ? 7 : 3)) {
-      const name = this.#any(USERS);
+    const roll = this.#random.below(10);
+    if (roll < 2) return this.#createKeyCommand(this.#oneIn(2) ? grant : this.#drawGrant(project));
+    if (roll < 5 && grant.role === 'admin') return this.#inviteCommand(this.#pick(USERS), false);
+    if (roll < (grant.role === 'owner' ? 7 : 3)) {
+      const name = this.#pick(USERS);
       const held = state.table('user').get(name)?.grants ?? [];
-      if (held.length > 0 && this.#oneIn(2)) return { type: 'userRevoke', name, grant: this.#any(held) };
-      return { type: 'userGrant', name, grant: this.#grant(project) };
+      if (held.length > 0 && this.#oneIn(2)) return { type: 'userRevoke', name, grant: this.#pick(held) };
+      return { type: 'userGrant', name, grant: this.#drawGrant(project) };
     }
     // With one VM each, projects are often empty, and can be deleted.
     const name = `${project}.vm`;
@@ -155,7 +157,7 @@ export class AccessRequests {
     ];
     if (key !== undefined) {
       const revoke = { type: 'keyRevoke', id: key.id } as const;
-      choices.push([revoke], [revoke, this.#machineKey({ role: 'viewer' }, key.secretHash)]);
+      choices.push([revoke], [revoke, this.#createKeyCommand({ role: 'viewer' }, key.secretHash)]);
     }
     if (user !== undefined) {
       choices.push([{ type: 'userSet', name: user, disabled: true }]);
@@ -163,27 +165,30 @@ export class AccessRequests {
       choices.push(this.#oneIn(2) ? [remove] : [remove, { type: 'userCreate', name: user }]);
       if (grant !== undefined) choices.push([{ type: 'userRevoke', name: user, grant }]);
     }
-    return this.#any(choices);
+    return this.#pick(choices);
   }
 
-  #invitation(name: string, hasGrant: boolean): RoutedCommand {
-    const secretHash = this.#secret();
+  #inviteCommand(name: string, hasGrant: boolean): RoutedCommand {
+    const secretHash = this.#newSecretHash();
     this.#invitations = [...this.#invitations, keyIdOf(secretHash)].slice(-INVITATIONS_KEPT);
-    const granted = hasGrant ? { grant: this.#grant() } : {};
-    return { type: 'userInvite', name, secretHash, ttlSeconds: this.#any(TTL_SECONDS), ...granted };
+    const granted = hasGrant ? { grant: this.#drawGrant() } : {};
+    return { type: 'userInvite', name, secretHash, ttlSeconds: this.#pick(TTL_SECONDS), ...granted };
   }
 
-  #machineKey(grant: Grant, secretHash = this.#secret()): RoutedCommand {
+  /** Draws a command that creates an API key for a program. */
+  #createKeyCommand(grant: Grant, secretHash = this.#newSecretHash()): RoutedCommand {
     const name = `job-${this.#random.below(8)}`;
-    return { type: 'keyCreate', name, grant, secretHash, ttlSeconds: this.#any(TTL_SECONDS) };
+    return { type: 'keyCreate', name, grant, secretHash, ttlSeconds: this.#pick(TTL_SECONDS) };
   }
 
-  #grant(project = this.#any(PROJECTS)): Grant {
-    const role = this.#any([...ROLE_NAMES, 'member', 'owner', 'admin'] as const);
+  /** Draws a grant. An admin's is for the whole cluster, an owner's for the project, and any other for either. */
+  #drawGrant(project = this.#pick(PROJECTS)): Grant {
+    const role = this.#pick([...ROLE_NAMES, 'member', 'owner', 'admin'] as const);
     return role === 'admin' || (role !== 'owner' && this.#oneIn(2)) ? { role } : { role, project };
   }
 
-  #secret(): string {
+  /** Returns a unique string in the form of a secret's hash. */
+  #newSecretHash(): string {
     return (this.#sequence++).toString(16).padStart(16, '0').repeat(4);
   }
 
@@ -191,7 +196,7 @@ export class AccessRequests {
     return this.#random.below(cases) === 0;
   }
 
-  #any<T>(from: readonly T[]): T {
+  #pick<T>(from: readonly T[]): T {
     const one = from[this.#random.below(from.length)];
     assert(one !== undefined, 'there must be something to choose');
     return one;

@@ -1,4 +1,7 @@
-/** Workloads about rights: users, projects, collections, secrets and confined agents. */
+/**
+ * Defines the workloads about rights: users, projects, collections, secrets and confined agents. Each flag adds a group
+ * of simulated users; `Workload` describes them. `membership` says whether hosts join and leave during the run.
+ */
 
 import type { Workload } from './operation.ts';
 import { nextInProjects } from './projects.ts';

@@ -84,6 +84,7 @@ export class AccessClients extends Recurring {
     const done: CommandDone = (outcome) => {
       this.#waiting--;
       const result = outcome?.type === 'result' ? outcome.result : undefined;
+      // Retry only if there was no result, or the permit was outdated.
       if (attempt === ATTEMPTS_MAX || (result !== undefined && (result.ok || !isOutdated(result.error)))) return;
       if (result !== undefined) this.counts.checkedAgain++;
       // If the permit (the facts behind the host's decision) was outdated, the same host checks the request again. A

@@ -31,7 +31,7 @@ const ROUTE_OF = {
 export type RoutedCommand = Extract<Command, { type: keyof typeof ROUTE_OF }>;
 
 /** Returns the extra rights that the route's handler demands: only admins may revoke the keys of others. */
-function handlerNeeds(state: ClusterState, { key, name }: Principal, command: Command): Need[] {
+function extraNeedsOfHandler(state: ClusterState, { key, name }: Principal, command: Command): Need[] {
   if (command.type !== 'keyRevoke' || command.id === key) return [];
   return state.table('key').get(command.id)?.user === name ? [] : [{ action: 'user.set' }];
 }
@@ -52,9 +52,13 @@ export function admit(
   const body = command.type === 'userGrant' || command.type === 'userRevoke' ? command.grant : {};
   const need = routeNeed(access, { params: command, query: {}, body });
   const allows = (one: Need): boolean => decide(principal, one, byRoles).allowed;
-  const places = access.anywhere === true ? principal.holders.flatMap(({ grants }) => grants) : [need];
-  if (access.action !== 'self' && !places.some(({ project }) => allows({ ...need, project }))) return undefined;
-  const further = [...handlerNeeds(state, principal, command), ...commandNeeds(state, need.action, command)];
-  if (!further.every(allows)) return undefined;
+  // For an `anywhere` route, the right in any one of the principal's projects is enough. A `self` route needs no right.
+  const scopes = access.anywhere === true ? principal.holders.flatMap(({ grants }) => grants) : [need];
+  if (access.action !== 'self' && !scopes.some(({ project }) => allows({ ...need, project }))) return undefined;
+  const furtherNeeds = [
+    ...extraNeedsOfHandler(state, principal, command),
+    ...commandNeeds(state, need.action, command),
+  ];
+  if (!furtherNeeds.every(allows)) return undefined;
   return { principal: principal.name, permit: permitFor(state, principal, command) };
 }

@@ -18,9 +18,9 @@ const PAUSE_MS = 500;
 /** Time limit for a request, in ms. */
 const TIMEOUT_MS = 5_000;
 /** Maximum time in ms from the log entry until the marks are set or removed. */
-const MARKS_MS = 300;
+const MARK_DELAY_MAX_MS = 300;
 /** Number of the users' own microVMs per host. */
-const PER_HOST = 2;
+const VMS_PER_HOST = 2;
 
 /** A microVM that existed on a host before n3x. */
 interface ExistingVm {
@@ -36,7 +36,7 @@ export class Adopters {
   readonly #random: Random;
   readonly #trace: Trace;
   readonly #rules: LeftAlone;
-  readonly #found: ExistingVm[] = [];
+  readonly #existingVms: ExistingVm[] = [];
   #stopping = false;
   #sequence = 1;
 
@@ -64,11 +64,12 @@ export class Adopters {
 
   /** Describes the first unfinished adoption or release. Returns undefined if there is none. */
   busy(): string | undefined {
-    for (const found of this.#found) {
-      if (found.host.isRetired) continue;
-      const vm = this.#vmOf(found);
-      if (vm?.deleting === true) return `${found.name} is being handed back`;
-      if (vm !== undefined && !found.host.driver.manages(found.name)) return `${found.name} is being taken over`;
+    for (const existing of this.#existingVms) {
+      if (existing.host.isRetired) continue;
+      const vm = this.#vmOf(existing);
+      if (vm?.deleting === true) return `${existing.name} is being handed back`;
+      if (vm !== undefined && !existing.host.driver.manages(existing.name))
+        return `${existing.name} is being taken over`;
     }
     return undefined;
   }
@@ -79,25 +80,28 @@ export class Adopters {
     return vm?.uid === uid ? vm : undefined;
   }
 
+  /** Creates a microVM on the host, or adopts or releases one of its microVMs. */
   #act(host: SimulatedHost): void {
-    const here = this.#found.filter((found) => found.host === host);
-    if (!this.#stopping && here.length < PER_HOST && this.#random.below(3) === 0) {
-      this.#make(host, `own-${host.name}-${here.length}`);
+    const here = this.#existingVms.filter((existing) => existing.host === host);
+    if (!this.#stopping && here.length < VMS_PER_HOST && this.#random.below(3) === 0) {
+      this.#createExistingVm(host, `own-${host.name}-${here.length}`);
       return;
     }
-    const found = here[this.#random.below(Math.max(1, here.length))];
-    if (found === undefined) return;
-    const vm = this.#vmOf(found);
-    const isManaged = host.driver.manages(found.name);
+    const existing = here[this.#random.below(Math.max(1, here.length))];
+    if (existing === undefined) return;
+    const vm = this.#vmOf(existing);
+    const isManaged = host.driver.manages(existing.name);
     // First resume an adoption or release that was interrupted.
-    if (vm !== undefined && !vm.deleting && !isManaged) this.#adopt(found, vm.power);
-    else if (vm?.releasing === true) this.#release(found);
+    if (vm !== undefined && !vm.deleting && !isManaged) this.#adopt(existing, vm.power);
+    else if (vm?.releasing === true) this.#release(existing);
     else if (this.#stopping || this.#random.below(2) === 0) return;
-    else if (vm === undefined && !isManaged) this.#adopt(found, host.driver.runs(found.name) ? 'running' : 'stopped');
-    else if (vm !== undefined) this.#release(found);
+    else if (vm === undefined && !isManaged)
+      this.#adopt(existing, host.driver.runs(existing.name) ? 'running' : 'stopped');
+    else if (vm !== undefined) this.#release(existing);
   }
 
-  #make(host: SimulatedHost, name: string): void {
+  /** Puts a new microVM on the host, outside n3x. Three in four are running. */
+  #createExistingVm(host: SimulatedHost, name: string): void {
     const isPinned = this.#random.below(2) === 0;
     const spec = vmSpecSchema.parse({
       source: { kind: 'flake', ref: 'github:people/own', attribute: name },
@@ -106,24 +110,24 @@ export class Adopters {
       failover: 'stay',
       ...(isPinned ? { placement: { requireLabels: {}, host: host.name } } : {}),
     });
-    this.#found.push({ name, uid: `uid-${name}`, host, spec });
+    this.#existingVms.push({ name, uid: `uid-${name}`, host, spec });
     host.driver.place(name, `uid-${name}`, this.#random.below(4) > 0);
     this.#trace.record({ type: 'note', text: `somebody has a microVM ${name} on ${host.name}` });
   }
 
-  #adopt(found: ExistingVm, power: Vm['power']): void {
-    const { name, uid, spec, host } = found;
-    this.#ask(found, { type: 'vmAdopt', name, uid, spec, power, hostId: host.id }, () => {
-      const vm = this.#vmOf(found);
+  #adopt(existing: ExistingVm, power: Vm['power']): void {
+    const { name, uid, spec, host } = existing;
+    this.#send(existing, { type: 'vmAdopt', name, uid, spec, power, hostId: host.id }, () => {
+      const vm = this.#vmOf(existing);
       if (vm?.assignment == null || vm.deleting) return;
       host.driver.adopt(driverVm(vm, vm.assignment.epoch));
     });
   }
 
-  #release(found: ExistingVm): void {
-    const { name, uid, host } = found;
-    this.#ask(found, { type: 'vmRelease', name }, () => {
-      if (this.#vmOf(found)?.releasing !== true) return;
+  #release(existing: ExistingVm): void {
+    const { name, uid, host } = existing;
+    this.#send(existing, { type: 'vmRelease', name }, () => {
+      if (this.#vmOf(existing)?.releasing !== true) return;
       host.driver.release(name, uid);
       this.#rules.released(uid);
     });
@@ -133,13 +137,13 @@ export class Adopters {
    * Sends the command to the VM's own host. After a success, calls `mark` a moment later, unless the host's daemon has
    * stopped or is stalled.
    */
-  #ask(found: ExistingVm, command: Extract<Command, { type: 'vmAdopt' | 'vmRelease' }>, mark: () => void): void {
-    const { host, name, uid } = found;
+  #send(existing: ExistingVm, command: Extract<Command, { type: 'vmAdopt' | 'vmRelease' }>, mark: () => void): void {
+    const { host, name, uid } = existing;
     const { loop } = host;
     const done = (outcome: CommandOutcome | undefined): void => {
       if (outcome?.type !== 'result' || !outcome.result.ok) return;
       if (command.type === 'vmAdopt') this.#rules.adopted(uid);
-      this.#world.timeline.after(this.#random.below(MARKS_MS), () => {
+      this.#world.timeline.after(this.#random.below(MARK_DELAY_MAX_MS), () => {
         if (host.loop === loop && !host.isStalled) mark();
       });
     };

@@ -21,11 +21,11 @@ const PAUSE_MS = 100;
 const TIMEOUT_MS = 5_000;
 /** Number of servers below which no host becomes an agent. */
 const SERVERS_MIN = 3;
-const VMS = 8;
+const VM_COUNT = 8;
 const SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64 });
 
 /** A command that a host may propose about itself, and that changes nothing. */
-function harmless(hostId: number): Command {
+function harmlessCommand(hostId: number): Command {
   return { type: 'hostRestartOver', hostId, index: 1, cause: 'back' };
 }
 
@@ -33,10 +33,10 @@ function harmless(hostId: number): Command {
  * Returns commands that an agent must not propose: those about another host, and those reserved for the leader or for
  * users.
  */
-function forbidden(agent: Host, other: Host): Command[] {
+function forbiddenCommands(agent: Host, other: Host): Command[] {
   const { id: hostId, addresses, settings, facts } = other;
   return [
-    harmless(hostId),
+    harmlessCommand(hostId),
     ...(facts === undefined ? [] : [{ type: 'hostReport', hostId, addresses, settings, facts } as const]),
     { type: 'hostRestarting', hostId, bootId: 'b1' },
     { type: 'vmRemoved', hostId, name: 'guest-0', uid: 'g1', epoch: 1 },
@@ -71,16 +71,17 @@ export class Agents extends Recurring {
     const host = this.#pick([this.world.leader, ...this.world.hosts]);
     const state = host?.loop?.state;
     if (host === undefined || host.isStalled || state?.cluster === undefined) return;
-    const kind = this.random.below(20);
-    if (state.table('user').size === 0) this.#ask(host, { type: 'userCreate', name: 'ops' });
-    else if (kind < 2) this.#changeRole(host, state);
-    else if (kind < 6) this.#ask(host, this.#vmCommand(state));
+    const roll = this.random.below(20);
+    // Agents are confined only once the cluster has a user.
+    if (state.table('user').size === 0) this.#send(host, { type: 'userCreate', name: 'ops' });
+    else if (roll < 2) this.#changeRole(host, state);
+    else if (roll < 6) this.#send(host, this.#vmCommand(state));
     else this.#propose(host, state, state.cluster.commandFormat);
   }
 
   /** Draws a command that creates, restarts or deletes a VM, so that the agents have something to report. */
   #vmCommand(state: ClusterState): Command {
-    const name = `guest-${this.random.below(VMS)}`;
+    const name = `guest-${this.random.below(VM_COUNT)}`;
     if (state.vm(name) !== undefined) return { type: this.random.below(2) === 0 ? 'vmRestart' : 'vmDelete', name };
     return { type: 'vmCreate', name, uid: `g${this.#sequence}`, spec: SPEC, power: 'running' };
   }
@@ -92,10 +93,14 @@ export class Agents extends Recurring {
     if (host === undefined) return;
     const role = agents.includes(host) ? 'server' : 'agent';
     this.#trace.record({ type: 'note', text: `somebody gives ${host.name} the role ${role}` });
-    this.#ask(through, { type: 'hostSet', name: host.name, role }, () => this.counts.roleChanges++);
+    this.#send(through, { type: 'hostSet', name: host.name, role }, () => this.counts.roleChanges++);
   }
 
-  #ask(host: SimulatedHost, command: Command, changed?: () => void): void {
+  /**
+   * Sends a user's command through a host, unless that host is an agent. Calls `changed` if the command changes the
+   * state.
+   */
+  #send(host: SimulatedHost, command: Command, changed?: () => void): void {
     if (host.loop?.state.host(host.id)?.settings.role === 'agent') return;
     host.command(`agents.${this.#sequence++}`, command, TIMEOUT_MS, (outcome) => {
       if (outcome?.type === 'result' && outcome.result.ok && outcome.result.changed) changed?.();
@@ -108,19 +113,24 @@ export class Agents extends Recurring {
    */
   #propose(to: SimulatedHost, state: ClusterState, format: number): void {
     const hosts = [...state.hosts()];
-    const leads = to.loop?.status.role === 'leader';
-    const agents = hosts.filter(({ id, settings }) => (leads ? settings.role === 'agent' : id === this.#alwaysAgent));
+    const isLeader = to.loop?.status.role === 'leader';
+    // A follower's state may be stale, so use the host that is always an agent.
+    const agents = hosts.filter(({ id, settings }) =>
+      isLeader ? settings.role === 'agent' : id === this.#alwaysAgent,
+    );
     const agent = this.#pick(agents.filter(({ id }) => id !== to.id));
     const other = this.#pick(hosts.filter((one) => one !== agent));
     if (agent === undefined || other === undefined) return;
-    const own = harmless(agent.id);
-    const wrong = this.#pick(forbidden(agent, other)) ?? own;
-    const commands = this.#pick([[wrong], [wrong], [own, wrong], [own]]) ?? [];
+    const allowedCommand = harmlessCommand(agent.id);
+    const forbiddenCommand = this.#pick(forbiddenCommands(agent, other)) ?? allowedCommand;
+    const commands =
+      this.#pick([[forbiddenCommand], [forbiddenCommand], [allowedCommand, forbiddenCommand], [allowedCommand]]) ?? [];
+    // Sometimes the agent also forges the sender inside the message.
     const from = this.random.below(4) === 0 ? other.id : agent.id;
     const route = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
     const entries = commands.map((command) => {
       const requestId = `h${agent.id}.broken.${this.#sequence++}`;
-      if (command === own) this.#rules.allow(requestId);
+      if (command === allowedCommand) this.#rules.allow(requestId);
       else this.#rules.forbid(requestId, route);
       this.#trace.record({ type: 'note', text: `${command.type} (request ${requestId}) is sent ${route}` });
       return { type: 'normal', data: encodeProposal({ format, requestId, atMs: to.clock.wallMs, command }) } as const;

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 5_000;
 export type Pick = <T>(from: readonly T[]) => T | undefined;
 
 /** The requests of a group of users. */
-export interface Asking<T extends Command> {
+export interface AskerOptions<T extends Command> {
   /** Prefix of their request ids. */
   readonly name: string;
   /** Mean time between two requests, in ms. */
@@ -30,13 +30,13 @@ export interface Asking<T extends Command> {
 /** Sends requests until it must stop. */
 export class Asker<T extends Command> extends Recurring {
   readonly #trace: Trace;
-  readonly #asking: Asking<T>;
+  readonly #options: AskerOptions<T>;
   #sequence = 1;
 
-  constructor(world: World, random: Random, trace: Trace, asking: Asking<T>) {
+  constructor(world: World, random: Random, trace: Trace, asking: AskerOptions<T>) {
     super(world, random, asking.pauseMs);
     this.#trace = trace;
-    this.#asking = asking;
+    this.#options = asking;
   }
 
   protected step(): void {
@@ -44,7 +44,7 @@ export class Asker<T extends Command> extends Recurring {
     const through = pick(this.world.hosts.filter((host) => host.isUp));
     const state = through?.loop?.state;
     if (through === undefined || state?.cluster === undefined) return;
-    const { name, choose, text } = this.#asking;
+    const { name, choose, text } = this.#options;
     for (const command of choose(state, through, pick)) {
       this.#trace.record({ type: 'note', text: `somebody ${text(command)}` });
       through.command(`${name}.${this.#sequence++}`, command, TIMEOUT_MS, () => undefined);

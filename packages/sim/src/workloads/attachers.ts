@@ -12,26 +12,29 @@ import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 
-const VMS = 4;
-const NAMES = ['data', 'log', 'old'] as const;
+const VM_COUNT = 4;
+const VOLUME_NAMES = ['data', 'log', 'old'] as const;
 const SIZE_MIB = 64;
 /** Maximum number of detached volumes. Beyond that, one is deleted. */
-const KEPT = 6;
+const DETACHED_MAX = 6;
 
 /** The spec of a new VM. */
-function specOf(count: number, failover: VmSpec['failover'], strategy: VmSpec['placement']['strategy']): VmSpec {
+function specOf(volumeCount: number, failover: VmSpec['failover'], strategy: VmSpec['placement']['strategy']): VmSpec {
   return vmSpecSchema.parse({
     vcpu: 1,
     memoryMib: 64,
     placement: { strategy },
     ...(failover === undefined ? {} : { failover }),
-    source: { kind: 'inline', volumes: NAMES.slice(0, count).map((name) => ({ name, sizeMib: SIZE_MIB })) },
+    source: {
+      kind: 'inline',
+      volumes: VOLUME_NAMES.slice(0, volumeCount).map((name) => ({ name, sizeMib: SIZE_MIB })),
+    },
   });
 }
 
 /** The users who attach and detach. */
 export function attachers(world: World, random: Random, trace: Trace): Asker<Command> {
-  let made = 0;
+  let createdCount = 0;
   let justStarted: string | undefined;
   return new Asker(world, random, trace, {
     name: 'attacher',
@@ -42,10 +45,13 @@ export function attachers(world: World, random: Random, trace: Trace): Asker<Com
         justStarted = undefined;
         // Stops the VM that was just started and detaches a volume at once, while its host's last report still predates
         // the start.
-        const volume = detach(vmVolumes(state.vm(name) ?? {}), pick);
-        return [{ type: 'vmSetPower', name, power: 'stopped' }, ...(volume === undefined ? [] : [volume])];
+        const detachCommand = detach(vmVolumes(state.vm(name) ?? {}), pick);
+        return [
+          { type: 'vmSetPower', name, power: 'stopped' },
+          ...(detachCommand === undefined ? [] : [detachCommand]),
+        ];
       }
-      const command = choose(state, pick, random, () => ++made);
+      const command = choose(state, pick, random, () => ++createdCount);
       if (command?.type === 'vmSetPower' && command.power === 'running' && random.below(4) === 0)
         justStarted = command.name;
       return command === undefined ? [] : [command];
@@ -54,33 +60,34 @@ export function attachers(world: World, random: Random, trace: Trace): Asker<Com
   });
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random, next: () => number): Command | undefined {
-  const name = `vm-${random.below(VMS)}`;
+/** Draws a command for a random VM. A stopped VM gets far more volume commands, since most of them need it stopped. */
+function choose(state: ClusterState, pick: Pick, random: Random, nextVmNumber: () => number): Command | undefined {
+  const name = `vm-${random.below(VM_COUNT)}`;
   const vm = state.vm(name);
   if (vm === undefined) {
     // Most VMs land on one host, so that they can exchange volumes.
     const strategy = pick(['least-available', 'least-available', 'most-available'] as const);
     const spec = specOf(random.below(3), pick(['restart', 'stay', undefined] as const), strategy);
-    return { type: 'vmCreate', name, uid: `a${next()}`, spec, power: 'running' };
+    return { type: 'vmCreate', name, uid: `a${nextVmNumber()}`, spec, power: 'running' };
   }
   const detached = [...state.table('volume').all()].filter(({ deleting }) => deleting !== true);
   const isStopped = vm.power === 'stopped' && vm.status.phase === 'stopped';
-  const kind = random.below(isStopped ? 16 : 20);
-  if (kind < (isStopped ? 5 : 1)) return attach(state, vm, detached, pick, random);
-  if (kind < (isStopped ? 8 : 2)) return detach(vmVolumes(vm), pick);
-  if (kind < (isStopped ? 9 : 3)) return createVolume(vm, pick);
-  if (kind < (isStopped ? 10 : 4)) return otherChange(state, vm, pick, random);
-  if (kind < (isStopped ? 11 : 5)) {
+  const roll = random.below(isStopped ? 16 : 20);
+  if (roll < (isStopped ? 5 : 1)) return attach(state, vm, detached, pick, random);
+  if (roll < (isStopped ? 8 : 2)) return detach(vmVolumes(vm), pick);
+  if (roll < (isStopped ? 9 : 3)) return createVolume(vm, pick);
+  if (roll < (isStopped ? 10 : 4)) return otherChange(state, vm, pick, random);
+  if (roll < (isStopped ? 11 : 5)) {
     const volume = pick(detached);
     const host = pick([...state.hosts()]);
     if (volume === undefined || host === undefined) return undefined;
-    return detached.length > KEPT
+    return detached.length > DETACHED_MAX
       ? { type: 'volumeDelete', uid: volume.uid }
       : { type: 'volumeMove', uid: volume.uid, host: host.name };
   }
   // A running VM may write for a while, and a stopped one is usually started.
   if (isStopped) return { type: 'vmSetPower', name, power: 'running' };
-  return kind < 12 ? undefined : { type: 'vmSetPower', name, power: 'stopped' };
+  return roll < 12 ? undefined : { type: 'vmSetPower', name, power: 'stopped' };
 }
 
 /**
@@ -99,7 +106,7 @@ function attach(
   const chance = random.below(8);
   const volume = chance < 6 ? pick(here) : pick([...detached, ...others]);
   if (volume === undefined) return undefined;
-  const as = pick(NAMES);
+  const as = pick(VOLUME_NAMES);
   return { type: 'volumeAttach', name: vm.name, uid: volume.uid, ...(as === undefined ? {} : { as }) };
 }
 
@@ -109,7 +116,7 @@ function detach(volumes: readonly VmVolume[], pick: Pick): Command | undefined {
 }
 
 function createVolume({ name }: Vm, pick: Pick): Command {
-  const volume = { name: pick(NAMES) ?? 'data', sizeMib: SIZE_MIB, fsType: 'ext4' } as const;
+  const volume = { name: pick(VOLUME_NAMES) ?? 'data', sizeMib: SIZE_MIB, fsType: 'ext4' } as const;
   return { type: 'volumeCreate', name, volume };
 }
 
@@ -118,13 +125,13 @@ function createVolume({ name }: Vm, pick: Pick): Command {
  */
 function otherChange(state: ClusterState, vm: Vm, pick: Pick, random: Random): Command | undefined {
   const { name, uid, spec, assignment } = vm;
-  const kind = random.below(10);
-  if (kind < 3) return { type: 'vmRollback', name };
-  if (kind < 5) {
+  const roll = random.below(10);
+  if (roll < 3) return { type: 'vmRollback', name };
+  if (roll < 5) {
     const before = pick(vm.revisions ?? [])?.spec ?? spec;
     return { type: 'vmUpdate', name, spec: { ...before, memoryMib: 64 + random.below(8) }, rebuild: false };
   }
-  if (kind < 7) return { type: 'vmDelete', name, keepVolumes: random.below(2) === 0 };
+  if (roll < 7) return { type: 'vmDelete', name, keepVolumes: random.below(2) === 0 };
   const targetId = pick([...state.hosts()])?.id;
   if (assignment === null || targetId === undefined) return undefined;
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId };

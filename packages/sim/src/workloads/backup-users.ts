@@ -7,7 +7,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
-import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import type { Retention } from '@n3x/core/model/snapshot/retention';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Repository } from '../world/repository.ts';
@@ -17,9 +17,9 @@ import type { Pick } from './asker.ts';
 export const SCHEDULES = { vault: 'nightly', attic: 'spare' } as const;
 /** A target that gets only copies. */
 export const OFFSITE = 'offsite';
-const KEEPS: readonly Retention[] = [{ last: 1 }, { last: 2 }, { days: 2 }];
+const RETENTIONS: readonly Retention[] = [{ last: 1 }, { last: 2 }, { days: 2 }];
 /** Maximum number of restored VMs. */
-const COPIES = 2;
+const RESTORED_VMS_MAX = 2;
 
 /** What a user looks at for one request. */
 export interface View {
@@ -29,7 +29,7 @@ export interface View {
   readonly pick: Pick;
   readonly random: Random;
   /** Tells the checker which backup a restore by VM name has selected. */
-  chose(backup: Stored): void;
+  chose(backup: StoredBackup): void;
 }
 
 /** Draws one kind of request. Returns undefined if no such request is possible now. */
@@ -38,15 +38,17 @@ type RequestMaker = (view: View) => Command | undefined;
 const anyHost = ({ state, pick }: View): number => pick([...state.hosts()])?.id ?? 1;
 
 /** Returns this cluster's complete backups in the repository, newest first. */
-const ownBackups = ({ state, repository }: View): Stored[] =>
+const ownBackups = ({ state, repository }: View): StoredBackup[] =>
   newestFirst(state, [...repository.snapshots.values()]).filter((one) => one.isWhole && isOwn(state, one));
 
-const backupRef = ({ id, target, vm }: Stored) => ({ target, backup: id, vm });
+const backupRef = ({ id, target, vm }: StoredBackup) => ({ target, backup: id, vm });
 
+/** Draws a backup or an export of a random VM. */
 const save: RequestMaker = ({ state, repository, pick, random }) => {
   const { name = 'db-0', volumes = [] } = pick([...state.vms()]) ?? {};
   // Now and then, a user changes whether the second volume is saved.
   const [, second] = volumes;
+  // `inForce(state, 8)` tests whether the cluster has reached command format 8.
   if (second !== undefined && inForce(state, 8) && random.below(3) === 0)
     return { type: 'volumeSet', uid: second.uid, changes: { backup: second.protection?.backup === false } };
   if (random.below(4) === 0) return { type: 'backupExport', name };
@@ -54,30 +56,41 @@ const save: RequestMaker = ({ state, repository, pick, random }) => {
 };
 
 /**
- * Restores a new VM from the backup `of`, or from a file if `of` is undefined. If the drawn name is taken, deletes that
- * VM instead.
+ * Restores a new VM from the given backup, or from a file if there is none. If the drawn name is taken, deletes that VM
+ * instead.
  */
-function restoreAsNew(view: View, volumes: Manifest['volumes'], of: Stored | undefined): Command {
+function restoreAsNew(view: View, volumes: Manifest['volumes'], sourceBackup: StoredBackup | undefined): Command {
   const { state, pick, random } = view;
-  const name = `back-${random.below(COPIES)}`;
+  const name = `back-${random.below(RESTORED_VMS_MAX)}`;
   if (state.vm(name) !== undefined) return { type: 'vmDelete', name };
   const pools = inForce(state, 7) ? ([...state.hosts()][0]?.settings.pools ?? []) : [];
   const hasMirrors = pools.some(({ mirror }) => mirror !== undefined);
-  const placed = volumes.map(({ name, sizeMib }) => ({
+  const volumesWithPools = volumes.map(({ name, sizeMib }) => ({
     name,
     sizeMib,
     ...(hasMirrors && { pool: pick(pools)?.name }),
   }));
-  const source = { kind: 'inline', volumes: placed };
+  const source = { kind: 'inline', volumes: volumesWithPools };
   const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source, ...(hasMirrors && { failover: 'restart' }) });
-  const after = pick(of === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
+  // What happens after the restore: the VM starts, stays stopped, or is only tested.
+  const after =
+    pick(sourceBackup === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
   const uid = `b${random.below(2 ** 30)}`;
   // A parked VM has its data on a host, but no assignment.
   const isParked = after === 'stay' && !hasMirrors && inForce(state, 8);
-  const asked = { name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: backupRef(of) }) };
-  return { type: 'backupRestore', ...asked, ...(isParked && { dataOnly: true }) };
+  const fields = {
+    name,
+    uid,
+    spec,
+    on: anyHost(view),
+    labels: [],
+    after,
+    ...(sourceBackup && { of: backupRef(sourceBackup) }),
+  };
+  return { type: 'backupRestore', ...fields, ...(isParked && { dataOnly: true }) };
 }
 
+/** Restores the newest backup of a random VM as a new VM. */
 const restore: RequestMaker = (view) => {
   const all = ownBackups(view);
   const name = view.pick(all)?.vm;
@@ -127,7 +140,7 @@ const cancel: RequestMaker = ({ state, pick }) => {
 const reschedule: RequestMaker = ({ schedule: name, pick, random }) =>
   random.below(2) === 0
     ? { type: 'backupScheduleRemove', name }
-    : { type: 'backupScheduleSet', name, changes: { keep: pick(KEEPS) ?? {} } };
+    : { type: 'backupScheduleSet', name, changes: { keep: pick(RETENTIONS) ?? {} } };
 
 /**
  * Draws a schedule's settings for copies, verification and test restores. The two schedules may also copy into each
@@ -181,7 +194,7 @@ export function nextRequest(view: View): Command | undefined {
     select: {},
     at: ['02:30'],
     timeZone: 'UTC',
-    keep: pick(KEEPS) ?? {},
+    keep: pick(RETENTIONS) ?? {},
     ...maintenanceSettings(view),
   };
   return { type: 'backupScheduleAdd', name: schedule, settings };

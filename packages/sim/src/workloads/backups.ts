@@ -27,10 +27,12 @@ import { nextRequest, OFFSITE, SCHEDULES } from './backup-users.ts';
 import type { Parts } from './parts.ts';
 
 const DAY_MS = 86_400_000;
-/** In ms: the mean time between two nights and between two faults, and the longest fault. */
-const NIGHT_MS = 3_500;
-const FAULT_MS = 2_000;
-const LASTS_MS = 4_000;
+/** Mean time between two simulated nights, in ms. */
+const NIGHT_INTERVAL_MS = 3_500;
+/** Mean time between two faults, and maximum duration of a fault, in ms. */
+const FAULT_INTERVAL_MS = 2_000;
+const FAULT_DURATION_MAX_MS = 4_000;
+/** The ways in which a repository can fail. A `patchy` one leaves a snapshot out of its listings. */
 const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
 
 /** Whether the schedules have unfinished work that can proceed only after another night. */
@@ -57,7 +59,7 @@ export class BackupParts implements Parts {
   /** The offset of the correct wall clock from the world's virtual time. */
   #wallOffsetMs = 0;
   /** The log index at which the faults have stopped. */
-  #calmIndex: number | undefined;
+  #faultsEndedIndex: number | undefined;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
     this.#world = world;
@@ -72,6 +74,7 @@ export class BackupParts implements Parts {
     this.#responsive = [vault, attic, this.#drivers.repository(OFFSITE)].filter(
       ({ condition }) => condition !== 'silent',
     );
+    // Another cluster has backups in the same repository, under the names of a VM and a schedule of this one.
     for (const isWhole of [true, true, true, false]) {
       const id = this.#drivers.newId();
       const names = { vm: 'db-0', vmUid: 'd1', cluster: 'other', clusterId: '6'.repeat(32), schedule: SCHEDULES.vault };
@@ -91,25 +94,26 @@ export class BackupParts implements Parts {
     this.#users = new Asker(world, this.#random.fork('users'), trace, {
       name: 'backups',
       pauseMs: 300,
+      /** Users act only from command format 6 on. */
       choose: (state, _through, pick) => (inForce(state, 6) ? [this.#request(state, pick) ?? []].flat() : []),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     });
     this.#users.start();
-    this.#repeat(NIGHT_MS, () => this.#night());
-    this.#repeat(FAULT_MS, () => this.#fault());
-    this.#repeat(FAULT_MS, () => this.#loseSnapshot());
+    this.#repeat(NIGHT_INTERVAL_MS, () => this.#passNight());
+    this.#repeat(FAULT_INTERVAL_MS, () => this.#injectFault());
+    this.#repeat(FAULT_INTERVAL_MS, () => this.#loseSnapshot());
   }
 
   finish(): void {
     this.#users?.finish();
     this.#drivers.losesAnswers = false;
-    this.#calmIndex = this.#state()?.index ?? 0;
+    this.#faultsEndedIndex = this.#state()?.index ?? 0;
     for (const repository of this.#responsive) repository.condition = 'fine';
-    this.#setClocks();
+    this.#resetClocks();
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    if (this.#calmIndex === undefined) return undefined;
+    if (this.#faultsEndedIndex === undefined) return undefined;
     const scene = this.#scene(state);
     const untidy = () => this.#responsive.map((repository) => this.rules.whyNotTidy(repository)).find(Boolean);
     return (
@@ -121,8 +125,9 @@ export class BackupParts implements Parts {
     );
   }
 
+  /** Gathers what the checks of a settled cluster need. A backup is fresh if it was made after the faults ended. */
   #scene(state: ClusterState): BackupScene {
-    const isFresh: BackupScene['isFresh'] = (backup) => this.rules.indexOf(backup) > (this.#calmIndex ?? 0);
+    const isFresh: BackupScene['isFresh'] = (backup) => this.rules.indexOf(backup) > (this.#faultsEndedIndex ?? 0);
     const wallMs = this.#wallOffsetMs + this.#world().timeline.nowMs;
     return { state, wallMs, isFresh, repository: (name) => this.#drivers.repository(name) };
   }
@@ -153,7 +158,7 @@ export class BackupParts implements Parts {
   }
 
   /** Resets all wall clocks to the correct time. */
-  #setClocks(): void {
+  #resetClocks(): void {
     const { hosts, timeline } = this.#world();
     for (const { clock } of hosts) clock.jumpWall(this.#wallOffsetMs + timeline.nowMs - clock.wallMs);
     this.rules.long.clocksJumped(false);
@@ -163,16 +168,16 @@ export class BackupParts implements Parts {
    * Advances all wall clocks by a day. After the faults have ended, it does so only while a schedule still needs
    * another night.
    */
-  #night(): void {
+  #passNight(): void {
     const state = this.#state();
-    const isCalm = this.#calmIndex !== undefined;
-    const scene = isCalm && state !== undefined ? this.#scene(state) : undefined;
+    const haveFaultsEnded = this.#faultsEndedIndex !== undefined;
+    const scene = haveFaultsEnded && state !== undefined ? this.#scene(state) : undefined;
     if (scene !== undefined && !needsNight(scene)) return;
     this.#note('a day passes');
     this.#wallOffsetMs += DAY_MS;
     this.rules.long.night();
     for (const { clock } of this.#world().hosts) clock.jumpWall(DAY_MS);
-    if (isCalm) this.#setClocks();
+    if (haveFaultsEnded) this.#resetClocks();
   }
 
   /**
@@ -181,7 +186,7 @@ export class BackupParts implements Parts {
    */
   #loseSnapshot(): void {
     const state = this.#state();
-    if (state === undefined || this.#calmIndex !== undefined || !inForce(state, 8)) return;
+    if (state === undefined || this.#faultsEndedIndex !== undefined || !inForce(state, 8)) return;
     const jobs = activeJobs(state).filter(({ type }) => type === 'backup');
     const { name = '', hostId = 0, snapshot = '' } = jobs[this.#random.below(Math.max(1, jobs.length))] ?? {};
     const { volumes, loop } = this.#world().hostById(hostId) ?? {};
@@ -193,30 +198,30 @@ export class BackupParts implements Parts {
   }
 
   /** Injects one temporary fault: a target fails, another cluster locks a repository, or clocks jump by years. */
-  #fault(): void {
-    if (this.#calmIndex !== undefined) return;
+  #injectFault(): void {
+    if (this.#faultsEndedIndex !== undefined) return;
     const random = this.#random;
     const { hosts, timeline } = this.#world();
     const repository = this.#responsive[random.below(this.#responsive.length)];
-    const kind = random.below(CONDITIONS.length + 3);
-    const condition = CONDITIONS[kind];
-    let repair = (): void => this.#setClocks();
+    const roll = random.below(CONDITIONS.length + 3);
+    const condition = CONDITIONS[roll];
+    let repair = (): void => this.#resetClocks();
     if (repository !== undefined && condition !== undefined) {
       this.#note(`target ${repository.name} is ${condition}`);
       repository.condition = condition;
       repair = () => void Object.assign(repository, { condition: 'fine' });
-    } else if (kind === CONDITIONS.length && repository?.mayLock(true) === true) {
+    } else if (roll === CONDITIONS.length && repository?.mayLock(true) === true) {
       this.#note(`another cluster prunes ${repository.name}`);
       const lock = { isExclusive: true };
       repository.locks.add(lock);
       repair = () => void repository.locks.delete(lock);
     } else {
       const days = (400 + random.below(4_000)) * (random.below(2) === 0 ? 1 : -1);
-      const wrong = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
-      this.#note(`the clocks of ${wrong.map(({ name }) => name).join(', ')} jump by ${days} days`);
-      for (const { clock } of wrong) clock.jumpWall(days * DAY_MS);
+      const affectedHosts = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
+      this.#note(`the clocks of ${affectedHosts.map(({ name }) => name).join(', ')} jump by ${days} days`);
+      for (const { clock } of affectedHosts) clock.jumpWall(days * DAY_MS);
       this.rules.long.clocksJumped(true);
     }
-    timeline.after(random.below(LASTS_MS), repair);
+    timeline.after(random.below(FAULT_DURATION_MAX_MS), repair);
   }
 }

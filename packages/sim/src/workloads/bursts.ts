@@ -10,11 +10,12 @@ import type { Parts } from './parts.ts';
 import { Recurring } from './recurring.ts';
 
 const PAUSE_MS = 3_000;
+/** A burst is `CHANGES` changes with a note of `NOTE_CHARACTERS` each, of which this many are in flight at once. */
 const CLIENTS = 64;
 const CHANGES = 400;
 const NOTE_CHARACTERS = 3_000;
 /** Range of the slow link's bandwidth, in kB/s. */
-const THIN = { least: 50, most: 200 };
+const SLOW_LINK_KB_PER_SECOND = { least: 50, most: 200 };
 /** Time limits in ms for a change of a burst, and for a change of another user meanwhile. */
 const LIMIT_MS = { burst: 60_000, other: 1_000 };
 
@@ -30,26 +31,28 @@ interface Counts {
 class Bursts extends Recurring {
   readonly #counts: Counts;
   #sequence = 0;
-  #left = 0;
-  #open = 0;
+  #changesLeft = 0;
+  #inFlight = 0;
 
   constructor(world: World, random: Random, counts: Counts) {
     super(world, random, PAUSE_MS);
     this.#counts = counts;
-    const bytesPerSecond = 1_000 * (THIN.least + random.below(THIN.most - THIN.least));
+    const bytesPerSecond =
+      1_000 *
+      (SLOW_LINK_KB_PER_SECOND.least + random.below(SLOW_LINK_KB_PER_SECOND.most - SLOW_LINK_KB_PER_SECOND.least));
     world.network.shape(world.hosts.at(-1)?.id ?? 0, { ...builtInParams('default'), bytesPerSecond });
   }
 
   protected step(): void {
     const host = this.world.hosts[this.random.below(this.world.hosts.length - 1)];
     if (host === undefined) return;
-    if (this.#open > 0) {
+    if (this.#inFlight > 0) {
       this.#send(host, 'other', 1, () => undefined);
       return;
     }
-    this.#left = CHANGES;
+    this.#changesLeft = CHANGES;
     const next = (): void => {
-      if (this.#left-- > 0 && !this.isStopping) this.#send(host, 'burst', NOTE_CHARACTERS, next);
+      if (this.#changesLeft-- > 0 && !this.isStopping) this.#send(host, 'burst', NOTE_CHARACTERS, next);
     };
     for (let client = 0; client < CLIENTS; client++) next();
   }
@@ -60,38 +63,39 @@ class Bursts extends Recurring {
     const sent = host.command(
       ...([id, { type: 'annotate', kind: 'host', name: host.name, set }, LIMIT_MS[principal]] as const),
       (outcome) => {
-        this.#open--;
+        this.#inFlight--;
         this.#counts[outcome?.type === 'result' && outcome.result.ok ? 'burstChanges' : 'lateChanges']++;
         this.world.timeline.after(1, then);
       },
       { principal },
     );
-    if (sent !== undefined) this.#open++;
+    if (sent !== undefined) this.#inFlight++;
   }
 }
 
 /**
- * Adds bursts to a run. Without faults (`isCalm`), a burst must cost no host its lease, and must not keep other users
+ * Adds bursts to a run. Without faults (`hasNoFaults`), a burst must cost no host its lease, and must not keep other users
  * waiting.
  */
-export function burstParts(world: () => World, random: Random, isCalm: boolean): Parts {
+export function burstParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { burstChanges: 0, lateChanges: 0 };
   let bursts: Bursts | undefined;
-  const disturbed = (what: string): void => {
-    if (isCalm && bursts !== undefined) throw new Violation(UNDISTURBED, `${what}, only because of a burst of changes`);
+  const reportDisturbance = (what: string): void => {
+    if (hasNoFaults && bursts !== undefined)
+      throw new Violation(UNDISTURBED, `${what}, only because of a burst of changes`);
   };
   return {
     rules: {
       counts,
       applied: (changes) => {
-        if (counts.lateChanges > 0) disturbed('a change has failed');
+        if (counts.lateChanges > 0) reportDisturbance('a change has failed');
         for (const { object } of changes)
-          if (object?.kind === 'host' && !object.reachable) disturbed(`${object.name} is unreachable`);
+          if (object?.kind === 'host' && !object.reachable) reportDisturbance(`${object.name} is unreachable`);
       },
     },
     observer: {
       frozen: (host, uid, isFrozen) => {
-        if (isFrozen) disturbed(`VM ${uid} is frozen on ${host.name}`);
+        if (isFrozen) reportDisturbance(`VM ${uid} is frozen on ${host.name}`);
       },
     },
     around: (inner) => inner,

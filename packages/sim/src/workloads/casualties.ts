@@ -12,7 +12,7 @@ import { Recurring } from './recurring.ts';
 /** Mean time between two failures, in ms. */
 const PAUSE_MS = 12_000;
 /** How many of ten failed machines are voters. */
-const VOTERS = 8;
+const VOTERS_IN_TEN = 8;
 
 /** Options for the failures of one run. */
 export interface CasualtyOptions {
@@ -29,7 +29,7 @@ export interface CasualtyOptions {
 /** Kills machines until it must stop. */
 export class Casualties extends Recurring {
   readonly #options: CasualtyOptions;
-  #dead = 0;
+  #deadCount = 0;
 
   constructor(options: CasualtyOptions) {
     super(options.world, options.random, PAUSE_MS);
@@ -38,13 +38,13 @@ export class Casualties extends Recurring {
 
   /** Number of killed machines. */
   get dead(): number {
-    return this.#dead;
+    return this.#deadCount;
   }
 
   protected step(): void {
     const { world, random, trace, state, mayLose, join } = this.#options;
     const members = [...(state()?.hosts() ?? [])];
-    const wanted = random.below(10) < VOTERS ? 'voter' : 'learner';
+    const victimMembership = random.below(10) < VOTERS_IN_TEN ? 'voter' : 'learner';
     const living = members.flatMap((member) => {
       const host = world.hostById(member.id);
       // Agents never vote, so they need no replacement.
@@ -56,10 +56,10 @@ export class Casualties extends Recurring {
     const voterIsDead = members.some(({ id, membership }) => membership === 'voter' && world.hostById(id)?.isRetired);
     if (living.length < wantedVoters) join();
     if (voterIsDead || living.length < wantedVoters) return;
-    const candidates = living.filter(({ membership }) => membership === wanted);
+    const candidates = living.filter(({ membership }) => membership === victimMembership);
     const victim = candidates[random.below(Math.max(1, candidates.length))]?.host;
     if (victim === undefined || !mayLose(victim)) return;
-    this.#dead++;
+    this.#deadCount++;
     trace.record({ type: 'note', text: `${victim.name} dies for good` });
     victim.wipe();
     if (living.length <= wantedVoters + 1 || random.below(2) === 0) join();

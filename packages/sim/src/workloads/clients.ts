@@ -20,10 +20,10 @@ import {
 /** Time limit for a host to handle a request, in ms. */
 const TIMEOUT_MS = 5_000;
 /** How long a client waits for an answer before it tries another host, in ms. A stalled host sends none. */
-const PATIENCE_MS = 6_000;
+const ANSWER_WAIT_MS = 6_000;
 /** Percentage of attempts that the client aborts early, and the maximum time in ms until it does. */
-const BROKEN_OFF_PERCENT = 2;
-const BROKEN_OFF_MS = 2_000;
+const ABORTED_PERCENT = 2;
+const ABORT_DELAY_MAX_MS = 2_000;
 /** Pause before another host is tried, in ms. */
 const RETRY_MS = 100;
 /** How many of a thousand operations go to two hosts at the same time. */
@@ -31,7 +31,7 @@ const IMPATIENT_PERMILLE = 30;
 /** Number of attempts after which a client gives up. Whether the operation took effect may then be unknown. */
 const ATTEMPTS_MAX = 6;
 /** How many of ten operations are given up after one to three attempts. */
-const GIVEN_UP = 3;
+const EARLY_GIVE_UPS_IN_TEN = 3;
 
 /** All clients of one run. */
 export class Clients {
@@ -62,8 +62,8 @@ export class Clients {
     if (script !== undefined) {
       const startedAtMs = this.#world.timeline.nowMs;
       for (const number of new Set(script.map(({ client }) => client))) {
-        const mine = script.filter(({ client }) => client === number).sort((a, b) => a.atMs - b.atMs);
-        new Client(this, number, this.#random.fork(`client/${number}`)).play(mine, startedAtMs);
+        const operationsOfClient = script.filter(({ client }) => client === number).sort((a, b) => a.atMs - b.atMs);
+        new Client(this, number, this.#random.fork(`client/${number}`)).play(operationsOfClient, startedAtMs);
       }
       return;
     }
@@ -112,36 +112,37 @@ export class Clients {
 }
 
 class Client {
-  readonly #all: Clients;
+  readonly #clients: Clients;
   readonly #number: number;
   readonly #random: Random;
+  /** The result of the client's last read of each object. */
   readonly #reads = new Map<string, ReadResult>();
 
   constructor(all: Clients, number: number, random: Random) {
-    this.#all = all;
+    this.#clients = all;
     this.#number = number;
     this.#random = random;
   }
 
   /** Waits for a while, then starts the next operation. */
   rest(): void {
-    const { pauseMs } = this.#all.workload;
-    this.#all.world.timeline.after(this.#random.below(2 * pauseMs + 1), () => {
-      if (!this.#all.stopping) this.#operate();
+    const { pauseMs } = this.#clients.workload;
+    this.#clients.world.timeline.after(this.#random.below(2 * pauseMs + 1), () => {
+      if (!this.#clients.stopping) this.#operate();
     });
   }
 
   /** Executes the operations of a script in order. */
   play([next, ...rest]: readonly ScriptedOperation[], startedAtMs: number): void {
     if (next === undefined) return;
-    this.#all.world.timeline.at(startedAtMs + next.atMs, () => {
-      if (!this.#all.stopping) this.#attempt(next.operation, next.requestId, () => this.play(rest, startedAtMs));
+    this.#clients.world.timeline.at(startedAtMs + next.atMs, () => {
+      if (!this.#clients.stopping) this.#attempt(next.operation, next.requestId, () => this.play(rest, startedAtMs));
     });
   }
 
   #operate(): void {
-    const sequence = this.#all.next();
-    const operation = this.#all.workload.next({
+    const sequence = this.#clients.next();
+    const operation = this.#clients.workload.next({
       random: this.#random,
       sequence,
       lastRead: (object) => this.#reads.get(object),
@@ -152,10 +153,10 @@ class Client {
   #attempt(operation: Operation, requestId: string, then: () => void): void {
     // Draws of one operation never affect the next one, so that a script can omit some.
     const random = this.#random.fork(requestId);
-    const recorded = this.#all.begin(this.#number, operation, requestId);
-    const attempts = new Attempts(this.#all, random, recorded, (answer, host) => {
+    const recorded = this.#clients.begin(this.#number, operation, requestId);
+    const attempts = new Attempts(this.#clients, random, recorded, (answer, host) => {
       if (answer?.type === 'read') this.#reads.set(operation.object, answer.found);
-      this.#all.end(recorded, answer, host);
+      this.#clients.end(recorded, answer, host);
       then();
     });
     attempts.next();
@@ -165,17 +166,17 @@ class Client {
 
 /** The attempts of one operation. */
 class Attempts {
-  readonly #all: Clients;
+  readonly #clients: Clients;
   readonly #random: Random;
   readonly #recorded: Recorded;
   readonly #done: (answer: Answer | undefined, host: string) => void;
-  readonly #limit: number;
-  #last: SimulatedHost | undefined;
-  #count = 0;
-  #open = 0;
+  readonly #maxAttempts: number;
+  #lastHost: SimulatedHost | undefined;
+  #attemptCount = 0;
+  #openAttempts = 0;
   #isOver = false;
   /** Whether any attempt may have taken effect. */
-  #isUnknown = false;
+  #mayHaveTakenEffect = false;
 
   constructor(
     all: Clients,
@@ -183,29 +184,29 @@ class Attempts {
     recorded: Recorded,
     done: (answer: Answer | undefined, host: string) => void,
   ) {
-    this.#all = all;
+    this.#clients = all;
     this.#random = random;
     this.#recorded = recorded;
     this.#done = done;
-    this.#limit = random.below(10) < GIVEN_UP ? 1 + random.below(3) : ATTEMPTS_MAX;
+    this.#maxAttempts = random.below(10) < EARLY_GIVE_UPS_IN_TEN ? 1 + random.below(3) : ATTEMPTS_MAX;
   }
 
   /** Sends the operation to some host, unless it has ended. */
   next(): void {
     if (this.#isOver) return;
-    this.#count++;
-    this.#open++;
+    this.#attemptCount++;
+    this.#openAttempts++;
     const host = this.#choose();
     let isOpen = true;
     const close = (settle: () => void): void => {
       if (!isOpen) return;
       isOpen = false;
-      this.#open--;
+      this.#openAttempts--;
       if (!this.#isOver) settle();
     };
     const failed = (isUnknown: boolean): void =>
       close(() => {
-        this.#isUnknown ||= isUnknown;
+        this.#mayHaveTakenEffect ||= isUnknown;
         this.#retry();
       });
     const answered = (answer: Answer): void => close(() => this.#finish(answer, host?.name ?? ''));
@@ -215,8 +216,8 @@ class Attempts {
       failed(false);
       return;
     }
-    const brokenOff = this.#random.below(100) < BROKEN_OFF_PERCENT;
-    this.#all.world.timeline.after(brokenOff ? this.#random.below(BROKEN_OFF_MS) : PATIENCE_MS, () => {
+    const abortsEarly = this.#random.below(100) < ABORTED_PERCENT;
+    this.#clients.world.timeline.after(abortsEarly ? this.#random.below(ABORT_DELAY_MAX_MS) : ANSWER_WAIT_MS, () => {
       if (!isOpen) return;
       cancel();
       failed(true);
@@ -225,10 +226,10 @@ class Attempts {
 
   /** Picks a random running host. In one of four cases, it keeps the host of the previous attempt. */
   #choose(): SimulatedHost | undefined {
-    const up = this.#all.world.hosts.filter((host) => host.isUp);
-    const again = this.#random.below(4) === 0 && this.#last?.isUp === true;
-    if (!again) this.#last = up[this.#random.below(Math.max(1, up.length))];
-    return this.#last;
+    const up = this.#clients.world.hosts.filter((host) => host.isUp);
+    const keepsHost = this.#random.below(4) === 0 && this.#lastHost?.isUp === true;
+    if (!keepsHost) this.#lastHost = up[this.#random.below(Math.max(1, up.length))];
+    return this.#lastHost;
   }
 
   /**
@@ -254,16 +255,20 @@ class Attempts {
     });
   }
 
+  /**
+   * Once no attempt is open, tries again or gives up. After the load has ended, only the operations that give up early
+   * have a limit.
+   */
   #retry(): void {
-    if (this.#open > 0) return;
-    if (this.#count < this.#limit || (this.#all.stopping && this.#limit === ATTEMPTS_MAX)) {
-      this.#all.world.timeline.after(RETRY_MS + this.#random.below(RETRY_MS), () => {
+    if (this.#openAttempts > 0) return;
+    if (this.#attemptCount < this.#maxAttempts || (this.#clients.stopping && this.#maxAttempts === ATTEMPTS_MAX)) {
+      this.#clients.world.timeline.after(RETRY_MS + this.#random.below(RETRY_MS), () => {
         this.next();
       });
       return;
     }
-    // An unanswered read is irrelevant. So is a write that every host has rejected without effect.
-    this.#finish(this.#isUnknown ? undefined : { type: 'none' }, '');
+    // The outcome is unknown if any attempt may have taken effect. Otherwise the operation had no effect.
+    this.#finish(this.#mayHaveTakenEffect ? undefined : { type: 'none' }, '');
   }
 
   #finish(answer: Answer | undefined, host: string): void {

@@ -9,7 +9,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Pick } from './asker.ts';
 
-const NAMES = 7;
+const NAME_COUNT = 7;
 const VMS_MAX = 5;
 
 /** What a user looks at for one request. */
@@ -22,7 +22,7 @@ interface View {
 
 /** Draws a name for a VM, usually one that is free. */
 function newName({ state, pick, random }: View): string {
-  const names = Array.from({ length: NAMES }, (_, at) => `db-${at}`);
+  const names = Array.from({ length: NAME_COUNT }, (_, at) => `db-${at}`);
   return pick(random.below(8) === 0 ? names : names.filter((name) => state.vm(name) === undefined)) ?? 'db-0';
 }
 

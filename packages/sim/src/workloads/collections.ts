@@ -1,7 +1,7 @@
 /** Users who apply files at the same time, through hosts whose state may be old, while others make changes by hand. */
 import { declarationSchema, type PlanRequest } from '@n3x/core/api/collection-routes';
 import type { Random } from '@n3x/core/base/random';
-import { complete } from '@n3x/core/base/steps';
+import { runToEnd } from '@n3x/core/base/steps';
 import { planCollection } from '@n3x/core/collection/plan';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -23,9 +23,9 @@ const VOLUMES_MAX = 4;
  */
 export function randomFiles(random: Random, collection: string, state: ClusterState): PlanRequest {
   const oneIn = (count: number): boolean => random.below(count) === 0;
-  const volumesOf = (name: string, first: readonly object[]): object[] => {
+  const volumesOf = (name: string, initialVolumes: readonly object[]): object[] => {
     const { source } = state.vm(name)?.spec ?? {};
-    if (source?.kind !== 'inline') return [...first];
+    if (source?.kind !== 'inline') return [...initialVolumes];
     const count = oneIn(12) ? 1 + random.below(2) : 0;
     const added = Array.from({ length: count }, (_, at) => `v${state.index}-${at}`).map((volume) => ({
       name: volume,
@@ -46,6 +46,7 @@ export function randomFiles(random: Random, collection: string, state: ClusterSt
     spec: spec(source),
     ...(oneIn(3) && { power: oneIn(2) ? 'stopped' : 'running' }),
   });
+  // The length of the collection's name gives each collection its own subnet.
   const ipv4 = {
     subnet: `10.${collection.length}.0.0/24`,
     ...(oneIn(3) && { gateway: `10.${collection.length}.0.254` }),
@@ -64,28 +65,36 @@ export function randomFiles(random: Random, collection: string, state: ClusterSt
   return { objects: objects.map((one) => declarationSchema.parse(one)), prune: !oneIn(3), take: oneIn(2) };
 }
 
-type Asked = Extract<Command, { type: 'collectionApply' | 'vmUpdate' | 'vmDelete' }>;
+type CollectionCommand = Extract<Command, { type: 'collectionApply' | 'vmUpdate' | 'vmDelete' }>;
 
-export function collectionUsers(world: World, random: Random, trace: Trace, rules: CollectionRules): Asker<Asked> {
+/** Creates the users of collections. They apply two sets of files at once, or change a VM by hand and apply one. */
+export function collectionUsers(
+  world: World,
+  random: Random,
+  trace: Trace,
+  rules: CollectionRules,
+): Asker<CollectionCommand> {
   let sequence = 1;
   const context = { uid: () => `c${sequence++}`, sees: () => true, refusal: () => undefined };
-  const applying = (state: ClusterState): Asked[] => {
+  // Plans the files of a random collection. Returns the command that applies them, or nothing if the plan refuses an
+  // object.
+  const drawApply = (state: ClusterState): CollectionCommand[] => {
     const collection = COLLECTIONS[random.below(2)] ?? 'red';
     const request = randomFiles(random, collection, state);
-    const plan = complete(planCollection(state, collection, request, context));
+    const plan = runToEnd(planCollection(state, collection, request, context));
     if (plan.view.objects.some(({ action }) => action === 'refuse')) return [];
     rules.planned(request, plan, state);
     return [plan.command];
   };
-  return new Asker<Asked>(world, random, trace, {
+  return new Asker<CollectionCommand>(world, random, trace, {
     name: 'collections',
     pauseMs: 200,
     choose: (state, _through, pick) => {
       const vm = random.below(4) === 0 ? pick([...state.vms()].filter(({ collection }) => collection)) : undefined;
-      if (vm === undefined) return [...applying(state), ...applying(state)];
+      if (vm === undefined) return [...drawApply(state), ...drawApply(state)];
       const { name, spec } = vm;
       const update = { type: 'vmUpdate', name, spec: { ...spec, labels: { by: 'hand' } }, rebuild: false } as const;
-      return [random.below(3) === 0 ? { type: 'vmDelete', name, keepVolumes: true } : update, ...applying(state)];
+      return [random.below(3) === 0 ? { type: 'vmDelete', name, keepVolumes: true } : update, ...drawApply(state)];
     },
     text: ({ type, name }) => `asks for ${type} ${name}`,
   });

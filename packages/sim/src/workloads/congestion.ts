@@ -10,35 +10,36 @@ import { Violation } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
 import type { Parts } from './parts.ts';
 
-const BEGINS_MS = 5_000;
+const EARLIEST_START_MS = 5_000;
 /** In each step, a link's latency grows by `byMs` in each direction. */
 const STEPS = { count: 72, everyMs: 500, byMs: 12.5 };
 const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
 
 /**
- * Adds congestion to a run. Without other faults (`isCalm`), it checks that a slow link freezes no VM on other hosts,
+ * Adds congestion to a run. Without other faults (`hasNoFaults`), it checks that a slow link freezes no VM on other hosts,
  * and that only a slow leader causes an election.
  */
-export function congestionParts(world: () => World, random: Random, isCalm: boolean): Parts {
+export function congestionParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { slowLeadersReplaced: 0, leadersKept: 0 };
   const victim = VICTIMS[random.below(VICTIMS.length)];
-  let slow: readonly number[] = [];
-  let term: number | undefined;
+  let slowHostIds: readonly number[] = [];
+  let termAtStart: number | undefined;
   let isFinished = false;
   const end = (): void => {
-    for (const id of slow) world().network.shape(id, undefined);
-    slow = [];
-    const isKept = world().leader?.loop?.status.term === term;
-    if (victim === 'leader') counts.slowLeadersReplaced += Number(!isKept);
-    else if (isKept) counts.leadersKept++;
-    else if (isCalm) throw new Violation(UNDISTURBED, 'the leader was deposed, although no other one could do better');
+    for (const id of slowHostIds) world().network.shape(id, undefined);
+    slowHostIds = [];
+    const leaderWasKept = world().leader?.loop?.status.term === termAtStart;
+    if (victim === 'leader') counts.slowLeadersReplaced += Number(!leaderWasKept);
+    else if (leaderWasKept) counts.leadersKept++;
+    else if (hasNoFaults)
+      throw new Violation(UNDISTURBED, 'the leader was deposed, although no other one could do better');
   };
   const grow = (step: number): void => {
     // A link between two slow hosts has both delays.
     const ms = (step * STEPS.byMs) / (victim === 'all' ? 2 : 1);
     const latency = { minMs: ms, maxMs: ms, slowPermille: 0, slowMs: ms };
     const links = { ...LINK_PROFILES.default, latency, lossPermille: 0, duplicatePermille: 0, reorderPermille: 0 };
-    for (const id of slow) world().network.shape(id, links);
+    for (const id of slowHostIds) world().network.shape(id, links);
     world().timeline.after(STEPS.everyMs, () => (isFinished || step === STEPS.count ? end() : grow(step + 1)));
   };
   const begin = (): void => {
@@ -46,24 +47,24 @@ export function congestionParts(world: () => World, random: Random, isCalm: bool
     if (status === undefined || isFinished) return;
     const followers = status.confState.voters.filter((id) => id !== status.leaderId);
     if (followers.length < 2) return;
-    term = status.term;
-    slow = victim === 'leader' ? [status.leaderId] : followers.slice(0, 1);
-    if (victim === 'all') slow = world().hosts.map(({ id }) => id);
+    termAtStart = status.term;
+    slowHostIds = victim === 'leader' ? [status.leaderId] : followers.slice(0, 1);
+    if (victim === 'all') slowHostIds = world().hosts.map(({ id }) => id);
     grow(1);
   };
   return {
     rules: { counts, applied: () => undefined },
     observer: {
       frozen: (host, _uid, isFrozen) => {
-        if (isCalm && isFrozen && slow.length > 0 && !slow.includes(host.id))
+        if (hasNoFaults && isFrozen && slowHostIds.length > 0 && !slowHostIds.includes(host.id))
           throw new Violation(UNDISTURBED, `a VM on ${host.name} is frozen, although only another host's link is slow`);
       },
     },
     around: (inner) => inner,
-    start: () => void world().timeline.after(BEGINS_MS + random.below(BEGINS_MS), begin),
+    start: () => void world().timeline.after(EARLIEST_START_MS + random.below(EARLIEST_START_MS), begin),
     finish: () => {
       isFinished = true;
     },
-    whyNotSettled: () => (slow.length > 0 ? 'links are still slow' : undefined),
+    whyNotSettled: () => (slowHostIds.length > 0 ? 'links are still slow' : undefined),
   };
 }

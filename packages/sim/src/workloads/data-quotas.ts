@@ -15,7 +15,7 @@ const HEADROOM_MIB = [0, 0, 0, 16, 64, 256] as const;
 export function tightQuotas(state: ClusterState, pick: Pick, random: Random): Command[] {
   const { used } = state.indexes.projectUse(DEFAULT_PROJECT);
   if (used.vms < 3 || random.below(10) > 0) return [];
-  const above = (mib: number) => ({ maximum: mib + (pick(HEADROOM_MIB) ?? 0) });
-  const quotas = { diskMib: above(used.diskMib), snapshotMib: above(used.snapshotMib) };
+  const quotaAbove = (mib: number) => ({ maximum: mib + (pick(HEADROOM_MIB) ?? 0) });
+  const quotas = { diskMib: quotaAbove(used.diskMib), snapshotMib: quotaAbove(used.snapshotMib) };
   return [{ type: 'projectSet', name: DEFAULT_PROJECT, quotas }];
 }

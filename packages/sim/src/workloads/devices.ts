@@ -13,13 +13,14 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
+/** Names of the PCI and USB devices. The one other device, `films`, is a folder. */
 const HARDWARE = ['gpu', 'card', 'stick'];
-const ALL = [...HARDWARE, 'films'];
-const VMS = 14;
+const DEVICE_NAMES = [...HARDWARE, 'films'];
+const VM_COUNT = 14;
 /** The VMs that do not fail over. */
-const STAYING = /^user-1\d$/;
+const NO_FAILOVER_NAME = /^user-1\d$/;
 
-type Asked = Extract<
+type DeviceRequest = Extract<
   Command,
   { type: 'deviceMap' | 'deviceDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' | 'vmSetPower' }
 >;
@@ -31,21 +32,25 @@ function mappingOf(name: string, host: string, random: Random): Mapping {
   return { type: 'pci', host, functions: [{ address: `0000:0${random.below(2)}:00.0`, id: '10de:2504' }] };
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Asked {
-  const missing = ALL.find((name) => state.table('device').get(name) === undefined);
-  const kind = random.below(20);
-  if (missing !== undefined || kind < 4) {
-    const name = missing ?? pick(ALL) ?? '';
+/** Draws the next request. It maps any missing device first. Otherwise it changes a mapping or a VM. */
+function drawRequest(state: ClusterState, pick: Pick, random: Random): DeviceRequest {
+  const missing = DEVICE_NAMES.find((name) => state.table('device').get(name) === undefined);
+  const roll = random.below(20);
+  if (missing !== undefined || roll < 4) {
+    const name = missing ?? pick(DEVICE_NAMES) ?? '';
     const host = pick([...state.hosts()].slice(0, 3))?.name ?? '';
-    if (missing === undefined && kind === 0) return { type: 'deviceDelete', name, host };
+    if (missing === undefined && roll === 0) return { type: 'deviceDelete', name, host };
     return { type: 'deviceMap', name, mapping: mappingOf(name, host, random), replace: true };
   }
-  // No VM is placed on a lost host. So only a VM that has stayed there can ask for the device of a frozen guest.
+  // No VM is placed on a lost host. So only a VM that was already there, and does not fail over, can ask for a device
+  // that a frozen guest still holds.
   const stranded = [...state.vms()].filter(
-    ({ name, assignment }) => STAYING.test(name) && state.host(assignment?.hostId)?.reachable === false,
+    ({ name, assignment }) => NO_FAILOVER_NAME.test(name) && state.host(assignment?.hostId)?.reachable === false,
   );
-  const name = (kind >= 12 && pick(stranded)?.name) || `user-${random.below(VMS)}`;
-  const stays = STAYING.test(name);
+  const name = (roll >= 12 && pick(stranded)?.name) || `user-${random.below(VM_COUNT)}`;
+  const stays = NO_FAILOVER_NAME.test(name);
+  // A VM that does not fail over asks for a device only while such a VM is on a lost host. Other VMs ask for one five
+  // times in six.
   const devices = (stays ? stranded.length === 0 : random.below(6) === 0) ? {} : { devices: [pick(HARDWARE)] };
   const shares = random.below(6) === 0 ? { shares: [{ name: 'films', mountPoint: '/media' }] } : {};
   const spec = vmSpecSchema.parse({
@@ -55,15 +60,15 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked {
   });
   const vm = state.vm(name);
   if (vm === undefined) return { type: 'vmCreate', name, uid: `d${random.below(2 ** 30)}`, spec, power: 'running' };
-  if (kind < 6) return { type: 'vmDelete', name };
-  if (kind < 12) return { type: 'vmSetPower', name, power: kind === 6 ? 'stopped' : 'running' };
+  if (roll < 6) return { type: 'vmDelete', name };
+  if (roll < 12) return { type: 'vmSetPower', name, power: roll === 6 ? 'stopped' : 'running' };
   return { type: 'vmUpdate', name, spec, rebuild: false };
 }
 
 /** What a run needs to exercise and check devices. */
 export function deviceParts(world: () => World, random: Random): Parts {
   const rules = new DeviceRules();
-  let users: Asker<Asked> | undefined;
+  let users: Asker<DeviceRequest> | undefined;
   return {
     rules,
     observer: rules,
@@ -73,7 +78,7 @@ export function deviceParts(world: () => World, random: Random): Parts {
       users = new Asker(world(), random, trace, {
         name: 'devices',
         pauseMs: 200,
-        choose: (state, _through, pick) => [choose(state, pick, random)],
+        choose: (state, _through, pick) => [drawRequest(state, pick, random)],
         text: ({ type, name }) => `asks for ${type} of ${name}`,
       });
       users.start();

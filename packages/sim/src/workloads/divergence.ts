@@ -11,7 +11,7 @@ import { CLUSTER_KEY } from '@n3x/core/machine/state/record';
 import { encodeRecord, readRecord } from '@n3x/core/machine/state/record-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster/cluster';
-import { altered, DIVERGENCE_NAMED, isAltered, RESYNC_DURABLE } from '../checkers/divergence.ts';
+import { DIVERGENCE_NAMED, hasCorruption, RESYNC_DURABLE, withCorruption } from '../checkers/divergence.ts';
 import type { Trace } from '../trace/trace.ts';
 import { Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -21,18 +21,18 @@ import { Asker } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const ALTER_WITHIN_MS = 5_000;
-const NAMED_WITHIN_MS = 60_000;
+const DETECT_WITHIN_MS = 60_000;
 /** Time in ms for which a disk delays the write of a resynced state. */
 const STALL_MS = 300;
 
-function clusterIn(bytes: Uint8Array): Cluster {
+function decodeCluster(bytes: Uint8Array): Cluster {
   const record = readRecord(CLUSTER_KEY, bytes);
   assert(record.kind === 'cluster', 'the key says so');
   return record;
 }
 
 function hasAlteredState(host: SimulatedHost | undefined): boolean {
-  return isAltered(host?.loop?.state.cluster);
+  return hasCorruption(host?.loop?.state.cluster);
 }
 
 /**
@@ -49,20 +49,20 @@ export class DivergenceParts implements Parts {
   };
   readonly observer: WorldObserver = {
     writing: ({ id }, { applied }) => {
-      if (applied?.replacesAll) this.#disturb(id);
+      if (applied?.replacesAll) this.#disturbResyncWrite(id);
     },
   };
   readonly #world: () => World;
   readonly #random: Random;
-  readonly #isCalm: boolean;
+  readonly #hasNoFaults: boolean;
   readonly #mayCrash: boolean;
   /** The altered hosts that no comparison has found yet. */
   readonly #undetected = new Set<SimulatedHost>();
 
-  constructor(world: () => World, random: Random, isCalm: boolean, mayCrash: boolean) {
+  constructor(world: () => World, random: Random, hasNoFaults: boolean, mayCrash: boolean) {
     this.#world = world;
     this.#random = random;
-    this.#isCalm = isCalm;
+    this.#hasNoFaults = hasNoFaults;
     this.#mayCrash = mayCrash;
   }
 
@@ -73,10 +73,10 @@ export class DivergenceParts implements Parts {
   start(trace: Trace): void {
     const world = this.#world();
     world.timeline.after(this.#random.below(ALTER_WITHIN_MS), () => {
-      for (const host of this.#victims()) this.#alter(host, trace);
-      world.timeline.after(NAMED_WITHIN_MS, () => {
+      for (const host of this.#pickHostsToAlter()) this.#alter(host, trace);
+      world.timeline.after(DETECT_WITHIN_MS, () => {
         const [missed] = this.#undetected;
-        if (this.#isCalm && missed !== undefined)
+        if (this.#hasNoFaults && missed !== undefined)
           throw new Violation(DIVERGENCE_NAMED, `the state of ${missed.name} has differed for a minute, unnoticed`);
       });
     });
@@ -93,13 +93,13 @@ export class DivergenceParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    const named = [...state.hosts()].find(({ divergence, reachable }) => reachable && divergence !== undefined);
-    if (named !== undefined) return `${named.name} still counts as differing`;
+    const diverged = [...state.hosts()].find(({ divergence, reachable }) => reachable && divergence !== undefined);
+    if (diverged !== undefined) return `${diverged.name} still counts as differing`;
     const members = this.#world().hosts.filter(({ id, isUp }) => isUp && state.host(id) !== undefined);
     return new Set(members.map(hasAlteredState)).size > 1 ? 'the states still differ' : undefined;
   }
 
-  #victims(): SimulatedHost[] {
+  #pickHostsToAlter(): SimulatedHost[] {
     const { hosts, leader } = this.#world();
     const agents = hosts.filter(({ id, loop }) => loop?.state.host(id)?.settings.role === 'agent');
     const choice = this.#random.below(4);
@@ -108,13 +108,14 @@ export class DivergenceParts implements Parts {
     return victim === undefined ? [] : [victim];
   }
 
+  /** Alters the cluster record of a host, both in memory and on its disk. */
   #alter(host: SimulatedHost, trace: Trace): void {
     const state = host.loop?.state;
     if (state?.cluster === undefined) return;
-    const cluster = altered(state.cluster);
+    const cluster = withCorruption(state.cluster);
     state.put(cluster);
     state.seal([[CLUSTER_KEY, cluster]]);
-    host.disk.alter(CLUSTER_KEY, (bytes) => encodeRecord(altered(clusterIn(bytes))));
+    host.disk.alter(CLUSTER_KEY, (bytes) => encodeRecord(withCorruption(decodeCluster(bytes))));
     trace.record({ type: 'note', text: `a record changes on ${host.name}` });
     this.#undetected.add(host);
     this.#counts.statesAltered++;
@@ -127,20 +128,22 @@ export class DivergenceParts implements Parts {
    */
   #requests(state: ClusterState): Extract<Command, { type: 'hostResync' }>[] {
     const hosts = [...state.hosts()];
-    const isWrong = (id: number): boolean => hasAlteredState(this.#world().hostById(id));
+    const isHostAltered = (id: number): boolean => hasAlteredState(this.#world().hostById(id));
     const servers = hosts.filter((host) => isServer(host) && host.reachable);
-    const trusted = servers.find(({ id }) => !isWrong(id)) ?? servers[0];
+    const trusted = servers.find(({ id }) => !isHostAltered(id)) ?? servers[0];
     if (trusted === undefined) return [];
     return hosts.flatMap((host) => {
       const { id, name, divergence } = host;
       if (divergence === undefined || divergence.resync !== undefined) return [];
-      if (isWrong(id) === isWrong(divergence.witnessIds[0] ?? trusted.id)) return [];
+      // A resync is pointless if the host already has the same state as its source: the first witness (a server of the
+      // majority), or else the trusted server.
+      if (isHostAltered(id) === isHostAltered(divergence.witnessIds[0] ?? trusted.id)) return [];
       return { type: 'hostResync' as const, name, ...(!isOutvoted(host) && { from: trusted.name }) };
     });
   }
 
   /** Delays the write of a resynced state, and sometimes cuts the power before the write ends. */
-  #disturb(id: number): void {
+  #disturbResyncWrite(id: number): void {
     const host = this.#world().hostById(id);
     if (host === undefined) return;
     host.disk.stall();
@@ -169,7 +172,12 @@ export class DivergenceParts implements Parts {
     this.#counts.resyncs++;
     const host = this.#world().hostById(command.hostId);
     const stored = host?.disk.record(CLUSTER_KEY);
-    if (host?.loop !== undefined && stored !== undefined && isAltered(clusterIn(stored)) && !hasAlteredState(host))
+    if (
+      host?.loop !== undefined &&
+      stored !== undefined &&
+      hasCorruption(decodeCluster(stored)) &&
+      !hasAlteredState(host)
+    )
       throw new Violation(RESYNC_DURABLE, `${host.name} reports a fresh state, but its disk has the former one`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Simulates users who ask for failovers with data, often at a bad moment: while the VM may still run, with an older
- * replica, without accepting the loss, or long after they have looked at the cluster.
+ * Simulates users who ask to fail a VM over to one of its replicas, often at a bad moment: while the VM may still run,
+ * with an older replica, without accepting the loss of data, or long after they have looked at the cluster.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -9,7 +9,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { lineOf } from '@n3x/core/model/volume/volume';
 import type { Pick } from './asker.ts';
 
-/** Maximum number of turns for which a user holds a request back. */
+/** Maximum number of turns (calls of `next`) for which a user holds a request back. */
 const HELD_TURNS = 50;
 
 function hasLostHost(state: ClusterState, vm: Vm): boolean {
@@ -21,25 +21,25 @@ export class FailoverRequests {
   readonly #random: Random;
   /** Requests that were decided and not yet sent, by the turn in which they are sent. */
   readonly #held = new Map<number, Command>();
-  readonly #stops: boolean;
+  readonly #stopsVmFirst: boolean;
   #turn = 0;
 
-  /** With `stops`, the users stop a VM first, even if its host is unreachable. */
-  constructor(random: Random, stops = false) {
+  /** With `stopsVmFirst`, the users stop a VM first, even if its host is unreachable. */
+  constructor(random: Random, stopsVmFirst = false) {
     this.#random = random;
-    this.#stops = stops;
+    this.#stopsVmFirst = stopsVmFirst;
   }
 
   /** The requests of the next turn. They concern only `vms`. */
   next(state: ClusterState, vms: readonly Vm[], pick: Pick): Command[] {
     const turn = ++this.#turn;
-    const late = this.#held.get(turn);
+    const due = this.#held.get(turn);
     this.#held.delete(turn);
     const vm = pick(this.#random.below(8) === 0 ? vms : vms.filter((one) => hasLostHost(state, one)));
     const command = vm && this.#request(state, vm, pick);
     const isHeld = command !== undefined && this.#random.below(4) === 0;
     if (isHeld) this.#held.set(turn + 1 + this.#random.below(HELD_TURNS), command);
-    return [late, isHeld ? undefined : command].filter((one) => one !== undefined);
+    return [due, isHeld ? undefined : command].filter((one) => one !== undefined);
   }
 
   /**
@@ -47,7 +47,8 @@ export class FailoverRequests {
    * that snapshot.
    */
   #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
-    if (this.#stops && vm.power === 'running') return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
+    if (this.#stopsVmFirst && vm.power === 'running') return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
+    // A volume's line is its identity across restores and failovers.
     const lines = vmVolumes(vm).map(lineOf);
     const replicas = [...state.table('snapshot').all()].filter(
       ({ purpose, parts }) => purpose === 'replica' && parts.some(({ line }) => lines.includes(line)),
@@ -55,13 +56,13 @@ export class FailoverRequests {
     const snapshot = pick(replicas)?.id;
     if (snapshot === undefined) return undefined;
     const host = this.#random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
-    const accepts = this.#random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
+    const acceptsLoss = this.#random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);
     return {
       type: 'vmUseReplica',
       name: vm.name,
       snapshot,
       ...(host === undefined ? {} : { host }),
-      ...(accepts ? { acceptLoss: true } : {}),
+      ...(acceptsLoss ? { acceptLoss: true } : {}),
     };
   }
 }

@@ -16,10 +16,13 @@ import type { World } from '../world/world.ts';
 const BUILD_MS = 1_500;
 const OTHER_MS = 10;
 
-/** The garbage collector roots of one machine, by VM name: the runner that each root stands for, and its store path. */
+/**
+ * The garbage collector roots of one machine, by VM name. Each has the runner that the daemon asked for, and the store
+ * path that the machine really holds.
+ */
 type Roots = Map<string, { readonly runner: string; readonly path: string }>;
 
-/** The standby ports of all daemons. */
+/** Simulates the standby ports of all daemons, and remembers which builds each machine holds. */
 export class AheadBuilds {
   readonly #world: () => World;
   readonly #random: Random;
@@ -32,7 +35,10 @@ export class AheadBuilds {
     this.#branch = branch;
   }
 
-  /** Whether the machine with this id holds this edition (a named build) of a VM. */
+  /**
+   * Whether the machine with this id holds this edition (a named build) of a VM. For an undefined `edition`, whether it
+   * holds none.
+   */
   has(hostId: number, vm: string, edition: string | undefined): boolean {
     const host = this.#world().hostById(hostId);
     return editionIn((host && this.#roots.get(host)?.get(vm)?.path) ?? '') === edition;
@@ -44,17 +50,17 @@ export class AheadBuilds {
     this.#roots.set(host, roots);
     const { timeline } = this.#world();
     const running = new Set<number>();
-    const tell = (): void =>
+    const reportRoots = (): void =>
       deliver({ type: 'standbyObserved', held: [...roots].map(([name, { runner }]) => ({ name, runner })) });
-    timeline.after(0, tell);
+    timeline.after(0, reportRoots);
     return {
       perform: (token, action) => {
         const { loop } = host;
         running.add(token);
         timeline.after(1 + this.#random.below(action.type === 'build' ? BUILD_MS : OTHER_MS), () => {
           if (host.loop !== loop || !running.delete(token)) return;
-          const outcome = this.#do(host, roots, action);
-          if (outcome.ok) tell();
+          const outcome = this.#execute(host, roots, action);
+          if (outcome.ok) reportRoots();
           deliver({ type: 'standbyDone', token, outcome });
         });
       },
@@ -65,7 +71,7 @@ export class AheadBuilds {
     };
   }
 
-  #do(host: ObservedHost, roots: Roots, action: StandbyAction): DriverOutcome {
+  #execute(host: ObservedHost, roots: Roots, action: StandbyAction): DriverOutcome {
     if (action.type === 'release') {
       roots.delete(action.name);
       return { ok: true };

@@ -9,14 +9,20 @@ import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { Commit, Content, DeclaredGuest, SimulatedBranch } from '../world/simulated-branch.ts';
 import { KERNELS, SOUND } from '../world/simulated-system.ts';
 
-const VMS = ['app', 'db', 'job', 'mail'];
-const SET = 'web';
+const VM_NAMES = ['app', 'db', 'job', 'mail'];
+const SET_NAME = 'web';
 /** The VM whose restart policy is `never`. */
 const NO_RESTART_VM = 'job';
-/** Prefixes of the names of hosts' systems. A `risky` system misbehaves on some hosts. */
+/**
+ * Prefixes of the names of hosts' systems. Repeated entries are drawn more often. A `risky` system misbehaves on some
+ * hosts.
+ */
 const SYSTEMS = [SOUND, SOUND, KERNELS.good, KERNELS.good, KERNELS.good, 'risky', 'risky', KERNELS.noGuests];
 
-/** The spec of a VM, or the template of a set. */
+/**
+ * Returns the spec of a VM, or the template of a set. `edition` names the build, and `flaw` makes the guest fail to
+ * build or to boot.
+ */
 export function specOf(name: string, { edition, flaw, tag, host }: DeclaredGuest): VmSpec {
   const modules = [
     ...(flaw === undefined ? [] : [{ kind: 'text', name: BAD_MODULE, text: flaw }]),
@@ -63,15 +69,17 @@ export class Author {
     const { head } = this.#branch;
     const isForced = head?.parent !== undefined && this.#oneIn(6);
     const parent = isForced ? head.parent : head;
+    // Half of the force pushes only reset the branch to the parent.
     if (isForced && parent !== undefined && this.#oneIn(2)) {
       this.#branch.heads.push(parent);
       return parent;
     }
+    // Four commits in five also repair the flaws of their parent.
     const before = parent === undefined || !this.#oneIn(5) ? this.#repaired(parent) : parent;
     const isEmpty = parent === undefined || this.#oneIn(10);
     const content = isEmpty
       ? before
-      : { guests: this.#guestsAfter(before), systems: this.#systemsAfter(before, hosts) };
+      : { guests: this.#changeGuests(before), systems: this.#changeSystems(before, hosts) };
     const isSigned = parent === undefined || !this.#oneIn(10);
     const evaluates = parent === undefined || !this.#oneIn(15);
     return this.#branch.push({ ...content, parent, isSigned, evaluates });
@@ -81,12 +89,12 @@ export class Author {
   pushRepair(): Commit {
     const parent = this.#branch.head;
     const { guests, systems } = this.#repaired(parent);
-    const all = new Map([...this.#newGuests([...VMS, SET]), ...guests]);
+    const all = new Map([...this.#newGuests([...VM_NAMES, SET_NAME]), ...guests]);
     const hosts = this.#branch.heads.flatMap((head) => [...head.systems.keys()]);
-    const sound = hosts.map((host): [string, string] => [host, `${SOUND}${this.#serial}.0`]);
+    const workingSystems = hosts.map((host): [string, string] => [host, `${SOUND}${this.#serial}.0`]);
     return this.#branch.push({
       guests: all,
-      systems: new Map([...sound, ...systems]),
+      systems: new Map([...workingSystems, ...systems]),
       parent,
       isSigned: true,
       evaluates: true,
@@ -98,16 +106,21 @@ export class Author {
   }
 
   #newGuests(names: readonly string[]): Map<string, DeclaredGuest> {
-    const guest = (name: string) => ({ edition: this.newEdition(), tag: 'a', replicas: name === SET ? 2 : undefined });
+    const guest = (name: string) => ({
+      edition: this.newEdition(),
+      tag: 'a',
+      replicas: name === SET_NAME ? 2 : undefined,
+    });
     return new Map(names.map((name) => [name, guest(name)]));
   }
 
   /**
-   * Returns the content with every flawed guest and risky system replaced by a sound one. Without content, returns the
-   * initial guests.
+   * Returns the content with every flawed guest and risky system replaced by a working one. Without content, returns
+   * the initial guests.
    */
   #repaired(content: Content | undefined): Content {
-    if (content === undefined) return { guests: this.#newGuests([...VMS.slice(0, 3), SET]), systems: new Map() };
+    if (content === undefined)
+      return { guests: this.#newGuests([...VM_NAMES.slice(0, 3), SET_NAME]), systems: new Map() };
     const guests = [...content.guests].map(([name, one]): [string, DeclaredGuest] => [
       name,
       one.flaw === undefined ? one : { ...one, flaw: undefined, edition: this.newEdition() },
@@ -119,25 +132,30 @@ export class Author {
     return { guests: new Map(guests), systems: new Map(systems) };
   }
 
-  #guestsAfter(before: Content): Content['guests'] {
+  /**
+   * Changes each guest at random: adds, rebuilds, relabels, removes, starts, stops or scales it, or leaves it alone.
+   */
+  #changeGuests(before: Content): Content['guests'] {
     const guests = new Map(before.guests);
-    for (const [name, fresh] of this.#newGuests([...VMS, SET])) {
+    for (const [name, fresh] of this.#newGuests([...VM_NAMES, SET_NAME])) {
       const old = guests.get(name);
-      const kind = this.#random.below(20);
+      const roll = this.#random.below(20);
+      // One build in five is flawed, and fails to boot or to build.
       const flaw = this.#oneIn(5) ? (this.#oneIn(2) ? 'boot' : 'build') : undefined;
       if (old === undefined) {
-        if (kind < 10) guests.set(name, { ...fresh, flaw });
-      } else if (kind < 7) guests.set(name, { ...old, edition: fresh.edition, flaw });
-      else if (kind < 9) guests.set(name, { ...old, tag: `t${this.#serial}` });
-      else if (kind === 9 || kind === 19) guests.delete(name);
-      else if (kind === 10 || (kind < 18 && old.power === 'stopped'))
+        if (roll < 10) guests.set(name, { ...fresh, flaw });
+      } else if (roll < 7) guests.set(name, { ...old, edition: fresh.edition, flaw });
+      else if (roll < 9) guests.set(name, { ...old, tag: `t${this.#serial}` });
+      else if (roll === 9 || roll === 19) guests.delete(name);
+      else if (roll === 10 || (roll < 18 && old.power === 'stopped'))
         guests.set(name, { ...old, power: old.power === 'stopped' ? 'running' : 'stopped' });
-      else if (kind < 15 && name === SET) guests.set(name, { ...old, replicas: 1 + this.#random.below(3) });
+      else if (roll < 15 && name === SET_NAME) guests.set(name, { ...old, replicas: 1 + this.#random.below(3) });
     }
     return guests;
   }
 
-  #systemsAfter({ systems }: Content, hosts: readonly string[]): Content['systems'] {
+  /** In half of the calls, gives a new system to about two hosts. */
+  #changeSystems({ systems }: Content, hosts: readonly string[]): Content['systems'] {
     if (this.#oneIn(2)) return systems;
     const system = `${SYSTEMS[this.#random.below(SYSTEMS.length)]}${++this.#serial}.0`;
     const changed = hosts.filter(() => this.#random.below(hosts.length) < 2);

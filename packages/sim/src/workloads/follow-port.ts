@@ -1,23 +1,24 @@
 /**
- * Simulates the follow port. Like n3xd, it plans with the core's code, and sends each request through its host with a
- * permit that names the commit and the version of the follow. Some requests arrive late or twice, even when their host
- * no longer leads.
+ * Simulates the follow port, through which a daemon fetches a branch, plans a commit and requests its deployment. Like
+ * n3xd, it plans with the core's code, and sends each request through its host with a permit (the rights attached to a
+ * command) that names the commit and the version of the follow. Some requests arrive late or twice, even when their
+ * host no longer leads.
  */
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
-import { complete } from '@n3x/core/base/steps';
+import { runToEnd } from '@n3x/core/base/steps';
 import { planCommit } from '@n3x/core/collection/commit-plan';
 import { applyRequest, rolloutRequest } from '@n3x/core/collection/follow-requests';
 import { planCollection } from '@n3x/core/collection/plan';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { rolloutCommand } from '@n3x/core/machine/rollout/request';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Changing, type Follow, nextStepOf } from '@n3x/core/model/follow/follow';
+import { type DeployingFollow, type Follow, nextStepOf } from '@n3x/core/model/follow/follow';
 import type { FollowAction, FollowOutcome, FollowPort } from '@n3x/core/ports/follow';
 import type { SystemChange, SystemPort } from '@n3x/core/ports/system';
 import type { CommandDone } from '../world/host-clients.ts';
 import type { ObservedHost } from '../world/observer.ts';
-import { contains, type SimulatedBranch } from '../world/simulated-branch.ts';
+import { hasInHistory, type SimulatedBranch } from '../world/simulated-branch.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
@@ -27,11 +28,11 @@ import { declarationsOf } from './follow-commits.ts';
 
 /** The collection that the commits declare. */
 const COLLECTION = 'home';
-/**
- * Maximum times in ms: of each half of a fetch or an evaluation, of each stage of a request, and of a delayed stage.
- */
+/** Maximum time in ms for each half of a fetch or an evaluation. */
 const GIT_MS = 600;
+/** Maximum time in ms for each stage of a request. */
 const STAGE_MS = 30;
+/** Maximum time in ms for a stage that is delayed on purpose. */
 const LATE_MS = 10_000;
 /** Time limit for the log's answer, in ms. */
 const ANSWER_MS = 5_000;
@@ -70,44 +71,44 @@ export class FollowPorts {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #branch: SimulatedBranch;
-  readonly #activating: (host: ObservedHost, change: SystemChange) => void;
+  readonly #onActivation: (host: ObservedHost, change: SystemChange) => void;
   #serial = 0;
 
-  /** `activating` is called when a machine begins to change its system. */
+  /** `onActivation` is called when a machine begins to change its system. */
   constructor(
     world: () => World,
     random: Random,
     branch: SimulatedBranch,
-    activating: (host: ObservedHost, change: SystemChange) => void,
+    onActivation: (host: ObservedHost, change: SystemChange) => void,
   ) {
     this.#world = world;
     this.#random = random;
     this.#branch = branch;
-    this.#activating = activating;
+    this.#onActivation = onActivation;
     this.builds = new AheadBuilds(world, random.fork('builds'), branch);
   }
 
-  /** Gives each daemon its ports. `planted` changes the ports after that. */
+  /** Gives each daemon its ports. The hooks in `planted`, such as a planted bug, then wrap these ports. */
   around(planted: Tampering): Tampering {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
-        const system = ports.system && this.#system(host, ports.system);
+        const system = ports.system && this.#wrapSystemPort(host, ports.system);
         const standby = this.builds.port(host, deliver);
-        const own = { ...ports, ...(system && { system }), standby, follow: this.#port(host, deliver) };
-        return planted.ports?.(host, own, deliver) ?? own;
+        const simulatedPorts = { ...ports, ...(system && { system }), standby, follow: this.#port(host, deliver) };
+        return planted.ports?.(host, simulatedPorts, deliver) ?? simulatedPorts;
       },
     };
   }
 
   /** Wraps a host's system port, so that it builds the system that the commit declares for that host. */
-  #system(host: ObservedHost, machine: SystemPort): SystemPort {
+  #wrapSystemPort(host: ObservedHost, machine: SystemPort): SystemPort {
     return {
       cancel: (token) => machine.cancel(token),
       perform: (token, action) => {
         const { system } = this.#world().hostById(host.id) ?? {};
         if (system) Object.assign(system, { collectsGarbage: true, canFetch: () => this.#branch.serves(host.name) });
-        if (action.type === 'activate') this.#activating(host, action.change);
+        if (action.type === 'activate') this.#onActivation(host, action.change);
         if (action.type !== 'build') return machine.perform(token, action);
         const flake = `sim:${this.#branch.commit(action.spec.flake ?? '').systems.get(host.name)}`;
         machine.perform(token, { ...action, spec: { ...action.spec, flake } });
@@ -116,15 +117,15 @@ export class FollowPorts {
   }
 
   #port({ id }: ObservedHost, deliver: (input: LoopInput) => void): FollowPort {
-    const open = new Set<number>();
+    const openTokens = new Set<number>();
     return {
-      cancel: (token) => void open.delete(token),
+      cancel: (token) => void openTokens.delete(token),
       perform: (token, action) => {
         const host = this.#world().hostById(id);
         if (host === undefined) return;
-        open.add(token);
+        openTokens.add(token);
         const job = this.#job(host, (outcome) => {
-          if (open.delete(token)) deliver({ type: 'followDone', token, outcome });
+          if (openTokens.delete(token)) deliver({ type: 'followDone', token, outcome });
         });
         this.#perform(job, action);
       },
@@ -154,14 +155,15 @@ export class FollowPorts {
       job.later(0, (state) => {
         const handler = this.#handlerOf(state, action.type, action.follow);
         this.#request(job, action.follow, handler);
+        // Sometimes the request arrives a second time, late, and its answer is ignored.
         if (this.#isUnlucky()) this.#request({ ...job, end: () => undefined }, action.follow, handler, LATE_MS);
       });
       return;
     }
     job.later(this.#random.below(GIT_MS), (state) => {
-      const asked = () =>
+      const fetchOrPlan = () =>
         action.type === 'plan' ? this.#plan(state, action.follow, action.commit) : this.#fetch(action.follow);
-      const outcome = this.#branch.isAway ? GIT_SERVER_DOWN : asked();
+      const outcome = this.#branch.isAway ? GIT_SERVER_DOWN : fetchOrPlan();
       job.later(this.#random.below(this.#isUnlucky() ? LATE_MS / 4 : GIT_MS), () => job.end(outcome));
     });
   }
@@ -170,14 +172,17 @@ export class FollowPorts {
     return this.isFlaky && this.#random.below(6) === 0;
   }
 
-  #uid(): string {
+  #nextUid(): string {
     return `f${++this.#serial}`;
   }
 
+  /**
+   * Returns the head of the branch, and whether it descends from `base`, the last commit whose deployment has begun.
+   */
   #fetch({ base }: Follow): FollowOutcome {
     const { head } = this.#branch;
     if (head === undefined) return { type: 'failed', message: 'the branch does not exist', retriable: true };
-    const descends = base === undefined || contains(head, base);
+    const descends = base === undefined || hasInHistory(head, base);
     return { type: 'fetched', head: { commit: head.id, subject: 'a change', descends, isSigned: head.isSigned } };
   }
 
@@ -188,19 +193,22 @@ export class FollowPorts {
       collections: [{ name: COLLECTION, objects: declarationsOf(commit) }],
       hosts: [...commit.systems.keys()],
     };
-    return { type: 'planned', plan: complete(planCommit(state, follow, content, () => this.#uid())) };
+    return { type: 'planned', plan: runToEnd(planCommit(state, follow, content, () => this.#nextUid())) };
   }
 
-  #handlerOf(state: ClusterState, type: 'rollout' | 'apply', follow: Changing): Handler {
+  /**
+   * Returns the handler of the follow's next request: the apply of its next step if there is one, or else the rollout.
+   */
+  #handlerOf(state: ClusterState, type: 'rollout' | 'apply', follow: DeployingFollow): Handler {
     const step = type === 'apply' ? nextStepOf(follow.change) : undefined;
     if (step === undefined) {
       const body = rolloutRequest(state, follow);
-      return (now) => rolloutCommand(now, body);
+      return (currentState) => rolloutCommand(currentState, body);
     }
     const body = applyRequest(state, follow, [step], follow.change.phase === 'stepsBack');
-    const context = { uid: () => this.#uid(), sees: () => true, refusal: () => undefined };
-    return (now) => {
-      const { view, command, writes } = complete(planCollection(now, step.collection, body, context));
+    const context = { uid: () => this.#nextUid(), sees: () => true, refusal: () => undefined };
+    return (currentState) => {
+      const { view, command, writes } = runToEnd(planCollection(currentState, step.collection, body, context));
       const refusal = view.objects.find(({ action }) => action === 'refuse');
       if (refusal === undefined) return writes ? command : undefined;
       const details = { errorCode: refusal.errorCode };
@@ -212,7 +220,7 @@ export class FollowPorts {
    * Handles a request as the API does: a linearizable read first, then the command. Cancelling the action does not stop
    * the request.
    */
-  #request(job: Job, follow: Changing, handler: Handler, withinMs = STAGE_MS): void {
+  #request(job: Job, follow: DeployingFollow, handler: Handler, withinMs = STAGE_MS): void {
     job.later(this.#random.below(withinMs), () => {
       job.host.read(ANSWER_MS, (read) => {
         if (read?.type !== 'ready') return job.end(NO_ANSWER);
@@ -225,12 +233,13 @@ export class FollowPorts {
     });
   }
 
-  #propose(job: Job, state: ClusterState, follow: Changing, command: RoutedCommand): void {
+  /** Proposes the command with the rights of the follow's key, after a random delay. */
+  #propose(job: Job, state: ClusterState, follow: DeployingFollow, command: RoutedCommand): void {
     const { host, later, end } = job;
     const admitted = admit(state, host.clock.wallMs, { key: follow.key.id }, command);
     if (admitted === undefined) throw new N3xError(ERROR_CODES.forbidden, `its key may not ask for ${command.type}`);
-    const stamp = { commit: follow.change.commit, follow: { name: follow.name, seen: follow.modifiedIndex } };
-    const requester = { ...admitted, permit: { ...admitted.permit, ...stamp } };
+    const followFields = { commit: follow.change.commit, follow: { name: follow.name, seen: follow.modifiedIndex } };
+    const requester = { ...admitted, permit: { ...admitted.permit, ...followFields } };
     later(this.#random.below(this.#isUnlucky() ? LATE_MS : STAGE_MS), () => {
       const done: CommandDone = (outcome) => {
         if (outcome?.type !== 'result') return end(NO_ANSWER);

@@ -20,7 +20,7 @@ import { Author, specOf } from './follow-commits.ts';
 import { FollowPorts } from './follow-port.ts';
 import type { Parts } from './parts.ts';
 
-const name = 'infra';
+const FOLLOW_NAME = 'infra';
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** Mean times in ms between two pushes, two jumps of all clocks, and two outages of the Git server. */
@@ -33,15 +33,19 @@ const OUTAGE_MS = 60_000;
  */
 const TRIES_MAX = 3;
 
-/** Returns the approval that `follow show` asks for, if any. */
-function approval(state: ClusterState, follow: Follow): Command[] {
+/**
+ * Returns the command that approves the head if `follow show` asks for that: the deployment waits for approval, or the
+ * branch was rewritten.
+ */
+function neededApproval(state: ClusterState, follow: Follow): Command[] {
   const next = isChanging(follow) ? nextOf(state, follow) : undefined;
-  const isAsked = (next?.type === 'wait' && next.on === 'approval') || lastFailure(follow)?.result === 'rewritten';
-  return isAsked ? [{ type: 'followApprove', name, commit: follow.head ?? '' }] : [];
+  const needsApproval =
+    (next?.type === 'wait' && next.on === 'approval') || lastFailure(follow)?.result === 'rewritten';
+  return needsApproval ? [{ type: 'followApprove', name: FOLLOW_NAME, commit: follow.head ?? '' }] : [];
 }
 
 /** Returns the command that creates the follow. Without `rollback`, the follow uses the default. */
-export function creation(random: Random, rollback?: FollowSettings['rollback']): Command {
+export function followCreateCommand(random: Random, rollback?: FollowSettings['rollback']): Command {
   const time = (hour: number) => `${String(hour).padStart(2, '0')}:00`;
   const days = (['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const).slice();
   const settings = {
@@ -53,7 +57,7 @@ export function creation(random: Random, rollback?: FollowSettings['rollback']):
     ...(rollback && { rollback }),
     rollout: { soakSeconds: random.below(2), timeoutSeconds: 30, drainSeconds: [0, 8, 30][random.below(3)] ?? 0 },
   };
-  return { type: 'followCreate', name, settings, draft: { secretHash: 'f'.repeat(64) } };
+  return { type: 'followCreate', name: FOLLOW_NAME, settings, draft: { secretHash: 'f'.repeat(64) } };
 }
 
 /** What a run needs to exercise and check a follow. */
@@ -68,17 +72,22 @@ export class FollowParts implements Parts {
   readonly #random: Random;
   readonly #author: Author;
   readonly #ports: FollowPorts;
+  /**
+   * `load` lasts from `start` to `finish`. In `rest` the users help the follow to finish. `over` means that the head is
+   * deployed without flaws.
+   */
   #stage: 'setup' | 'load' | 'rest' | 'over' = 'setup';
+  /** The commit that was pushed to repair a failed head. */
   #repair: Commit | undefined;
   /** The versions of the follow at which its users have asked for another try of the repair. */
   readonly #retried = new Set<number>();
 
-  constructor(world: () => World, state: () => ClusterState | undefined, random: Random, isCalm: boolean) {
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random, hasNoFaults: boolean) {
     this.#world = world;
     this.#state = state;
     this.#random = random.fork('users');
     this.#author = new Author(this.#branch, random.fork('author'));
-    const rules = new FollowRules(world, state, this.#branch, isCalm, (...one) => this.#ports.builds.has(...one));
+    const rules = new FollowRules(world, state, this.#branch, hasNoFaults, (...one) => this.#ports.builds.has(...one));
     this.rules = rules;
     this.observer = rules;
     this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => rules.activating(...one));
@@ -120,10 +129,10 @@ export class FollowParts implements Parts {
 
   whyNotSettled(state: ClusterState): string | undefined {
     if (this.#stage === 'setup') return undefined;
-    const follow = state.table('follow').get(name);
+    const follow = state.table('follow').get(FOLLOW_NAME);
     const why = follow === undefined ? 'does not exist' : this.#whyBusy(state, follow);
-    if (why !== undefined) return `follow ${name} ${why}`;
-    return this.#stage === 'over' ? undefined : `follow ${name} has not deployed its last commit`;
+    if (why !== undefined) return `follow ${FOLLOW_NAME} ${why}`;
+    return this.#stage === 'over' ? undefined : `follow ${FOLLOW_NAME} has not deployed its last commit`;
   }
 
   #whyBusy(state: ClusterState, follow: Follow): string | undefined {
@@ -133,6 +142,7 @@ export class FollowParts implements Parts {
     return isDone ? undefined : 'has neither deployed nor refused the head of the branch';
   }
 
+  /** Runs `work` again and again while the load lasts, with a mean pause of `pauseMs`. */
   #repeat(pauseMs: number, work: () => void): void {
     this.#world().timeline.after(this.#random.below(2 * pauseMs), () => {
       if (this.#stage !== 'load') return;
@@ -154,40 +164,43 @@ export class FollowParts implements Parts {
     for (const { clock } of hosts) clock.jumpWall(Math.max(0, byMs));
   }
 
+  /** Draws the users' next commands. During the load they act on `seen`, the state of one host, which may be old. */
   #choose(seen: ClusterState, pick: Pick): Command[] {
     const state = this.#stage === 'load' ? seen : (this.#state() ?? seen);
-    const follow = state.table('follow').get(name);
+    const follow = state.table('follow').get(FOLLOW_NAME);
     if (follow === undefined)
-      return [creation(this.#random, pick([undefined, undefined, inForce(state, 8) ? 'all' : undefined]))];
+      // The setting `rollback` exists since command format 8.
+      return [followCreateCommand(this.#random, pick([undefined, undefined, inForce(state, 8) ? 'all' : undefined]))];
     if (this.#stage !== 'load') return this.#helpToFinish(state, follow);
-    const kind = this.#random.below(100);
-    if (kind < 25) return follow.paused ? [{ type: 'followResume', name }] : approval(state, follow);
-    if (kind < 29) return [{ type: 'followPause', name }];
-    if (kind < 30) return [{ type: 'followResume', name }];
-    if (kind < 33) return [{ type: 'followApprove', name, commit: pick(this.#branch.heads)?.id ?? '' }];
-    if (kind < 35) return [{ type: 'followSet', name, changes: { intervalSeconds: 1 + this.#random.below(3) } }];
-    return kind < 43 ? this.#byHand(state, follow, pick) : [];
+    const roll = this.#random.below(100);
+    if (roll < 25) return follow.paused ? [{ type: 'followResume', name: FOLLOW_NAME }] : neededApproval(state, follow);
+    if (roll < 29) return [{ type: 'followPause', name: FOLLOW_NAME }];
+    if (roll < 30) return [{ type: 'followResume', name: FOLLOW_NAME }];
+    if (roll < 33) return [{ type: 'followApprove', name: FOLLOW_NAME, commit: pick(this.#branch.heads)?.id ?? '' }];
+    if (roll < 35)
+      return [{ type: 'followSet', name: FOLLOW_NAME, changes: { intervalSeconds: 1 + this.#random.below(3) } }];
+    return roll < 43 ? this.#drawManualChanges(state, follow, pick) : [];
   }
 
   /**
    * Draws manual changes that interfere with the follow: aborting its rollout, or deleting, updating, starting or
    * stopping VMs.
    */
-  #byHand(state: ClusterState, { change }: Follow, pick: Pick): Command[] {
+  #drawManualChanges(state: ClusterState, { change }: Follow, pick: Pick): Command[] {
     const vms = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
     const stopped = vms.filter(({ power }) => power === 'stopped');
     const vm = pick(vms);
-    const kind = this.#random.below(10);
-    if (kind === 0 && change?.rollout !== undefined)
+    const roll = this.#random.below(10);
+    if (roll === 0 && change?.rollout !== undefined)
       return [{ type: 'rolloutSet', name: change.rollout.name, action: 'abort', back: this.#random.below(2) === 0 }];
     if (vm === undefined) return [];
-    if (kind === 1) return [{ type: 'vmDelete', name: vm.name }];
-    if (kind < 4) {
+    if (roll === 1) return [{ type: 'vmDelete', name: vm.name }];
+    if (roll < 4) {
       const spec = specOf(vm.name, { edition: this.#author.newEdition(), tag: 'by-hand' });
       return [{ type: 'vmUpdate', name: vm.name, spec, rebuild: false }];
     }
     if (stopped.length > 0) return stopped.map((one) => ({ type: 'vmSetPower', name: one.name, power: 'running' }));
-    return (kind < 7 ? vms : [vm]).map((one) => ({ type: 'vmSetPower', name: one.name, power: 'stopped' }));
+    return (roll < 7 ? vms : [vm]).map((one) => ({ type: 'vmSetPower', name: one.name, power: 'stopped' }));
   }
 
   /**
@@ -197,10 +210,10 @@ export class FollowParts implements Parts {
   #helpToFinish(state: ClusterState, follow: Follow): Command[] {
     const { leader } = this.#world();
     if (leader !== undefined && !isInWindow(leader.clock.wallMs)) this.#jumpToEdge(0);
-    if (follow.paused) return [{ type: 'followResume', name }];
-    const asked = approval(state, follow);
-    const isAway = [...state.hosts()].some(({ reachable }) => !reachable);
-    if (asked.length > 0 || isAway || this.#whyBusy(state, follow) !== undefined) return asked;
+    if (follow.paused) return [{ type: 'followResume', name: FOLLOW_NAME }];
+    const approvals = neededApproval(state, follow);
+    const isAnyHostUnreachable = [...state.hosts()].some(({ reachable }) => !reachable);
+    if (approvals.length > 0 || isAnyHostUnreachable || this.#whyBusy(state, follow) !== undefined) return approvals;
     const last = follow.outcomes.at(-1);
     // Users may have started a guest that the follow has stopped.
     const hasFlaw = [...state.vms()].some(({ power, spec }) => power === 'running' && badnessOf(spec) !== '');
@@ -211,6 +224,6 @@ export class FollowParts implements Parts {
       return [];
     }
     this.#retried.add(follow.modifiedIndex);
-    return this.#retried.size < TRIES_MAX ? [{ type: 'followResume', name }] : [];
+    return this.#retried.size < TRIES_MAX ? [{ type: 'followResume', name: FOLLOW_NAME }] : [];
   }
 }

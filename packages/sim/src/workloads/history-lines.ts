@@ -1,6 +1,7 @@
 /**
- * Converts a history to the format of external checkers (Jepsen's, as JSON): one line for every invocation and one for
- * its end, in the order of their occurrence. `docs/internals/simulation.md` describes the format.
+ * Converts a history (the clients' requests and their answers) to the format of external checkers (Jepsen's, as JSON):
+ * one line for every invocation and one for its end, in the order of their occurrence. `docs/internals/simulation.md`
+ * describes the format.
  */
 import type { Recorded } from './history.ts';
 
@@ -14,6 +15,9 @@ export interface HistoryLine {
   readonly f: string;
   /** The object. Histories of different objects are independent. */
   readonly key: string;
+  /**
+   * In an `invoke`: the command, or null for a read. At the end: the result or the error, or null if there is neither.
+   */
   readonly value: unknown;
   /** Virtual ms since the start of the run. */
   readonly time: number;
@@ -39,17 +43,18 @@ export function historyLines(objects: ReadonlyMap<string, readonly Recorded[]>):
 
 /** Assigns process numbers to operations. A process executes one operation at a time, so a client may need several. */
 class Processes {
+  /** The numbers of idle processes, by client. */
   readonly #free = new Map<number, number[]>();
-  readonly #made = new Map<number, number>();
+  readonly #countByClient = new Map<number, number>();
   readonly #busy = new Map<Recorded, number>();
 
   /** Returns the process that executes the operation: an idle process of its client, or a new one. */
   begin(recorded: Recorded): number {
     const { client } = recorded;
-    const made = this.#made.get(client) ?? 0;
+    const processCount = this.#countByClient.get(client) ?? 0;
     const free = this.#free.get(client)?.pop();
-    if (free === undefined) this.#made.set(client, made + 1);
-    const process = free ?? client + made * PROCESSES_APART;
+    if (free === undefined) this.#countByClient.set(client, processCount + 1);
+    const process = free ?? client + processCount * PROCESSES_APART;
     this.#busy.set(recorded, process);
     return process;
   }

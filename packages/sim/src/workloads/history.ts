@@ -31,7 +31,7 @@ export interface Moment {
  * Minimum number of recent operations kept per object, unless the history keeps all. Older operations have already been
  * checked.
  */
-const KEPT = 1_000;
+const KEPT_MIN = 1_000;
 
 /** All operations by object. */
 export class History {
@@ -41,11 +41,11 @@ export class History {
   /** The invocations and answers that `takeSettled` has not yet returned. */
   #moments: Moment[] = [];
   readonly #keepsAll: boolean;
-  #clock = 0;
+  #nextPosition = 0;
   #size = 0;
-  #unknown = 0;
+  #unanswered = 0;
 
-  /** Keeps either `all` operations, or the last {@link KEPT} on each object. */
+  /** Keeps either `all` operations, or the last {@link KEPT_MIN} on each object. */
   constructor(keeps: 'all' | 'recent' = 'all') {
     this.#keepsAll = keeps === 'all';
   }
@@ -57,7 +57,7 @@ export class History {
 
   /** Number of operations without an answer. */
   get unknown(): number {
-    return this.#unknown;
+    return this.#unanswered;
   }
 
   /** The kept histories of all objects. */
@@ -71,7 +71,7 @@ export class History {
       client,
       operation,
       requestId,
-      invokedAt: this.#clock++,
+      invokedAt: this.#nextPosition++,
       invokedAtMs: atMs,
       returnedAt: Number.POSITIVE_INFINITY,
       returnedAtMs: Number.POSITIVE_INFINITY,
@@ -83,28 +83,28 @@ export class History {
     if (list === undefined) this.#byObject.set(operation.object, [recorded]);
     else list.push(recorded);
     // Remove many at a time, since removing one with each operation would be slow.
-    if (!this.#keepsAll && list !== undefined && list.length >= 2 * KEPT) list.splice(0, KEPT);
+    if (!this.#keepsAll && list !== undefined && list.length >= 2 * KEPT_MIN) list.splice(0, KEPT_MIN);
     this.#moments.push({ at: recorded.invokedAt, recorded, isReturn: false });
     this.#pending.add(recorded);
     this.#size++;
-    this.#unknown++;
+    this.#unanswered++;
     return recorded;
   }
 
   /** Records an answer. */
   return(recorded: Recorded, answer: Answer, atMs: number): void {
     recorded.answer = answer;
-    recorded.returnedAt = this.#clock++;
+    recorded.returnedAt = this.#nextPosition++;
     recorded.returnedAtMs = atMs;
     this.#moments.push({ at: recorded.returnedAt, recorded, isReturn: true });
     this.#pending.delete(recorded);
-    this.#unknown--;
+    this.#unanswered--;
   }
 
   /** Records that no answer will come. The operation may have taken effect, or may still do so. */
   abandon(recorded: Recorded, atMs: number): void {
     this.#pending.delete(recorded);
-    recorded.abandonedAt = this.#clock++;
+    recorded.abandonedAt = this.#nextPosition++;
     recorded.abandonedAtMs = atMs;
   }
 

@@ -1,4 +1,8 @@
-/** Workloads about hosts: rollouts, installs, networks and warnings. */
+/**
+ * Defines the workloads about hosts: rollouts, installs, networks, warnings and slow links. {@link Workload} explains
+ * the fields. `membership` lets hosts join and leave, `next` draws a client's next operation, and each other flag adds
+ * the users, faults or checks of one feature.
+ */
 
 import type { Workload } from './operation.ts';
 import { token, vmRead, vmWrite } from './requests.ts';

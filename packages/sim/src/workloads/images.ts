@@ -13,15 +13,18 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios'], tpm: false };
-const DISKS = ['base', 'single', 'upload', 'template'];
+const DISK_IMAGES = ['base', 'single', 'upload', 'template'];
 /** The names of the images. A name becomes part of the image's URL, which decides how the simulated download ends. */
-const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2', 'template-1', 'template-2'];
-const VMS = 5;
+const IMAGES = [...DISK_IMAGES, 'iso', 'html', 'down', 'other-1', 'other-2', 'template-1', 'template-2'];
+const VM_COUNT = 5;
 
-type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' }>;
+type ImageUserRequest = Extract<
+  Command,
+  { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' }
+>;
 
 /** Returns a command that creates or deletes the image `name`. `on` is the id of the host that receives an upload. */
-function imageRequest(state: ClusterState, random: Random, name: string, on: number): Asked {
+function imageRequest(state: ClusterState, random: Random, name: string, on: number): ImageUserRequest {
   if (state.table('image').get(name) !== undefined && random.below(3) === 0) return { type: 'imageDelete', name };
   if (name.startsWith('template')) {
     const withDisks = [...state.vms()].filter(({ volumes }) => volumes?.[0]?.created);
@@ -30,6 +33,7 @@ function imageRequest(state: ClusterState, random: Random, name: string, on: num
   }
   if (name === 'upload') return { type: 'imageCreate', name, on, request: { source: { type: 'upload' } } };
   const source = { type: 'url', url: `https://images.invalid/${name}` } as const;
+  // With `spares: false`, other hosts get the image only when a VM needs it there.
   return { type: 'imageCreate', name, request: { source, ...(['single', 'iso'].includes(name) && { spares: false }) } };
 }
 
@@ -38,7 +42,7 @@ function sshKey(number: number): string {
 }
 
 /** Returns an update that ejects or inserts the CD-ROM of a running VM and changes its ssh key. */
-function toggleCdrom({ name, spec, status, generation }: Vm): Asked[] {
+function toggleCdrom({ name, spec, status, generation }: Vm): ImageUserRequest[] {
   if (status.phase !== 'running' || spec.source.kind !== 'inline' || spec.source.boot === undefined) return [];
   const boot = { ...spec.source.boot, cdroms: spec.source.boot.cdroms.length === 0 ? ['iso'] : [] };
   const sshKeys = [sshKey(generation % 3)];
@@ -49,12 +53,12 @@ function toggleCdrom({ name, spec, status, generation }: Vm): Asked[] {
  * Returns a command that creates, updates or deletes a random VM. Of the VMs, one has a volume too small for its image,
  * one is disposable, and two have a CD-ROM.
  */
-function vmRequests(state: ClusterState, random: Random, pick: Pick): Asked[] {
-  const number = random.below(VMS);
+function vmRequests(state: ClusterState, random: Random, pick: Pick): ImageUserRequest[] {
+  const number = random.below(VM_COUNT);
   const name = `own-${number}`;
   const vm = state.vm(name);
   if (vm !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : toggleCdrom(vm);
-  const image = pick([...DISKS, 'debian/13']);
+  const image = pick([...DISK_IMAGES, 'debian/13']);
   const volumes = [{ name: 'root', fsType: 'none', sizeMib: number === 0 ? IMAGE_MIB - 1 : IMAGE_MIB, image }];
   const boot = { firmware: 'bios', cdroms: number > 2 ? ['iso'] : [] };
   const source = { kind: 'inline', boot, sshKeys: [sshKey(0)], volumes: number === 4 ? [] : volumes };
@@ -73,7 +77,7 @@ export class ImageParts implements Parts {
    * removes.
    */
   readonly #hasVms: boolean;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<ImageUserRequest> | undefined;
 
   constructor(world: () => World, random: Random, hasVms: boolean) {
     this.#hasVms = hasVms;
@@ -83,11 +87,13 @@ export class ImageParts implements Parts {
     this.rules = new ImageRules(world, this.#images);
   }
 
+  /** Connects each daemon to its simulated image store, and makes every host report that it has QEMU. */
   around(planted: Tampering): Tampering {
     return {
       ...this.#images.around(planted, (host, ports) => this.rules.watch(host, ports)),
-      input: (host, given) => {
-        const input = given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, qemu: QEMU } } : given;
+      input: (host, original) => {
+        const input =
+          original.type === 'hostInfo' ? { ...original, facts: { ...original.facts, qemu: QEMU } } : original;
         return planted.input?.(host, input) ?? [input];
       },
     };

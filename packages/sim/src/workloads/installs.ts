@@ -19,11 +19,11 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-const MACHINES = 4;
+const MACHINE_COUNT = 4;
 /** All tokens have this secret. */
 const SECRET_HASH = 'a'.repeat(64);
 
-type Asked = NetbootCommand<'installAccept' | 'installCancel'>;
+type AdminRequest = NetbootCommand<'installAccept' | 'installCancel'>;
 
 /** What a run needs to exercise and check installs of new machines. */
 export class InstallParts implements Parts {
@@ -32,8 +32,8 @@ export class InstallParts implements Parts {
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
   #machines: SimulatedInstaller[] = [];
-  #admin: Asker<Asked> | undefined;
-  #requests = 0;
+  #admin: Asker<AdminRequest> | undefined;
+  #reportCount = 0;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
     this.#world = world;
@@ -45,8 +45,8 @@ export class InstallParts implements Parts {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
-        const own = BOOT_SERVERS.includes(host.name) ? { ...ports, netboot: this.#port(deliver) } : ports;
-        return planted.ports?.(host, own, deliver) ?? own;
+        const withNetboot = BOOT_SERVERS.includes(host.name) ? { ...ports, netboot: this.#port(deliver) } : ports;
+        return planted.ports?.(host, withNetboot, deliver) ?? withNetboot;
       },
     };
   }
@@ -54,13 +54,13 @@ export class InstallParts implements Parts {
   start(trace: Trace): void {
     const world: InstallerWorld = {
       after: (delayMs, run) => this.#world().timeline.after(delayMs, run),
-      report: (...all) => this.#answer(...all),
+      report: (...all) => this.#answerReport(...all),
       wiped: (...all) => this.rules.wiped(...all),
-      booted: (...all) => this.#booted(...all),
+      booted: (...all) => this.#checkJoinToken(...all),
     };
-    // Two machines claim each MAC.
+    // Each MAC address is reported by two machines.
     this.#machines = Array.from(
-      { length: MACHINES },
+      { length: MACHINE_COUNT },
       (_, at) => new SimulatedInstaller(`m${at}`, `02:00:00:00:00:0${at % 2}`, world, this.#random.fork(`m${at}`)),
     );
     this.#admin = new Asker(this.#world(), this.#random, trace, {
@@ -78,34 +78,35 @@ export class InstallParts implements Parts {
   }
 
   /**
-   * Ignores the installs of machines that have restarted since, because those take longer to fail than a run has to
-   * settle.
+   * Returns why an install has not finished, or undefined. It ignores the installs of machines that have restarted
+   * since, because those take longer to fail than a run has to settle.
    */
   whyNotSettled(state: ClusterState): string | undefined {
     const isAlive = (peerId: string) => this.#machines.some((one) => one.peerId === peerId);
-    const left = [...state.table('install').all()].find(
+    const unfinished = [...state.table('install').all()].find(
       (one) => isInstalling(one) && isAlive(one.peerId) && state.host(one.hostId)?.reachable,
     );
-    return left && `the install of ${left.name} is still ${left.step}`;
+    return unfinished && `the install of ${unfinished.name} is still ${unfinished.step}`;
   }
 
   /**
    * Picks a machine, and at random reboots it, replugs its disks, or returns the admin's command to cancel or accept
    * its install.
    */
-  #choose(state: ClusterState, pick: Pick): Asked[] {
+  #choose(state: ClusterState, pick: Pick): AdminRequest[] {
     const target = pick(this.#machines);
     const server = state.hostByName(pick(BOOT_SERVERS));
-    const kind = this.#random.below(20);
+    const roll = this.#random.below(20);
     if (target === undefined || server === undefined) return [];
     const name = `new${this.#machines.indexOf(target)}`;
     const { peerId, machine } = target;
-    if (kind < 2 && target.action !== undefined) this.rules.counts.installsCut++;
-    if (kind < 2) target.boot();
-    else if (kind < 5) target.replug();
-    else if (kind === 5) return [{ type: 'installCancel', name }];
-    if (kind < 12) return [];
-    const wipe = kind < 14 ? {} : { main: 'A' };
+    if (roll < 2 && target.action !== undefined) this.rules.counts.installsCut++;
+    if (roll < 2) target.boot();
+    else if (roll < 5) target.replug();
+    else if (roll === 5) return [{ type: 'installCancel', name }];
+    if (roll < 12) return [];
+    // The admin allows either no disk to be wiped, or the disk with the serial number `A`.
+    const wipe = roll < 14 ? {} : { main: 'A' };
     const fixed = {
       type: 'installAccept',
       flake: 'sim:infra',
@@ -133,17 +134,17 @@ export class InstallParts implements Parts {
   }
 
   /** Answers an installer's report at a boot server, as n3xd's `Desk` does. One answer in five is lost. */
-  #answer(...[server, peerId, report, heard]: Parameters<InstallerWorld['report']>): void {
+  #answerReport(...[server, peerId, report, onAnswer]: Parameters<InstallerWorld['report']>): void {
     const host = this.#world().host(server);
     if (host?.loop === undefined || host.isStalled) return;
     host.input({ type: 'installerHeard', peerId });
-    const id = (++this.#requests).toString(16).padStart(16, '0');
+    const id = (++this.#reportCount).toString(16).padStart(16, '0');
     const answer = (isGranted: boolean): void => {
       const order = host.loop && orderFor(host.loop.state, host.id, peerId);
       if (this.#random.below(5) === 0) return;
       this.#world().timeline.after(1 + this.#random.below(900), () => {
         if (isGranted) this.rules.granted(peerId);
-        heard({ order, grant: isGranted ? { token: id, files: {} } : undefined });
+        onAnswer({ order, grant: isGranted ? { token: id, files: {} } : undefined });
       });
     };
     const command = commandForInstaller(host.loop.state, peerId, report, () => ({ id, secretHash: SECRET_HASH }));
@@ -161,9 +162,9 @@ export class InstallParts implements Parts {
 
   /**
    * Checks who may join with the token of a machine that has booted: only the machine itself, after its install has
-   * finished, and never a thief.
+   * finished, and never someone who has stolen the token.
    */
-  #booted(peerId: string, name: string, tokenId: string): void {
+  #checkJoinToken(peerId: string, name: string, tokenId: string): void {
     const state = this.#state();
     if (state?.cluster === undefined) return;
     this.rules.counts.installsDone++;

@@ -12,7 +12,7 @@ import type { ObjectChange } from '@n3x/core/model/object';
 import { FIRST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
-import { isUnderWay } from '@n3x/core/ports/live';
+import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { GuestMemory } from '../checkers/guest-memory.ts';
 import { checkLivePromise } from '../checkers/live-promise.ts';
 import { SameHardware } from '../checkers/same-hardware.ts';
@@ -26,7 +26,7 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-const VMS = 8;
+const VM_COUNT = 8;
 /**
  * The number of the guest that is created with the first hardware revision. Its owner then removes the revision from
  * its spec.
@@ -38,7 +38,7 @@ const FAULT_ODDS = 14;
 /** Maximum duration of a fault in ms. It is longer than a lease. */
 const FAULT_MS = 14_000;
 
-type Asked = Extract<
+type MigrationRequest = Extract<
   Command,
   {
     type:
@@ -65,13 +65,14 @@ function volumesOf(number: number, pick: Pick, engines: readonly MirrorEngine[])
   return pools.map((pool, at) => ({ name: `data${at}`, sizeMib: 64, pool }));
 }
 
+/** Draws a guest, and returns a request that creates, changes or migrates it, or that drains or undrains a host. */
 function chooseRequest(
   state: ClusterState,
   pick: Pick,
   random: Random,
   engines: readonly MirrorEngine[],
-): Asked | undefined {
-  const number = random.below(VMS);
+): MigrationRequest | undefined {
+  const number = random.below(VM_COUNT);
   const name = `guest-${number}`;
   const vm = state.vm(name);
   const host = pick([...state.hosts()]);
@@ -91,17 +92,20 @@ function chooseRequest(
     const { hardware: _, ...source } = vm.spec.source;
     return { type: 'vmUpdate', name, spec: { ...vm.spec, source }, rebuild: false };
   }
-  const kind = random.below(100);
-  if (vm.power === 'stopped' || kind === 0)
-    return { type: 'vmSetPower', name, power: kind === 0 ? 'stopped' : 'running' };
-  if (kind < 4) return { type: kind === 1 ? 'vmDelete' : 'vmRestart', name };
-  if (kind < 10) return { type: 'vmMigrateCancel', name };
-  if (kind < 20 || streamOf(vm) !== undefined) return { type: 'vmSnapshot', name };
+  const roll = random.below(100);
+  if (vm.power === 'stopped' || roll === 0)
+    return { type: 'vmSetPower', name, power: roll === 0 ? 'stopped' : 'running' };
+  if (roll < 4) return { type: roll === 1 ? 'vmDelete' : 'vmRestart', name };
+  if (roll < 10) return { type: 'vmMigrateCancel', name };
+  // A VM in the middle of a live migration gets a snapshot instead of another move.
+  if (roll < 20 || streamOf(vm) !== undefined) return { type: 'vmSnapshot', name };
   if (host === undefined || vm.assignment === null) return undefined;
   if (host.drain !== undefined) return { type: 'hostUndrain', name: host.name };
-  if (kind < 22) return { type: 'hostDrain', name: host.name, mode: 'drain', parallel: 2 };
+  if (roll < 22) return { type: 'hostDrain', name: host.name, mode: 'drain', parallel: 2 };
+  // A mirrored VM moves to the host that has its mirror.
   const targetId = vmVolumes(vm).find(({ mirror }) => mirror?.peer)?.mirror?.peer?.hostId ?? host.id;
-  const way = kind < 26 ? {} : ({ way: 'live' } as const);
+  // `way: 'live'` forces a live migration. Without it, the move is live where possible.
+  const way = roll < 26 ? {} : ({ way: 'live' } as const);
   return { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId, ...way };
 }
 
@@ -115,7 +119,7 @@ export class LiveParts implements Parts {
   readonly #counts: Record<string, number> = {};
   /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<MigrationRequest> | undefined;
   #trace: Trace | undefined;
 
   readonly rules = {
@@ -123,6 +127,7 @@ export class LiveParts implements Parts {
     applied: (changes: readonly ObjectChange[]): void => {
       for (const { before, object } of changes) {
         if (before === null && object?.kind === 'vm') this.#hardware.created(object);
+        // Count only the changes that end the transfer of a live migration.
         if (before?.kind !== 'vm' || object?.kind !== 'vm' || !streamOf(before) || streamOf(object)) continue;
         this.#count(isArriving(object) ? 'liveHandOvers' : 'liveGivenUp');
       }
@@ -139,9 +144,10 @@ export class LiveParts implements Parts {
       const name = loop?.state.table('snapshot').get(event.id)?.vm;
       if (event.type !== 'taken' || host === undefined || name === undefined) return;
       const vm = host.driver.vms.get(name);
-      // The process may be the sender of a deleted VM of that name. The driver leaves it alone (`RunningGuests`).
+      // The process may belong to a deleted VM of the same name, and still be sending its guest. The real driver does
+      // not resume such a process (`RunningGuests`).
       const isDeleted = vm?.uid !== loop?.state.vm(name)?.uid;
-      if (vm !== undefined && !(isDeleted && isUnderWay(vm.transfer))) this.#transfers.cont(host, vm);
+      if (vm !== undefined && !(isDeleted && isMigrationUnderWay(vm.transfer))) this.#transfers.cont(host, vm);
     },
   };
 
@@ -169,9 +175,11 @@ export class LiveParts implements Parts {
         if (host !== undefined) this.#transfers.attach(host);
         return inner.ports?.(observed, ports, deliver) ?? ports;
       },
-      input: (host, given) => {
+      input: (host, original) => {
         const input =
-          given.type === 'hostInfo' ? { ...given, facts: { ...given.facts, processor: processorOf(host.id) } } : given;
+          original.type === 'hostInfo'
+            ? { ...original, facts: { ...original.facts, processor: processorOf(host.id) } }
+            : original;
         return inner.input?.(host, input) ?? [input];
       },
     };
@@ -196,7 +204,9 @@ export class LiveParts implements Parts {
 
   whyNotSettled(state: ClusterState): string | undefined {
     for (const { name, driver } of this.#world().hosts) {
-      const vm = [...driver.vms.values()].find((one) => one.process && (one.paused || isUnderWay(one.transfer)));
+      const vm = [...driver.vms.values()].find(
+        (one) => one.process && (one.paused || isMigrationUnderWay(one.transfer)),
+      );
       if (vm !== undefined) return `VM ${vm.name} is still in a transfer on ${name}`;
     }
     const vm = [...state.vms()].find(isArriving);
@@ -225,6 +235,7 @@ export class LiveParts implements Parts {
     this.#repairAfter(FAULT_MS / 4, () => target.resume());
   }
 
+  /** Ends the current fault with `repair` after `ms`, or earlier if the load finishes. */
   #repairAfter(ms: number, repair: () => void): void {
     this.#repair = () => {
       this.#repair = undefined;
@@ -235,22 +246,23 @@ export class LiveParts implements Parts {
 
   /**
    * Sometimes injects a mirror fault, and returns whether it did. Either one side loses its storage network, or the
-   * source's daemon crashes while its devices stay open.
+   * source's daemon crashes while its devices stay open. The crash happens only at the stage `whole`, when the target
+   * has everything.
    */
   #injectMirrorFault(stage: Stage, source: Side['host'], target: Side['host']): boolean {
     const random = this.#random;
     if (random.below(stage === 'whole' ? 3 : FAULT_ODDS * 2) > 0) return false;
-    const isAbandoned = stage === 'whole' && random.below(3) > 0;
-    const host = isAbandoned || random.below(2) === 0 ? source : target;
+    const crashesSource = stage === 'whole' && random.below(3) > 0;
+    const host = crashesSource || random.below(2) === 0 ? source : target;
     if (!host.isUp) return false;
-    this.#count(isAbandoned ? 'liveSourcesAbandoned' : 'liveStorageCuts');
+    this.#count(crashesSource ? 'liveSourcesAbandoned' : 'liveStorageCuts');
     this.#trace?.record({
       type: 'note',
-      text: `${host.name} loses its ${isAbandoned ? 'daemon' : 'storage network'} at ${stage}`,
+      text: `${host.name} loses its ${crashesSource ? 'daemon' : 'storage network'} at ${stage}`,
     });
-    if (isAbandoned) host.crash('process');
-    const repair = isAbandoned ? () => host.start() : host.volumes.mirrors?.cut();
-    this.#repairAfter(isAbandoned ? FAULT_MS : 100 + random.below(FAULT_MS / 2), () => repair?.());
+    if (crashesSource) host.crash('process');
+    const repair = crashesSource ? () => host.start() : host.volumes.mirrors?.cut();
+    this.#repairAfter(crashesSource ? FAULT_MS : 100 + random.below(FAULT_MS / 2), () => repair?.());
     return true;
   }
 
@@ -261,6 +273,8 @@ export class LiveParts implements Parts {
   #injectFault(stage: Stage, source: Side, target: Side): void {
     const world = this.#world();
     const random = this.#random;
+    // Faults are more likely around the hand-over: when the source has released the guest (`letGo`), and when the
+    // target has everything (`whole`).
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
     if (!this.#transfers.isFlaky || this.#repair !== undefined) return;
     if (this.#engines.length > 0 && this.#injectMirrorFault(stage, source.host, target.host)) return;

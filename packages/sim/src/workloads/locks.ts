@@ -1,7 +1,7 @@
 /**
- * Clients of locks. Each claims a lock, works under it, renews it and releases it. Some die, some freeze past their
- * session and then continue as if nothing had happened, some stop waiting, and some break another client's claim. Their
- * clocks are wrong by up to the error that n3x tolerates.
+ * Simulates clients of locks. Each claims a lock, works under it, renews it and releases it. One such claim is a
+ * session. Some clients die, some freeze past their session and then continue as if nothing had happened, some stop
+ * waiting, and some break another client's claim. Their clocks are wrong by up to the error that n3x tolerates.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -20,13 +20,14 @@ export const LOCK_SLOTS: ReadonlyMap<string, number> = new Map([
   ['build', 2],
 ]);
 
-const CLIENTS = 6;
+const CLIENT_COUNT = 6;
 /** Mean pause between two sessions, in ms. */
 const PAUSE_MS = 800;
-/** Minimum and maximum session length, in ms. */
+/** Minimum and maximum time in ms for which a claim lasts without a renewal. */
 const TTL_MS = [1_000, 5_000] as const;
-/** Time limit in ms for a host to handle a request, and for a client to wait for it. */
+/** Time limit in ms for a host to handle a request. */
 const TIMEOUT_MS = 1_500;
+/** Time in ms for which a client waits for an answer before it tries again. */
 const PATIENCE_MS = 2_000;
 /** Pause before a request is repeated at another host, in ms. */
 const RETRY_MS = 50;
@@ -52,12 +53,15 @@ export class LockClients {
   readonly rules: LockRules;
   /** Requests and answers by lock. */
   readonly history = new History();
+  /**
+   * For each lock with one slot, the resource that it protects. The resource checks the fencing token of each write.
+   */
   readonly resources = new Map(
     [...LOCK_SLOTS].filter(([, slots]) => slots === 1).map(([name]) => [name, new FencedResource(name)]),
   );
-  readonly #ppm: number;
+  readonly #maxDriftPpm: number;
   #stopping = false;
-  #busy = 0;
+  #openSessions = 0;
   #sequence = 1;
 
   /** Clock errors are up to `driftPpm` parts per million, but never more than n3x tolerates. */
@@ -66,13 +70,13 @@ export class LockClients {
     this.#random = random;
     this.trace = trace;
     this.rules = rules;
-    this.#ppm = Math.min(driftPpm, LOCK_CLOCK_ERROR * MILLION);
+    this.#maxDriftPpm = Math.min(driftPpm, LOCK_CLOCK_ERROR * MILLION);
     rules.expect(LOCK_SLOTS, () => world.timeline.nowMs);
   }
 
   /** Number of open sessions. */
   get busy(): number {
-    return this.#busy;
+    return this.#openSessions;
   }
 
   /** Totals so far. */
@@ -91,7 +95,7 @@ export class LockClients {
 
   /** Starts all clients. */
   start(): void {
-    for (let number = 1; number <= CLIENTS; number++) this.#scheduleSession(this.#random.fork(`client/${number}`));
+    for (let number = 1; number <= CLIENT_COUNT; number++) this.#scheduleSession(this.#random.fork(`client/${number}`));
   }
 
   /** Starts no new claims. Waiting clients give up, and holders release. */
@@ -108,11 +112,11 @@ export class LockClients {
   #scheduleSession(random: Random): void {
     this.world.timeline.after(random.below(2 * PAUSE_MS), () => {
       if (this.#stopping) return;
-      this.#busy++;
+      this.#openSessions++;
       const clock = new HostClock(this.world.timeline, random.below(1_000_000), 0);
-      clock.setRate(random.below(2 * this.#ppm + 1) - this.#ppm);
+      clock.setRate(random.below(2 * this.#maxDriftPpm + 1) - this.#maxDriftPpm);
       new LockSession(this, random, clock, () => {
-        this.#busy--;
+        this.#openSessions--;
         this.#scheduleSession(random);
       }).start();
     });
@@ -121,19 +125,21 @@ export class LockClients {
 
 /** One claim of one client, from its request to its end. The client has a drifting clock of its own. */
 class LockSession {
-  readonly #all: LockClients;
+  readonly #clients: LockClients;
   readonly #random: Random;
   readonly #clock: HostClock;
-  readonly #done: () => void;
-  readonly #name: string;
+  readonly #onEnd: () => void;
+  readonly #lockName: string;
   readonly #holder: string;
   readonly #ttlMs: number;
   /** When the client plans to release the lock or to stop waiting, on the client's clock. */
   #leavesAtMs = Number.POSITIVE_INFINITY;
   /** When the session ends unless it is renewed, on the client's clock. */
-  #untilMs = 0;
+  #expiresAtMs = 0;
   #renewAtMs = 0;
+  /** The client's place in the lock's queue, or 0 if it has not queued. */
   #ticket = 0;
+  /** The fencing token of the grant, or 0 before the grant. */
   #token = 0;
   #frozen = false;
   /**
@@ -141,25 +147,24 @@ class LockSession {
    * session.
    */
   #awaitsRenewal = false;
-  /** Whether the client is releasing the lock. */
-  #leaving = false;
+  #isReleasing = false;
   #isOver = false;
 
-  constructor(all: LockClients, random: Random, clock: HostClock, done: () => void) {
-    this.#all = all;
+  constructor(clients: LockClients, random: Random, clock: HostClock, done: () => void) {
+    this.#clients = clients;
     this.#random = random;
     this.#clock = clock;
-    this.#done = done;
+    this.#onEnd = done;
     const names = [...LOCK_SLOTS.keys()];
-    this.#name = names[random.below(names.length)] ?? 'deploy';
-    this.#holder = `s${all.next()}`;
+    this.#lockName = names[random.below(names.length)] ?? 'deploy';
+    this.#holder = `s${clients.next()}`;
     this.#ttlMs = TTL_MS[0] + random.below(TTL_MS[1] - TTL_MS[0]);
   }
 
   start(): void {
-    if (this.#random.below(100) < BREAKS_PERCENT) this.#break();
-    const patient = this.#random.below(100) >= GIVES_UP_PERCENT;
-    this.#leavesAtMs = this.#clock.nowMs + this.#random.below(patient ? 20_000 : 2_000);
+    if (this.#random.below(100) < BREAKS_PERCENT) this.#breakOtherClaim();
+    const isPatient = this.#random.below(100) >= GIVES_UP_PERCENT;
+    this.#leavesAtMs = this.#clock.nowMs + this.#random.below(isPatient ? 20_000 : 2_000);
     this.#claim(this.#random.below(100) < WAITS_PERCENT);
   }
 
@@ -169,39 +174,39 @@ class LockSession {
   #after(ownMs: number, work: () => void): void {
     const run = (): void => {
       if (this.#isOver) return;
-      if (this.#frozen) this.#all.world.timeline.after(10, run);
+      if (this.#frozen) this.#clients.world.timeline.after(10, run);
       else work();
     };
-    this.#all.world.timeline.after(this.#clock.trueMs(ownMs), run);
+    this.#clients.world.timeline.after(this.#clock.trueMs(ownMs), run);
   }
 
   /**
    * Sends a command to random hosts until one answers. `sentAtMs` is the time of the first attempt on the client's
    * clock.
    */
-  #ask(command: Command, answered: (result: CommandResult, sentAtMs: number) => void): void {
-    const { world, trace } = this.#all;
-    const requestId = `${this.#holder}.${this.#all.next()}`;
+  #send(command: Command, answered: (result: CommandResult, sentAtMs: number) => void): void {
+    const { world, trace } = this.#clients;
+    const requestId = `${this.#holder}.${this.#clients.next()}`;
     const sentAtMs = this.#clock.nowMs;
-    const { history } = this.#all;
-    const operation = { type: 'write', object: `lock/${this.#name}`, command } as const;
+    const { history } = this.#clients;
+    const operation = { type: 'write', object: `lock/${this.#lockName}`, command } as const;
     const recorded = history.invoke(0, operation, requestId, world.timeline.nowMs);
-    trace.record({ type: 'invoke', client: 0, host: '', text: `${requestId} ${command.type} ${this.#name}` });
+    trace.record({ type: 'invoke', client: 0, host: '', text: `${requestId} ${command.type} ${this.#lockName}` });
     const attempt = (): void => {
       if (this.#isOver) return;
       const up = world.hosts.filter((host) => host.isUp);
       const host = up[this.#random.below(Math.max(1, up.length))];
       let isOpen = true;
-      const close = (then: () => void): void => {
+      const closeAttempt = (then: () => void): void => {
         if (!isOpen) return;
         isOpen = false;
         then();
       };
-      const again = (): void => close(() => this.#after(RETRY_MS, attempt));
+      const retry = (): void => closeAttempt(() => this.#after(RETRY_MS, attempt));
       const cancel = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
-        if (outcome?.type !== 'result') again();
+        if (outcome?.type !== 'result') retry();
         else {
-          close(() =>
+          closeAttempt(() =>
             this.#after(0, () => {
               const { result } = outcome;
               const text = result.ok ? `${JSON.stringify(result.values ?? {})}` : result.error.code;
@@ -212,19 +217,20 @@ class LockSession {
           );
         }
       });
-      if (cancel === undefined) again();
+      if (cancel === undefined) retry();
       else {
         world.timeline.after(PATIENCE_MS, () => {
           if (isOpen) cancel();
-          again();
+          retry();
         });
       }
     };
     attempt();
   }
 
+  /** Requests the lock. With `wait`, the client queues, and repeats the request until it holds the lock or gives up. */
   #claim(wait: boolean): void {
-    const { stopping } = this.#all;
+    const { stopping } = this.#clients;
     if (stopping || this.#clock.nowMs >= this.#leavesAtMs) {
       // The client gives up. If it has a ticket, it may release its place in the queue. Without a ticket it has nothing
       // to release.
@@ -232,15 +238,15 @@ class LockSession {
       else this.#end();
       return;
     }
-    const slots = LOCK_SLOTS.get(this.#name) ?? 1;
+    const slots = LOCK_SLOTS.get(this.#lockName) ?? 1;
     const base = {
       type: 'lockAcquire',
-      name: this.#name,
+      name: this.#lockName,
       holder: this.#holder,
       reason: '',
       ttlMs: this.#ttlMs,
     } as const;
-    this.#ask({ ...base, slots, wait }, (result, sentAtMs) => {
+    this.#send({ ...base, slots, wait }, (result, sentAtMs) => {
       if (!result.ok) this.#end();
       else if (result.values?.['state'] === 'held') this.#hold(Number(result.values['token']), sentAtMs);
       else {
@@ -266,51 +272,51 @@ class LockSession {
     if (fate < DIES_PERCENT) this.#after(this.#random.below(lifeMs), () => this.#die());
     else if (fate < DIES_PERCENT + FREEZES_PERCENT) this.#after(this.#random.below(lifeMs), () => this.#freeze());
     this.#write();
-    this.#work();
+    this.#scheduleCheck();
   }
 
   /** Handles the answer to a renewal sent at `sentAtMs`. Returns whether the session still has time left. */
   #extend(sentAtMs: number): boolean {
-    this.#untilMs = sentAtMs + holderLimitMs(this.#ttlMs);
+    this.#expiresAtMs = sentAtMs + holderLimitMs(this.#ttlMs);
     this.#renewAtMs = sentAtMs + this.#ttlMs / 3;
-    const leftMs = this.#untilMs - this.#clock.nowMs;
+    const leftMs = this.#expiresAtMs - this.#clock.nowMs;
     if (leftMs <= 0) return false;
-    const untilMs = this.#all.world.timeline.nowMs + this.#clock.trueMs(leftMs);
-    this.#all.rules.believes(this.#name, this.#holder, this.#token, untilMs);
+    const untilMs = this.#clients.world.timeline.nowMs + this.#clock.trueMs(leftMs);
+    this.#clients.rules.believes(this.#lockName, this.#holder, this.#token, untilMs);
     return true;
   }
 
   /** Checks the time regularly, like a careful holder, and renews or releases the lock when that is due. */
-  #work(): void {
+  #scheduleCheck(): void {
     this.#after(20, () => {
-      if (this.#leaving) return;
+      if (this.#isReleasing) return;
       const { nowMs } = this.#clock;
-      if (nowMs >= this.#untilMs && !this.#awaitsRenewal) this.#end();
-      else if (nowMs >= this.#leavesAtMs || this.#all.stopping) this.#release(this.#token);
+      if (nowMs >= this.#expiresAtMs && !this.#awaitsRenewal) this.#end();
+      else if (nowMs >= this.#leavesAtMs || this.#clients.stopping) this.#release(this.#token);
       else {
         if (nowMs >= this.#renewAtMs) this.#renew();
-        this.#work();
+        this.#scheduleCheck();
       }
     });
   }
 
   #renew(): void {
     this.#renewAtMs = Number.POSITIVE_INFINITY;
-    const command = { type: 'lockRenew', name: this.#name, holder: this.#holder, token: this.#token } as const;
-    this.#ask(command, (result, sentAtMs) => {
+    const command = { type: 'lockRenew', name: this.#lockName, holder: this.#holder, token: this.#token } as const;
+    this.#send(command, (result, sentAtMs) => {
       this.#awaitsRenewal = false;
-      if (this.#leaving) return;
+      if (this.#isReleasing) return;
       if (!result.ok || !this.#extend(sentAtMs)) this.#end();
     });
   }
 
   /** Writes to the protected resource repeatedly. A write may be delayed in transit. */
   #write(): void {
-    const resource = this.#all.resources.get(this.#name);
-    if (resource === undefined || this.#leaving) return;
+    const resource = this.#clients.resources.get(this.#lockName);
+    if (resource === undefined || this.#isReleasing) return;
     const late = this.#random.below(100) < WRITE_LATE_PERCENT;
     const transitMs = 1 + this.#random.below(late ? WRITE_LATE_MS : WRITE_TRANSIT_MS);
-    const { timeline } = this.#all.world;
+    const { timeline } = this.#clients.world;
     const holder = this.#holder;
     const token = this.#token;
     timeline.after(transitMs, () => void resource.write(holder, token));
@@ -320,36 +326,37 @@ class LockSession {
   /** Freezes the client, perhaps past the end of its session. The client then writes once before it checks the time. */
   #freeze(): void {
     this.#frozen = true;
-    const { timeline } = this.#all.world;
+    const { timeline } = this.#clients.world;
     timeline.after(this.#random.below(3 * this.#ttlMs), () => {
       this.#frozen = false;
-      if (this.#isOver || this.#leaving) return;
+      if (this.#isOver || this.#isReleasing) return;
       this.#write();
-      // A timer that fell due during the freeze: a renewal that may come too late, or just in time.
+      // Half of the time, the renewal timer that fell due during the freeze fires first. That renewal may come too
+      // late, or just in time.
       this.#awaitsRenewal = this.#random.below(2) === 0;
       if (this.#awaitsRenewal) this.#renew();
     });
   }
 
   #release(token: number): void {
-    this.#all.rules.ends(this.#name, this.#holder);
-    const command = { type: 'lockRelease', name: this.#name, holder: this.#holder, token } as const;
+    this.#clients.rules.ends(this.#lockName, this.#holder);
+    const command = { type: 'lockRelease', name: this.#lockName, holder: this.#holder, token } as const;
     // The client stops working, whatever happens to the request.
-    this.#leaving = true;
-    const { timeline } = this.#all.world;
+    this.#isReleasing = true;
+    const { timeline } = this.#clients.world;
     timeline.after(10_000, () => this.#end());
-    this.#ask(command, () => this.#end());
+    this.#send(command, () => this.#end());
   }
 
   /** Acts as an operator who breaks the claim of the lock's first holder, whoever that is. */
-  #break(): void {
-    const { world, rules } = this.#all;
+  #breakOtherClaim(): void {
+    const { world, rules } = this.#clients;
     const state = world.leader?.loop?.state;
-    const found = state?.table('lock').get(this.#name)?.holders[0];
+    const found = state?.table('lock').get(this.#lockName)?.holders[0];
     if (found === undefined) return;
-    rules.breaks(this.#name, found.holder);
-    const command = { type: 'lockBreak', name: this.#name, holder: found.holder, reason: 'in the way' } as const;
-    this.#ask(command, () => undefined);
+    rules.breaks(this.#lockName, found.holder);
+    const command = { type: 'lockBreak', name: this.#lockName, holder: found.holder, reason: 'in the way' } as const;
+    this.#send(command, () => undefined);
   }
 
   /** Simulates the death of the client's process: the client stops working and sends no release. */
@@ -360,7 +367,7 @@ class LockSession {
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#all.rules.ends(this.#name, this.#holder);
-    this.#done();
+    this.#clients.rules.ends(this.#lockName, this.#holder);
+    this.#onEnd();
   }
 }

@@ -22,19 +22,19 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const CLUSTER_ID = 'b'.repeat(32);
-const VMS = 5;
-const NAMES = ['data', 'log', 'old'] as const;
+const VM_COUNT = 5;
+const VOLUME_NAMES = ['data', 'log', 'old'] as const;
 const SIZE_MIB = 16;
 /** Higher than any term before the restore. */
-const TERM = 1_000;
-/**
- * Durations in ms, in this order: until the state is saved, during which changes are made and later lost, without
- * daemons, and for the hosts to report the VMs that differ.
- */
-const SAVED_MS = 8_000;
+const TERM_AFTER_RESTORE = 1_000;
+/** Time in ms until the state is saved. */
+const SAVE_AFTER_MS = 8_000;
+/** Time in ms after the save, during which users make the changes that will be lost. */
 const LOST_MS = 10_000;
+/** Time in ms for which all daemons are down before the restore. */
 const DOWN_MS = 3_000;
-const NAMED_MS = 10_000;
+/** Time in ms after the restore for the hosts to report the VMs that have used other volumes than the state records. */
+const REPORT_MS = 10_000;
 /** Time in ms for the users to decide which volumes each differing VM keeps. */
 const DECIDE_MS = 14_000;
 
@@ -48,22 +48,23 @@ const SPEC = vmSpecSchema.parse({
 /** Returns a command that copies the VM's volumes: usually a snapshot, sometimes a move to the other host. */
 function copyRequest({ name, uid, assignment }: Vm, pick: Pick): Command {
   if (assignment === null || pick([0, 1, 2, 3, 4, 5, 6, 7]) !== 0) return { type: 'vmSnapshot', name };
+  // The two hosts have the ids 1 and 2.
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: 3 - assignment.hostId };
 }
 
 /** Returns a random command that detaches, attaches, restores or creates a volume of the VM. */
 function volumeChangeRequest(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
   const { name } = vm;
-  const as = pick(NAMES) ?? 'data';
-  const own = pick(vmVolumes(vm));
-  const kept = pick([...state.table('volume').all()]);
+  const volumeName = pick(VOLUME_NAMES) ?? 'data';
+  const attached = pick(vmVolumes(vm));
+  const detached = pick([...state.table('volume').all()]);
   const snapshot = pick([...state.table('snapshot').all()].filter((one) => one.vm === name));
   return pick<Command | undefined>([
-    own && { type: 'volumeDetach', uid: own.uid },
-    kept && { type: 'volumeAttach', name, uid: kept.uid, as },
-    kept && { type: 'volumeAttach', name, uid: kept.uid, as },
+    attached && { type: 'volumeDetach', uid: attached.uid },
+    detached && { type: 'volumeAttach', name, uid: detached.uid, as: volumeName },
+    detached && { type: 'volumeAttach', name, uid: detached.uid, as: volumeName },
     snapshot && { type: 'vmRestore', name, snapshot: snapshot.id },
-    { type: 'volumeCreate', name, volume: { name: as, sizeMib: SIZE_MIB, fsType: 'ext4' } },
+    { type: 'volumeCreate', name, volume: { name: volumeName, sizeMib: SIZE_MIB, fsType: 'ext4' } },
   ]);
 }
 
@@ -74,14 +75,14 @@ function volumeChangeRequest(state: ClusterState, vm: Vm, pick: Pick): Command |
 export class LostChangeParts implements Parts {
   readonly #checker = new OpenVolumes();
   readonly rules = { counts: this.#checker.counts, applied: () => undefined };
-  readonly #main: () => World;
+  readonly #mainWorld: () => World;
   readonly #random: Random;
   #users: Asker<Command> | undefined;
-  /** Until the hosts have reported, users ask only for copies. */
+  /** Set from the restore until the hosts have reported the VMs that differ. Users then ask only for copies. */
   #onlyCopies = false;
 
   constructor(main: () => World, random: Random) {
-    this.#main = main;
+    this.#mainWorld = main;
     this.#random = random;
   }
 
@@ -90,7 +91,7 @@ export class LostChangeParts implements Parts {
   }
 
   start(trace: Trace): void {
-    const world = this.#main().beside(CLUSTER_ID, this.#checker);
+    const world = this.#mainWorld().beside(CLUSTER_ID, this.#checker);
     const users = new Asker<Command>(world, this.#random.fork('users'), trace, {
       name: 'changer',
       pauseMs: 80,
@@ -101,6 +102,7 @@ export class LostChangeParts implements Parts {
           .join(' ')}`,
     });
     this.#users = users;
+    // One server founds the cluster, and one agent joins it.
     world.found();
     world.join(() => {
       for (const host of world.hosts) {
@@ -108,7 +110,7 @@ export class LostChangeParts implements Parts {
         host.slowDisk(0.01);
       }
       users.start();
-      world.timeline.after(SAVED_MS, () => this.#save(world, trace));
+      world.timeline.after(SAVE_AFTER_MS, () => this.#save(world, trace));
     }, 'agent');
   }
 
@@ -126,24 +128,29 @@ export class LostChangeParts implements Parts {
   }
 
   #choose(state: ClusterState, pick: Pick): Command | undefined {
-    const name = `vm-${this.#random.below(VMS)}`;
+    const name = `vm-${this.#random.below(VM_COUNT)}`;
     const vm = state.vm(name);
     if (vm === undefined) return { type: 'vmCreate', name, uid: name, spec: SPEC, power: 'running' };
-    const chance = this.#random.below(8);
-    if (chance === 0) return copyRequest(vm, pick);
+    const roll = this.#random.below(8);
+    if (roll === 0) return copyRequest(vm, pick);
     if (this.#onlyCopies) return undefined;
     if (vm.power === 'running') {
-      if (chance === 1) return { type: 'vmRestart', name };
-      return chance === 2 ? { type: 'vmSetPower', name, power: 'stopped' } : undefined;
+      if (roll === 1) return { type: 'vmRestart', name };
+      return roll === 2 ? { type: 'vmSetPower', name, power: 'stopped' } : undefined;
     }
     if (vm.status.phase !== 'stopped') return undefined;
-    if (chance < 4) return { type: 'vmSetPower', name, power: 'running' };
+    if (roll < 4) return { type: 'vmSetPower', name, power: 'running' };
+    // `foundVolumes` is set while the guest has used other volumes than the state records.
     if (vm.foundVolumes === undefined) return volumeChangeRequest(state, vm, pick);
     const [broken] = checkInvariants(state);
     if (broken !== undefined) throw new Violation(INVARIANTS, `after a restore of the state: ${broken}`);
-    return { type: 'vmResolveVolumes', name, keep: chance < 6 ? 'found' : 'recorded' };
+    return { type: 'vmResolveVolumes', name, keep: roll < 6 ? 'found' : 'recorded' };
   }
 
+  /**
+   * Saves the state, and schedules the stop of all daemons and the restore. Ends the scenario instead if there is no
+   * leader, or before command format 7.
+   */
   #save(world: World, trace: Trace): void {
     const state = world.leader?.loop?.state;
     if (state === undefined || !inForce(state, 7)) {
@@ -159,6 +166,10 @@ export class LostChangeParts implements Parts {
     });
   }
 
+  /**
+   * Turns the saved state into the first state of a restored cluster, writes it to the disks of both hosts, and starts
+   * their daemons.
+   */
   #restore(world: World, state: ClusterState, trace: Trace): void {
     const agent = state.host(2);
     const atMs = world.hosts[0]?.clock.wallMs ?? 0;
@@ -168,10 +179,10 @@ export class LostChangeParts implements Parts {
       cause: 'restored',
       atMs,
       lastIndex: state.index,
-      term: TERM,
+      term: TERM_AFTER_RESTORE,
       successor,
     });
-    // The agent has joined again.
+    // Record the agent as a member, as if it had already joined the restored cluster.
     const tx = new Transaction(state, state.index, atMs);
     if (agent !== undefined) tx.put(agent);
     tx.finish();
@@ -183,7 +194,7 @@ export class LostChangeParts implements Parts {
       host.disk.reset({ meta, records: [...state.records()] });
       host.start();
     }
-    world.timeline.after(NAMED_MS, () => {
+    world.timeline.after(REPORT_MS, () => {
       this.#checker.checkNamed();
       this.#onlyCopies = false;
       world.timeline.after(DECIDE_MS, () => this.#end());

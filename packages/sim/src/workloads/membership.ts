@@ -10,7 +10,7 @@ const PAUSE_MS = 6_000;
 /** Time in ms for which the daemon of a removed host keeps running, because nobody tells it of the removal. */
 const LINGER_MS = 1_000;
 /** Minimum and maximum number of members. */
-const MEMBERS = [3, 7] as const;
+const MEMBER_LIMITS = [3, 7] as const;
 
 /** Adds and removes members, one at a time, until it must stop. */
 export class MembershipChanges extends Recurring {
@@ -38,7 +38,7 @@ export class MembershipChanges extends Recurring {
   }
 
   /** Stops the daemons of hosts that have left the cluster. */
-  retire(): void {
+  retireDeparted(): void {
     const state = this.#state();
     if (state === undefined) return;
     for (const host of this.world.hosts) {
@@ -52,7 +52,8 @@ export class MembershipChanges extends Recurring {
   protected step(): void {
     const members = [...(this.#state()?.hosts() ?? [])];
     const staying = members.filter((host) => host.membership !== 'leaving');
-    const grows = this.random.below(2) === 0 ? staying.length < MEMBERS[1] : staying.length <= MEMBERS[0];
+    // Grow or shrink with equal odds, but stay within the limits.
+    const grows = this.random.below(2) === 0 ? staying.length < MEMBER_LIMITS[1] : staying.length <= MEMBER_LIMITS[0];
     if (grows) {
       if (this.#joining > 0) return;
       this.#joining++;

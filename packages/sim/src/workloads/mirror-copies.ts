@@ -1,4 +1,6 @@
-/** Adds images, snapshots and clones on mirrors, and their rules, to a run that has both mirrors and backups. */
+/**
+ * Adds images, snapshots and clones on mirrors, and the checks for them, to a run that has both mirrors and backups.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
@@ -26,8 +28,8 @@ const POOLS = ENGINES.map((name) => ({
   sizeMib: 1_048_576,
   can: { backend: name, snapshots: 'copy', changes: false } as const,
 }));
-/** Maximum number of snapshots of users, and of volumes without a VM. */
-const KEPT = 3;
+/** Users delete one of their snapshots, or a volume without a VM, once there are more than this many of that kind. */
+const KEPT_MAX = 3;
 
 /** The workload. `next` is what the ordinary clients do meanwhile. */
 export function mirrorBackupWorkload(next: Workload['next']): Workload {
@@ -59,7 +61,7 @@ function createOrDelete(state: ClusterState, name: string, create: Command): Com
  * Returns the next command towards a mirrored VM that starts from an image: first the image is created, then the VM is
  * created and deleted in turn.
  */
-function fromImage(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+function imageVmRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const name = 'own';
   if (state.table('image').get('base') === undefined)
     return {
@@ -83,7 +85,7 @@ function fromImage(state: ClusterState, pick: Pick, random: Random): Command | u
  * Returns commands that move a VM to another host and start it there. They are sent while a snapshot of the VM is
  * pending.
  */
-function disturb(state: ClusterState, vm: Vm, pick: Pick): Command[] {
+function moveAndStart(state: ClusterState, vm: Vm, pick: Pick): Command[] {
   const { name, uid, assignment } = vm;
   const targetId = vmVolumes(vm)[0]?.mirror?.peer?.hostId ?? pick([...state.hosts()])?.id ?? 1;
   return [
@@ -95,27 +97,32 @@ function disturb(state: ClusterState, vm: Vm, pick: Pick): Command[] {
 /** Returns the users' next commands, chosen at random. There are often none. */
 function chooseRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
   const snapshots = [...state.table('snapshot').all()];
-  const copied = state.vm(pick(snapshots.filter(isPending))?.vm);
-  if (copied !== undefined && random.below(6) === 0) return disturb(state, copied, pick);
+  const vmBeingSnapshotted = state.vm(pick(snapshots.filter(isPending))?.vm);
+  if (vmBeingSnapshotted !== undefined && random.below(6) === 0) return moveAndStart(state, vmBeingSnapshotted, pick);
   const vm = pick([...state.vms()]);
   if (vm === undefined) return [];
   const { name } = vm;
-  const own = snapshots.filter(({ purpose }) => purpose === 'user');
+  const userSnapshots = snapshots.filter(({ purpose }) => purpose === 'user');
+  // Volumes without a VM, except those whose restore is unfinished (`origin`).
   const stored = [...state.table('volume').all()].filter(({ origin }) => origin === undefined);
   const volume = pick(vmVolumes(vm));
   const snapshot = volume && pick(snapshotsOf(state, volume, 'user'))?.id;
   const clone = { type: 'vmClone', name, to: 'twin', uid: `c${random.below(2 ** 30)}`, power: 'running' } as const;
-  const asked: readonly (Command | undefined)[] = [
-    fromImage(state, pick, random),
+  const candidates: readonly (Command | undefined)[] = [
+    imageVmRequest(state, pick, random),
     createOrDelete(state, 'twin', clone),
-    own.length > KEPT ? { type: 'snapshotDelete', id: pick(own)?.id ?? '' } : { type: 'vmSnapshot', name },
-    stored[0] && { type: stored.length > KEPT ? 'volumeDelete' : 'volumeSnapshot', uid: stored[0].uid },
+    userSnapshots.length > KEPT_MAX
+      ? { type: 'snapshotDelete', id: pick(userSnapshots)?.id ?? '' }
+      : { type: 'vmSnapshot', name },
+    stored[0] && { type: stored.length > KEPT_MAX ? 'volumeDelete' : 'volumeSnapshot', uid: stored[0].uid },
     snapshot === undefined ? undefined : { type: 'vmRestore', name, snapshot },
     volume && snapshot ? { type: 'volumeRestore', uid: volume.uid, snapshot, as: `copy-${state.index}` } : undefined,
     { type: 'vmSetPower', name, power: vm.power === 'running' ? 'stopped' : 'running' },
   ];
-  const ofStopped = vm.status.phase === 'stopped' ? pick([asked[2], asked[4]]) : undefined;
-  return [ofStopped ?? asked[random.below(3 * asked.length)] ?? []].flat();
+  // For a stopped VM, prefer the request about a snapshot (2) or the restore (4). Otherwise, two draws in three select
+  // nothing.
+  const forStoppedVm = vm.status.phase === 'stopped' ? pick([candidates[2], candidates[4]]) : undefined;
+  return [forStoppedVm ?? candidates[random.below(3 * candidates.length)] ?? []].flat();
 }
 
 /** Returns commands that delete the clones whose source could not be copied. Such a clone never starts. */
@@ -140,6 +147,7 @@ export class MirrorCopyParts implements Parts {
     this.#images = new SimulatedImages(world, random.fork('images'));
     this.rules = new MirrorCopyRules(state, contents);
     this.observer = this.rules;
+    // Let the simulated mirrors report their writes, and look up the content of the image or snapshot that they copy.
     contents.scene = {
       written: (hostId, name) => this.rules.written(hostId, name),
       source: (hostId, from) => {
@@ -153,8 +161,8 @@ export class MirrorCopyParts implements Parts {
   around(inner: Tampering): Tampering {
     return {
       ...this.#images.around(inner),
-      input: (host, given) => {
-        const input = given.type === 'hostInfo' ? { ...given, facts: withPools(given.facts) } : given;
+      input: (host, original) => {
+        const input = original.type === 'hostInfo' ? { ...original, facts: withPools(original.facts) } : original;
         return inner.input?.(host, input) ?? [input];
       },
     };
@@ -166,6 +174,7 @@ export class MirrorCopyParts implements Parts {
       pauseMs: 200,
       choose: (state, _through, pick) => {
         if (this.#isOver) return deleteFailedClones(state);
+        // These requests need command format 7.
         return inForce(state, 7) ? chooseRequests(state, pick, this.#random) : [];
       },
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,

@@ -26,30 +26,33 @@ export function nextRequest(
   const { name, volumes: names, failover } = pick(VMS) ?? VMS[0];
   const vm = state.vm(name);
   const host = pick([...state.hosts()]);
-  const kept = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
+  const detached = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
   // Wait until all hosts report their mirrored pools, which they can only do from command format 5 on.
   if (host === undefined || [...state.hosts()].some((one) => one.settings.pools && !poolEngine(one, 'rbd')))
     return undefined;
   if (vm === undefined) {
-    const old =
-      kept !== undefined && random.below(2) === 0 ? { from: kept.uid, pool: kept.pool, sizeMib: kept.sizeMib } : {};
-    const volumes = names.map((one, at) => ({ name: one, sizeMib, pool: pick(engines), ...(at === 0 ? old : {}) }));
+    // Half of the new VMs reuse a detached volume as their first one, if there is any.
+    const reused =
+      detached !== undefined && random.below(2) === 0
+        ? { from: detached.uid, pool: detached.pool, sizeMib: detached.sizeMib }
+        : {};
+    const volumes = names.map((one, at) => ({ name: one, sizeMib, pool: pick(engines), ...(at === 0 ? reused : {}) }));
     const spec = vmSpecSchema.parse({ memoryMib: 64, failover, source: { kind: 'inline', volumes } });
     return { type: 'vmCreate', name, uid: `m${random.below(2 ** 30)}`, spec, power: 'running' };
   }
   if (vm.power === 'stopped') return { type: 'vmSetPower', name, power: 'running' };
   const targetId = vmVolumes(vm)[0]?.mirror?.peer?.hostId ?? host.id;
   const move = { type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 1, cause: 'migrate' } as const;
-  const asked: readonly (Command | undefined)[] = [
+  const candidates: readonly (Command | undefined)[] = [
     { ...move, targetId },
     { ...move, targetId: host.id },
     { type: 'vmRestart', name },
     { type: 'vmSetPower', name, power: 'stopped' },
     { type: 'vmDelete', name, keepVolumes: random.below(2) === 0 },
-    kept && { type: 'volumeMove', uid: kept.uid, host: kept.mirror?.peer?.host ?? host.name },
-    kept && { type: 'volumeDelete', uid: kept.uid },
+    detached && { type: 'volumeMove', uid: detached.uid, host: detached.mirror?.peer?.host ?? host.name },
+    detached && { type: 'volumeDelete', uid: detached.uid },
   ];
-  return asked[random.below(8 * asked.length)];
+  return candidates[random.below(8 * candidates.length)];
 }
 
 /** Sometimes returns a request that changes a mirror while its VM runs: a larger size, or a different peer. */
@@ -58,11 +61,11 @@ export function nextChange(state: ClusterState, pick: Pick, random: Random): Com
   const host = pick([...state.hosts()])?.name;
   if (volume === undefined) return undefined;
   const { uid, sizeMib } = volume;
-  const asked: readonly Command[] = [
+  const candidates: readonly Command[] = [
     { type: 'volumeGrow', uid, sizeMib: sizeMib + 8 },
     { type: 'volumeReplacePeer', uid, ...(random.below(2) === 0 && { host }) },
   ];
-  return asked[random.below(10 * asked.length)];
+  return candidates[random.below(10 * candidates.length)];
 }
 
 /**
@@ -70,19 +73,20 @@ export function nextChange(state: ClusterState, pick: Pick, random: Random): Com
  * the volumes that `mustGo` selects, with their VMs.
  */
 export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | StoredVolume) => boolean): Command[] {
-  const asked: Command[] = [];
-  for (const { name, drain } of state.hosts()) if (drain !== undefined) asked.push({ type: 'hostUndrain', name });
+  const commands: Command[] = [];
+  for (const { name, drain } of state.hosts()) if (drain !== undefined) commands.push({ type: 'hostUndrain', name });
   for (const vm of state.vms()) {
     if (vm.deleting) continue;
-    if (vmVolumes(vm).some(mustGo)) asked.push({ type: 'vmDelete', name: vm.name });
-    else if (vm.power === 'stopped') asked.push({ type: 'vmSetPower', name: vm.name, power: 'running' });
+    if (vmVolumes(vm).some(mustGo)) commands.push({ type: 'vmDelete', name: vm.name });
+    else if (vm.power === 'stopped') commands.push({ type: 'vmSetPower', name: vm.name, power: 'running' });
   }
   for (const volume of state.table('volume').all()) {
     const { uid, deleting, place, mirror } = volume;
     if (deleting === true) continue;
     const newHost = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
-    if (mustGo(volume)) asked.push({ type: 'volumeDelete', uid });
-    else if (state.host(place?.hostId) === undefined) asked.push({ type: 'volumeMove', uid, host: newHost });
+    if (mustGo(volume)) commands.push({ type: 'volumeDelete', uid });
+    // A volume whose host has left the cluster moves to another host.
+    else if (state.host(place?.hostId) === undefined) commands.push({ type: 'volumeMove', uid, host: newHost });
   }
-  return asked;
+  return commands;
 }

@@ -1,4 +1,4 @@
-/** The workloads with mirrors. */
+/** Defines the workloads with mirrors. {@link Workload} explains the fields. */
 import type { Workload } from './operation.ts';
 
 /** Returns the workloads by name. `next` is what the ordinary clients do meanwhile. */

@@ -4,7 +4,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { mirrored } from '@n3x/core/machine/mirror/mirrored';
+import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { ComparisonRules } from '../checkers/mirror-comparisons.ts';
@@ -18,19 +18,23 @@ import { nextChange, nextRequest, tidyRequests } from './mirror-users.ts';
 import type { Workload } from './operation.ts';
 import type { Parts } from './parts.ts';
 
-/** The size of volumes in runs that damage them. It makes a comparison of their images take three parts. */
+/** The size of volumes in runs that damage them. The two images of such a volume are then compared in three chunks. */
 const DAMAGED_MIB = 300;
 
 /** What a run needs to exercise and check mirrors. */
 export class MirrorParts implements Parts {
   readonly observer: SimulatedMirrors;
-  readonly #data: MirrorRules;
-  readonly #comparisons: ComparisonRules;
+  readonly #dataRules: MirrorRules;
+  readonly #comparisonRules: ComparisonRules;
   readonly #world: () => World;
   readonly #workload: Workload;
   readonly #random: Random;
   /** The uids of the VMs that were stopped after lost writes. */
   readonly #stopped = new Set<string>();
+  /**
+   * `load` lasts until the faults end. In `healing` the mirrors must become complete again, and in `clearing` the users
+   * delete everything.
+   */
   #phase: 'load' | 'healing' | 'clearing' = 'load';
 
   constructor(
@@ -43,17 +47,17 @@ export class MirrorParts implements Parts {
     this.#world = world;
     this.#workload = workload;
     this.#random = random.fork('mirror users');
-    this.#data = new MirrorRules(state, () => this.observer, isLeaseTrusted);
-    this.#comparisons = new ComparisonRules(state, () => this.observer.engines.drbd);
-    this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.#data);
+    this.#dataRules = new MirrorRules(state, () => this.observer, isLeaseTrusted);
+    this.#comparisonRules = new ComparisonRules(state, () => this.observer.engines.drbd);
+    this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.#dataRules);
   }
 
   get rules(): Parts['rules'] {
     return {
-      counts: { ...this.#data.counts, ...this.#comparisons.counts },
+      counts: { ...this.#dataRules.counts, ...this.#comparisonRules.counts },
       applied: (changes, applied) => {
-        this.#data.applied(changes, applied);
-        this.#comparisons.applied(changes);
+        this.#dataRules.applied(changes, applied);
+        this.#comparisonRules.applied(changes);
       },
     };
   }
@@ -75,7 +79,7 @@ export class MirrorParts implements Parts {
   finish(): void {
     this.#phase = 'healing';
     this.observer.isFlaky = false;
-    this.#data.relent();
+    this.#dataRules.faultsEnded();
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
@@ -87,50 +91,56 @@ export class MirrorParts implements Parts {
   }
 
   #requests(state: ClusterState, pick: Pick): Command[] {
-    const restarts = this.#restarts(state);
+    const restarts = this.#restartRequests(state);
     if (restarts.length > 0) return restarts;
     if (this.#phase === 'load') {
       const { mirrors = [], live, mirrorChanges, mirrorDamage } = this.#workload;
       if (mirrorDamage) this.#damage(state, pick);
       // The users of live migrations create their own VMs.
-      const own = live ? undefined : nextRequest(state, mirrors, pick, this.#random, mirrorDamage && DAMAGED_MIB);
-      return [own ?? (mirrorChanges && nextChange(state, pick, this.#random)) ?? []].flat();
+      const request = live ? undefined : nextRequest(state, mirrors, pick, this.#random, mirrorDamage && DAMAGED_MIB);
+      return [request ?? (mirrorChanges && nextChange(state, pick, this.#random)) ?? []].flat();
     }
-    return tidyRequests(state, ({ mirror }) => this.#phase === 'clearing' || this.#data.isLost(mirror?.name ?? ''));
+    return tidyRequests(
+      state,
+      ({ mirror }) => this.#phase === 'clearing' || this.#dataRules.isLost(mirror?.name ?? ''),
+    );
   }
 
   /**
    * Returns commands that stop each VM whose mirror has lost writes, and start it again afterwards. The mirror's
    * problem message tells users to do this.
    */
-  #restarts(state: ClusterState): Command[] {
+  #restartRequests(state: ClusterState): Command[] {
     if (this.#workload.mirrorDamage !== true) return [];
     return [...state.vms()].flatMap((vm): Command[] => {
       const { name, uid, power, deleting } = vm;
       const { drbd } = this.observer.engines;
-      const hasLost = vmVolumes(vm).some(({ mirror, place }) =>
+      const hasLostWrites = vmVolumes(vm).some(({ mirror, place }) =>
         drbd.hasLostWrites(place?.hostId ?? 0, mirror?.name ?? ''),
       );
-      if (hasLost) this.#stopped.add(uid);
-      if (deleting || !this.#stopped.has(uid) || power === (hasLost ? 'stopped' : 'running')) return [];
-      return [{ type: 'vmSetPower', name, ...(hasLost ? { power: 'stopped', force: true } : { power: 'running' }) }];
+      if (hasLostWrites) this.#stopped.add(uid);
+      // Skip a VM that already has the right power: stopped while its mirror has lost writes, and running afterwards.
+      if (deleting || !this.#stopped.has(uid) || power === (hasLostWrites ? 'stopped' : 'running')) return [];
+      return [
+        { type: 'vmSetPower', name, ...(hasLostWrites ? { power: 'stopped', force: true } : { power: 'running' }) },
+      ];
     });
   }
 
   /**
-   * Sometimes damages a random DRBD mirror: fails a write on the peer, fails the source, or makes a block differ
-   * between the two images.
+   * Sometimes damages a random DRBD mirror: makes the disk of the peer or of the primary refuse a write, or makes a
+   * block differ between the two images.
    */
   #damage(state: ClusterState, pick: Pick): void {
-    const known = mirrored(state, pick([...state.table('mirror').all()])?.name ?? '');
+    const known = findMirrored(state, pick([...state.table('mirror').all()])?.name ?? '');
     const { peer } = known?.link ?? {};
     if (known?.volume.created !== true || peer === undefined) return;
     const { drbd } = this.observer.engines;
     const { name, sizeMib } = known.mirror;
-    const draw = this.#random.below(40);
-    if (draw === 0) drbd.failWrite(peer.hostId, name);
-    else if (draw >= 30) drbd.failSource(known.place.hostId, name);
-    else if (draw < 20)
+    const roll = this.#random.below(40);
+    if (roll === 0) drbd.failWrite(peer.hostId, name);
+    else if (roll >= 30) drbd.failSource(known.place.hostId, name);
+    else if (roll < 20)
       drbd
         .differences(name, known.place.hostId, peer.hostId)
         .push({ mib: this.#random.below(sizeMib), isMarked: false });
@@ -140,7 +150,7 @@ export class MirrorParts implements Parts {
     const down = [...state.vms()].find(({ status }) => status.phase !== 'running');
     if (down !== undefined) return `VM ${down.name} is ${down.status.phase}: ${down.status.message}`;
     return [...state.table('mirror').all()]
-      .map((one) => this.#data.whyNotHealed(one.name) ?? this.#comparisons.whyNotHealed(one))
+      .map((one) => this.#dataRules.whyNotHealed(one.name) ?? this.#comparisonRules.whyNotHealed(one))
       .find(Boolean);
   }
 

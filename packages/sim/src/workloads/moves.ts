@@ -18,14 +18,17 @@ const DEADLINE_MS = 20_000;
 /** Values for `hostLossGraceSeconds`: how long a VM waits for its lost host before it fails over. */
 const GRACES = [0, 4, 8, 8];
 
-/** The users who move VMs. */
+/**
+ * Returns the users who move VMs. With `withGraces`, most of their requests create or change VMs with a host-loss grace
+ * period.
+ */
 export function movers(world: World, random: Random, trace: Trace, withGraces = false): Asker<Command> {
   return new Asker(world, random, trace, {
     name: 'mover',
     pauseMs: 900,
     choose: (state, through, pick) => {
       const isAboutGrace = withGraces && random.below(4) > 0;
-      const command = isAboutGrace ? changeGrace(state, random) : choose(state, through, pick, random);
+      const command = isAboutGrace ? changeGrace(state, random) : drawRequest(state, through, pick, random);
       return command === undefined ? [] : [command];
     },
     text: (command) => `asks for ${describeCommand(command)}`,
@@ -45,11 +48,11 @@ function changeGrace(state: ClusterState, random: Random): Command {
  * Returns a random drain, undrain, rebalance, move or cancellation of a move. `through` is the host that receives the
  * request.
  */
-function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random: Random): Command | undefined {
+function drawRequest(state: ClusterState, through: SimulatedHost, pick: Pick, random: Random): Command | undefined {
   const hosts = [...state.hosts()];
   const draining = hosts.filter(({ drain }) => drain !== undefined);
-  const kind = random.below(10);
-  if (kind < 4) {
+  const roll = random.below(10);
+  if (roll < 4) {
     // VMs need somewhere to go, so most hosts stay in use.
     if (draining.length * 2 >= hosts.length)
       return undrain(
@@ -59,17 +62,17 @@ function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random:
     const name = pick(hosts)?.name;
     if (name === undefined) return undefined;
     const mode = random.below(3) === 0 ? 'evacuate' : 'drain';
-    const isBounded = random.below(3) === 0;
+    const hasDeadline = random.below(3) === 0;
     const deadlineMs = through.clock.wallMs + 1 + random.below(DEADLINE_MS);
     const parallel = 1 + random.below(3);
-    return { type: 'hostDrain', name, mode, parallel, ...(isBounded ? { deadlineMs } : {}) };
+    return { type: 'hostDrain', name, mode, parallel, ...(hasDeadline ? { deadlineMs } : {}) };
   }
-  if (kind < 6)
+  if (roll < 6)
     return undrain(
       pick,
       draining.map(({ name }) => name),
     );
-  if (kind < 7) {
+  if (roll < 7) {
     const moves = planRebalance(state, 4).moves.map(({ name, uid, epoch, targetId }) => ({
       name,
       uid,
@@ -79,7 +82,7 @@ function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random:
     return moves.length === 0 ? undefined : { type: 'clusterRebalance', moves };
   }
   const moving = pick([...state.indexes.moving]);
-  if (kind < 8 && moving !== undefined) return { type: 'vmMigrateCancel', name: moving };
+  if (roll < 8 && moving !== undefined) return { type: 'vmMigrateCancel', name: moving };
   const vm = pick([...state.vms()].filter(({ assignment }) => assignment !== null));
   const targetId = pick(hosts)?.id;
   if (vm === undefined || vm.assignment === null || targetId === undefined) return undefined;

@@ -21,27 +21,30 @@ import type { World } from '../world/world.ts';
 export const HOLD_SECONDS = 3;
 const NETWORK = 'lan';
 /** Up to 11 addresses: one for the gateway, one for each host, and the rest for VMs. */
-const SPEC = networkSpecSchema.parse({
+const LAN_SPEC = networkSpecSchema.parse({
   ipv4: { subnet: '10.0.0.0/28', gateway: '10.0.0.1', exclude: ['10.0.0.12-10.0.0.14'] },
   holdSeconds: HOLD_SECONDS,
   link: { vxlan: 'auto' },
 });
 /**
- * VMs request one of `ADDRESSES` addresses, whose last bytes begin at this value. The hosts have the lower addresses.
+ * VMs request one of `VM_ADDRESS_COUNT` addresses, whose last bytes begin at this value. The hosts have the lower addresses.
  */
-const FIRST = 7;
-const ADDRESSES = 5;
+const FIRST_VM_BYTE = 7;
+const VM_ADDRESS_COUNT = 5;
 
 /** The network whose rules change. */
-const RULED = 'inner';
-const RULED_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.1.0.0/24' }, link: { vxlan: 'auto' } });
+const RULES_NETWORK = 'inner';
+const RULES_NETWORK_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.1.0.0/24' }, link: { vxlan: 'auto' } });
+/** The label `role` of each VM on that network. The rules select VMs by it. */
 const ROLES = ['web', 'db', 'db'];
 /** Mean time in ms between two changes of the network's rules. */
 const RULES_MS = 6_000;
 
+/** The network on a bridge. */
 const HOME = 'home';
 const HOME_SPEC = networkSpecSchema.parse({ link: { bridge: LAN_BRIDGE } });
 
+/** The network that running VMs join and leave. */
 const ROAMED = 'roamed';
 /** Five hosts leave three addresses to VMs. */
 const ROAMED_SPEC = networkSpecSchema.parse({
@@ -49,8 +52,10 @@ const ROAMED_SPEC = networkSpecSchema.parse({
   holdSeconds: HOLD_SECONDS,
   link: { vxlan: 'auto' },
 });
+/** Number of VMs that join and leave that network. */
 const ROAMERS = 4;
 
+/** Number of clients that create and delete VMs on `lan`. */
 const CLIENTS = 5;
 /** Mean pause between two VMs of one client, and mean lifetime of a VM, in ms. */
 const PAUSE_MS = 400;
@@ -60,16 +65,16 @@ const TIMEOUT_MS = 1_500;
 const PATIENCE_MS = 2_000;
 const RETRY_MS = 100;
 /** The percentages of VMs that request a specific address, and that run. */
-const ASKS_PERCENT = 25;
+const FIXED_ADDRESS_PERCENT = 25;
 const RUNS_PERCENT = 50;
 
-/** All clients of a network in one run. */
+/** All clients of networks in one run. */
 export class NetworkClients {
   readonly #world: World;
   readonly #random: Random;
   readonly #trace: Trace;
   #stopping = false;
-  #busy = 0;
+  #pendingRequests = 0;
   #sequence = 1;
   #refused = 0;
 
@@ -77,12 +82,12 @@ export class NetworkClients {
     this.#world = world;
     this.#random = random;
     this.#trace = trace;
-    rules.expect(SPEC.holdSeconds * 1_000, () => world.timeline.nowMs);
+    rules.expect(LAN_SPEC.holdSeconds * 1_000, () => world.timeline.nowMs);
   }
 
   /** Number of pending requests. */
   get busy(): number {
-    return this.#busy;
+    return this.#pendingRequests;
   }
 
   /** Totals so far. */
@@ -90,19 +95,19 @@ export class NetworkClients {
     return { addressesRefused: this.#refused };
   }
 
-  /** Creates the network, then starts the clients. */
+  /** Sets the cluster's address and creates the four networks. Starts the clients of each network once it exists. */
   start(): void {
     const random = this.#random.fork('network');
-    this.#ask(random, { type: 'clusterSet', settings: { address: '192.0.2.254' } }, () => undefined);
-    this.#ask(random, { type: 'networkCreate', name: NETWORK, spec: SPEC }, () => {
+    this.#send(random, { type: 'clusterSet', settings: { address: '192.0.2.254' } }, () => undefined);
+    this.#send(random, { type: 'networkCreate', name: NETWORK, spec: LAN_SPEC }, () => {
       for (let number = 1; number <= CLIENTS; number++)
         this.#scheduleNextVm(this.#random.fork(`client/${number}`), number);
     });
-    this.#ask(random, { type: 'networkCreate', name: RULED, spec: RULED_SPEC }, () => {
+    this.#send(random, { type: 'networkCreate', name: RULES_NETWORK, spec: RULES_NETWORK_SPEC }, () => {
       for (const [at, role] of ROLES.entries()) {
-        const source = { kind: 'inline', interfaces: [{ type: 'tap', network: RULED }] };
+        const source = { kind: 'inline', interfaces: [{ type: 'tap', network: RULES_NETWORK }] };
         const spec = vmSpecSchema.parse({ source, memoryMib: 64, labels: { role } });
-        this.#ask(
+        this.#send(
           random,
           { type: 'vmCreate', name: `${role}-${at}`, uid: `r${at}`, spec, power: 'running' },
           () => undefined,
@@ -112,7 +117,7 @@ export class NetworkClients {
       this.#createBridgedNetwork(this.#random.fork('home'));
     });
     const roaming = this.#random.fork(ROAMED);
-    this.#ask(roaming, { type: 'networkCreate', name: ROAMED, spec: ROAMED_SPEC }, () => {
+    this.#send(roaming, { type: 'networkCreate', name: ROAMED, spec: ROAMED_SPEC }, () => {
       for (let number = 1; number <= ROAMERS; number++)
         this.#roam(roaming.fork(String(number)), `roamer-${number}`, 'create');
     });
@@ -121,21 +126,21 @@ export class NetworkClients {
   /** Creates the bridged network, retrying until a host has reported its bridge. Then starts that network's VMs. */
   #createBridgedNetwork(random: Random): void {
     if (this.#stopping) return;
-    this.#ask(random, { type: 'networkCreate', name: HOME, spec: HOME_SPEC }, (made) => {
-      if (made) for (const name of ['home-1', 'home-2']) this.#publish(random.fork(name), name);
+    this.#send(random, { type: 'networkCreate', name: HOME, spec: HOME_SPEC }, (isCreated) => {
+      if (isCreated) for (const name of ['home-1', 'home-2']) this.#cyclePublishedVm(random.fork(name), name);
       else this.#world.timeline.after(PAUSE_MS, () => this.#createBridgedNetwork(random));
     });
   }
 
-  /** Creates and deletes a VM with one of two ports, again and again. */
-  #publish(random: Random, name: string): void {
+  /** Creates and deletes a VM that forwards one of two ports of the cluster's address, again and again. */
+  #cyclePublishedVm(random: Random, name: string): void {
     if (this.#stopping) return;
     const forwards = [{ guestPort: 80, clusterPort: 443 + random.below(2) }];
     const source = { kind: 'inline', interfaces: [{ type: 'tap', network: HOME }], forwards };
     const spec = vmSpecSchema.parse({ source, memoryMib: 64 });
-    this.#ask(random, { type: 'vmCreate', name, uid: `h${this.#sequence++}`, spec, power: 'running' }, (made) => {
-      this.#world.timeline.after(random.below(made ? 6 * LIFE_MS : LIFE_MS), () => {
-        this.#ask(random, { type: 'vmDelete', name }, () => this.#publish(random, name));
+    this.#send(random, { type: 'vmCreate', name, uid: `h${this.#sequence++}`, spec, power: 'running' }, (isCreated) => {
+      this.#world.timeline.after(random.below(isCreated ? 6 * LIFE_MS : LIFE_MS), () => {
+        this.#send(random, { type: 'vmDelete', name }, () => this.#cyclePublishedVm(random, name));
       });
     });
   }
@@ -147,14 +152,20 @@ export class NetworkClients {
   #roam(random: Random, name: string, step: 'create' | 'join' | 'leave'): void {
     if (this.#stopping) return;
     const tap = { type: 'tap', network: ROAMED };
-    const joined = [[tap], [tap], [{ type: 'user' }, tap], [{ ...tap, ipv4: `10.2.0.${FIRST + random.below(3)}` }]];
-    const interfaces = step === 'join' ? joined[random.below(joined.length)] : [];
+    const interfaceChoices = [
+      [tap],
+      [tap],
+      [{ type: 'user' }, tap],
+      [{ ...tap, ipv4: `10.2.0.${FIRST_VM_BYTE + random.below(3)}` }],
+    ];
+    const interfaces = step === 'join' ? interfaceChoices[random.below(interfaceChoices.length)] : [];
     const spec = vmSpecSchema.parse({ source: { kind: 'inline', interfaces }, memoryMib: 64, failover: 'stay' });
     const command: Command =
       step === 'create'
         ? { type: 'vmCreate', name, uid: name, spec, power: 'running' }
         : { type: 'vmUpdate', name, spec, rebuild: false };
-    this.#ask(random, command, (ok) => {
+    this.#send(random, command, (ok) => {
+      // A refused step is repeated. Otherwise the VM joins and leaves in turn.
       const next = !ok ? step : step === 'join' ? 'leave' : 'join';
       const pauseMs = ok && step === 'join' ? LIFE_MS + random.below(2 * LIFE_MS) : random.below(2 * PAUSE_MS);
       this.#world.timeline.after(pauseMs, () => this.#roam(random, name, next));
@@ -164,13 +175,14 @@ export class NetworkClients {
   /** Changes the rules now and then. */
   #changeRules(random: Random): void {
     if (this.#stopping) return;
-    const who = () => [{ labels: { role: 'web' } }, { labels: { role: 'db' } }, { vm: 'db-1' }][random.below(4)] ?? {};
+    const drawSelector = () =>
+      [{ labels: { role: 'web' } }, { labels: { role: 'db' } }, { vm: 'db-1' }][random.below(4)] ?? {};
     const port = TRIED_PORTS[random.below(TRIED_PORTS.length + 1)];
     const ports = port === undefined ? {} : { ports: [{ protocol: 'tcp' as const, first: port, last: port }] };
-    const rule = { from: who(), to: who(), ...ports };
-    const others: NetworkChanges[] = [{ default: 'open' }, { default: 'closed' }, { rules: [rule], force: true }];
-    const changes = others[random.below(5)] ?? { addRule: rule, force: true };
-    this.#ask(random, { type: 'networkSet', name: RULED, changes }, () => {
+    const rule = { from: drawSelector(), to: drawSelector(), ...ports };
+    const otherChanges: NetworkChanges[] = [{ default: 'open' }, { default: 'closed' }, { rules: [rule], force: true }];
+    const changes = otherChanges[random.below(5)] ?? { addRule: rule, force: true };
+    this.#send(random, { type: 'networkSet', name: RULES_NETWORK, changes }, () => {
       this.#world.timeline.after(random.below(2 * RULES_MS), () => this.#changeRules(random));
     });
   }
@@ -189,52 +201,52 @@ export class NetworkClients {
   /** Creates one VM, and deletes it after a random lifetime. */
   #createAndDeleteVm(random: Random, number: number): void {
     const name = `net-${number}`;
-    const ipv4 = `10.0.0.${FIRST + random.below(ADDRESSES)}`;
-    const asks = random.below(100) < ASKS_PERCENT;
-    const tap = { type: 'tap' as const, network: NETWORK, ...(asks ? { ipv4 } : {}) };
+    const ipv4 = `10.0.0.${FIRST_VM_BYTE + random.below(VM_ADDRESS_COUNT)}`;
+    const wantsFixedAddress = random.below(100) < FIXED_ADDRESS_PERCENT;
+    const tap = { type: 'tap' as const, network: NETWORK, ...(wantsFixedAddress ? { ipv4 } : {}) };
     const spec = vmSpecSchema.parse({ source: { kind: 'inline', interfaces: [tap] }, memoryMib: 64 });
     const power = random.below(100) < RUNS_PERCENT ? 'running' : 'stopped';
-    this.#ask(random, { type: 'vmCreate', name, uid: `n${this.#sequence++}`, spec, power }, (made) => {
-      if (!made) this.#refused++;
-      this.#world.timeline.after(made ? random.below(2 * LIFE_MS) : 0, () => {
-        this.#ask(random, { type: 'vmDelete', name }, () => this.#scheduleNextVm(random, number));
+    this.#send(random, { type: 'vmCreate', name, uid: `n${this.#sequence++}`, spec, power }, (isCreated) => {
+      if (!isCreated) this.#refused++;
+      this.#world.timeline.after(isCreated ? random.below(2 * LIFE_MS) : 0, () => {
+        this.#send(random, { type: 'vmDelete', name }, () => this.#scheduleNextVm(random, number));
       });
     });
   }
 
   /** Sends a command to random hosts until one answers. */
-  #ask(random: Random, command: Command, answered: (ok: boolean) => void): void {
+  #send(random: Random, command: Command, answered: (ok: boolean) => void): void {
     const { timeline } = this.#world;
     const requestId = `net.${this.#sequence++}`;
-    this.#busy++;
+    this.#pendingRequests++;
     this.#trace.record({ type: 'invoke', client: 0, host: '', text: `${requestId} ${command.type}` });
     const attempt = (): void => {
       const up = this.#world.hosts.filter((host) => host.isUp);
       const host = up[random.below(Math.max(1, up.length))];
       let isOpen = true;
-      const close = (then: () => void): void => {
+      const closeAttempt = (then: () => void): void => {
         if (!isOpen) return;
         isOpen = false;
         then();
       };
-      const again = (): void => close(() => timeline.after(RETRY_MS, attempt));
+      const retry = (): void => closeAttempt(() => timeline.after(RETRY_MS, attempt));
       const cancel = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
-        if (outcome?.type !== 'result') again();
+        if (outcome?.type !== 'result') retry();
         else {
-          close(() => {
+          closeAttempt(() => {
             const { result } = outcome;
-            this.#busy--;
+            this.#pendingRequests--;
             const text = `${requestId} ${result.ok ? 'ok' : result.error.code}`;
             this.#trace.record({ type: 'return', client: 0, host: host.name, text });
             answered(result.ok);
           });
         }
       });
-      if (cancel === undefined) again();
+      if (cancel === undefined) retry();
       else {
         timeline.after(PATIENCE_MS, () => {
           if (isOpen) cancel();
-          again();
+          retry();
         });
       }
     };

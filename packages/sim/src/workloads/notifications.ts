@@ -16,25 +16,25 @@ import { Asker } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const CHANNELS = ['pager', 'phone', SILENT_CHANNEL];
-const HUGE = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: 200 });
+const OVERSIZED_SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: 200 });
 /** More VMs than the maximum number of warnings that are reported individually. */
-const NAMES = Array.from({ length: NAMED_MAX + 4 }, (_, number) => `huge-${number}`);
+const VM_NAMES = Array.from({ length: NAMED_MAX + 4 }, (_, number) => `huge-${number}`);
 
-type Asked = Extract<Command, { type: 'channelCreate' | 'channelTest' | 'vmCreate' | 'vmDelete' }>;
+type UserRequest = Extract<Command, { type: 'channelCreate' | 'channelTest' | 'vmCreate' | 'vmDelete' }>;
 
 /**
  * Returns commands that create the missing channels, test a channel, or create or delete oversized VMs. This usually
  * starts or ends one warning, and sometimes many at once.
  */
-function choose(state: ClusterState, random: Random): Asked[] {
+function drawRequests(state: ClusterState, random: Random): UserRequest[] {
   const missing = CHANNELS.filter((name) => state.table('channel').get(name) === undefined);
   const settings = { type: 'webhook', urlFile: '/url', afterSeconds: 1 } as const;
   if (missing.length > 0) return missing.map((name) => ({ type: 'channelCreate', name, settings }));
-  const kind = random.below(12);
-  if (kind === 0) return [{ type: 'channelTest', name: CHANNELS[random.below(CHANNELS.length)] ?? '' }];
-  return (kind === 1 ? NAMES : [`huge-${random.below(4)}`]).map((name) =>
+  const roll = random.below(12);
+  if (roll === 0) return [{ type: 'channelTest', name: CHANNELS[random.below(CHANNELS.length)] ?? '' }];
+  return (roll === 1 ? VM_NAMES : [`huge-${random.below(4)}`]).map((name) =>
     state.vm(name) === undefined
-      ? { type: 'vmCreate', name, uid: `n${random.below(2 ** 30)}`, spec: HUGE, power: 'running' }
+      ? { type: 'vmCreate', name, uid: `n${random.below(2 ** 30)}`, spec: OVERSIZED_SPEC, power: 'running' }
       : { type: 'vmDelete', name },
   );
 }
@@ -45,7 +45,7 @@ export class NotificationParts implements Parts {
   readonly #receivers: SimulatedReceivers;
   readonly #world: () => World;
   readonly #random: Random;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<UserRequest> | undefined;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
@@ -66,7 +66,7 @@ export class NotificationParts implements Parts {
     this.#users = new Asker(this.#world(), this.#random, trace, {
       name: 'notify',
       pauseMs: 600,
-      choose: (state) => choose(state, this.#random),
+      choose: (state) => drawRequests(state, this.#random),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();

@@ -21,11 +21,12 @@ export interface VmView {
   readonly deleting: boolean;
 }
 
+/** What a read finds. `vm` and `token` are null if the object is of the other kind, or does not exist. */
 export interface ReadResult {
   readonly vm: VmView | null;
   /** Secret hash of a token. */
   readonly token: string | null;
-  /** For conditional writes. */
+  /** The index of the object's last change, or 0 if it does not exist. Conditional writes name it. */
   readonly modifiedIndex: number;
 }
 
@@ -50,7 +51,7 @@ export interface ScriptedOperation {
   readonly operation: Operation;
 }
 
-/** The end of an operation. Without a result, it may have taken effect, or may still do so. */
+/** The answer that ends an operation. An operation that gets no answer may have taken effect, or may still do so. */
 export type Answer =
   | { readonly type: 'written'; readonly result: CommandResult }
   | { readonly type: 'read'; readonly found: ReadResult }
@@ -69,8 +70,9 @@ export interface OperationSource {
 /** Defines what clients do in a run. Most optional fields add further users, faults or checks. */
 export interface Workload {
   readonly name: string;
-  /** One line for `list`. */
+  /** One line for the simulator's command `list`. */
   readonly summary: string;
+  /** Number of ordinary clients, which get their operations from `next`. */
   readonly clients: number;
   /** Mean pause of a client between two operations, in ms. */
   readonly pauseMs: number;
@@ -88,7 +90,7 @@ export interface Workload {
   readonly upkeep?: true;
   /** Hosts in a rollout need slots of the same locks that clients claim. */
   readonly sharedLocks?: true;
-  /** Hosts have hooks around their turns in rollouts. */
+  /** Hosts run hooks before and after their turns in rollouts. */
   readonly hooks?: true;
   /** Adds users who manage detached volumes. */
   readonly volumeKeepers?: true;
@@ -110,7 +112,7 @@ export interface Workload {
   readonly published?: true;
   /** With `sets`: the bad templates name a host that does not exist. */
   readonly stuck?: true;
-  /** Builds have sources, and an administrator advances the cluster's sources. */
+  /** Builds use the cluster's pinned sources, and an administrator pins them to new versions. */
   readonly sources?: true;
   /** Adds users who get rights, use them and lose them. */
   readonly access?: true;
@@ -126,9 +128,9 @@ export interface Workload {
   readonly congestion?: true;
   /** A second cluster is restored from an earlier state. */
   readonly lostChanges?: true;
-  /** A record changes on some hosts. */
+  /** A record is altered outside the log on some hosts, so that their states differ. */
   readonly divergence?: true;
-  /** In a cluster with more hosts, agents use relays. Default: as in n3xd. */
+  /** In a cluster with more hosts than this, agents use relays. Default: as in n3xd. */
   readonly directHosts?: number;
   /** The hosts always work as they do under load. */
   readonly isLoaded?: true;
@@ -145,7 +147,10 @@ export interface Workload {
    * state at one moment without copying it.
    */
   readonly views?: true;
-  /** The cluster setting of this name. Without it, failovers lose writes at once, as in an upgraded cluster. */
+  /**
+   * The cluster setting of this name: the seconds for which a VM waits for its lost host before it fails over to a
+   * replica. Without it, failovers lose writes at once, as in an upgraded cluster.
+   */
   readonly replicaWaitSeconds?: number;
   /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */
   readonly backups?: true;
@@ -155,7 +160,7 @@ export interface Workload {
   readonly stops?: true;
   /** Machines have Nix stores, and hold runners in advance. Adds users who update VMs. */
   readonly standby?: true;
-  /** Confines the agents. The last one lies about its builds. */
+  /** Confines the agents. The last agent lies about its builds. */
   readonly vouching?: true;
   /** Adds channels with their receivers, and VMs whose warnings come and go. */
   readonly notifications?: true;
@@ -179,9 +184,12 @@ export interface Workload {
   readonly installs?: true;
   /** Adds guests that migrate live, and faults that target their migrations. */
   readonly live?: true;
-  /** Whether guests switch in place. */
+  /** Adds guests that switch: they activate a new system without a reboot. */
   readonly switches?: true;
-  /** Whether users request pending changes, turn failover on and off, and restore running VMs. */
+  /**
+   * Adds users who request pending changes (which wait for a VM's next start), turn failover on and off, and restore
+   * running VMs.
+   */
   readonly pending?: true;
   /** Adds images, and VMs that need them. */
   readonly images?: true;
@@ -197,6 +205,7 @@ export interface Workload {
   readonly casualties?: true;
   /** Faults at critical moments for this workload, in addition to the profile's faults. */
   readonly aims?: Partial<AimedRates>;
+  /** Draws the next operation of an ordinary client. */
   next(source: OperationSource): Operation;
 }
 

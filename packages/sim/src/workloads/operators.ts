@@ -19,9 +19,10 @@ export const COMMANDS_READABLE = rule('commands-readable', {
   shows: ['entries', 'applies'],
 });
 
-/** Time in ms until an operator notices a host that is down, and between two checks. */
+/** Time in ms until an operator notices a host that is down. */
 const NOTICE_MS = 2_000;
-const LOOK_MS = 1_000;
+/** Time in ms between two checks of whether a lost host has left the cluster. */
+const POLL_MS = 1_000;
 /** Time limit for an operator's command, in ms. */
 const TIMEOUT_MS = 5_000;
 /** The operators' client number in the history. */
@@ -43,7 +44,7 @@ export class Operators {
   readonly #options: OperatorOptions;
   /** Hosts that have lost their data and have no replacement yet. */
   readonly #lost = new Set<SimulatedHost>();
-  #atWork = 0;
+  #tasksInProgress = 0;
   #sequence = 1;
 
   constructor(options: OperatorOptions) {
@@ -52,7 +53,7 @@ export class Operators {
 
   /** Whether any of their work is unfinished. */
   get busy(): boolean {
-    return this.#lost.size > 0 || this.#atWork > 0;
+    return this.#lost.size > 0 || this.#tasksInProgress > 0;
   }
 
   /**
@@ -69,8 +70,8 @@ export class Operators {
     const voters = members.filter(({ membership }) => membership === 'voter');
     const { world } = this.#options;
     // A permanently failed host counts as a voter until it is replaced, but has no data any more.
-    const left = voters.filter(({ id }) => id !== host.id && world.hostById(id)?.isRetired !== true).length;
-    return left >= Math.floor(voters.length / 2) + 1 + (this.#options.membershipChanges ? 1 : 0);
+    const remainingVoters = voters.filter(({ id }) => id !== host.id && world.hostById(id)?.isRetired !== true).length;
+    return remainingVoters >= Math.floor(voters.length / 2) + 1 + (this.#options.membershipChanges ? 1 : 0);
   }
 
   /**
@@ -90,23 +91,23 @@ export class Operators {
   }
 
   /**
-   * Like `wipe`, but keeps the disks of its VMs. After the host has left the cluster, `next` reuses the machine and
+   * Like `wipe`, but keeps the disks of its VMs. After the host has left the cluster, `reuseMachine` reuses the machine and
    * calls its argument when done.
    */
-  reinstall(host: SimulatedHost, next: (done: () => void) => void): void {
+  reinstall(host: SimulatedHost, reuseMachine: (done: () => void) => void): void {
     host.reinstall('power');
-    this.#scheduleReplacement(host, next);
+    this.#scheduleReplacement(host, reuseMachine);
   }
 
-  #scheduleReplacement(host: SimulatedHost, next: (done: () => void) => void): void {
+  #scheduleReplacement(host: SimulatedHost, reuseMachine: (done: () => void) => void): void {
     this.#lost.add(host);
     this.#note(`${host.name} has lost its data`);
-    this.#after(NOTICE_MS, () => this.#replace(host, next));
+    this.#after(NOTICE_MS, () => this.#replace(host, reuseMachine));
   }
 
   /** Asks `host` to leave. */
   remove(host: SimulatedHost): void {
-    this.#through()?.command(
+    this.#hostToAsk()?.command(
       this.#requestId('leave'),
       { type: 'hostLeave', name: host.name },
       TIMEOUT_MS,
@@ -116,40 +117,40 @@ export class Operators {
 
   /** Lets a new machine join. */
   join(): void {
-    this.#atWork++;
+    this.#tasksInProgress++;
     this.#options.world.join(() => {
-      this.#atWork--;
+      this.#tasksInProgress--;
     });
   }
 
   /**
-   * Installs the newest build on a host that had to stop because of its version. Throws unless the host is a non-voter,
-   * which may have been away, or was downgraded against the rules.
+   * Installs the newest build on a host that had to stop because of its version. Throws if the host is a voter, unless
+   * it was downgraded against the rules. A non-voter may simply have been away.
    */
   #installNewestBuild(host: SimulatedHost, error: N3xError): void {
     const membership = this.#options.state()?.host(host.id)?.membership;
     if (membership === 'voter' && !host.wasDowngraded) {
       throw new Violation(COMMANDS_READABLE, `${host.name} votes and has to stop: ${error.message}`);
     }
-    this.#atWork++;
+    this.#tasksInProgress++;
     this.#after(NOTICE_MS, () => {
-      this.#atWork--;
+      this.#tasksInProgress--;
       host.replaceBuild(this.#options.world.newestFormats);
       host.start();
     });
   }
 
   /** Removes the lost host, then lets its machine join, by default under a new name and id. */
-  #replace(lost: SimulatedHost, next: (done: () => void) => void): void {
+  #replace(lost: SimulatedHost, reuseMachine: (done: () => void) => void): void {
     const member = this.#options.state()?.host(lost.id);
     if (member === undefined) {
-      next(() => void this.#lost.delete(lost));
+      reuseMachine(() => void this.#lost.delete(lost));
       return;
     }
     const requestId = this.#requestId('remove');
     const command = { type: 'hostRemove', name: lost.name, force: false } as const;
     if (member.membership !== 'leaving' && !member.reachable) {
-      this.#through()?.command(requestId, command, TIMEOUT_MS, () => undefined);
+      this.#hostToAsk()?.command(requestId, command, TIMEOUT_MS, () => undefined);
       // The host's VMs stop permanently at some time from now on. Record that as a write with an unknown result, since
       // clients do not expect it.
       const { history, world } = this.#options;
@@ -160,11 +161,11 @@ export class Operators {
         }
       }
     }
-    this.#after(LOOK_MS, () => this.#replace(lost, next));
+    this.#after(POLL_MS, () => this.#replace(lost, reuseMachine));
   }
 
   /** Returns a running host to send a request to, in rotation. */
-  #through(): SimulatedHost | undefined {
+  #hostToAsk(): SimulatedHost | undefined {
     const up = this.#options.world.hosts.filter((host) => host.isUp && !host.isRetired);
     return up[this.#sequence % Math.max(1, up.length)];
   }

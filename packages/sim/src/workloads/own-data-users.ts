@@ -7,14 +7,15 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { BAD_MODULE } from '../world/driver-parts.ts';
-import { dataPathsIn, declaring, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
+import { dataPathsIn, declarationText, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
 import type { Pick } from './asker.ts';
 
-/** A VM that needs a host of its own, and preempts others for it. */
+/** The name of a VM that needs a host of its own, and preempts others for it. */
 export const URGENT = 'urgent';
 const URGENT_SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 32_768, priority: 10 });
 
-const CONFIGURATIONS: readonly (readonly PlaceName[])[] = [
+/** The lists of places that a source may declare. `guest-places.ts` defines each name. */
+const PLACE_LISTS: readonly (readonly PlaceName[])[] = [
   [],
   ['var'],
   ['persist'],
@@ -28,7 +29,7 @@ const CONFIGURATIONS: readonly (readonly PlaceName[])[] = [
   ['persist', 'nas'],
 ];
 
-const POLICIES: readonly Partial<VmSpecInput>[] = [
+const FAILOVER_SETTINGS: readonly Partial<VmSpecInput>[] = [
   {},
   { failover: 'restart' },
   { failover: 'restart', maxLossSeconds: 24 },
@@ -38,7 +39,7 @@ const POLICIES: readonly Partial<VmSpecInput>[] = [
 ];
 
 /** The input for choosing one request. */
-export interface View {
+export interface RequestContext {
   readonly state: ClusterState;
   readonly vm: Vm;
   readonly pick: Pick;
@@ -46,15 +47,15 @@ export interface View {
 }
 
 /** Builds one kind of request, or returns undefined if that kind does not apply now. */
-type RequestMaker = (view: View) => Command | undefined;
+type RequestMaker = (view: RequestContext) => Command | undefined;
 
 /**
  * Returns a VM source that declares a random set of places. With `isBroken`, an inline source gets a module whose guest
  * never becomes ready.
  */
 function drawSource(kind: VmSpec['source']['kind'], pick: Pick, isBroken = false): VmSpecInput['source'] {
-  const names = pick(CONFIGURATIONS) ?? [];
-  const text = declaring(names);
+  const names = pick(PLACE_LISTS) ?? [];
+  const text = declarationText(names);
   if (kind === 'flake') return { kind, ref: `github:people/${text}`, attribute: 'guest' };
   const broken = isBroken ? [{ kind: 'text', name: BAD_MODULE, text: 'boot' } as const] : [];
   return { kind, modules: names.length === 0 ? broken : [...broken, { kind: 'text', name: 'data', text }] };
@@ -66,7 +67,7 @@ export function drawSpec(kind: VmSpec['source']['kind'], pick: Pick): VmSpec {
     source: drawSource(kind, pick),
     memoryMib: 64,
     readyTimeoutSeconds: 8,
-    ...pick(POLICIES),
+    ...pick(FAILOVER_SETTINGS),
   });
 }
 
@@ -91,6 +92,7 @@ const shareStorage: RequestMaker = ({ vm: { name, spec } }) => ({
 
 const rollBack: RequestMaker = ({ vm }) => ({ type: 'vmRollback', name: vm.name });
 
+/** Asks to turn most of the places in the VM's own directory (those with a relative path) into volumes. */
 const adoptVolumes: RequestMaker = ({ vm, random }) => {
   const paths = dataPathsIn(JSON.stringify(vm.spec.source)).filter(
     (path) => !path.startsWith('/') && random.below(6) > 0,
@@ -98,6 +100,7 @@ const adoptVolumes: RequestMaker = ({ vm, random }) => {
   return { type: 'vmAdoptVolumes', name: vm.name, places: paths.map((path) => ({ path, mib: 64 })) };
 };
 
+/** Hands the VM back, so that n3x no longer manages it. Skips a VM that should run but has no process yet. */
 const release: RequestMaker = ({ vm }) =>
   vm.status.pid === undefined && vm.power === 'running' ? undefined : { type: 'vmRelease', name: vm.name };
 
@@ -113,7 +116,7 @@ const replicate: RequestMaker = ({ vm }) => {
 };
 
 /** Attaches a volume to a stopped VM or detaches one. If no VM is stopped, it stops one. */
-const rewire: RequestMaker = ({ state, vm, pick, random }) => {
+const attachOrDetach: RequestMaker = ({ state, vm, pick, random }) => {
   const stopped = pick([...state.vms()].filter(({ power }) => power === 'stopped'));
   if (stopped === undefined) return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
   const stored = pick([...state.table('volume').all()]);
@@ -125,20 +128,24 @@ const rewire: RequestMaker = ({ state, vm, pick, random }) => {
   return volume && { type: 'volumeDetach', uid: volume.uid };
 };
 
-/** Returns the next step of giving the volume at /var a different path, or of reverting that change. */
-const rename: RequestMaker = ({ state }) => {
-  const text = ({ spec }: Vm) => JSON.stringify(spec);
-  const vm = [...state.vms()].find((one) => /-(var|renamed)\b/.test(text(one)) && one.spec.disposable !== true);
+/**
+ * Returns the next step of giving the volume at /var a different path, or of reverting that change. The steps are: stop
+ * the VM, detach the volume, update the source from the place `var` to `renamed`, attach the volume, start the VM, and
+ * roll it back.
+ */
+const changeVarPath: RequestMaker = ({ state }) => {
+  const specText = ({ spec }: Vm) => JSON.stringify(spec);
+  const vm = [...state.vms()].find((one) => /-(var|renamed)\b/.test(specText(one)) && one.spec.disposable !== true);
   if (vm === undefined) return undefined;
   const { name, revision, detachedPaths = [] } = vm;
   const volume = vmVolumes(vm).find(({ declared }) => declared?.mountPoint === '/var');
-  const isRenamed = text(vm).includes('-renamed');
+  const isRenamed = specText(vm).includes('-renamed');
   if (volume !== undefined && detachedPaths.length > 0) return { type: 'vmSetPower', name, power: 'running' };
   if (volume !== undefined && isRenamed && revision?.state === 'ready') return { type: 'vmRollback', name };
   if (vm.power === 'running') return volume && !isRenamed ? { type: 'vmSetPower', name, power: 'stopped' } : undefined;
   if (volume !== undefined) return { type: 'volumeDetach', uid: volume.uid };
   if (!isRenamed) {
-    const spec = vmSpecSchema.parse(JSON.parse(text(vm).replace(/-var\b/, '-renamed')));
+    const spec = vmSpecSchema.parse(JSON.parse(specText(vm).replace(/-var\b/, '-renamed')));
     return { type: 'vmUpdate', name, spec, rebuild: false };
   }
   const stored = [...state.table('volume').all()].findLast(
@@ -170,16 +177,16 @@ const WEIGHTS: readonly (readonly [RequestMaker, number])[] = [
   [release, 3],
   [migrate, 8],
   [replicate, 5],
-  [rewire, 4],
-  [rename, 10],
+  [attachOrDetach, 4],
+  [changeVarPath, 10],
   [protect, 1],
   [remove, 1],
   [preempt, 1],
 ];
-const WEIGHTED_MAKERS = WEIGHTS.flatMap(([wish, weight]) => new Array<RequestMaker>(weight).fill(wish));
+const WEIGHTED_MAKERS = WEIGHTS.flatMap(([maker, weight]) => new Array<RequestMaker>(weight).fill(maker));
 
 /** The next request, if the user has one. */
-export function drawRequest(view: View): Command | undefined {
+export function drawRequest(view: RequestContext): Command | undefined {
   // A VM must be left alone for a while to get replicas.
   const isLeftAlone = view.vm.spec.maxLossSeconds !== undefined && view.random.below(6) > 0;
   return (isLeftAlone ? adoptVolumes : view.pick(WEIGHTED_MAKERS))?.(view);

@@ -18,9 +18,9 @@ import { drawRequest, drawSpec, URGENT } from './own-data-users.ts';
 import type { Parts } from './parts.ts';
 import { SNAPSHOT_USER } from './snapshot-users.ts';
 
-const GUESTS = 8;
+const GUEST_COUNT = 8;
 
-/** The workloads with these parts. */
+/** Returns the workloads with such guests, by name. `next` is what the ordinary clients do meanwhile. */
 export function ownDataWorkloads(next: Workload['next']): Record<string, Workload> {
   const base = { clients: 1, pauseMs: 3_000, membership: false, ownData: true, data: 'replicas', next } as const;
   return {
@@ -57,14 +57,17 @@ function isBroken({ spec, revision, status }: Vm): boolean {
   return badnessOf(spec) !== '' || (status.reason === 'DataDropped' && revision.restores === undefined);
 }
 
-/** Exercises and checks safety property S9 for the images and shares of flakes and modules. */
+/**
+ * Exercises the images and shares that flakes and modules declare, and checks that no guest loses the data in them
+ * unless its user gives it up (safety property S9).
+ */
 export class OwnDataParts implements Parts {
   readonly rules: OwnDataRules;
   readonly observer: OwnDataRules;
   readonly #world: () => World;
   readonly #random: Random;
   readonly #failovers: FailoverRequests;
-  #made = 0;
+  #guestsCreated = 0;
   #isFinished = false;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
@@ -106,7 +109,7 @@ export class OwnDataParts implements Parts {
       return broken.map(({ name }) => ({ type: 'vmSetPower', name, power: 'stopped' }));
     }
     const vm = pick(vms);
-    if (vm === undefined || vms.length < GUESTS)
+    if (vm === undefined || vms.length < GUEST_COUNT)
       return through.loop?.status.hasQuorum ? [this.#create(through, pick)] : [];
     const request = drawRequest({ state, vm, pick, random: this.#random });
     return [...(request === undefined ? [] : [request]), ...this.#failovers.next(state, vms, pick)];
@@ -117,13 +120,15 @@ export class OwnDataParts implements Parts {
    * returns a command to adopt that.
    */
   #create(host: SimulatedHost, pick: Pick): Command {
-    const name = `guest-${++this.#made}`;
+    const name = `guest-${++this.#guestsCreated}`;
     const spec = drawSpec(this.#random.below(2) === 0 ? 'flake' : 'inline', pick);
     const guest = { name, uid: name, spec, power: 'running' } as const;
     if (spec.source.kind === 'inline' || this.#random.below(2) === 0) return { type: 'vmCreate', ...guest };
     host.driver.place(name, name, true, `/nix/store/${spec.source.ref}`);
     // An adopted guest cannot fail over, because no fencing watchdog knows its current process.
     const { maxLossSeconds: _, ...rest } = spec;
+    // Under older command formats, the cluster does not know where a guest keeps its data, so the user pins it to its
+    // host.
     const isPinned = (host.loop?.state.cluster?.commandFormat ?? 0) < PLACES_SINCE;
     const placement = { ...spec.placement, ...(isPinned && { host: host.name }) };
     const failover = isPinned ? 'stay' : 'off';

@@ -8,14 +8,19 @@ import type { Tampering } from '../world/tampering.ts';
 
 /** The parts that one feature adds to a run: its simulated drivers, the rules to check, and its users. */
 export interface Parts {
+  /**
+   * The feature's checker. `applied` is called with the changes of the agreed state, and `counts` has the statistics
+   * for the run's report.
+   */
   readonly rules: {
     readonly counts: Readonly<Record<string, number>>;
     applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void;
   };
+  /** Watches events on the simulated hosts. */
   readonly observer?: WorldObserver;
   /** Time in ms that the feature needs to settle, in addition to the cluster's time. */
   readonly settleMs?: number;
-  /** Extends `inner` so that every daemon is connected to the feature's simulated drivers. */
+  /** Returns the hooks `inner`, extended so that every daemon is connected to the feature's simulated drivers. */
   around(inner: Tampering): Tampering;
   /** Starts the users. */
   start(trace: Trace): void;

@@ -1,6 +1,6 @@
 /**
- * Simulates pending changes: users who request them, and faults at each step of a fence change, in which a host adds a
- * guest to its fencing watchdog or removes it.
+ * Simulates pending changes, which wait for a VM's next start. Users request them, and faults hit each step of a fence
+ * change, in which a host adds a guest to its fencing watchdog or removes it.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -17,7 +17,7 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 /** Number of VMs with a volume that are restored while they run. The users of live migrations create further VMs. */
-const DESKS = 2;
+const RESTORED_VM_COUNT = 2;
 /** One in this many steps of a fence change gets a fault. */
 const FAULT_ODDS = 8;
 /** Maximum duration of a fault in ms. It is longer than a lease. */
@@ -25,13 +25,13 @@ const FAULT_MS = 12_000;
 /** The first memory size that users request. Each later request uses a new size. */
 const FIRST_MIB = 65;
 
-type Asked = Extract<
+type UserRequest = Extract<
   Command,
   { type: 'vmCreate' | 'vmUpdate' | 'vmRestart' | 'vmSetPower' | 'vmRollback' | 'vmSnapshot' | 'vmRestore' }
 >;
 
 /** Returns a command that restores the VM from a random snapshot, or takes a snapshot if it has none. */
-function restoreOf(state: ClusterState, { name }: Vm, pick: Pick): Asked {
+function restoreOrSnapshot(state: ClusterState, { name }: Vm, pick: Pick): UserRequest {
   const taken = [...state.table('snapshot').all()].filter(({ vm, moment }) => vm === name && moment !== undefined);
   const snapshot = pick(taken)?.id;
   return snapshot === undefined ? { type: 'vmSnapshot', name } : { type: 'vmRestore', name, snapshot, restart: true };
@@ -44,7 +44,8 @@ export class PendingParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;
   #nextMib = FIRST_MIB;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<UserRequest> | undefined;
+  /** Set only from `start` to `finish`. No fault is injected without it. */
   #trace: Trace | undefined;
   /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
@@ -81,13 +82,13 @@ export class PendingParts implements Parts {
     return this.observer.whyNotSettled(state);
   }
 
-  #choose(state: ClusterState, pick: Pick): Asked | undefined {
+  #choose(state: ClusterState, pick: Pick): UserRequest | undefined {
     const random = this.#random;
-    const desk = `desk-${random.below(DESKS)}`;
-    if (state.vm(desk) === undefined) {
+    const restoredVmName = `desk-${random.below(RESTORED_VM_COUNT)}`;
+    if (state.vm(restoredVmName) === undefined) {
       const source = { kind: 'inline', volumes: [{ name: 'data', sizeMib: 8 }] };
       const spec = vmSpecSchema.parse({ source, memoryMib: 64, failover: 'stay' });
-      return { type: 'vmCreate', name: desk, uid: `d${random.below(2 ** 30)}`, spec, power: 'running' };
+      return { type: 'vmCreate', name: restoredVmName, uid: `d${random.below(2 ** 30)}`, spec, power: 'running' };
     }
     const all = [...state.vms()];
     // Prefer VMs whose fence is changing, so that requests often arrive between two steps of that change.
@@ -96,19 +97,21 @@ export class PendingParts implements Parts {
     const { name, generation: ifGeneration } = vm;
     const wanted = wantedSpec(vm);
     const update = { type: 'vmUpdate', name, rebuild: false, ifGeneration } as const;
-    const kind = random.below(20);
-    if (vm.power === 'stopped' || kind === 0) {
+    const roll = random.below(20);
+    if (vm.power === 'stopped' || roll === 0) {
       const power = vm.power === 'stopped' ? 'running' : 'stopped';
-      return vm.stoppedForRestore !== undefined && kind > 4 ? undefined : { type: 'vmSetPower', name, power };
+      // Usually leave a VM alone while it is stopped for a restore, since it starts again by itself.
+      return vm.stoppedForRestore !== undefined && roll > 4 ? undefined : { type: 'vmSetPower', name, power };
     }
-    if (kind < 3) return { type: 'vmRestart', name };
-    if (kind < 8) return { ...update, spec: { ...wanted, memoryMib: this.#nextMib++ }, when: 'nextStart' };
-    if (kind < 10) return { ...update, spec: { ...wanted, labels: { turn: String(random.below(9)) } } };
-    if (kind === 10) return { ...update, spec: vm.spec };
-    if (kind === 11 && wanted.source.kind === 'inline')
+    if (roll < 3) return { type: 'vmRestart', name };
+    if (roll < 8) return { ...update, spec: { ...wanted, memoryMib: this.#nextMib++ }, when: 'nextStart' };
+    if (roll < 10) return { ...update, spec: { ...wanted, labels: { turn: String(random.below(9)) } } };
+    // An update to the running spec withdraws the pending changes.
+    if (roll === 10) return { ...update, spec: vm.spec };
+    if (roll === 11 && wanted.source.kind === 'inline')
       return { ...update, spec: { ...wanted, source: { ...wanted.source, diskIops: 100 + random.below(900) } } };
-    if (kind === 12) return { type: 'vmRollback', name };
-    if (name.startsWith('desk')) return restoreOf(state, vm, pick);
+    if (roll === 12) return { type: 'vmRollback', name };
+    if (name.startsWith('desk')) return restoreOrSnapshot(state, vm, pick);
     return { ...update, spec: { ...wanted, failover: isFenced(wanted) ? 'off' : 'restart' } };
   }
 
@@ -129,6 +132,7 @@ export class PendingParts implements Parts {
     const { timeline, network } = this.#world();
     const host = this.#world().hostById(assignment?.hostId);
     if (host === undefined || this.#repair !== undefined || random.below(FAULT_ODDS) > 0) return;
+    // Reserve the fault now, so that no second one is scheduled meanwhile.
     this.#repair = () => {
       this.#repair = undefined;
     };

@@ -10,23 +10,23 @@ import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 
-/** Number of VMs in one placement. */
+/** Number of VMs that a user places at once. */
 const AT_ONCE = 2;
 
-type Place = Extract<Command, { type: 'vmPlace' }>;
+type PlaceCommand = Extract<Command, { type: 'vmPlace' }>;
 
 /** The users who place VMs. */
-export function placers(world: World, random: Random, trace: Trace): Asker<Place> {
+export function placers(world: World, random: Random, trace: Trace): Asker<PlaceCommand> {
   return new Asker(world, random, trace, {
     name: 'placer',
     pauseMs: 250,
-    choose: (state, _through, pick) => choose(state, pick),
+    choose: (state, _through, pick) => drawPlacements(state, pick),
     text: (command) => `places ${command.name} on ${command.host}`,
   });
 }
 
 /** Returns commands that place several pending VMs on one host. The host is chosen to fit the first of them. */
-function choose(state: ClusterState, pick: Pick): Place[] {
+function drawPlacements(state: ClusterState, pick: Pick): PlaceCommand[] {
   const waiting = [...state.waiting].flatMap((name) => state.vm(name) ?? []);
   const first = pick(waiting);
   if (first === undefined) return [];

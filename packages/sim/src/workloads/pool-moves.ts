@@ -21,14 +21,12 @@ import type { Parts } from './parts.ts';
 
 const SECOND_POOL = 'fast';
 const POOLS = [DEFAULT_POOL, SECOND_POOL];
-/**
- * Maximum time in ms from the start of a switch to the crash that targets it. The next constant bounds the daemon's
- * further downtime.
- */
-const AIM_MS = 250;
+/** Maximum time in ms from the start of a switch to the crash that targets it. */
+const CRASH_WITHIN_MS = 250;
+/** Maximum further time in ms for which the daemon then stays down. */
 const DOWN_MS = 3_000;
 
-/** The workloads with these parts. */
+/** Returns the workloads with moves between pools, by name. `next` is what the ordinary clients do meanwhile. */
 export function poolMoveWorkloads(next: Workload['next']): Record<string, Workload> {
   const base = { clients: 1, pauseMs: 3_000, membership: false, poolMoves: true, next } as const;
   return {
@@ -57,7 +55,11 @@ function withSecondPool(input: LoopInput): LoopInput {
   return { ...input, settings: { ...settings, pools }, facts: { ...facts, ...(measured && { pools: measured }) } };
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
+/**
+ * Draws the next request. While a volume is switching, it disturbs that move with a snapshot, a start or stop of the
+ * VM, or a cancellation. Otherwise it may start or cancel a move.
+ */
+function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
   const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
   const moving = all.filter(({ poolMove }) => poolMove !== undefined);
   const switching = pick(moving.filter(({ poolMove }) => poolMove?.step === 'switch'));
@@ -76,17 +78,19 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
 export function poolMoveParts(world: () => World, state: () => ClusterState | undefined, random: Random): Parts {
   const rules = new PoolMoveRules(state, () => world().hosts);
   let users: Asker<Command> | undefined;
-  let isOn = false;
+  let isLoadRunning = false;
   const scheduleCrash = (host: SimulatedHost): void => {
     const { timeline } = world();
     const kind = random.below(3) === 0 ? 'power' : 'process';
     // A switch continues without its daemon. The power may then fail before the log has recorded the result.
     const losesPowerLater = random.below(2) === 0;
-    timeline.after(random.below(kind === 'power' ? AIM_MS : AIM_MS / 5), () => {
-      if (!isOn || !world().hosts.every(({ isUp, isRetired }) => isUp || isRetired) || !host.isUp) return;
+    timeline.after(random.below(kind === 'power' ? CRASH_WITHIN_MS : CRASH_WITHIN_MS / 5), () => {
+      // Crash the host only if no other host is down.
+      if (!isLoadRunning || !world().hosts.every(({ isUp, isRetired }) => isUp || isRetired) || !host.isUp) return;
       host.crash(kind);
-      if (losesPowerLater) timeline.after(AIM_MS, () => void (host.isUp || host.isRetired || host.crash('power')));
-      timeline.after(AIM_MS + random.below(DOWN_MS), () => void (host.isUp || host.isRetired || host.start()));
+      if (losesPowerLater)
+        timeline.after(CRASH_WITHIN_MS, () => void (host.isUp || host.isRetired || host.crash('power')));
+      timeline.after(CRASH_WITHIN_MS + random.below(DOWN_MS), () => void (host.isUp || host.isRetired || host.start()));
     });
   };
   const around = (inner: Tampering): Tampering => ({
@@ -108,19 +112,19 @@ export function poolMoveParts(world: () => World, state: () => ClusterState | un
     rules,
     observer: rules,
     around,
-    whyNotSettled: (now) => rules.whyNotSettled(now),
+    whyNotSettled: (currentState) => rules.whyNotSettled(currentState),
     start(trace: Trace): void {
-      isOn = true;
+      isLoadRunning = true;
       users = new Asker(world(), random, trace, {
         name: 'pool-mover',
         pauseMs: 150,
-        choose: (now, _through, pick) => choose(now, pick, random),
+        choose: (currentState, _through, pick) => drawRequests(currentState, pick, random),
         text: (command) => `asks for ${JSON.stringify(command)}`,
       });
       users.start();
     },
     finish(): void {
-      isOn = false;
+      isLoadRunning = false;
       users?.finish();
     },
   };

@@ -9,14 +9,14 @@ const SET = 'pool';
 const TEMPLATE = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline' } });
 
 /** The input for choosing one request. */
-interface View {
+interface RequestContext {
   readonly state: ClusterState;
   readonly pick: Pick;
   readonly random: Random;
 }
 
 /** Returns a command that protects a random VM, or occasionally lifts its protection. */
-export function protectOrLift({ state, pick, random }: View): Command | undefined {
+export function protectOrLift({ state, pick, random }: RequestContext): Command | undefined {
   const vm = pick([...state.vms()]);
   return vm && { type: 'vmProtect', name: vm.name, isOn: random.below(8) > 0 };
 }
@@ -52,8 +52,11 @@ function destructiveRequests(state: ClusterState, vm: Vm, pick: Pick): (Command 
   ];
 }
 
-/** A request that would delete a protected VM or its data. */
-export function destroy({ state, pick, random }: View): Command | undefined {
+/**
+ * Returns a request that would delete a protected VM or its data. Sometimes, and if no VM is protected, it returns a
+ * request about the set instead.
+ */
+export function destroy({ state, pick, random }: RequestContext): Command | undefined {
   const vm = pick([...state.vms()].filter((one) => one.protected === true));
   return vm === undefined || random.below(4) === 0
     ? setRequest(state, random)

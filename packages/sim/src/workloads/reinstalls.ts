@@ -5,7 +5,7 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { madeAt } from '@n3x/core/model/volume/volume';
+import { createdIndexOf } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -15,8 +15,9 @@ import { Recurring } from './recurring.ts';
 
 /** Mean time between two reinstallations, in ms. */
 const PAUSE_MS = 6_000;
-/** Lifetime of a cluster with one host, and time between two actions in it, in ms. */
-const OTHER_MS: readonly [number, number] = [4_000, 10_000];
+/** Minimum and maximum lifetime in ms of the other cluster, which has one host. */
+const OTHER_CLUSTER_MS: readonly [number, number] = [4_000, 10_000];
+/** Time in ms between two actions in that cluster. */
 const STEP_MS = 25;
 /** Number of entries per step that only make the log longer. */
 const FILLERS = 4;
@@ -41,9 +42,9 @@ export interface ReinstallOptions {
 /** Reinstalls machines until it must stop. */
 export class Reinstalls extends Recurring {
   readonly #options: ReinstallOptions;
-  #back = 0;
-  #moved = 0;
-  #clusters = 0;
+  #rejoinedCount = 0;
+  #disksMovedCount = 0;
+  #otherClusterCount = 0;
   #sequence = 1;
 
   constructor(options: ReinstallOptions) {
@@ -53,7 +54,11 @@ export class Reinstalls extends Recurring {
 
   /** Number of machines that returned with their disks or passed them on, and of clusters in between. */
   get counts(): Readonly<Record<string, number>> {
-    return { reinstalled: this.#back, disksMoved: this.#moved, otherClusters: this.#clusters };
+    return {
+      reinstalled: this.#rejoinedCount,
+      disksMoved: this.#disksMovedCount,
+      otherClusters: this.#otherClusterCount,
+    };
   }
 
   protected step(): void {
@@ -65,26 +70,26 @@ export class Reinstalls extends Recurring {
     trace.record({ type: 'note', text: `${host.name} is reinstalled, its VMs' disks are kept` });
     operators.reinstall(host, (done) => {
       if (kind === 0) this.#join({ name: host.name, former: host }, done);
-      else if (kind === 1) this.#giveAway(host, done);
+      else if (kind === 1) this.#moveDisksToNewMachine(host, done);
       else this.#runOtherCluster(host, (former) => this.#join({ name: host.name, former }, done));
     });
   }
 
   #join(machine: UsedMachine, done: () => void): void {
-    this.#back++;
+    this.#rejoinedCount++;
     this.#options.trace.record({ type: 'note', text: `${machine.name} joins again with its disks` });
     this.#options.world.join(done, 'server', machine);
   }
 
-  #giveAway(former: SimulatedHost, done: () => void): void {
-    this.#moved++;
-    const name = `m${this.#moved}`;
+  #moveDisksToNewMachine(former: SimulatedHost, done: () => void): void {
+    this.#disksMovedCount++;
+    const name = `m${this.#disksMovedCount}`;
     this.#options.trace.record({ type: 'note', text: `the disks of ${former.name} are in a new machine ${name}` });
     this.#options.world.join(done, 'server', { name, former });
   }
 
   /** Adds an entry to the log of a host. */
-  #fill(host: SimulatedHost): void {
+  #addFillerEntry(host: SimulatedHost): void {
     const number = this.#sequence++;
     const command = { type: 'annotate', kind: 'host', name: host.name, set: { note: String(number) } } as const;
     host.command(`other.${number}`, command, 5_000, () => undefined);
@@ -96,14 +101,15 @@ export class Reinstalls extends Recurring {
    */
   #runOtherCluster(former: SimulatedHost, then: (host: SimulatedHost) => void): void {
     const { world, random, trace, observer } = this.#options;
-    const id = (++this.#clusters).toString(16).padStart(32, 'a');
+    const id = (++this.#otherClusterCount).toString(16).padStart(32, 'a');
     const host = world.beside(id, observer).found({ name: former.name, former });
     trace.record({ type: 'note', text: `${host.name} founds a cluster of its own` });
-    const [least, most] = OTHER_MS;
-    const end = world.timeline.nowMs + least + random.below(most - least);
-    // A volume's number is the index of the entry that creates it. Every number on the disk must be assigned again.
-    const due = new Set(former.volumes.images().map(madeAt));
-    let made = 0;
+    const [minMs, maxMs] = OTHER_CLUSTER_MS;
+    const end = world.timeline.nowMs + minMs + random.below(maxMs - minMs);
+    // A volume's number is the index of the entry that creates it. So that the numbers collide, the new cluster creates
+    // a VM at the index of each volume on the disk.
+    const collidingIndexes = new Set(former.volumes.images().map(createdIndexOf));
+    let vmsCreated = 0;
     const step = (): void => {
       if (world.timeline.nowMs >= end) {
         // Without a power cut, its VMs keep running.
@@ -112,15 +118,15 @@ export class Reinstalls extends Recurring {
         return;
       }
       const next = (host.loop?.state.index ?? 0) + 1;
-      const isDue = due.delete(next);
-      if (isDue || (made < 2 && random.below(20) === 0)) {
-        const name = `own-${id.slice(-2)}-${made++}`;
+      const isDue = collidingIndexes.delete(next);
+      if (isDue || (vmsCreated < 2 && random.below(20) === 0)) {
+        const name = `own-${id.slice(-2)}-${vmsCreated++}`;
         const command = { type: 'vmCreate', name, uid: `uid-${name}`, spec: SPEC, power: 'running' } as const;
         host.command(`other.${this.#sequence++}`, command, 5_000, () => undefined);
       } else {
         // Add entries one by one near such a number, so as not to miss it.
-        const isNear = [...due].some((index) => index > next && index <= next + FILLERS);
-        for (let count = isNear ? 1 : FILLERS; count > 0; count--) this.#fill(host);
+        const isNear = [...collidingIndexes].some((index) => index > next && index <= next + FILLERS);
+        for (let count = isNear ? 1 : FILLERS; count > 0; count--) this.#addFillerEntry(host);
       }
       world.timeline.after(STEP_MS, step);
     };

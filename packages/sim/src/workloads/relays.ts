@@ -8,7 +8,9 @@ import type { World } from '../world/world.ts';
 import type { Parts } from './parts.ts';
 import { Recurring } from './recurring.ts';
 
-/** Mean time between two forged feeds, in ms. */
+/**
+ * Mean time in ms between two forged feeds. A feed is the message in which a relay sends committed entries to an agent.
+ */
 const PAUSE_MS = 500;
 
 /**
@@ -17,36 +19,40 @@ const PAUSE_MS = 500;
  */
 class FalseRelay extends Recurring {
   readonly #rules: RelayRules;
-  /** The last host of the setup is an agent for the whole run. */
-  readonly #from: number;
+  /** The id of the agent that lies. It is the last host of the setup, which is an agent for the whole run. */
+  readonly #liarId: number;
 
   constructor(world: World, random: Random, rules: RelayRules) {
     super(world, random, PAUSE_MS);
     this.#rules = rules;
-    this.#from = world.hosts.at(-1)?.id ?? 0;
+    this.#liarId = world.hosts.at(-1)?.id ?? 0;
   }
 
   protected step(): void {
     const to = this.world.hosts[this.random.below(this.world.hosts.length)];
-    if (to?.loop === undefined || to.isStalled || to.id === this.#from || !isGuarded(to.loop.state)) return;
+    // Agents are confined only once the cluster has something to protect (`isGuarded`).
+    if (to?.loop === undefined || to.isStalled || to.id === this.#liarId || !isGuarded(to.loop.state)) return;
     const { term, commitIndex: after } = to.loop.status;
     const entries = [{ type: 'normal', term, index: after + 1, data: new Uint8Array() } as const];
     this.#rules.counts.forgedFeeds++;
-    to.input({ type: 'received', from: this.#from, message: { type: 'feed', term, after, entries } });
+    to.input({ type: 'received', from: this.#liarId, message: { type: 'feed', term, after, entries } });
   }
 }
 
 /** The parts of a cluster whose agents use relays once it has more than `directHosts` hosts. */
 export function relayParts(
   world: () => World,
-  agreed: () => ClusterState | undefined,
+  agreedState: () => ClusterState | undefined,
   random: Random,
   directHosts: number,
 ): Parts {
   const rules = new RelayRules(directHosts);
   let liar: FalseRelay | undefined;
   return {
-    rules: { counts: rules.counts, applied: (changes) => rules.applied(changes, agreed(), world().timeline.nowMs) },
+    rules: {
+      counts: rules.counts,
+      applied: (changes) => rules.applied(changes, agreedState(), world().timeline.nowMs),
+    },
     observer: rules,
     around: (inner) => ({
       ...inner,
@@ -58,7 +64,7 @@ export function relayParts(
     },
     finish: () => {
       liar?.finish();
-      rules.relent();
+      rules.faultsEnded();
     },
     whyNotSettled: (state) => rules.whyNotSettled(world(), state),
   };

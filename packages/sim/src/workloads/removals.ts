@@ -11,13 +11,15 @@ import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import type { Parts } from './parts.ts';
 
-/** Times in ms. */
+/** Times in ms after the start at which the two agents are removed, and at which the new host joins. */
 const REMOVAL_AT_MS = 12_000;
 const JOIN_AT_MS = 30_000;
-const AGAIN_MS = 1_000;
+/** Pause in ms before a removal is requested again, and the time limit of that request. */
+const RETRY_MS = 1_000;
 /** Maximum time in ms for which a returning host reaches no member. */
-const DARK_MS = 22_000;
-const APART_MS = 15_000;
+const ISOLATED_MS = 22_000;
+/** Time in ms for which the server that misses the join is cut off. */
+const PARTITION_MS = 15_000;
 
 /** Exercises hosts that the other hosts refuse, rightly or wrongly. */
 export class RemovalParts implements Parts {
@@ -25,21 +27,22 @@ export class RemovalParts implements Parts {
   readonly rules: Parts['rules'];
   readonly #world: () => World;
   readonly #random: Random;
-  readonly #off = new Set<SimulatedHost>();
+  /** The agents that are powered off and wait for their removal. Each boots again once it is removed. */
+  readonly #awaitingRemoval = new Set<SimulatedHost>();
   #removed: readonly SimulatedHost[] = [];
   #joining = false;
   #isOver = false;
 
-  constructor(world: () => World, agreed: () => ClusterState | undefined, random: Random) {
+  constructor(world: () => World, agreedState: () => ClusterState | undefined, random: Random) {
     this.#world = world;
     this.#random = random;
-    this.observer = new RemovedHosts(agreed);
+    this.observer = new RemovedHosts(agreedState);
     this.rules = {
       counts: this.observer.counts,
       applied: () => {
-        for (const host of this.#off) {
-          if (agreed()?.host(host.id) !== undefined) continue;
-          this.#off.delete(host);
+        for (const host of this.#awaitingRemoval) {
+          if (agreedState()?.host(host.id) !== undefined) continue;
+          this.#awaitingRemoval.delete(host);
           world().timeline.after(0, () => this.#boot(host));
         }
       },
@@ -53,8 +56,8 @@ export class RemovalParts implements Parts {
         this.observer.input(host, input);
         return inner.input?.(host, input) ?? [input];
       },
-      ports: (host, given, deliver) => {
-        const ports = inner.ports?.(host, given, deliver) ?? given;
+      ports: (host, original, deliver) => {
+        const ports = inner.ports?.(host, original, deliver) ?? original;
         const perform: typeof ports.driver.perform = (token, action) => {
           if (action.type === 'start') this.observer.starts(host);
           ports.driver.perform(token, action);
@@ -67,11 +70,11 @@ export class RemovalParts implements Parts {
   start(): void {
     const { timeline, hosts } = this.#world();
     const agents = hosts.slice(-2);
-    timeline.after(JOIN_AT_MS, () => this.#joinUnseen());
+    timeline.after(JOIN_AT_MS, () => this.#joinDuringPartition());
     timeline.after(REMOVAL_AT_MS, () => {
       if (this.#isOver) return;
       this.#removed = agents;
-      for (const host of agents) this.#off.add(host);
+      for (const host of agents) this.#awaitingRemoval.add(host);
       this.#remove();
     });
   }
@@ -82,17 +85,20 @@ export class RemovalParts implements Parts {
   }
 
   whyNotSettled(): string | undefined {
-    return this.#off.size > 0 || this.#joining ? 'a host has not been removed or has not joined yet' : undefined;
+    return this.#awaitingRemoval.size > 0 || this.#joining
+      ? 'a host has not been removed or has not joined yet'
+      : undefined;
   }
 
+  /** Keeps the agents powered off, and asks for their removal until the cluster has removed them. */
   #remove(): void {
     const { timeline, leader } = this.#world();
-    for (const host of this.#off) {
+    for (const host of this.#awaitingRemoval) {
       host.keepDown('power');
       const command = { type: 'hostRemove', name: host.name, force: false } as const;
-      leader?.command(`remove.${host.name}.${Math.floor(timeline.nowMs)}`, command, AGAIN_MS, () => undefined);
+      leader?.command(`remove.${host.name}.${Math.floor(timeline.nowMs)}`, command, RETRY_MS, () => undefined);
     }
-    if (this.#off.size > 0) timeline.after(AGAIN_MS, () => this.#remove());
+    if (this.#awaitingRemoval.size > 0) timeline.after(RETRY_MS, () => this.#remove());
   }
 
   /**
@@ -105,22 +111,22 @@ export class RemovalParts implements Parts {
     if (!this.#isOver) host.start();
     host.retire();
     const isCut = (from: number, to: number): boolean => from === host.id && !this.#removed.some(({ id }) => id === to);
-    timeline.after(this.#random.below(DARK_MS), network.block(isCut));
+    timeline.after(this.#random.below(ISOLATED_MS), network.block(isCut));
     if (this.#random.below(2) === 0) network.block((from, to) => isCut(from, to) && to !== 1);
   }
 
   /** Cuts a server off, and lets a new agent join that then reaches only this server until the partition ends. */
-  #joinUnseen(): void {
+  #joinDuringPartition(): void {
     const world = this.#world();
     const server = world.hosts.find((host) => host !== world.leader && host.id !== 1);
     if (this.#isOver || server === undefined) return;
-    const apart = new Set([server.id]);
-    const repair = world.network.block((from, to) => apart.has(from) !== apart.has(to));
-    world.timeline.after(APART_MS, repair);
+    const cutOffIds = new Set([server.id]);
+    const repair = world.network.block((from, to) => cutOffIds.has(from) !== cutOffIds.has(to));
+    world.timeline.after(PARTITION_MS, repair);
     this.#joining = true;
     world.join((host) => {
       this.#joining = false;
-      apart.add(host.id);
+      cutOffIds.add(host.id);
     }, 'agent');
   }
 }

@@ -1,4 +1,7 @@
-/** Workloads that test the log: writes, reads, locks, and changes of the members. */
+/**
+ * Defines the workloads that test the log: writes, reads, locks, and changes of the members. {@link Workload} explains
+ * the fields. `membership` lets hosts join and leave, and `next` draws a client's next operation.
+ */
 
 import type { Workload } from './operation.ts';
 import { chooseVm, conditional, LARGE, mixed, token, tokenRead, vmRead, vmWrite } from './requests.ts';

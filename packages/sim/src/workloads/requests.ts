@@ -2,9 +2,10 @@
 import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Operation, OperationSource } from './operation.ts';
 
-const VMS = 6;
-const TOKENS = 3;
-const FAR_MS = 4_000_000_000_000;
+const VM_COUNT = 6;
+const TOKEN_COUNT = 3;
+/** An expiry time that no run reaches, in ms since 1970. */
+const FAR_FUTURE_MS = 4_000_000_000_000;
 
 function specOf(vcpu: number): VmSpec {
   return vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu, memoryMib: 64 });
@@ -14,7 +15,7 @@ function specOf(vcpu: number): VmSpec {
 export const SPECS = [specOf(1), specOf(2)] as const;
 
 /** Specs by VM number, with placement rules and priorities. Three hosts hardly have the capacity for all of them. */
-const RULED: readonly Partial<VmSpecInput>[] = [
+const PLACEMENT_RULES: readonly Partial<VmSpecInput>[] = [
   { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=b'] } },
   { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=a'], strategy: 'least-available' }, priority: 3 },
   { vcpu: 2, placement: { near: ['app=a'] } },
@@ -23,19 +24,19 @@ const RULED: readonly Partial<VmSpecInput>[] = [
   { vcpu: 8, labels: { app: 'b' }, priority: -1, placement: { strategy: 'round-robin' } },
 ];
 
-/** Returns the spec of a VM with placement rules, with `more` extra vCPUs. The same arguments give the same spec. */
-export function ruledSpec(name: string, more: number): VmSpec {
-  const rules = RULED[Number(name.slice('vm-'.length)) % RULED.length];
+/** Returns the spec of a VM with placement rules, with `extraVcpu` extra vCPUs. The same arguments give the same spec. */
+export function ruledSpec(name: string, extraVcpu: number): VmSpec {
+  const rules = PLACEMENT_RULES[Number(name.slice('vm-'.length)) % PLACEMENT_RULES.length];
   const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...rules });
-  return { ...spec, vcpu: spec.vcpu + more };
+  return { ...spec, vcpu: spec.vcpu + extraVcpu };
 }
 
 /** VMs that must be near each other, if they exist. */
-export const BOUND: Partial<VmSpecInput> = { labels: { pair: 'yes' }, placement: { near: ['pair=yes'] } };
+export const NEAR_EACH_OTHER: Partial<VmSpecInput> = { labels: { pair: 'yes' }, placement: { near: ['pair=yes'] } };
 
-/** A window longer than any run. */
+/** A window for counting restarts that is longer than any run. */
 const WINDOW = { windowSeconds: 86_400 };
-/** Restart policies by VM name. */
+/** Restart policies by VM number. */
 const RESTART_POLICIES: readonly Partial<VmSpecInput>[] = [
   { restart: { policy: 'never' } },
   { restart: { policy: 'on-failure', maxRestarts: 2, ...WINDOW } },
@@ -47,31 +48,31 @@ const RESTART_POLICIES: readonly Partial<VmSpecInput>[] = [
 
 /** The spec of a VM with a restart policy. The same name and vcpu give the same spec. */
 function restartPolicySpec(name: string, vcpu: number): VmSpec {
-  const care = RESTART_POLICIES[Number(name.slice('vm-'.length)) % RESTART_POLICIES.length];
-  return vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu, ...care });
+  const policy = RESTART_POLICIES[Number(name.slice('vm-'.length)) % RESTART_POLICIES.length];
+  return vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu, ...policy });
 }
 
 /**
  * Returns a write to a VM with a restart policy. It mostly creates VMs and leaves them alone, so that their guests can
  * exit by themselves.
  */
-export function careWrite(source: OperationSource): Operation {
+export function restartPolicyWrite(source: OperationSource): Operation {
   const { random, sequence } = source;
   const name = chooseVm(source);
   const object = `vm/${name}`;
-  const kind = random.below(20);
-  if (kind < 11) {
+  const roll = random.below(20);
+  if (roll < 11) {
     const spec = restartPolicySpec(name, 1);
     return { type: 'write', object, command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: 'running' } };
   }
-  if (kind < 16) {
+  if (roll < 16) {
     const power = random.below(4) === 0 ? 'stopped' : 'running';
-    if (power === 'stopped' && kind < 13)
+    if (power === 'stopped' && roll < 13)
       return { type: 'write', object, command: { type: 'vmSetPower', name, power, force: true } };
     return { type: 'write', object, command: { type: 'vmSetPower', name, power } };
   }
-  if (kind < 17) return { type: 'write', object, command: { type: 'vmRestart', name, force: true } };
-  if (kind < 19) return { type: 'write', object, command: { type: 'vmRestart', name } };
+  if (roll < 17) return { type: 'write', object, command: { type: 'vmRestart', name, force: true } };
+  if (roll < 19) return { type: 'write', object, command: { type: 'vmRestart', name } };
   return { type: 'write', object, command: { type: 'vmDelete', name } };
 }
 
@@ -79,7 +80,7 @@ export function careWrite(source: OperationSource): Operation {
 export const LARGE = specOf(10);
 export const LARGE_BY_HAND: VmSpec = { ...LARGE, placement: { ...LARGE.placement, strategy: 'manual' } };
 
-/** The two specs, with volumes. */
+/** Like `SPECS`, with a volume each. */
 const WITH_VOLUMES = [1, 2].map((vcpu) =>
   vmSpecSchema.parse({
     vcpu,
@@ -111,64 +112,74 @@ export const MOVED_WITH_VOLUMES = [1, 2].map((count) =>
 
 /** The name of one of the VMs. */
 export function chooseVm({ random }: OperationSource): string {
-  return `vm-${random.below(VMS)}`;
+  return `vm-${random.below(VM_COUNT)}`;
 }
 
 export function vmRead(source: OperationSource): Operation {
   return { type: 'read', object: `vm/${chooseVm(source)}` };
 }
 
-/** Creates, changes or deletes a VM. */
+/**
+ * Returns a write that creates, changes or deletes a VM. `power` applies only to new VMs, and `randomPower` chooses at
+ * random.
+ */
 export function vmWrite(source: OperationSource, power: 'running' | 'stopped' | 'either'): Operation {
   const { random, sequence } = source;
   const name = chooseVm(source);
   const object = `vm/${name}`;
-  const either = random.below(2) === 0 ? 'running' : 'stopped';
-  const wanted = power === 'either' ? either : power;
-  const kind = random.below(10);
-  if (kind < 4) {
+  const randomPower = random.below(2) === 0 ? 'running' : 'stopped';
+  const initialPower = power === 'either' ? randomPower : power;
+  const roll = random.below(10);
+  if (roll < 4) {
     const spec = SPECS[random.below(8) === 0 ? 1 : 0];
-    return { type: 'write', object, command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: wanted } };
+    return {
+      type: 'write',
+      object,
+      command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: initialPower },
+    };
   }
-  if (kind < 6) return { type: 'write', object, command: { type: 'vmSetPower', name, power: either } };
-  if (kind < 8) return { type: 'write', object, command: { type: 'vmRestart', name } };
+  if (roll < 6) return { type: 'write', object, command: { type: 'vmSetPower', name, power: randomPower } };
+  if (roll < 8) return { type: 'write', object, command: { type: 'vmRestart', name } };
   return { type: 'write', object, command: { type: 'vmDelete', name } };
 }
 
-/** A read, or a write with a condition. */
+/**
+ * Returns a write that succeeds only if the VM is unchanged since the client's last read. Returns a read if the client
+ * has not seen the VM.
+ */
 export function conditional(source: OperationSource): Operation {
   const name = chooseVm(source);
   const object = `vm/${name}`;
   const last = source.lastRead(object);
   if (last?.vm === null || last === undefined) return { type: 'read', object };
   const ifModifiedIndex = last.modifiedIndex;
-  const kind = source.random.below(4);
+  const roll = source.random.below(4);
   const base = { name, ifModifiedIndex };
   const write = { type: 'write', object, expected: last.vm } as const;
-  if (kind === 0) return { ...write, command: { type: 'vmDelete', ...base } };
-  if (kind === 1) return { ...write, command: { type: 'vmRestart', ...base } };
-  return { ...write, command: { type: 'vmSetPower', ...base, power: kind === 2 ? 'running' : 'stopped' } };
+  if (roll === 0) return { ...write, command: { type: 'vmDelete', ...base } };
+  if (roll === 1) return { ...write, command: { type: 'vmRestart', ...base } };
+  return { ...write, command: { type: 'vmSetPower', ...base, power: roll === 2 ? 'running' : 'stopped' } };
 }
 
-/** A request about a token. */
+/** Returns a request that creates, revokes or reads a join token. */
 export function token({ random, sequence }: OperationSource): Operation {
-  const id = (0xabc0 + random.below(TOKENS)).toString(16).padStart(16, '0');
+  const id = (0xabc0 + random.below(TOKEN_COUNT)).toString(16).padStart(16, '0');
   const object = `token/${id}`;
-  const kind = random.below(10);
-  if (kind < 4) {
+  const roll = random.below(10);
+  if (roll < 4) {
     const secretHash = sequence.toString(16).padStart(64, '0');
-    return { type: 'write', object, command: { type: 'tokenCreate', id, secretHash, expiresAtMs: FAR_MS } };
+    return { type: 'write', object, command: { type: 'tokenCreate', id, secretHash, expiresAtMs: FAR_FUTURE_MS } };
   }
-  if (kind < 7) return { type: 'write', object, command: { type: 'tokenRevoke', id } };
+  if (roll < 7) return { type: 'write', object, command: { type: 'tokenRevoke', id } };
   return { type: 'read', object };
 }
 
 /** A request of any kind. */
 export function mixed(source: OperationSource): Operation {
-  const kind = source.random.below(10);
-  if (kind < 3) return { type: 'read', object: `vm/${chooseVm(source)}` };
-  if (kind < 5) return conditional(source);
-  if (kind < 7) return token(source);
+  const roll = source.random.below(10);
+  if (roll < 3) return { type: 'read', object: `vm/${chooseVm(source)}` };
+  if (roll < 5) return conditional(source);
+  if (roll < 7) return token(source);
   return vmWrite(source, 'either');
 }
 

@@ -1,4 +1,7 @@
-/** Simulates more VMs than fit on the hosts: users stop some, start others, and change their sizes. */
+/**
+ * Simulates more VMs than fit on the hosts: users stop some, start others, and change their sizes. They also change
+ * whether stopped VMs keep a reservation of their vCPUs and memory.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -32,29 +35,33 @@ function create(name: string, pick: Pick, random: Random): Command {
   return { type: 'vmCreate', name, uid: `r${random.below(2 ** 30)}`, spec, power: 'running' };
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
+/**
+ * Draws the next requests. The cluster setting `reserveStopped` makes all stopped VMs keep their reservation, and
+ * `reserve` in a spec does so for one VM.
+ */
+function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
   const names = Array.from({ length: state.hostCount * VMS_PER_HOST }, (_, at) => `big-${at}`);
-  const free = names.find((name) => state.vm(name) === undefined);
+  const freeName = names.find((name) => state.vm(name) === undefined);
   const vm = state.vm(pick(names));
-  const kind = random.below(40);
-  if (kind === 0 || state.cluster?.settings.reserveStopped === undefined)
-    return [{ type: 'clusterSet', settings: { reserveStopped: kind === 0 && random.below(3) === 0 } }];
-  if (vm === undefined || (free !== undefined && kind < 20)) return [create(free ?? '', pick, random)];
-  if (state.cluster.settings.reserveStopped && kind < 8)
+  const roll = random.below(40);
+  if (roll === 0 || state.cluster?.settings.reserveStopped === undefined)
+    return [{ type: 'clusterSet', settings: { reserveStopped: roll === 0 && random.below(3) === 0 } }];
+  if (vm === undefined || (freeName !== undefined && roll < 20)) return [create(freeName ?? '', pick, random)];
+  if (state.cluster.settings.reserveStopped && roll < 8)
     return [{ type: 'clusterSet', settings: { reserveStopped: false } }];
   const { name } = vm;
   const { reserve, ...spec } = vm.spec;
   const start = (one: string): Command => ({ type: 'vmSetPower', name: one, power: 'running' });
-  if (kind < 10) return [{ type: 'vmUpdate', name, spec: { ...vm.spec, ...pick(SIZES) }, rebuild: false }];
-  if (kind < 13) return [{ type: 'vmUpdate', name, spec: reserve ? spec : { ...spec, reserve: true }, rebuild: false }];
+  if (roll < 10) return [{ type: 'vmUpdate', name, spec: { ...vm.spec, ...pick(SIZES) }, rebuild: false }];
+  if (roll < 13) return [{ type: 'vmUpdate', name, spec: reserve ? spec : { ...spec, reserve: true }, rebuild: false }];
   if (vm.power === 'stopped') {
     // An update, like an applied file, starts a VM without first checking for free capacity.
-    return kind < 20 ? [{ type: 'vmUpdate', name, spec: vm.spec, rebuild: false, power: 'running' }] : [start(name)];
+    return roll < 20 ? [{ type: 'vmUpdate', name, spec: vm.spec, rebuild: false, power: 'running' }] : [start(name)];
   }
-  if (kind < 17) return [{ type: 'vmRestart', name }];
+  if (roll < 17) return [{ type: 'vmRestart', name }];
   const stoppedNeighbours = [...state.vmsOnHost(vm.assignment?.hostId)].filter(({ power }) => power === 'stopped');
   const stop: Command = { type: 'vmSetPower', name, power: 'stopped' };
-  return kind < 28 ? [stop, ...stoppedNeighbours.map((one) => start(one.name))] : [stop];
+  return roll < 28 ? [stop, ...stoppedNeighbours.map((one) => start(one.name))] : [stop];
 }
 
 /** What a run needs to exercise and check reservations. */
@@ -65,12 +72,12 @@ export function reservationParts(world: () => World, state: () => ClusterState |
     rules,
     observer: rules,
     around: (planted: Tampering) => planted,
-    whyNotSettled: (seen) => rules.whyNotSettled(seen),
+    whyNotSettled: (hostState) => rules.whyNotSettled(hostState),
     start(trace: Trace): void {
       users = new Asker(world(), random, trace, {
         name: 'room',
         pauseMs: 500,
-        choose: (seen, _through, pick) => choose(seen, pick, random),
+        choose: (hostState, _through, pick) => drawRequests(hostState, pick, random),
         text: (command) => `asks for ${command.type}${'name' in command ? ` of ${command.name}` : ''}`,
       });
       users.start();

@@ -11,7 +11,7 @@ import type { Workload } from './operation.ts';
 import { maintainers } from './upkeep.ts';
 
 /** Number of different configurations. */
-const FLAKES = 12;
+const FLAKE_COUNT = 12;
 /** Lifetime of a claim on a lock for a reboot, in ms. */
 const REBOOT_MS = 15_000;
 
@@ -28,8 +28,8 @@ export function rolloutUsers(
     pauseMs: 2_500,
     choose: (state, _through, pick) => {
       if (hooks) for (const { system } of world.hosts) system.hooks.exist = true;
-      if (sharedLocks && random.below(2) === 0) return reboot(state, pick);
-      const command = choose(state, pick, random);
+      if (sharedLocks && random.below(2) === 0) return rebootLockRequest(state, pick);
+      const command = drawRequest(state, pick, random);
       if (command === undefined) return [];
       return [sharedLocks && random.below(5) > 0 ? withLock(command, pick) : command];
     },
@@ -42,7 +42,7 @@ export function rolloutUsers(
 }
 
 /** Returns a command with which a random host claims or releases a lock slot for a reboot outside any rollout. */
-function reboot(state: ClusterState, pick: Pick): Command[] {
+function rebootLockRequest(state: ClusterState, pick: Pick): Command[] {
   const host = pick([...state.hosts()]);
   const [name = ''] = pick([...LOCK_SLOTS]) ?? [];
   if (host === undefined) return [];
@@ -65,16 +65,20 @@ function withLock(command: Command, pick: Pick): Command {
   return { ...command, spec: { ...command.spec, lock, lockSlots } };
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+/**
+ * Usually steers an unfinished rollout, if there is one. Otherwise creates a new rollout, or sometimes rolls a finished
+ * one back. An abort with `back` rolls the updated hosts back.
+ */
+function drawRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const open = [...state.table('rollout').all()].filter((rollout) => !isFinished(rollout));
   const openRollout = pick(open);
   if (openRollout !== undefined && random.below(3) > 0) {
     if (openRollout.state === 'paused') {
-      const isOver = random.below(2) === 0;
+      const aborts = random.below(2) === 0;
       return {
         type: 'rolloutSet',
         name: openRollout.name,
-        ...(isOver ? { action: 'abort', back: random.below(2) === 0 } : { action: 'resume' }),
+        ...(aborts ? { action: 'abort', back: random.below(2) === 0 } : { action: 'resume' }),
       };
     }
     if (openRollout.state === 'planned') return { type: 'rolloutSet', name: openRollout.name, action: 'start' };
@@ -90,15 +94,16 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command | unde
     return { type: 'rolloutSet', name: finished.name, action: 'abort', back: true };
   }
   const names = [...state.hosts()].map(({ name }) => name).filter(() => random.below(4) > 0);
-  const kind = random.below(10);
+  const roll = random.below(10);
   return {
     type: 'rolloutCreate',
     ...(names.length === 0 ? {} : { hosts: names }),
+    /** With `plan`, the hosts only build until a user starts the rollout. */
     plan: random.below(6) === 0,
     spec: {
-      ...(kind === 0
+      ...(roll === 0
         ? { action: 'reboot' as const }
-        : { action: kind === 1 ? 'test' : 'switch', flake: `sim:f${random.below(FLAKES)}` }),
+        : { action: roll === 1 ? 'test' : 'switch', flake: `sim:f${random.below(FLAKE_COUNT)}` }),
       canary: random.below(2),
       maxUnavailable: random.below(3) === 0 ? '50%' : 1 + random.below(3),
       soakSeconds: random.below(4),

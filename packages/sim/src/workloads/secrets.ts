@@ -2,7 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import { isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import type { Command } from '@n3x/core/machine/command';
-import { missingReaders, servers } from '@n3x/core/machine/secret/readers';
+import { missingReaders, secretServers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
@@ -17,8 +17,8 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-/** Each VM has its own secret. */
-const VMS = 8;
+/** Number of VMs. Each has its own secret, of the same name. */
+const VM_COUNT = 8;
 /** A machine loses its file of seal keys in one of this many stops of its daemon. */
 const LOSES_KEYS_ONE_IN = 8;
 
@@ -31,9 +31,9 @@ export class SecretParts implements Parts {
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
   /** The key that each running daemon was asked to replace. */
-  readonly #replaced = new Map<ObservedHost, string>();
+  readonly #keysToReplace = new Map<ObservedHost, string>();
   #trace: Trace | undefined;
-  #isWorking = false;
+  #isLoadRunning = false;
   #sequence = 1;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
@@ -42,7 +42,7 @@ export class SecretParts implements Parts {
     this.#random = random.fork('users');
     this.rules = new SecretRules(state, (host) => this.#machines.of(host));
     this.#machines = new SecretMachines(world, random.fork('machines'), (host) => this.rules.watch(host));
-    this.observer = new Observers([this.#machines, this.rules, { stopped: (host) => this.#stopped(host) }]);
+    this.observer = new Observers([this.#machines, this.rules, { stopped: (host) => this.#onDaemonStopped(host) }]);
   }
 
   around(planted: Tampering): Tampering {
@@ -51,85 +51,91 @@ export class SecretParts implements Parts {
 
   start(trace: Trace): void {
     this.#trace = trace;
-    this.#isWorking = true;
+    this.#isLoadRunning = true;
     this.#machines.setFlaky(true);
     new Asker<Command>(this.#world(), this.#random, trace, {
       name: 'secrets',
       pauseMs: 100,
       choose: (state, through, pick) => {
-        if (!servers(state).some(({ id }) => id === through.id)) return [];
-        return this.#isWorking ? this.#choose(state, through, pick) : this.#repair(state, through);
+        if (!secretServers(state).some(({ id }) => id === through.id)) return [];
+        return this.#isLoadRunning ? this.#choose(state, through, pick) : this.#repair(state, through);
       },
       text: (command) => `asks for ${command.type}${'name' in command ? ` ${command.name}` : ''}`,
     }).start();
   }
 
   finish(): void {
-    this.#isWorking = false;
+    this.#isLoadRunning = false;
     this.#machines.setFlaky(false);
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
     const members = this.#world().hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
-    const late = members.find((host) => this.#machines.of(host).keys[0] === (this.#replaced.get(host) ?? ''));
+    const late = members.find((host) => this.#machines.of(host).keys[0] === (this.#keysToReplace.get(host) ?? ''));
     return late === undefined ? this.rules.whyNotSettled(state, members) : `${late.name} has not replaced its key`;
   }
 
-  #stopped(host: ObservedHost): void {
-    this.#replaced.delete(host);
-    if (!this.#isWorking || this.#random.below(LOSES_KEYS_ONE_IN) !== 0) return;
+  /** Handles the stop of a daemon. During the load, its machine sometimes loses its seal keys. */
+  #onDaemonStopped(host: ObservedHost): void {
+    this.#keysToReplace.delete(host);
+    if (!this.#isLoadRunning || this.#random.below(LOSES_KEYS_ONE_IN) !== 0) return;
     this.#trace?.record({ type: 'note', text: `${host.name} loses its seal keys` });
     this.#machines.of(host).keys = [];
   }
 
+  /**
+   * Draws the next request: to set, deliver or delete a secret, to change the recovery key, or to create or delete a
+   * VM. It may also make hosts replace their seal keys. `DAMAGED` names a secret that nobody can open.
+   */
   #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
     const random = this.#random;
-    const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VMS)}`;
-    const known = state.table('secret').get(name);
-    const kind = random.below(40);
-    if (known === undefined || kind < 6) return this.#set(state, through, name);
-    if (kind < 12 || name === DAMAGED) {
-      const some = [...state.hosts()].filter(() => random.below(4) === 0).map((host) => host.name);
-      return [{ type: 'secretDeliver', name, hosts: random.below(6) === 0 ? 'all' : some }];
+    const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VM_COUNT)}`;
+    const existing = state.table('secret').get(name);
+    const roll = random.below(40);
+    if (existing === undefined || roll < 6) return this.#setSecretRequest(state, through, name);
+    if (roll < 12 || name === DAMAGED) {
+      const someHosts = [...state.hosts()].filter(() => random.below(4) === 0).map((host) => host.name);
+      return [{ type: 'secretDeliver', name, hosts: random.below(6) === 0 ? 'all' : someHosts }];
     }
-    if (kind === 12) {
+    if (roll === 12) {
       const recipient = random.below(3) === 0 ? INVALID_RECIPIENT : drawRecipient(random);
       return [{ type: 'secretRecovery', recipient, replace: true }];
     }
-    if (kind < 16) {
+    if (roll < 16) {
       const { hosts } = this.#world();
-      for (const host of kind === 13 ? hosts : [pick(hosts) ?? through]) this.#rekey(host);
+      for (const host of roll === 13 ? hosts : [pick(hosts) ?? through]) this.#rekey(host);
       return [];
     }
-    if (state.vm(name) !== undefined) return kind === 16 ? [{ type: 'vmDelete', name }] : [];
-    if (kind < 19) return [{ type: 'secretDelete', name, draft: { baseIndex: known.changedIndex } }];
+    if (state.vm(name) !== undefined) return roll === 16 ? [{ type: 'vmDelete', name }] : [];
+    if (roll < 19) return [{ type: 'secretDelete', name, draft: { baseIndex: existing.changedIndex } }];
     const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64, secrets: [name] });
     return [{ type: 'vmCreate', name, uid: `s${this.#sequence++}`, spec, power: 'running' }];
   }
 
   /** The step of `host rekey` that concerns secrets. */
   #rekey(host: SimulatedHost): void {
-    const [replaces] = this.#machines.of(host).keys;
-    if (replaces === undefined || !host.isUp) return;
+    const [currentKey] = this.#machines.of(host).keys;
+    if (currentKey === undefined || !host.isUp) return;
     this.#trace?.record({ type: 'note', text: `${host.name} is to replace its seal key` });
-    this.#replaced.set(host, replaces);
-    host.input({ type: 'sealKeyWanted', replaces });
+    this.#keysToReplace.set(host, currentKey);
+    host.input({ type: 'sealKeyWanted', replaces: currentKey });
   }
 
   /**
    * Returns a command that sets the secret. Like the API, it first needs a seal key that the cluster knows, and
    * otherwise only asks the host for one.
    */
-  #set(state: ClusterState, through: SimulatedHost, name: string): Command[] {
+  #setSecretRequest(state: ClusterState, through: SimulatedHost, name: string): Command[] {
     if (state.cluster === undefined || !isAnnounced(state.host(through.id), this.#machines.of(through).keys)) {
       through.input({ type: 'sealKeyWanted' });
       return [];
     }
-    const known = state.table('secret').get(name);
+    const existing = state.table('secret').get(name);
     const sealed = { clusterId: state.cluster.id, data: `sealed${this.#sequence++}` };
-    const readers = missingReaders(state, { name, hosts: known?.hosts ?? [], wraps: [] }, secretUses(state));
+    const readers = missingReaders(state, { name, hosts: existing?.hosts ?? [], wraps: [] }, secretUses(state));
+    // A wrap is the secret's data key, encrypted for one reader.
     const value = { sealed, wraps: wrapsOf(name === DAMAGED ? 'nothing' : sealed.data, readers) };
-    return [{ type: 'secretSet', name, rotate: false, draft: { baseIndex: known?.changedIndex ?? 0, value } }];
+    return [{ type: 'secretSet', name, rotate: false, draft: { baseIndex: existing?.changedIndex ?? 0, value } }];
   }
 
   /**
@@ -137,13 +143,14 @@ export class SecretParts implements Parts {
    * would already have failed.
    */
   #repair(state: ClusterState, through: SimulatedHost): Command[] {
+    // Decide only on a state that is up to date.
     if (state.index !== this.#state()?.index) return [];
-    const living = servers(state)
+    const living = secretServers(state)
       .flatMap(({ id }) => this.#world().hostById(id) ?? [])
       .filter((host) => !host.isRetired);
     const lost = [...state.table('secret').all()].find(
       (secret) => secret.name !== DAMAGED && !living.some((host) => this.#machines.of(host).opens(secret)),
     );
-    return lost === undefined ? [] : this.#set(state, through, lost.name);
+    return lost === undefined ? [] : this.#setSecretRequest(state, through, lost.name);
   }
 }

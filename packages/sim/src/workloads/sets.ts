@@ -13,7 +13,7 @@ import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 
-const NAMES = ['blue', 'red'] as const;
+const SET_NAMES = ['blue', 'red'] as const;
 const REPLICAS_MAX = 4;
 /** Mean time between two requests, in ms. */
 const PAUSE_MS = 1_500;
@@ -32,13 +32,16 @@ const NETWORK_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.2.0.0/24' }, 
 /** Number of cluster ports in use. A set can hold three during updates, so one is always free for the other set. */
 const PORTS = 4;
 
-/** Template number `version`, with its defect, if any. */
+/**
+ * Returns template number `version`, with its defect, if any. With `isPublished`, its VMs are on a network and have a
+ * port of the cluster's address.
+ */
 function template(isPublished: boolean, version: number, defect: '' | 'build' | 'boot'): VmSpec {
   const forwards = [{ guestPort: 80, clusterPort: 440 + (version % PORTS) }];
-  const reach = isPublished ? { interfaces: [{ type: 'tap', network: NETWORK }], forwards } : {};
+  const networking = isPublished ? { interfaces: [{ type: 'tap', network: NETWORK }], forwards } : {};
   const modules = defect === '' ? [] : [{ kind: 'text' as const, name: BAD_MODULE, text: defect }];
   return vmSpecSchema.parse({
-    source: { kind: 'inline', modules, ...reach },
+    source: { kind: 'inline', modules, ...networking },
     vcpu: 1,
     memoryMib: 64 + (version % 64),
     readyTimeoutSeconds: READY_SECONDS,
@@ -55,7 +58,7 @@ export class SetKeepers {
   readonly #random: Random;
   readonly #trace: Trace;
   readonly #state: () => ClusterState | undefined;
-  #stopping = false;
+  #isStopping = false;
   #isPublished = false;
   #getsStuck = false;
   #sequence = 1;
@@ -76,7 +79,7 @@ export class SetKeepers {
     this.#getsStuck = getsStuck;
     this.#isPublished = isPublished;
     this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
-      const command = this.#stopping ? this.#repairRequest() : this.#choose();
+      const command = this.#isStopping ? this.#repairRequest() : this.#choose();
       if (command !== undefined) this.#ask(command);
       this.start(isPublished, getsStuck);
     });
@@ -84,7 +87,7 @@ export class SetKeepers {
 
   /** Starts no new changes, but repairs failed sets until all are fine. */
   finish(): void {
-    this.#stopping = true;
+    this.#isStopping = true;
   }
 
   /** Why the sets have not reached their requested state yet. Undefined when they have. */
@@ -94,6 +97,7 @@ export class SetKeepers {
       const outcome = templateRevision(set, set.current)?.outcome;
       if (outcome !== 'ready') return `set ${set.name} is at revision ${set.current}, which is ${outcome}`;
       if (set.power === 'stopped') return `set ${set.name} is stopped`;
+      // `span` is one more than the highest number that a member may still have.
       if (set.span !== set.replicas) return `set ${set.name} has ${set.span} places and needs ${set.replicas}`;
       for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
         const vm = state?.vm(memberName(set.name, ordinal));
@@ -118,9 +122,9 @@ export class SetKeepers {
   #choose(): Command | undefined {
     if (this.#isPublished && this.#state()?.table('network').get(NETWORK) === undefined)
       return { type: 'networkCreate', name: NETWORK, spec: NETWORK_SPEC };
-    const name = NAMES[this.#random.below(NAMES.length)] ?? NAMES[0];
+    const name = SET_NAMES[this.#random.below(SET_NAMES.length)] ?? SET_NAMES[0];
     const set = this.#state()?.table('vmset').get(name);
-    const wish = this.#random.below(16);
+    const roll = this.#random.below(16);
     if (set === undefined) {
       const limits = { replicas: 2 + this.#random.below(REPLICAS_MAX - 1), maxUnavailable: 1 + this.#random.below(2) };
       const onFailure = (['pause', 'rollback', 'keep'] as const)[this.#random.below(3)] ?? 'rollback';
@@ -133,15 +137,15 @@ export class SetKeepers {
         onFailure,
       };
     }
-    if (wish < 3) return { type: 'vmSetScale', name, replicas: this.#random.below(REPLICAS_MAX + 1) };
-    if (wish < 8) return this.#change(set);
-    if (wish < 9) return { type: 'vmSetRollback', name };
-    if (wish < 11) return { type: 'vmDelete', name: memberName(name, this.#random.below(REPLICAS_MAX)) };
-    if (wish < 15) return { type: 'vmSetRun', name, action: ACTIONS[wish - 11] ?? 'start' };
-    return this.#random.below(4) === 0 ? { type: 'vmSetDelete', name } : this.#change(set);
+    if (roll < 3) return { type: 'vmSetScale', name, replicas: this.#random.below(REPLICAS_MAX + 1) };
+    if (roll < 8) return this.#updateRequest(set);
+    if (roll < 9) return { type: 'vmSetRollback', name };
+    if (roll < 11) return { type: 'vmDelete', name: memberName(name, this.#random.below(REPLICAS_MAX)) };
+    if (roll < 15) return { type: 'vmSetRun', name, action: ACTIONS[roll - 11] ?? 'start' };
+    return this.#random.below(4) === 0 ? { type: 'vmSetDelete', name } : this.#updateRequest(set);
   }
 
-  #change({ name }: VmSet): Command {
+  #updateRequest({ name }: VmSet): Command {
     const chance = this.#random.below(100);
     const { build, boot } = BAD_PERCENT;
     const wrong = chance < build ? 'build' : chance < build + boot ? 'boot' : '';
@@ -160,10 +164,11 @@ export class SetKeepers {
    */
   #repairRequest(): Command | undefined {
     for (const set of this.#state()?.table('vmset').all() ?? []) {
-      const now = templateRevision(set, set.current);
-      const isBad = now?.template.source.kind === 'inline' && now.template.source.modules.length > 0;
+      const currentRevision = templateRevision(set, set.current);
+      const isBad =
+        currentRevision?.template.source.kind === 'inline' && currentRevision.template.source.modules.length > 0;
       if (!set.deleting && set.power === 'stopped') return { type: 'vmSetRun', name: set.name, action: 'start' };
-      if (!set.deleting && (isBad || now?.outcome === 'failed')) {
+      if (!set.deleting && (isBad || currentRevision?.outcome === 'failed')) {
         return {
           type: 'vmSetUpdate',
           name: set.name,

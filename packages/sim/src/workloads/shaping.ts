@@ -1,4 +1,7 @@
-/** Simulates traffic shaping: the hosts' kernels, the rules to check, and admins who cut hosts off. */
+/**
+ * Simulates traffic shaping, which makes a host's links slow or lossy for a limited time: the hosts' kernels, the rules
+ * to check, and admins who cut hosts off.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NetworkCommand } from '@n3x/core/machine/network/commands';
@@ -14,14 +17,16 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-type Asked = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
+type AdminRequest = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
 
-const DEAD = { name: 'dead', links: { ...builtInParams('default'), lossPermille: 1_000 } };
+/** A link profile that loses every packet. */
+const DEAD_PROFILE = { name: 'dead', links: { ...builtInParams('default'), lossPermille: 1_000 } };
 
-function choose(state: ClusterState, pick: Pick): Asked[] {
-  if (state.cluster?.linkProfiles === undefined) return [{ type: 'linkProfileCreate', ...DEAD }];
+/** Creates that profile first. Afterwards gives a random host a random profile, or ends its shaping (`null`). */
+function drawRequests(state: ClusterState, pick: Pick): AdminRequest[] {
+  if (state.cluster?.linkProfiles === undefined) return [{ type: 'linkProfileCreate', ...DEAD_PROFILE }];
   const name = pick([...state.hosts()])?.name ?? '';
-  const shape = pick([...SHAPES, DEAD.name, DEAD.name, null, null]) ?? null;
+  const shape = pick([...SHAPES, DEAD_PROFILE.name, DEAD_PROFILE.name, null, null]) ?? null;
   return [{ type: 'hostShape', name, shape, seconds: pick([5, 8]) ?? 5, acceptFreeze: true }];
 }
 
@@ -37,8 +42,8 @@ export class ShapingParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;
   /** The shaping that each host's kernel currently applies, by host id. It outlives the daemon. */
-  readonly #kernels = new Map<number, { readonly index: number }>();
-  #users: Asker<Asked> | undefined;
+  readonly #activeShapings = new Map<number, { readonly index: number }>();
+  #users: Asker<AdminRequest> | undefined;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
     this.#world = world;
@@ -50,8 +55,8 @@ export class ShapingParts implements Parts {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
-        const own = { ...ports, shaping: this.#port(host.id, deliver) };
-        return planted.ports?.(host, own, deliver) ?? own;
+        const withShaping = { ...ports, shaping: this.#port(host.id, deliver) };
+        return planted.ports?.(host, withShaping, deliver) ?? withShaping;
       },
     };
   }
@@ -64,7 +69,7 @@ export class ShapingParts implements Parts {
     this.#users = new Asker(this.#world(), this.#random.fork('users'), trace, {
       name: 'shape',
       pauseMs: 700,
-      choose: (state, _through, pick) => choose(state, pick),
+      choose: (state, _through, pick) => drawRequests(state, pick),
       text: (one) => (one.type === 'hostShape' ? `shapes ${one.name} as ${one.shape ?? 'default'}` : 'adds a profile'),
     });
     this.#users.start();
@@ -82,20 +87,21 @@ export class ShapingParts implements Parts {
         const failure = action.type === 'begin' && this.#random.below(8) === 0 ? 'tc: out of memory' : undefined;
         if (action.type === 'end') this.#end(host);
         if (action.type === 'begin' && failure === undefined) this.#begin(host, action);
-        const done = { type: 'shapingDone', token, index: this.#kernels.get(id)?.index, failure } as const;
+        const done = { type: 'shapingDone', token, index: this.#activeShapings.get(id)?.index, failure } as const;
         this.#world().timeline.after(1 + this.#random.below(300), () => deliver(done));
       },
     };
   }
 
+  /** Applies the shaping to the host's links, and ends it after `forMs` even if the daemon is down. */
   #begin(host: SimulatedHost, action: Extract<ShapingAction, { type: 'begin' }>): void {
     const world = this.#world();
     const seconds = host.loop?.state.host(host.id)?.shape?.seconds ?? 0;
     this.rules.began(host, { index: action.index, seconds }, host.clock.nowMs, action.forMs);
-    this.#kernels.set(host.id, action);
+    this.#activeShapings.set(host.id, action);
     world.network.shape(host.id, action.links);
     world.timeline.after(host.clock.trueMs(action.forMs), () => {
-      if (this.#kernels.get(host.id) !== action) return;
+      if (this.#activeShapings.get(host.id) !== action) return;
       this.rules.counts.shapingsExpired++;
       if (!host.isUp || world.leader === undefined) this.rules.counts.shapingsExpiredAlone++;
       this.#end(host);
@@ -103,7 +109,7 @@ export class ShapingParts implements Parts {
   }
 
   #end(host: SimulatedHost): void {
-    this.#kernels.delete(host.id);
+    this.#activeShapings.delete(host.id);
     this.#world().network.shape(host.id, undefined);
     this.rules.ended(host);
   }

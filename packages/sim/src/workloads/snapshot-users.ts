@@ -19,16 +19,16 @@ import { FailoverRequests } from './failover-requests.ts';
 import type { Workload } from './operation.ts';
 import { destroy, protectOrLift } from './protectors.ts';
 
-const NAMES = ['data', 'log', 'old'] as const;
+const VOLUME_NAMES = ['data', 'log', 'old'] as const;
 /** Maximum number of volumes without a VM, and of users' snapshots. Beyond that, one is deleted. */
-const KEPT = 5;
+const KEPT_MAX = 5;
 
 /** Prefix of the request ids of these users. */
 export const SNAPSHOT_USER = 'snapshot-user';
 
 /**
- * The failover settings of the VMs, by their number: they fail over automatically, when a user asks, or after their
- * host was removed.
+ * The failover settings of the VMs, by the workload's `data` and the VM's number. A VM fails over automatically, when a
+ * user asks, or after its host was removed.
  */
 const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial<VmSpecInput>[]>> = {
   snapshots: [{ failover: 'restart' }, { failover: 'stay' }, { failover: 'restart' }, { failover: 'stay' }],
@@ -50,9 +50,10 @@ const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial
 const UNATTENDED: readonly string[] = ['db-0', 'db-1'];
 
 /** The input for choosing one request. */
-interface View {
+interface RequestContext {
   readonly state: ClusterState;
   readonly vm: Vm;
+  /** One of the volumes of `vm`. */
   readonly volume: VmVolume | undefined;
   /** One of the volumes without a VM. */
   readonly stored: StoredVolume | undefined;
@@ -61,9 +62,12 @@ interface View {
 }
 
 /** Builds one kind of request, or returns undefined if that kind does not apply now. */
-type RequestMaker = (view: View) => Command | undefined;
+type RequestMaker = (view: RequestContext) => Command | undefined;
 
-/** The snapshots of a volume, the newest first. */
+/**
+ * The snapshots of a volume, the newest first. They are matched by line, which is a volume's identity across restores
+ * and failovers.
+ */
 function snapshotsOf(state: ClusterState, volume: VmVolume | StoredVolume): Snapshot[] {
   return [...state.table('snapshot').all()]
     .filter(({ parts }) => parts.some(({ line }) => line === lineOf(volume)))
@@ -78,10 +82,10 @@ function isStopped({ power, status }: Vm): boolean {
  * Wraps a request that needs a stopped VM. If the VM is not stopped, the user sometimes stops it instead of sending the
  * request.
  */
-function needingStoppedVm(wish: RequestMaker): RequestMaker {
+function needingStoppedVm(makeRequest: RequestMaker): RequestMaker {
   return (view) =>
     isStopped(view.vm) || view.random.below(3) > 0
-      ? wish(view)
+      ? makeRequest(view)
       : { type: 'vmSetPower', name: view.vm.name, power: 'stopped' };
 }
 
@@ -90,26 +94,27 @@ const idle: RequestMaker = () => undefined;
 const start: RequestMaker = ({ vm }) =>
   vm.power === 'stopped' ? { type: 'vmSetPower', name: vm.name, power: 'running' } : undefined;
 
-const take: RequestMaker = ({ vm, volume, stored, random }) => {
+const takeSnapshot: RequestMaker = ({ vm, volume, stored, random }) => {
   const uid = [undefined, undefined, volume, stored][random.below(4)]?.uid;
   if (uid !== undefined) return { type: 'volumeSnapshot', uid };
   return { type: 'vmSnapshot', name: vm.name, ...(random.below(3) === 0 ? { quiesce: true } : {}) };
 };
 
-const drop: RequestMaker = ({ state, pick, random }) => {
+const deleteSnapshot: RequestMaker = ({ state, pick, random }) => {
   const all = [...state.table('snapshot').all()];
-  const own = all.filter(({ purpose }) => purpose === 'user');
-  const snapshot = pick(own.length > KEPT ? own : random.below(4) === 0 ? all : []);
+  const userSnapshots = all.filter(({ purpose }) => purpose === 'user');
+  // Delete a user's snapshot if there are too many. Otherwise sometimes try any snapshot, whatever its purpose.
+  const snapshot = pick(userSnapshots.length > KEPT_MAX ? userSnapshots : random.below(4) === 0 ? all : []);
   return snapshot && { type: 'snapshotDelete', id: snapshot.id };
 };
 
 const restore: RequestMaker = needingStoppedVm(({ state, vm, volume, stored, pick, random }) => {
-  const kind = random.below(6);
-  const chosen = kind === 0 ? stored : volume;
+  const roll = random.below(6);
+  const chosen = roll === 0 ? stored : volume;
   const snapshot = chosen && pick(snapshotsOf(state, chosen))?.id;
   if (chosen === undefined || snapshot === undefined) return undefined;
-  if (kind > 3) return { type: 'vmRestore', name: vm.name, snapshot, ...(kind === 4 ? { withBuild: true } : {}) };
-  return { type: 'volumeRestore', uid: chosen.uid, snapshot, ...(kind === 1 ? { as: `copy-${state.index}` } : {}) };
+  if (roll > 3) return { type: 'vmRestore', name: vm.name, snapshot, ...(roll === 4 ? { withBuild: true } : {}) };
+  return { type: 'volumeRestore', uid: chosen.uid, snapshot, ...(roll === 1 ? { as: `copy-${state.index}` } : {}) };
 });
 
 const grow: RequestMaker = ({ volume, stored, pick }) => {
@@ -117,7 +122,7 @@ const grow: RequestMaker = ({ volume, stored, pick }) => {
   return chosen && { type: 'volumeGrow', uid: chosen.uid, sizeMib: chosen.sizeMib + 16 };
 };
 
-const schedule: RequestMaker = ({ volume, random }) => {
+const scheduleSnapshots: RequestMaker = ({ volume, random }) => {
   const snapshotSeconds = random.below(4) === 0 ? null : 5;
   const changes = { snapshotSeconds, retention: { last: 1 + random.below(2) } };
   return volume && { type: 'volumeSet', uid: volume.uid, changes };
@@ -130,11 +135,11 @@ const replicate: RequestMaker = ({ volume, random }) => {
 };
 
 /** Creates, detaches or attaches a volume. */
-const rewire: RequestMaker = needingStoppedVm(({ vm, volume, stored, pick, random }) => {
-  const name = pick(NAMES) ?? 'data';
-  const kind = random.below(5);
-  if (kind === 0) return { type: 'volumeCreate', name: vm.name, volume: { name, sizeMib: 64, fsType: 'ext4' } };
-  if (kind < 3) return volume && { type: 'volumeDetach', uid: volume.uid };
+const changeVolumes: RequestMaker = needingStoppedVm(({ vm, volume, stored, pick, random }) => {
+  const name = pick(VOLUME_NAMES) ?? 'data';
+  const roll = random.below(5);
+  if (roll === 0) return { type: 'volumeCreate', name: vm.name, volume: { name, sizeMib: 64, fsType: 'ext4' } };
+  if (roll < 3) return volume && { type: 'volumeDetach', uid: volume.uid };
   return stored && { type: 'volumeAttach', name: vm.name, uid: stored.uid, as: name };
 });
 
@@ -148,9 +153,10 @@ const move: RequestMaker = ({ state, vm, stored, pick, random }) => {
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: host.id };
 };
 
+/** Drains a host. While a host has a drain, it only undrains that host, once the drain has ended. */
 const drain: RequestMaker = ({ state, pick, random }) => {
-  const busy = [...state.hosts()].find((host) => host.drain !== undefined);
-  if (busy !== undefined) return busy.drain?.outcome && { type: 'hostUndrain', name: busy.name };
+  const draining = [...state.hosts()].find((host) => host.drain !== undefined);
+  if (draining !== undefined) return draining.drain?.outcome && { type: 'hostUndrain', name: draining.name };
   // Prefer a host that holds the data of a VM without an assignment.
   const parked = state.vm([...state.indexes.unassignedWithData].sort()[0]);
   const host = state.host(parked && atItsData(state, parked).assignment?.hostId) ?? pick([...state.hosts()]);
@@ -169,55 +175,64 @@ const undrain: RequestMaker = ({ state }) => {
 const leave: RequestMaker = ({ state }) => {
   const hosts = [...state.hosts()];
   const drained = hosts.find((host) => host.drain?.outcome === 'drained');
-  const isSpare = hosts.filter(({ membership, reachable }) => membership === 'voter' && reachable).length >= 5;
-  return isSpare && drained !== undefined ? { type: 'hostLeave', name: drained.name } : undefined;
+  const hasSpareVoters = hosts.filter(({ membership, reachable }) => membership === 'voter' && reachable).length >= 5;
+  return hasSpareVoters && drained !== undefined ? { type: 'hostLeave', name: drained.name } : undefined;
 };
 
+/** Deletes a volume without a VM if there are too many. Otherwise sometimes deletes the VM. */
 const tidy: RequestMaker = ({ state, vm, stored, random }) => {
-  if (state.table('volume').size > KEPT) return stored && { type: 'volumeDelete', uid: stored.uid };
+  if (state.table('volume').size > KEPT_MAX) return stored && { type: 'volumeDelete', uid: stored.uid };
   return random.below(4) === 0 ? { type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 } : undefined;
 };
 
 /** Returns a list that repeats each request by its weight, for a uniform pick. */
 function weighted(...weights: (readonly [RequestMaker, number])[]): readonly RequestMaker[] {
-  return weights.flatMap(([wish, weight]) => new Array<RequestMaker>(weight).fill(wish));
+  return weights.flatMap(([maker, weight]) => new Array<RequestMaker>(weight).fill(maker));
 }
 
 const REQUESTS_BY_WORKLOAD: Readonly<Record<NonNullable<Workload['data']>, readonly RequestMaker[]>> = {
   snapshots: weighted(
     ...([
       [start, 5],
-      [take, 6],
-      [drop, 3],
+      [takeSnapshot, 6],
+      [deleteSnapshot, 3],
       [restore, 6],
       [grow, 1],
     ] as const),
     ...([
-      [schedule, 2],
-      [rewire, 2],
+      [scheduleSnapshots, 2],
+      [changeVolumes, 2],
       [move, 3],
       [drain, 1],
       [leave, 2],
       [tidy, 1],
     ] as const),
   ),
-  protected: weighted([protectOrLift, 3], [destroy, 8], [start, 1], [take, 2], [restore, 5], [schedule, 3], [move, 1]),
+  protected: weighted(
+    [protectOrLift, 3],
+    [destroy, 8],
+    [start, 1],
+    [takeSnapshot, 2],
+    [restore, 5],
+    [scheduleSnapshots, 3],
+    [move, 1],
+  ),
   clones: [
     ...weighted([clone, 4], [rename, 3], [discard, 2], [addVolume, 1], [idle, 8]),
-    ...weighted([start, 5], [take, 5], [drop, 2], [restore, 2], [replicate, 1], [move, 1], [tidy, 1]),
+    ...weighted([start, 5], [takeSnapshot, 5], [deleteSnapshot, 2], [restore, 2], [replicate, 1], [move, 1], [tidy, 1]),
   ],
   replicas: weighted(
     ...([
       [idle, 100],
       [start, 60],
       [replicate, 4],
-      [take, 3],
-      [drop, 2],
+      [takeSnapshot, 3],
+      [deleteSnapshot, 2],
       [restore, 3],
     ] as const),
     ...([
       [grow, 2],
-      [rewire, 1],
+      [changeVolumes, 1],
       [move, 3],
       [drain, 1],
       [undrain, 12],
@@ -228,7 +243,7 @@ const REQUESTS_BY_WORKLOAD: Readonly<Record<NonNullable<Workload['data']>, reado
 };
 
 function create(name: string, uid: string, failover: Partial<VmSpecInput> | undefined, random: Random): Command {
-  const volumes = NAMES.slice(0, 1 + random.below(2)).map((name) => ({ name, sizeMib: 64 }));
+  const volumes = VOLUME_NAMES.slice(0, 1 + random.below(2)).map((name) => ({ name, sizeMib: 64 }));
   const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline', volumes }, ...failover });
   return { type: 'vmCreate', name, uid, spec, power: 'running' };
 }
@@ -262,6 +277,7 @@ export function poolsOf(
 ): PoolAbilities['snapshots'] | undefined {
   if (mirrors && backups) return 'copy';
   if (images) return host === 'n3' ? 'copy' : 'instant';
+  // Without `data`, only the workloads `live` and `lostChanges` need snapshots.
   if (data === undefined) return (live ?? lostChanges) && 'instant';
   return (data === 'snapshots' || data === 'clones' ? host === 'n3' : host === 'n5' && seed % 4 === 0)
     ? 'copy'
@@ -281,13 +297,14 @@ export function snapshotUsers(
   { data: about = 'snapshots', quotas, stops }: Workload,
 ): Asker<Command> {
   const hasQuotas = quotas === true;
-  let made = 0;
+  let vmsCreated = 0;
   const failovers = new FailoverRequests(random, stops);
   const nextRequests = (state: ClusterState, pick: Pick): Command[] => {
     const number = random.below(FAILOVERS[about].length);
-    const isAny = about === 'clones' && state.vmCount >= FAILOVERS[about].length;
-    const vm = isAny ? pick([...state.vms()]) : state.vm(`db-${number}`);
-    if (vm === undefined) return [create(`db-${number}`, `d${++made}`, FAILOVERS[about][number], random)];
+    // Clones and renames add other names, so once there are enough VMs, the users pick among all of them.
+    const picksAnyVm = about === 'clones' && state.vmCount >= FAILOVERS[about].length;
+    const vm = picksAnyVm ? pick([...state.vms()]) : state.vm(`db-${number}`);
+    if (vm === undefined) return [create(`db-${number}`, `d${++vmsCreated}`, FAILOVERS[about][number], random)];
     const volume = pick(vmVolumes(vm));
     const stored = pick([...state.table('volume').all()]);
     const command = pick(REQUESTS_BY_WORKLOAD[about])?.({ state, vm, volume, stored, pick, random });
@@ -298,7 +315,8 @@ export function snapshotUsers(
     pauseMs: 200,
     choose: (state, _through, pick) => {
       if (about !== 'replicas') return nextRequests(state, pick);
-      if (made === 0) return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++made}`, spec, random));
+      if (vmsCreated === 0)
+        return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++vmsCreated}`, spec, random));
       const vms = [...state.vms()];
       const attended = vms.filter(({ name }) => !UNATTENDED.includes(name));
       return [...requestReplicas(vms, random), ...nextRequests(state, pick), ...failovers.next(state, attended, pick)];

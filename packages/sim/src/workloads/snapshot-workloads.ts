@@ -1,8 +1,11 @@
-/** The workloads that copy a VM: snapshots, replicas, standbys and backups. */
+/**
+ * Defines the workloads that copy a VM: snapshots, replicas, standbys and backups. {@link Workload} explains the
+ * fields. `aims` adds faults at critical moments, with chances in permille.
+ */
 import type { Workload } from './operation.ts';
 import { vmRead } from './requests.ts';
 
-/** By name. */
+/** The workloads by name. */
 export const SNAPSHOT_WORKLOADS: Readonly<Record<string, Workload>> = {
   snapshots: {
     name: 'snapshots',

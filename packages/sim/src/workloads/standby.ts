@@ -11,16 +11,16 @@ import type { World } from '../world/world.ts';
 import { Asker } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-const VMS = 6;
+const VM_COUNT = 6;
 
-type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetPower' | 'vmDelete' }>;
+type UserRequest = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetPower' | 'vmDelete' }>;
 
 /**
  * Returns the next request, if any. Users mostly leave VMs alone, so that the VMs last until a failover. Large VMs do
  * not fit on every standby host.
  */
-function choose(state: ClusterState, random: Random): Asked[] {
-  const number = random.below(VMS);
+function drawRequests(state: ClusterState, random: Random): UserRequest[] {
+  const number = random.below(VM_COUNT);
   const name = `app-${number}`;
   const vm = state.vm(name);
   if (vm === undefined) {
@@ -29,14 +29,14 @@ function choose(state: ClusterState, random: Random): Asked[] {
     return [{ type: 'vmCreate', name, uid: `a${random.below(2 ** 30)}`, spec, power: 'running' }];
   }
   if (vm.power === 'stopped') return [{ type: 'vmSetPower', name, power: 'running' }];
-  const asked: readonly Asked[] = [
+  const candidates: readonly UserRequest[] = [
     { type: 'vmUpdate', name, spec: vm.spec, rebuild: true },
     { type: 'vmUpdate', name, spec: vm.spec, rebuild: true },
     { type: 'vmRollback', name },
     { type: 'vmSetPower', name, power: 'stopped' },
     { type: 'vmDelete', name },
   ];
-  return [asked[random.below(5 * asked.length)] ?? []].flat();
+  return [candidates[random.below(5 * candidates.length)] ?? []].flat();
 }
 
 /** What a run needs to exercise and check standby hosts. */
@@ -45,7 +45,7 @@ export class StandbyParts implements Parts {
   readonly rules: StandbyRules;
   readonly #world: () => World;
   readonly #random: Random;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<UserRequest> | undefined;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
@@ -66,7 +66,7 @@ export class StandbyParts implements Parts {
     this.#users = new Asker(this.#world(), this.#random, trace, {
       name: 'standby',
       pauseMs: 250,
-      choose: (state) => choose(state, this.#random),
+      choose: (state) => drawRequests(state, this.#random),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();

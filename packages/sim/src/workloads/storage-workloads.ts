@@ -1,7 +1,10 @@
-/** Workloads about volumes, their copies, and images. */
+/**
+ * Defines the workloads about volumes, their copies, and images. {@link Workload} explains the fields. `aims` adds
+ * faults at critical moments, with chances in permille.
+ */
 
 import type { Workload } from './operation.ts';
-import { careWrite, MOVED_WITH_VOLUMES, token, vmRead, vmWrite, withVolumes } from './requests.ts';
+import { MOVED_WITH_VOLUMES, restartPolicyWrite, token, vmRead, vmWrite, withVolumes } from './requests.ts';
 
 export const STORAGE_WORKLOADS = {
   volumes: {
@@ -30,7 +33,7 @@ export const STORAGE_WORKLOADS = {
     moves: true,
     volumeKeepers: true,
     next: (source) => {
-      const operation = careWrite(source);
+      const operation = restartPolicyWrite(source);
       if (operation.type === 'read' || operation.command.type !== 'vmCreate') return operation;
       const { command } = operation;
       const spec = MOVED_WITH_VOLUMES[Number(command.name.slice('vm-'.length)) % 2] ?? command.spec;

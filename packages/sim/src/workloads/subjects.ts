@@ -1,4 +1,7 @@
-/** Creates the parts for the optional features that a workload adds to a run. */
+/**
+ * Creates the `Parts` (simulated drivers, rules to check, and users) for the optional features that a workload adds to
+ * a run.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -38,14 +41,17 @@ function* linkParts(
   workload: RunOptions['workload'],
   world: () => World,
   random: Random,
-  isCalm: boolean,
+  hasNoFaults: boolean,
 ): Generator<Parts> {
-  if (workload.bursts) yield burstParts(world, random.fork('bursts'), isCalm);
-  if (workload.uplink) yield uplinkParts(world, random.fork('uplink'), isCalm);
-  if (workload.congestion) yield congestionParts(world, random.fork('congestion'), isCalm);
+  if (workload.bursts) yield burstParts(world, random.fork('bursts'), hasNoFaults);
+  if (workload.uplink) yield uplinkParts(world, random.fork('uplink'), hasNoFaults);
+  if (workload.congestion) yield congestionParts(world, random.fork('congestion'), hasNoFaults);
 }
 
-/** Returns the parts of all features that the workload enables. */
+/**
+ * Returns the parts of all features that the workload enables. Without `trustsLeases`, the clocks may drift so much
+ * that a VM still runs after its failover.
+ */
 export function partsOf(
   { workload, profile, faults, durationMs }: RunOptions,
   world: () => World,
@@ -75,16 +81,17 @@ export function partsOf(
   if (workload.directHosts) parts.push(relayParts(world, state, random.fork('relays'), workload.directHosts));
   if (workload.removals) parts.push(new RemovalParts(world, state, random.fork('removals')));
   if (workload.lostChanges) parts.push(new LostChangeParts(world, random.fork('lost changes')));
-  const isCalm = profile.name === 'calm' && !faults?.length;
+  const hasNoFaults = profile.name === 'calm' && !faults?.length;
   if (workload.startOrder)
+    // A profile with `oneByOne` injects one fault at a time, each after the cluster has recovered.
     parts.push(startOrderParts(world, state, random.fork('start order'), profile.oneByOne === true));
   if (workload.reservations) parts.push(reservationParts(world, state, random.fork('reservations')));
-  if (workload.follows) parts.push(new FollowParts(world, state, random.fork('follows'), isCalm));
-  if (workload.unattended) parts.push(new UnattendedParts(world, state, random.fork('weeks'), isCalm, durationMs));
-  parts.push(...linkParts(workload, world, random, isCalm));
+  if (workload.follows) parts.push(new FollowParts(world, state, random.fork('follows'), hasNoFaults));
+  if (workload.unattended) parts.push(new UnattendedParts(world, state, random.fork('weeks'), hasNoFaults, durationMs));
+  parts.push(...linkParts(workload, world, random, hasNoFaults));
   if (workload.divergence) {
     const mayCrash = profile.name !== 'calm' && profile.oneByOne !== true;
-    parts.push(new DivergenceParts(world, random.fork('divergence'), isCalm, mayCrash));
+    parts.push(new DivergenceParts(world, random.fork('divergence'), hasNoFaults, mayCrash));
   }
   return parts;
 }

@@ -20,39 +20,44 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 /** Number of VMs that stay on their hosts. The users of live migrations create further VMs. */
-const SITES = 4;
+const STAYING_VM_COUNT = 4;
 const SET = 'farm';
 /**
- * The behaviours of new sources. Most are healthy (`well`). With `hang`, the activation never ends. With `kernel`, it
- * needs a reboot.
+ * The behaviours of new sources. Most are healthy (`well`). With `unit`, a service fails. With `hang`, the activation
+ * never ends. With `kernel`, it needs a reboot.
  */
-const KINDS = ['well', 'well', 'well', 'well', 'well', 'unit', 'unit', 'hang', 'kernel'];
+const BEHAVIOURS = ['well', 'well', 'well', 'well', 'well', 'unit', 'unit', 'hang', 'kernel'];
 /** One in this many phases gets a fault. */
 const FAULT_ODDS = 24;
-/**
- * Maximum duration of an ordinary fault in ms. The long fault happens at most once in a run, and lasts until the
- * guest's revert timer has fired.
- */
+/** Maximum duration of an ordinary fault in ms. */
 const FAULT_MS = 3_000;
+/**
+ * Duration in ms of the long fault, which happens at most once in a run. It lasts until the guest's revert timer has
+ * returned the guest to its former system.
+ */
 const LONG_FAULT_MS = 90_000;
 
-type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetCreate' | 'vmSetUpdate' }>;
+type UserRequest = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetCreate' | 'vmSetUpdate' }>;
 
+/** Returns the spec with a source whose behaviour `text` names, and with switches allowed. */
 function withSource(spec: VmSpec, text: string): VmSpec {
   if (spec.source.kind !== 'inline') return spec;
   const source = { ...spec.source, modules: [{ kind: 'text', name: BAD_MODULE, text } as const] };
   return { ...spec, source, switch: true, readyTimeoutSeconds: 20 };
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Asked[] {
+function drawRequests(state: ClusterState, pick: Pick, random: Random): UserRequest[] {
   const uid = `s${random.below(2 ** 30)}`;
-  const first = withSource(vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, failover: 'stay' }), 'well');
-  const site = `site-${random.below(SITES)}`;
-  if (state.vm(site) === undefined) return [{ type: 'vmCreate', name: site, uid, spec: first, power: 'running' }];
+  const initialSpec = withSource(
+    vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, failover: 'stay' }),
+    'well',
+  );
+  const site = `site-${random.below(STAYING_VM_COUNT)}`;
+  if (state.vm(site) === undefined) return [{ type: 'vmCreate', name: site, uid, spec: initialSpec, power: 'running' }];
   const set = state.table('vmset').get(SET);
   const onFailure = pick(['rollback', 'pause', 'keep'] as const) ?? 'rollback';
   if (set === undefined)
-    return [{ type: 'vmSetCreate', name: SET, uid, template: first, replicas: 2, maxUnavailable: 1, onFailure }];
+    return [{ type: 'vmSetCreate', name: SET, uid, template: initialSpec, replicas: 2, maxUnavailable: 1, onFailure }];
   // Prefer VMs whose switch has succeeded but is not yet confirmed, so that some updates arrive in between.
   const unconfirmed = [...state.vms()].filter(
     ({ status, revision }) => status.switching && revision?.state === 'ready',
@@ -61,15 +66,15 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked[] {
   if (vm === undefined || (vm.revision?.state === 'pending' && random.below(4) > 0)) return [];
   // Use a source that cannot be built only if the VM can roll back. A VM that keeps such a source never runs again.
   const canRollBack = vm.memberOf === undefined && lastReady(vm.revisions ?? []) !== undefined;
-  const text = pick(canRollBack ? [...KINDS, 'build'] : KINDS) ?? '';
+  const text = pick(canRollBack ? [...BEHAVIOURS, 'build'] : BEHAVIOURS) ?? '';
   if (vm.memberOf !== undefined)
     return random.below(3) > 0
       ? []
       : [{ type: 'vmSetUpdate', name: SET, template: withSource(specOf(set), text), rebuild: true }];
-  const kind = random.below(20);
-  if (kind < 2) return [{ type: 'vmRollback', name: vm.name }];
+  const roll = random.below(20);
+  if (roll < 2) return [{ type: 'vmRollback', name: vm.name }];
   const { switch: _, ...rebooting } = withSource(vm.spec, text);
-  return [{ type: 'vmUpdate', name: vm.name, spec: kind === 2 ? rebooting : withSource(vm.spec, text), rebuild: true }];
+  return [{ type: 'vmUpdate', name: vm.name, spec: roll === 2 ? rebooting : withSource(vm.spec, text), rebuild: true }];
 }
 
 /** What a run needs to exercise and check switches. */
@@ -81,7 +86,8 @@ export class SwitchParts implements Parts {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #switches: SimulatedSwitches;
-  #users: Asker<Asked> | undefined;
+  #users: Asker<UserRequest> | undefined;
+  /** Set only from `start` to `finish`. No fault is injected without it. */
   #trace: Trace | undefined;
   #hadLongFault = false;
   /** Ends the current fault. Undefined while there is none. */
@@ -111,7 +117,7 @@ export class SwitchParts implements Parts {
     this.#users = new Asker(this.#world(), this.#random, trace, {
       name: 'switches',
       pauseMs: 400,
-      choose: (state, _through, pick) => choose(state, pick, this.#random),
+      choose: (state, _through, pick) => drawRequests(state, pick, this.#random),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();
@@ -134,7 +140,8 @@ export class SwitchParts implements Parts {
   #injectFault(host: SimulatedHost, { lastSwitch, fenced }: MicroVm): void {
     const phase = lastSwitch?.phase;
     if (phase === 'reverted') this.rules.counts.switchTimers += 1;
-    // A guest with a lease would be frozen long before its timer fires.
+    // The revert timer runs in the phases `activating` and `trial`. A guest with a lease would be frozen long before
+    // its timer fires, so it gets no long fault.
     const isLong = !this.#hadLongFault && !fenced && (phase === 'activating' || phase === 'trial');
     const { timeline, network } = this.#world();
     const random = this.#random;

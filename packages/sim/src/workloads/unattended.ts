@@ -16,7 +16,7 @@ import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { Asker } from './asker.ts';
 import { FollowPorts } from './follow-port.ts';
-import { creation } from './follows.ts';
+import { followCreateCommand } from './follows.ts';
 import type { Parts } from './parts.ts';
 
 /**
@@ -26,20 +26,20 @@ import type { Parts } from './parts.ts';
 export const WEEK_MS = 30_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/**
- * Maximum times in ms, in this order: from a push until its window, of a Git outage, and for applying a commit under
- * faults.
- */
+/** Time in ms from a push until its window opens. */
 const WAIT_MS = 12_000;
+/** Maximum duration of a Git outage, in ms. */
 const OUTAGE_MS = 25_000;
+/** Maximum time in ms for applying a commit under faults. */
 const COMMIT_MS = 400_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 const HEALTHY = ['app', 'db', 'web'];
 const SET = 'web';
-/** The guest that fails at times, and the guest on the host that is often off. Each comes before a healthy guest. */
-const FRAIL = 'blog';
-const GAMES = 'games';
+/** The guest that fails at times. By name, it comes before a healthy guest. */
+const FAILING_GUEST = 'blog';
+/** The guest on the host that is often off. By name, it also comes before a healthy guest. */
+const GUEST_ON_AGENT = 'games';
 
 /** Exercises and checks a follow that nobody attends. */
 export class UnattendedParts implements Parts {
@@ -52,24 +52,30 @@ export class UnattendedParts implements Parts {
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
   readonly #ports: FollowPorts;
-  /** Undefined under faults, which can fail any commit. */
-  readonly #judge: UnattendedRules | undefined;
-  readonly #weeks: number;
+  /** Checks that good commits arrive. Undefined under faults, which can fail any commit. */
+  readonly #arrivalRules: UnattendedRules | undefined;
+  readonly #totalWeeks: number;
   #trace: Trace | undefined;
   #stage: 'setup' | 'weeks' | 'over' = 'setup';
-  #isSick = false;
-  #isOff = false;
+  #isGuestSick = false;
+  #isAgentOff = false;
 
-  constructor(world: () => World, state: () => ClusterState | undefined, random: Random, isCalm: boolean, ms: number) {
+  constructor(
+    world: () => World,
+    state: () => ClusterState | undefined,
+    random: Random,
+    hasNoFaults: boolean,
+    durationMs: number,
+  ) {
     this.#world = world;
     this.#state = state;
     this.#random = random.fork('weeks');
-    this.#weeks = Math.ceil(ms / WEEK_MS);
-    this.settleMs = (this.#weeks + 2) * COMMIT_MS;
-    const rules = new FollowRules(world, state, this.#branch, isCalm, (...one) => this.#ports.builds.has(...one));
+    this.#totalWeeks = Math.ceil(durationMs / WEEK_MS);
+    this.settleMs = (this.#totalWeeks + 2) * COMMIT_MS;
+    const rules = new FollowRules(world, state, this.#branch, hasNoFaults, (...one) => this.#ports.builds.has(...one));
     this.observer = rules;
     this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => rules.activating(...one));
-    this.#judge = isCalm ? new UnattendedRules(world, this.#branch, FRAIL) : undefined;
+    this.#arrivalRules = hasNoFaults ? new UnattendedRules(world, this.#branch, FAILING_GUEST) : undefined;
     const counts = this.#counts;
     this.rules = {
       get counts() {
@@ -77,7 +83,7 @@ export class UnattendedParts implements Parts {
       },
       applied: (changes, applied) => {
         rules.applied(changes, applied);
-        this.#judge?.applied(changes);
+        this.#arrivalRules?.applied(changes);
       },
     };
   }
@@ -89,14 +95,14 @@ export class UnattendedParts implements Parts {
   start(trace: Trace): void {
     this.#trace = trace;
     this.#stage = 'weeks';
-    const create = creation(this.#random);
+    const create = followCreateCommand(this.#random);
     new Asker(this.#world(), this.#random.fork('owner'), trace, {
       name: 'owner',
       pauseMs: 1_000,
       choose: (state) => (state.table('follow').size === 0 ? [create] : []),
       text: () => 'creates the follow, and leaves',
     }).start();
-    this.#sunday(this.#push(0, undefined));
+    this.#finishWeek(this.#push(0, undefined));
   }
 
   finish(): void {
@@ -106,9 +112,9 @@ export class UnattendedParts implements Parts {
   whyNotSettled(state: ClusterState): string | undefined {
     if (this.#stage !== 'over') return this.#stage === 'setup' ? undefined : `it is week ${this.#counts.weeks}`;
     const good = this.#branch.heads.findLast(isGood);
-    const lacking = good && this.#judge?.lacking(state, good);
+    const lacking = good && this.#arrivalRules?.lacking(state, good);
     if (lacking?.length) return `the last good commit has not reached ${lacking.join(', ')}`;
-    if (this.#judge !== undefined && this.#follow?.behind !== undefined) return 'the follow still warns';
+    if (this.#arrivalRules !== undefined && this.#follow?.behind !== undefined) return 'the follow still warns';
     return this.#follow?.change === undefined ? undefined : 'the follow has a commit on its way';
   }
 
@@ -131,14 +137,14 @@ export class UnattendedParts implements Parts {
   }
 
   /** Runs `then` once `condition` holds, or `limitMs` has passed. */
-  #when(condition: () => boolean, limitMs: number, then: () => void): void {
-    this.#world().timeline.after(LOOK_MS, () =>
-      condition() || limitMs <= 0 ? then() : this.#when(condition, limitMs - LOOK_MS, then),
+  #waitUntil(condition: () => boolean, limitMs: number, then: () => void): void {
+    this.#world().timeline.after(POLL_MS, () =>
+      condition() || limitMs <= 0 ? then() : this.#waitUntil(condition, limitMs - POLL_MS, then),
     );
   }
 
   /** Advances all wall clocks to the given hour of the day, at least `days` ahead. */
-  #jump(days: number, hour: number): void {
+  #jumpClocks(days: number, hour: number): void {
     const { leader, hosts } = this.#world();
     const wallMs = (leader ?? hosts[0])?.clock.wallMs ?? 0;
     const byMs = days * DAY_MS + ((hour * HOUR_MS - (wallMs % DAY_MS) + DAY_MS) % DAY_MS);
@@ -148,14 +154,14 @@ export class UnattendedParts implements Parts {
   /** Pushes the week's commit, which changes every guest and host. With `flaw`, one healthy guest fails in that way. */
   #push(week: number, flaw: DeclaredGuest['flaw']): Commit {
     const victim = HEALTHY[this.#random.below(HEALTHY.length)];
-    const guests = [...HEALTHY, FRAIL, GAMES].map((name): [string, DeclaredGuest] => [
+    const guests = [...HEALTHY, FAILING_GUEST, GUEST_ON_AGENT].map((name): [string, DeclaredGuest] => [
       name,
       {
         edition: `edition-${week}`,
         tag: 'a',
         flaw: name === victim ? flaw : undefined,
         replicas: name === SET ? 2 : undefined,
-        host: name === GAMES ? this.#agent?.name : undefined,
+        host: name === GUEST_ON_AGENT ? this.#agent?.name : undefined,
       },
     ]);
     const system = `${this.#oneIn(3) ? KERNELS.good : SOUND}${week}.0`;
@@ -168,29 +174,30 @@ export class UnattendedParts implements Parts {
     return commit;
   }
 
+  /** Makes the failing guest sick, which also kills its process, or lets it recover. */
   #setSick(isSick: boolean): void {
-    if (isSick === this.#isSick) return;
-    this.#isSick = isSick;
-    this.#note(`${FRAIL} ${isSick ? 'falls sick' : 'recovers'}`);
+    if (isSick === this.#isGuestSick) return;
+    this.#isGuestSick = isSick;
+    this.#note(`${FAILING_GUEST} ${isSick ? 'falls sick' : 'recovers'}`);
     for (const { driver } of this.#world().hosts) {
-      const vm = driver.vms.get(FRAIL);
-      if (isSick) driver.sick.add(FRAIL);
-      else driver.sick.delete(FRAIL);
+      const vm = driver.vms.get(FAILING_GUEST);
+      if (isSick) driver.sick.add(FAILING_GUEST);
+      else driver.sick.delete(FAILING_GUEST);
       if (isSick && vm?.process !== undefined) driver.processes.kill(vm);
     }
   }
 
-  #setOff(isOff: boolean): void {
+  #setAgentOff(isOff: boolean): void {
     const agent = this.#agent;
-    if (isOff === this.#isOff || agent === undefined) return;
-    this.#isOff = isOff;
+    if (isOff === this.#isAgentOff || agent === undefined) return;
+    this.#isAgentOff = isOff;
     this.#note(`somebody switches ${agent.name} ${isOff ? 'off' : 'on'}`);
     if (isOff) agent.keepDown('power');
     else agent.start();
   }
 
   /** Makes the Git server unreachable for a while: for everybody, or for the builds of one host. */
-  #outage(): void {
+  #startGitOutage(): void {
     const { hosts, timeline } = this.#world();
     const host = this.#oneIn(2) ? undefined : hosts[this.#random.below(hosts.length)]?.name;
     this.#counts.gitOutages++;
@@ -204,35 +211,35 @@ export class UnattendedParts implements Parts {
   }
 
   /** Starts a week: changes the state of the failing guest and the agent host at random, and pushes a commit. */
-  #monday(): void {
+  #startWeek(): void {
     const week = ++this.#counts.weeks;
-    this.#jump(0, 12);
-    if (this.#oneIn(this.#isSick ? 5 : 2)) this.#setSick(!this.#isSick);
-    this.#setOff(this.#oneIn(2));
-    this.#counts.weeksWithSickGuest += Number(this.#isSick);
-    this.#counts.weeksWithoutHost += Number(this.#isOff);
-    // If a guest does not boot, the guests updated before it keep that commit. Such a commit is therefore never the
-    // last.
-    const flaw = this.#oneIn(4) ? (week < this.#weeks - 1 && this.#oneIn(2) ? 'boot' : 'build') : undefined;
-    const commit = this.#push(week, week === this.#weeks - 1 ? undefined : flaw);
+    this.#jumpClocks(0, 12);
+    if (this.#oneIn(this.#isGuestSick ? 5 : 2)) this.#setSick(!this.#isGuestSick);
+    this.#setAgentOff(this.#oneIn(2));
+    this.#counts.weeksWithSickGuest += Number(this.#isGuestSick);
+    this.#counts.weeksWithoutHost += Number(this.#isAgentOff);
+    // One commit in four is bad. If a guest does not boot, the guests updated before it keep that commit. The last two
+    // weeks therefore have no such commit, and the last but one is always good.
+    const flaw = this.#oneIn(4) ? (week < this.#totalWeeks - 1 && this.#oneIn(2) ? 'boot' : 'build') : undefined;
+    const commit = this.#push(week, week === this.#totalWeeks - 1 ? undefined : flaw);
     const { timeline } = this.#world();
-    if (this.#oneIn(2)) timeline.after(this.#random.below(WAIT_MS / 3), () => this.#outage());
-    timeline.after(WAIT_MS, () => this.#sunday(commit));
+    if (this.#oneIn(2)) timeline.after(this.#random.below(WAIT_MS / 3), () => this.#startGitOutage());
+    timeline.after(WAIT_MS, () => this.#finishWeek(commit));
   }
 
   /** Opens the window, waits for the commit's outcome and checks it. Then starts the next week, if any. */
-  #sunday(commit: Commit): void {
-    this.#jump(6, WINDOW.fromHour);
-    const hasEnded = () => this.#follow?.outcomes.at(-1)?.commit === commit.id;
-    this.#when(hasEnded, COMMIT_MS, () => {
+  #finishWeek(commit: Commit): void {
+    this.#jumpClocks(6, WINDOW.fromHour);
+    const hasOutcome = () => this.#follow?.outcomes.at(-1)?.commit === commit.id;
+    this.#waitUntil(hasOutcome, COMMIT_MS, () => {
       const state = this.#state();
       const follow = this.#follow;
       // A host that has just come back may have been left out, and so may its guest.
-      const excused = [FRAIL, GAMES, this.#agent?.name ?? ''];
-      if (state && follow && isGood(commit)) this.#judge?.needArrived(state, follow, commit, excused);
-      if (this.#counts.weeks < this.#weeks) return this.#monday();
+      const excused = [FAILING_GUEST, GUEST_ON_AGENT, this.#agent?.name ?? ''];
+      if (state && follow && isGood(commit)) this.#arrivalRules?.assertDeployed(state, follow, commit, excused);
+      if (this.#counts.weeks < this.#totalWeeks) return this.#startWeek();
       this.#setSick(false);
-      this.#setOff(false);
+      this.#setAgentOff(false);
       this.#stage = 'over';
       this.#keepWindowOpen();
     });
@@ -240,7 +247,7 @@ export class UnattendedParts implements Parts {
 
   /** Sets the clocks to the window's start repeatedly, because faults may move them. */
   #keepWindowOpen(): void {
-    this.#jump(0, WINDOW.fromHour);
+    this.#jumpClocks(0, WINDOW.fromHour);
     this.#world().timeline.after(COMMIT_MS / 4, () => this.#keepWindowOpen());
   }
 }

@@ -13,10 +13,13 @@ import { KERNELS } from '../world/simulated-system.ts';
 import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 
-const SETS = ['web', 'db'] as const;
+const SET_NAMES = ['web', 'db'] as const;
 const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, readyTimeoutSeconds: 8 });
 
-/** The users who maintain the hosts. */
+/**
+ * Returns the users who maintain the hosts. With `hasHooks`, hosts run hooks around their turns in a rollout, and the
+ * users restart VMs while a host's first hook runs.
+ */
 export function maintainers(world: World, random: Random, trace: Trace, hasHooks = false): Asker<Command> {
   return new Asker(world, random, trace, {
     name: 'maintainer',
@@ -25,10 +28,10 @@ export function maintainers(world: World, random: Random, trace: Trace, hasHooks
       if (hasHooks) for (const { system } of world.hosts) system.hooks.exist = true;
       const isHookRunning = world.hosts.some(({ system }) => system.hooks.service === 'leaving');
       if (isHookRunning) return [{ type: 'vmRestart', name: pick([...state.vms()])?.name ?? 'web-0' }];
-      const missing = SETS.filter((name) => state.table('vmset').get(name) === undefined);
+      const missing = SET_NAMES.filter((name) => state.table('vmset').get(name) === undefined);
       if (missing.length > 0) return missing.map((name) => newSet(name, random));
       const open = [...state.table('rollout').all()].find((rollout) => !isFinished(rollout));
-      return open === undefined ? nextMaintenance(state, pick, random) : steer(state, open, random);
+      return open === undefined ? nextMaintenance(state, pick, random) : steerRollout(state, open, random);
     },
     text: (command) => `asks for ${command.type}${command.type === 'rolloutSet' ? ` ${command.action}` : ''}`,
   });
@@ -47,12 +50,12 @@ function nextMaintenance(state: ClusterState, pick: Pick, random: Random): Comma
   const hosts = [...state.hosts()];
   const drained = hosts.find(({ drain }) => drain !== undefined);
   if (drained !== undefined) {
-    const isOver = drained.drain?.outcome !== undefined || random.below(8) === 0;
-    return isOver ? [{ type: 'hostUndrain', name: drained.name }] : [];
+    const undrains = drained.drain?.outcome !== undefined || random.below(8) === 0;
+    return undrains ? [{ type: 'hostUndrain', name: drained.name }] : [];
   }
-  const kind = random.below(10);
-  if (kind < 2) return [{ type: 'hostDrain', name: pick(hosts)?.name ?? '', mode: 'drain', parallel: 4 }];
-  if (kind < 5) {
+  const roll = random.below(10);
+  if (roll < 2) return [{ type: 'hostDrain', name: pick(hosts)?.name ?? '', mode: 'drain', parallel: 4 }];
+  if (roll < 5) {
     const moves = planRebalance(state, 8).moves.map(({ from: _from, to: _to, gain: _gain, ...move }) => move);
     return moves.length === 0 ? [] : [{ type: 'clusterRebalance', moves }];
   }
@@ -77,12 +80,14 @@ function nextMaintenance(state: ClusterState, pick: Pick, random: Random): Comma
 }
 
 /** Sometimes returns a command that resumes or aborts a paused rollout, or pauses a running rollout during a drain. */
-function steer(state: ClusterState, { name, state: now }: Rollout, random: Random): Command[] {
+function steerRollout(state: ClusterState, { name, state: now }: Rollout, random: Random): Command[] {
   if (now === 'paused' && random.below(3) === 0) {
     return [
       { type: 'rolloutSet', name, ...(random.below(3) === 0 ? { action: 'abort', back: true } : { action: 'resume' }) },
     ];
   }
-  const drains = [...state.hosts()].some(({ drain }) => drain !== undefined);
-  return now === 'running' && drains && random.below(8) === 0 ? [{ type: 'rolloutSet', name, action: 'pause' }] : [];
+  const isAnyHostDraining = [...state.hosts()].some(({ drain }) => drain !== undefined);
+  return now === 'running' && isAnyHostDraining && random.below(8) === 0
+    ? [{ type: 'rolloutSet', name, action: 'pause' }]
+    : [];
 }

@@ -6,29 +6,32 @@ import { Violation } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
 import type { Parts } from './parts.ts';
 
-/** Times in ms. Each gets a random part of up to the same length. */
+/** Time in ms until the links fail. Each of these three times gets a random addition of up to its own length. */
 const BEGINS_MS = 5_000;
+/** Time in ms for which all agents stay cut off. */
 const LASTS_MS = 7_000;
+/** Further time in ms before each agent returns. */
 const BETWEEN_AGENTS_MS = 3_000;
 
-/** Returns the parts that cut the agents off. Without other faults (`isCalm`), they check that no VM fails over. */
-export function uplinkParts(world: () => World, random: Random, isCalm: boolean): Parts {
+/** Returns the parts that cut the agents off. Without other faults (`hasNoFaults`), they check that no VM fails over. */
+export function uplinkParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { frozenByUplink: 0 };
-  const cut = new Set<number>();
+  const cutOffIds = new Set<number>();
   const withJitter = (ms: number): number => ms + random.below(ms);
   const cutOffAgents = (): void => {
     const { hosts, network, timeline, leader } = world();
-    let backMs = withJitter(LASTS_MS);
+    let returnsAfterMs = withJitter(LASTS_MS);
     // The first hosts have most VMs, so they return last.
     for (const { id } of hosts.toReversed()) {
       if (leader?.loop?.state.host(id)?.settings.role !== 'agent') continue;
       const repair = network.block((from, to) => from === id || to === id);
-      cut.add(id);
-      backMs += withJitter(BETWEEN_AGENTS_MS);
-      timeline.after(backMs, () => {
-        cut.delete(id);
+      cutOffIds.add(id);
+      returnsAfterMs += withJitter(BETWEEN_AGENTS_MS);
+      timeline.after(returnsAfterMs, () => {
+        cutOffIds.delete(id);
         repair();
-        if (cut.size === 2 && random.below(2) === 0) world().leader?.input({ type: 'handOver' });
+        // When two agents are still away, the leader sometimes hands its leadership over.
+        if (cutOffIds.size === 2 && random.below(2) === 0) world().leader?.input({ type: 'handOver' });
       });
     }
   };
@@ -37,18 +40,18 @@ export function uplinkParts(world: () => World, random: Random, isCalm: boolean)
       counts,
       applied: (changes, applied) => {
         const command = applied?.proposal.command;
-        if (isCalm && command?.type === 'vmFailover' && changes.length > 0)
+        if (hasNoFaults && command?.type === 'vmFailover' && changes.length > 0)
           throw new Violation(UNDISTURBED, `VM ${command.name} fails over, although only the servers' link has failed`);
       },
     },
     observer: {
       frozen: (host, _uid, isFrozen) => {
-        if (isFrozen && cut.has(host.id)) counts.frozenByUplink++;
+        if (isFrozen && cutOffIds.has(host.id)) counts.frozenByUplink++;
       },
     },
     around: (inner) => inner,
     start: () => void world().timeline.after(withJitter(BEGINS_MS), cutOffAgents),
     finish: () => undefined,
-    whyNotSettled: () => (cut.size > 0 ? `${cut.size} agents are still cut off` : undefined),
+    whyNotSettled: () => (cutOffIds.size > 0 ? `${cutOffIds.size} agents are still cut off` : undefined),
   };
 }

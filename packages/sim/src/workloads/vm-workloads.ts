@@ -1,8 +1,21 @@
-/** Workloads about VMs and sets: their builds, placement, restarts and migrations. */
+/**
+ * Defines the workloads about VMs and sets: their builds, placement, restarts and migrations. {@link Workload} explains
+ * the fields. `membership` lets hosts join and leave, and `next` draws a client's next operation.
+ */
 
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Workload } from './operation.ts';
-import { BOUND, careWrite, LARGE, LARGE_BY_HAND, ruledSpec, SPECS, token, vmRead, vmWrite } from './requests.ts';
+import {
+  LARGE,
+  LARGE_BY_HAND,
+  NEAR_EACH_OTHER,
+  restartPolicyWrite,
+  ruledSpec,
+  SPECS,
+  token,
+  vmRead,
+  vmWrite,
+} from './requests.ts';
 
 export const VM_WORKLOADS = {
   vms: {
@@ -25,6 +38,7 @@ export const VM_WORKLOADS = {
       const { object, command } = operation;
       const name = object.slice('vm/'.length);
       const spec = command.type === 'vmCreate' ? command.spec : SPECS[0];
+      // Keep one in twelve of the other writes. Turn the rest into creations, so that VMs mostly keep running.
       if (command.type !== 'vmCreate' && source.random.below(12) === 0) return operation;
       const uid = `u${source.sequence}`;
       // One of six VMs stays with its host.
@@ -105,6 +119,7 @@ export const VM_WORKLOADS = {
       const operation = vmWrite(source, 'running');
       if (operation.type === 'read' || operation.command.type !== 'vmCreate') return operation;
       const { command } = operation;
+      // The label `sim/grows` makes the built VM need that many more vCPUs.
       return { ...operation, command: { ...command, spec: { ...command.spec, labels: { 'sim/grows': '8' } } } };
     },
   },
@@ -128,7 +143,7 @@ export const VM_WORKLOADS = {
     clients: 2,
     pauseMs: 2_000,
     membership: false,
-    next: careWrite,
+    next: restartPolicyWrite,
   },
   moves: {
     name: 'moves',
@@ -144,7 +159,7 @@ export const VM_WORKLOADS = {
       const number = Number(command.name.slice('vm-'.length));
       // Some of them depend on each other, and leave their hosts together.
       if (number % 2 === 0 && number % 6 !== 0) {
-        const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...BOUND });
+        const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...NEAR_EACH_OTHER });
         return { ...operation, command: { ...command, spec: { ...spec, vcpu: command.spec.vcpu } } };
       }
       // Half of them have rules, so that a move is not always possible.

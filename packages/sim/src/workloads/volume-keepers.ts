@@ -14,7 +14,7 @@ import { Asker, type Pick } from './asker.ts';
 /** Name prefix of their VMs. Clients do not know these VMs. */
 const PREFIX = 'kept-';
 /** Maximum number of their VMs. */
-const VMS = 3;
+const VMS_MAX = 3;
 
 /** The users who keep volumes. */
 export function volumeKeepers(world: World, random: Random, trace: Trace): Asker<Command> {
@@ -22,32 +22,32 @@ export function volumeKeepers(world: World, random: Random, trace: Trace): Asker
     name: 'volume-keeper',
     pauseMs: 700,
     choose: (state, _through, pick) => {
-      const command = choose(state, pick, random);
+      const command = drawRequest(state, pick, random);
       return command === undefined ? [] : [command];
     },
     text: (command) => `asks for ${describeCommand(command)}`,
   });
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+function drawRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const volumes = [...state.table('volume').all()].filter(({ created, deleting }) => created && deleting !== true);
-  const kind = random.below(12);
-  if (kind < 5) {
+  const roll = random.below(12);
+  if (roll < 5) {
     const volume = pick(volumes);
     const host = pick([...state.hosts()]);
     if (volume === undefined || host === undefined) return undefined;
     return { type: 'volumeMove', uid: volume.uid, host: host.name };
   }
-  if (kind < 6) {
+  if (roll < 6) {
     const moving = pick(volumes.filter((volume) => volume.moving !== undefined));
     return moving === undefined ? undefined : { type: 'volumeMoveCancel', uid: moving.uid };
   }
-  if (kind < 9) return createVmWith(pick(volumes), random);
-  if (kind < 11) {
+  if (roll < 9) return createVmWith(pick(volumes), random);
+  if (roll < 11) {
     const vm = pick([...state.vms()].filter(({ name, deleting }) => name.startsWith(PREFIX) && !deleting));
     return vm === undefined ? undefined : { type: 'vmDelete', name: vm.name, keepVolumes: true };
   }
-  const volume = volumes.length > VMS ? pick(volumes) : undefined;
+  const volume = volumes.length > VMS_MAX ? pick(volumes) : undefined;
   return volume === undefined ? undefined : { type: 'volumeDelete', uid: volume.uid };
 }
 
@@ -61,7 +61,7 @@ function createVmWith(volume: StoredVolume | undefined, random: Random): Command
     failover: 'restart',
     source: { kind: 'inline', volumes: [{ name: 'data', sizeMib, fsType, pool, ...from, keep: true }] },
   });
-  const name = `${PREFIX}${random.below(VMS)}`;
+  const name = `${PREFIX}${random.below(VMS_MAX)}`;
   return { type: 'vmCreate', name, uid: `k${random.below(1_000_000_000)}`, spec, power: 'running' };
 }
 

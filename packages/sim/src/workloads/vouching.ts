@@ -1,4 +1,7 @@
-/** Simulates a cluster that confines its agents, while VMs move and roll back. The last agent lies about its builds. */
+/**
+ * Simulates a cluster that confines its agents, while VMs move and roll back. The last agent lies about its builds, and
+ * other hosts must not use a runner or source that comes only from it.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -15,9 +18,10 @@ import type { Parts } from './parts.ts';
  * Returns the lying agent's report of a VM, often with a forged runner or source. The lie depends only on the epoch and
  * the build, so that the host can settle.
  */
-function forged(vm: ObservedVm): ObservedVm {
+function withForgeries(vm: ObservedVm): ObservedVm {
   const { built, managed, currentRunner, bootedRunner } = vm;
   if (built === undefined || managed === undefined) return vm;
+  // Forge the built runner, the pins (resolved sources) of the build, the current and booted runners, or nothing.
   const kind = (managed.epoch + managed.builtGeneration) % 4;
   if (kind === 0) return { ...vm, built: { ...built, runner: built.runner + FORGED } };
   if (kind === 1)
@@ -53,6 +57,7 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
         driver.keepSources(sources);
       },
       perform: (token, action) => {
+        // A build with `needs` only looks up some sources.
         if (action.type !== 'build' || action.needs !== undefined) return driver.perform(token, action);
         rules.builds(host, action.vm);
         driver.perform(token, { ...action, vm: withoutForgeries(action.vm) });
@@ -62,6 +67,7 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
       standby: {
         ...standby,
         perform: (token, action) => {
+          // With `claimed`, only an agent vouches for the runner, so the host builds it itself instead of using it.
           if (action.type === 'hold' && action.vm?.claimed === undefined) rules.uses(host, [action.runner]);
           if (action.type === 'hold' && action.vm !== undefined) rules.builds(host, action.vm);
           standby.perform(token, action);
@@ -71,7 +77,11 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
   };
 }
 
-function choose(state: ClusterState, pick: Pick, liarId = 0): Command[] {
+/**
+ * Creates a user first, which confines the agents. Afterwards sometimes moves a VM, often to the lying agent, or rolls
+ * a VM back.
+ */
+function drawRequests(state: ClusterState, pick: Pick, liarId = 0): Command[] {
   if (state.table('user').size === 0) return [{ type: 'userCreate', name: 'ops' }];
   const vm = pick([...state.vms()]);
   const target = pick([state.host(liarId), pick([...state.hosts()])]);
@@ -94,10 +104,10 @@ export function vouchingParts(world: () => World, random: Random): Parts {
     around: (inner) => ({
       ...inner,
       ports: (host, ports, deliver) => checkedPorts(host, inner.ports?.(host, ports, deliver) ?? ports, rules),
-      input: (host, given) =>
-        (inner.input?.(host, given) ?? [given]).map((input) =>
+      input: (host, original) =>
+        (inner.input?.(host, original) ?? [original]).map((input) =>
           input.type === 'observed' && host.id === rules.liarId && rules.isGuarded
-            ? { ...input, vms: input.vms.map(forged) }
+            ? { ...input, vms: input.vms.map(withForgeries) }
             : input,
         ),
     }),
@@ -106,7 +116,7 @@ export function vouchingParts(world: () => World, random: Random): Parts {
       users = new Asker(world(), random, trace, {
         name: 'vouching',
         pauseMs: 200,
-        choose: (state, _through, pick) => choose(state, pick, rules.liarId),
+        choose: (state, _through, pick) => drawRequests(state, pick, rules.liarId),
         text: (command) => `asks for ${command.type} of ${'name' in command ? command.name : ''}`,
       });
       users.start();

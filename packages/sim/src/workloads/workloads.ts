@@ -1,4 +1,6 @@
-/** The workloads by name. */
+/**
+ * Lists all workloads by name, and derives variants with relays or under load. {@link Workload} explains the fields.
+ */
 
 import { assert } from '@n3x/core/base/assert';
 import { ACCESS_WORKLOADS } from './access-workloads.ts';
@@ -18,7 +20,7 @@ import { VM_WORKLOADS } from './vm-workloads.ts';
  * The workloads whose clusters need no relays. A seed picks a workload by its position, so add new workloads only at
  * the end of {@link WORKLOADS}.
  */
-const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
+const WITHOUT_RELAYS: Readonly<Record<string, Workload>> = {
   mixed: REQUEST_WORKLOADS.mixed,
   writes: REQUEST_WORKLOADS.writes,
   vms: VM_WORKLOADS.vms,
@@ -85,23 +87,23 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
 };
 
 /** Returns a variant of the workload named `like`, with four agents that use relays. */
-function relayed(name: string, like: string, more: Partial<Workload> = {}): Record<string, Workload> {
-  const base = OF_SMALL_CLUSTERS[like];
-  assert(base !== undefined, `there is a workload ${like}`);
-  const summary = `like ${like}, with agents that use relays as in a large cluster`;
-  return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...more } };
+function relayVariant(name: string, baseName: string, overrides: Partial<Workload> = {}): Record<string, Workload> {
+  const base = WITHOUT_RELAYS[baseName];
+  assert(base !== undefined, `there is a workload ${baseName}`);
+  const summary = `like ${baseName}, with agents that use relays as in a large cluster`;
+  return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...overrides } };
 }
 
 /**
  * Returns a variant of the workload named `like`, whose hosts always work as under load: they do whatever can wait only
  * once per tick.
  */
-function loaded(like: string): Record<string, Workload> {
-  const name = `loaded-${like}`;
-  const base = OF_SMALL_CLUSTERS[like];
-  assert(base !== undefined, `there is a workload ${like}`);
+function loadedVariant(baseName: string): Record<string, Workload> {
+  const name = `loaded-${baseName}`;
+  const base = WITHOUT_RELAYS[baseName];
+  assert(base !== undefined, `there is a workload ${baseName}`);
   return {
-    [name]: { ...base, name, summary: `like ${like}, with hosts that always work as under load`, isLoaded: true },
+    [name]: { ...base, name, summary: `like ${baseName}, with hosts that always work as under load`, isLoaded: true },
   };
 }
 
@@ -117,26 +119,26 @@ const DIVERGENCE: Workload = {
 
 /** All workloads by name. */
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
-  ...OF_SMALL_CLUSTERS,
-  ...loaded('writes'),
-  ...loaded('failover'),
-  ...loaded('membership'),
-  ...relayed('relays', 'failover'),
-  ...relayed('relay-clients', 'mixed'),
-  ...relayed('relay-bursts', 'failover', {
+  ...WITHOUT_RELAYS,
+  ...loadedVariant('writes'),
+  ...loadedVariant('failover'),
+  ...loadedVariant('membership'),
+  ...relayVariant('relays', 'failover'),
+  ...relayVariant('relay-clients', 'mixed'),
+  ...relayVariant('relay-bursts', 'failover', {
     bursts: true,
     summary: 'like relays, with bursts of changes and one agent on a thin link',
   }),
-  ...relayed('relay-uplink', 'failover', {
+  ...relayVariant('relay-uplink', 'failover', {
     uplink: true,
     summary: 'like relays, with agents that all lose the servers for a while',
   }),
-  ...relayed('relay-congestion', 'congestion'),
-  ...relayed('relay-removals', 'removals', { agents: 2 }),
-  ...relayed('relay-roles', 'agents'),
-  ...relayed('relay-rollouts', 'rollouts'),
+  ...relayVariant('relay-congestion', 'congestion'),
+  ...relayVariant('relay-removals', 'removals', { agents: 2 }),
+  ...relayVariant('relay-roles', 'agents'),
+  ...relayVariant('relay-rollouts', 'rollouts'),
   // Joins and leaves take this cluster across the size at which agents use relays, in both directions.
-  ...relayed('relay-limit', 'membership', { agents: 2, directHosts: 5 }),
+  ...relayVariant('relay-limit', 'membership', { agents: 2, directHosts: 5 }),
   divergence: DIVERGENCE,
   'relay-divergence': {
     ...DIVERGENCE,

@@ -6,14 +6,14 @@
 /** The unit of clock rates: parts per million. */
 const MILLION = 1_000_000;
 
-/** The true time that a clock needs. */
+/** The source of true (simulated) time, which has no drift. */
 export interface TrueTime {
   readonly nowMs: number;
 }
 
 export class HostClock {
   readonly #time: TrueTime;
-  /** True and monotonic time at the last rate change. */
+  /** The true time of the last rate change, and below it the monotonic time at that moment. */
   #sinceMs = 0;
   #monotonicMs: number;
   #ratePpm = 0;
@@ -41,7 +41,10 @@ export class HostClock {
     return ownMs / (1 + this.#ratePpm / MILLION);
   }
 
-  /** Changes the rate: from now on, a second is shorter by `ppm` parts per million. Must be above minus one million. */
+  /**
+   * Changes the rate: from now on, the clock runs fast by `ppm` parts per million, or slow if that is negative. It must
+   * be above minus one million.
+   */
   setRate(ppm: number): void {
     this.#monotonicMs = this.nowMs;
     this.#sinceMs = this.#time.nowMs;

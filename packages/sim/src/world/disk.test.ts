@@ -45,7 +45,7 @@ t.test('the same seed gives the same run, another one another', async (t) => {
       }
       disk.crash(round % 2 === 0 ? 'power' : 'process');
       index = entriesOf(disk) + 1;
-      trace.push(index, round === 10 ? disk.rot() : '');
+      trace.push(index, round === 10 ? disk.corrupt() : '');
       if (round === 10) break;
     }
     return JSON.stringify(trace);
@@ -163,7 +163,7 @@ t.test('bit rot shows when the disk is read, unless the value was replaced', asy
     let port = disk.attach(() => undefined);
     port.write(entryWrite(6, true));
     advance(2000);
-    const key = disk.rot();
+    const key = disk.corrupt();
     keys.add(key);
     disk.crash('power');
     t.match(disk.load(), { ok: false, error: { code: 'N3X_CORRUPT', details: { record: key } } });

@@ -15,7 +15,7 @@ export interface DiskClock {
   after(delayMs: number, run: () => void): void;
 }
 
-/** Duration of a batch: uniform in `[minMs, maxMs]`, or up to `slowMs` in `slowPermille` of all cases. */
+/** Duration of a batch of writes: uniform in `[minMs, maxMs]`, or up to `slowMs` in `slowPermille` of all cases. */
 export interface DiskLatency {
   readonly minMs: number;
   readonly maxMs: number;
@@ -25,7 +25,7 @@ export interface DiskLatency {
 
 export interface DiskOptions {
   readonly clock: DiskClock;
-  /** The disk's own generator. It draws once or twice per batch, crash and rot. */
+  /** The disk's own generator. It draws once or twice per batch, crash and corruption. */
   readonly random: Random;
   readonly latency: DiskLatency;
 }
@@ -54,7 +54,7 @@ const FOUND_WITHIN_MS = 30_000;
 export type DiskFault = Extract<StorageOutcome, { ok: false }>['reason'];
 
 /** The content of the disk. Values are never changed in place, so object identity distinguishes them. */
-interface Image {
+interface DiskContent {
   hardState: HardState;
   compacted: { readonly index: number; readonly term: number };
   entries: Entry[];
@@ -66,9 +66,9 @@ interface Image {
 type Write = { readonly [Part in keyof Required<StorageWrite>]: StorageWrite[Part] };
 
 /** A corrupted value. It can be noticed as long as exactly this value is on the disk. */
-interface Rot {
+interface Corruption {
   readonly key: string;
-  readonly isStillThere: (image: Image) => boolean;
+  readonly isStillThere: (image: DiskContent) => boolean;
 }
 
 const FAULT_MESSAGES: Readonly<Record<DiskFault, string>> = {
@@ -84,15 +84,16 @@ export class SimulatedDisk {
   readonly #latency: DiskLatency;
 
   /** The part that certainly survives a power cut. */
-  #synced: Image = emptyImage();
+  #synced: DiskContent = emptyContent();
   /** Completed but unsynced writes, in order. */
   #completed: Write[] = [];
-  /** Pending writes, in order. All complete together. */
+  /** The writes of the current batch, in order. All complete together. */
   #inFlight: Write[] = [];
+  /** The writes that wait for the next batch. */
   #queued: Write[] = [];
-  #rot: Rot[] = [];
+  #corruptions: Corruption[] = [];
   /** Whether the database has found a corrupted value on its own. Then it accepts no writes until it is reopened. */
-  #rotFound = false;
+  #isCorruptionFound = false;
 
   #onStored: ((stored: readonly Stored[]) => void) | undefined;
   /** Increases with each process, so that completions for earlier ones are dropped. */
@@ -101,6 +102,7 @@ export class SimulatedDisk {
   #failure: StorageOutcome | undefined;
   #fault: DiskFault | undefined;
   #stalled = false;
+  /** Whether a batch would have completed during the stall. */
   #batchIsDue = false;
 
   constructor(options: DiskOptions) {
@@ -114,7 +116,7 @@ export class SimulatedDisk {
     assert(this.#onStored === undefined, 'the disk already has a process: crash it first');
     this.#onStored = onStored;
     this.#failure = undefined;
-    this.#rotFound = false;
+    this.#isCorruptionFound = false;
     const incarnation = ++this.#incarnation;
     return {
       write: (write) => {
@@ -132,7 +134,7 @@ export class SimulatedDisk {
    */
   load(): DiskLoad {
     assert(this.#onStored === undefined, 'the disk is in use');
-    const rot = this.isRotten ? this.#rot[0] : undefined;
+    const rot = this.isRotten ? this.#corruptions[0] : undefined;
     if (rot !== undefined) {
       return {
         ok: false,
@@ -142,14 +144,14 @@ export class SimulatedDisk {
       };
     }
     this.#sync();
-    return { ok: true, state: this.#image() };
+    return { ok: true, state: this.#currentContent() };
   }
 
   /** Ends the process that uses the disk, if any. Some prefix of the unsafe writes survives. */
   crash(kind: CrashKind): void {
     // After a failed write, no later one may survive.
-    const refused = this.#failure !== undefined || this.#fault !== undefined || this.#rotFound;
-    const outstanding = refused ? [] : [...this.#inFlight, ...this.#queued];
+    const isRefusingWrites = this.#failure !== undefined || this.#fault !== undefined || this.#isCorruptionFound;
+    const outstanding = isRefusingWrites ? [] : [...this.#inFlight, ...this.#queued];
     const atRisk = kind === 'power' ? [...this.#completed, ...outstanding] : outstanding;
     if (kind === 'process') {
       // The kernel has the completed writes and will write them out. A later power cut may still lose them.
@@ -191,24 +193,24 @@ export class SimulatedDisk {
 
   /** Whether a corrupted value is still on the disk. */
   get isRotten(): boolean {
-    if (this.#rot.length === 0) return false;
-    const image = this.#image();
-    this.#rot = this.#rot.filter((rot) => rot.isStillThere(image));
-    return this.#rot.length > 0;
+    if (this.#corruptions.length === 0) return false;
+    const image = this.#currentContent();
+    this.#corruptions = this.#corruptions.filter((rot) => rot.isStillThere(image));
+    return this.#corruptions.length > 0;
   }
 
   /**
    * Corrupts one stored value and returns its key. Unless it is replaced before, `load` notices it, or the database
    * itself does when it rearranges its files. In the second case, writes fail from then on.
    */
-  rot(): string {
-    const image = this.#image();
+  corrupt(): string {
+    const image = this.#currentContent();
     const names = [...image.records.keys()].sort();
     const choice = this.#random.below(1 + image.entries.length + names.length);
-    const rot = rotOf(image, names, choice);
-    this.#rot.push(rot);
+    const rot = corruptionOf(image, names, choice);
+    this.#corruptions.push(rot);
     this.#clock.after(this.#random.below(FOUND_WITHIN_MS), () => {
-      this.#rotFound = this.isRotten;
+      this.#isCorruptionFound = this.isRotten;
     });
     return rot.key;
   }
@@ -228,10 +230,10 @@ export class SimulatedDisk {
   /** Fills an unused disk with `snapshot`, or with nothing, synced and immediately. For the setup of a host. */
   reset(snapshot?: StorageWrite['snapshot']): void {
     assert(this.#onStored === undefined, 'the disk is in use');
-    this.#synced = emptyImage();
+    this.#synced = emptyContent();
     this.#completed = [];
-    this.#rot = [];
-    this.#rotFound = false;
+    this.#corruptions = [];
+    this.#isCorruptionFound = false;
     if (snapshot === undefined) return;
     const { index, term } = snapshot.meta;
     applyWrite(
@@ -246,8 +248,8 @@ export class SimulatedDisk {
   }
 
   /** The current content of the disk, as a process would read it. */
-  #image(): Image {
-    const image = copyImage(this.#synced);
+  #currentContent(): DiskContent {
+    const image = copyContent(this.#synced);
     for (const write of this.#completed) applyWrite(image, write);
     return image;
   }
@@ -273,7 +275,7 @@ export class SimulatedDisk {
     }
     const batch = this.#inFlight;
     this.#inFlight = [];
-    const fault = this.#fault ?? (this.#rotFound ? 'io' : undefined);
+    const fault = this.#fault ?? (this.#isCorruptionFound ? 'io' : undefined);
     if (fault !== undefined) this.#failure ??= { ok: false, reason: fault, message: FAULT_MESSAGES[fault] };
     const outcome: StorageOutcome = this.#failure ?? { ok: true };
     if (outcome.ok) {
@@ -293,12 +295,12 @@ export class SimulatedDisk {
     const { minMs, maxMs, slowPermille, slowMs } = this.#latency;
     const slow = this.#random.below(1000) < slowPermille;
     const [from, to] = slow ? [maxMs, Math.max(maxMs, slowMs)] : [minMs, maxMs];
-    // In thousandths, so that two disks rarely complete at the same instant.
+    // Draw in thousandths of a ms, so that two disks rarely complete at the same instant.
     return from + this.#random.below(Math.max(1, Math.round((to - from) * 1000))) / 1000;
   }
 }
 
-function emptyImage(): Image {
+function emptyContent(): DiskContent {
   return {
     hardState: { term: 0, vote: 0, commit: 0 },
     compacted: { index: 0, term: 0 },
@@ -312,7 +314,7 @@ function emptyImage(): Image {
   };
 }
 
-function copyImage(image: Image): Image {
+function copyContent(image: DiskContent): DiskContent {
   return { ...image, entries: [...image.entries], records: new Map(image.records) };
 }
 
@@ -329,7 +331,7 @@ function copyWrite({ token, sync, snapshot, entries, hardState, applied, compact
   };
 }
 
-function applyWrite(image: Image, { snapshot, entries, hardState, applied, compact }: Write): void {
+function applyWrite(image: DiskContent, { snapshot, entries, hardState, applied, compact }: Write): void {
   if (snapshot !== undefined) {
     image.entries = [];
     image.compacted = { index: snapshot.meta.index, term: snapshot.meta.term };
@@ -338,11 +340,12 @@ function applyWrite(image: Image, { snapshot, entries, hardState, applied, compa
   }
   const first = entries?.[0];
   if (entries !== undefined && first !== undefined) {
-    const kept = first.index - image.compacted.index - 1;
-    if (!(kept >= 0 && kept <= image.entries.length))
+    const entriesKept = first.index - image.compacted.index - 1;
+    if (!(entriesKept >= 0 && entriesKept <= image.entries.length))
       throw new InvariantError(`entry ${first.index} does not follow the log`);
-    // In place, since every image has its own list, and most writes add one entry to thousands.
-    if (kept < image.entries.length) image.entries.length = kept;
+    // Change the list in place, since every copy of the content has its own list, and most writes add one entry to
+    // thousands.
+    if (entriesKept < image.entries.length) image.entries.length = entriesKept;
     for (const entry of entries) image.entries.push(entry);
   }
   if (hardState !== undefined) image.hardState = hardState;
@@ -367,7 +370,7 @@ function applyWrite(image: Image, { snapshot, entries, hardState, applied, compa
  * Returns the corruption of the value with number `choice`. The hard state comes first, then the entries, then the
  * records by name.
  */
-function rotOf(image: Image, names: readonly string[], choice: number): Rot {
+function corruptionOf(image: DiskContent, names: readonly string[], choice: number): Corruption {
   const entry = image.entries[choice - 1];
   const name = names[choice - 1 - image.entries.length];
   if (choice > 0 && entry !== undefined) {

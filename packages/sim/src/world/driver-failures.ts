@@ -6,7 +6,7 @@ export function refusal(reason: string, message: string): DriverOutcome {
   return { ok: false, reason, message, retriable: true };
 }
 
-/** An action that hung or failed at random. */
+/** Returns the outcome of an action that hung or failed at random. */
 export function failure(action: DriverAction, hung: boolean): DriverOutcome {
   return hung
     ? refusal('TimedOut', `the simulated ${action.type} hung`)

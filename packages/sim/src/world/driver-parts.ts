@@ -8,7 +8,7 @@ import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/cor
 import type { LiveAction } from '@n3x/core/ports/live';
 import type { MicroVm } from './micro-vm.ts';
 import type { MirrorData } from './mirrors/contents.ts';
-import type { VmCourse } from './observer.ts';
+import type { VmProcessEvent } from './observer.ts';
 import type { SimulatedPlaces } from './simulated-places.ts';
 
 /** The virtual time that a driver needs. */
@@ -38,7 +38,7 @@ export interface DriverProfile {
   readonly standstillPermille?: number;
   /** Whether the kernel resets a host whose guest executes past its lease. */
   readonly hasKernelWatchdog?: boolean;
-  /** Times of single VMs by name, in place of the general ones. */
+  /** The build and boot times of single VMs by name, in place of the general ones. */
   readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
 }
 
@@ -72,9 +72,10 @@ export interface DriverListener {
   done(token: number, outcome: DriverOutcome): void;
 }
 
-/** The mirror devices of a machine, as its other parts and the faults use them. */
+/** The mirror devices of a machine, for its other drivers and for the faults. */
 export interface MirrorDevices {
   readonly data: MirrorData;
+  /** Whether the mirror's device is open for this epoch. */
   isOpen(name: string, epoch: number): boolean;
   /** Whether the guest of this VM waits for a write. */
   isWaiting(uid: string): boolean;
@@ -86,17 +87,21 @@ export interface MirrorDevices {
 
 /** The disks of the host, for a runner and its guest. */
 export interface DriverDisks {
+  /** The disk images and shares that guests declare in their own configuration. */
   readonly places?: SimulatedPlaces | undefined;
   readonly mirrors?: MirrorDevices | undefined;
+  /** Called when a guest starts with these volumes. */
   open(volumes: readonly AttachedVolume[], epoch: number): void;
+  /** Called when a guest writes to these volumes. */
   write(volumes: readonly AttachedVolume[]): void;
 }
 
+/** What a driver tells its machine, and asks of it. */
 export interface DriverMachine {
   /** The process of a VM begins or ends, for any reason. */
   onProcess(uid: string, runs: boolean): void;
-  /** Comes before `onProcess`, with the reason. */
-  onCourse(course: VmCourse): void;
+  /** Called before `onProcess`, with the cause of the start or end. */
+  onCourse(course: VmProcessEvent): void;
   onFrozen(uid: string, isFrozen: boolean): void;
   /** Whether the fencing watchdog is armed, so that VMs under it may start. */
   mayStart(): boolean;

@@ -24,8 +24,10 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   const content = `${JSON.stringify(spec.source)}/${spec.vcpu}/${rebuilds}/${bad}`;
   const grows = Number(spec.labels[GROWS_LABEL] ?? 0);
   const evaluated = grows === 0 ? undefined : { vcpu: spec.vcpu + grows, memoryMib: spec.memoryMib };
-  const known = restore ?? (vm.isExact === true ? (vm.made ?? vm.claimed) : undefined);
-  const runner = known?.runner ?? `/nix/store/${uid}-${content}`;
+  // A restored build keeps its runner. So does the target of a live migration (`isExact`), which must run what the
+  // previous host has built.
+  const existingBuild = restore ?? (vm.isExact === true ? (vm.made ?? vm.claimed) : undefined);
+  const runner = existingBuild?.runner ?? `/nix/store/${uid}-${content}`;
   return {
     epoch,
     runner,
@@ -37,24 +39,25 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
 
 /**
  * The generators and callbacks for planning a guest's failures. `random`, `care` and `kills` are independent random
- * streams.
+ * streams: `random` decides exits, `care` unhealthy periods and exit codes, and `kills` standstills and SIGKILLs.
  */
 interface MishapContext extends Readonly<Record<'random' | 'care' | 'kills', Random>> {
   readonly profile: DriverProfile;
+  /** Returns the current time on the host's clock. */
   bootMs(): number;
   later(delayMs: number, happen: () => void): void;
   exit(exit: LastExit): void;
 }
 
 /** QEMU's run states of a crashed guest. The last is invented: no version of QEMU has it. */
-const CRASHES = ['internal-error', 'watchdog', 'guest-panicked', 'melted'];
-const PAUSES = ['io-error', 'paused'];
+const CRASH_STATES = ['internal-error', 'watchdog', 'guest-panicked', 'melted'];
+const PAUSE_STATES = ['io-error', 'paused'];
 
 /** Sometimes schedules a standstill: the guest crashes or pauses while its process lives on. */
 function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: MishapContext): void {
   if (profile.standstillPermille === undefined || kills.below(1_000) >= profile.standstillPermille) return;
   const isCrash = kills.below(2) === 0;
-  const states = isCrash ? CRASHES : PAUSES;
+  const states = isCrash ? CRASH_STATES : PAUSE_STATES;
   const runState = states[kills.below(states.length)] ?? '';
   later(500 + kills.below(7_500), () => {
     vm.standstill = { pid: vm.process?.pid ?? 0, runState, isCrash, sinceMs: bootMs() };
@@ -69,9 +72,9 @@ function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: MishapCo
  * Decides at random whether a guest that has just started will later stop executing, be unhealthy for a while, or exit
  * by itself, and schedules that.
  */
-export function planMishaps(vm: MicroVm, fate: MishapContext): void {
-  const { profile, random, care, kills, bootMs, later, exit } = fate;
-  planStandstill(vm, fate);
+export function planMishaps(vm: MicroVm, context: MishapContext): void {
+  const { profile, random, care, kills, bootMs, later, exit } = context;
+  planStandstill(vm, context);
   if (care.below(1_000) < profile.illPermille) {
     const unhealthyMs = 1_000 + care.below(19_000);
     later(2_500 + care.below(7_500), () => {
@@ -84,7 +87,7 @@ export function planMishaps(vm: MicroVm, fate: MishapContext): void {
   }
   if (random.below(1_000) >= profile.exitPermille) return;
   const code = care.below(2);
-  // As the kernel does when memory runs out.
-  const how = kills.below(4) === 0 ? { code: null, signal: 'SIGKILL' } : { code, signal: null };
-  later(500 + random.below(19_500), () => exit({ ...how, atMs: bootMs() }));
+  // One in four of these processes is killed, as by the kernel when memory runs out.
+  const ending = kills.below(4) === 0 ? { code: null, signal: 'SIGKILL' } : { code, signal: null };
+  later(500 + random.below(19_500), () => exit({ ...ending, atMs: bootMs() }));
 }

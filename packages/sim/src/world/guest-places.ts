@@ -14,7 +14,9 @@ const PLACES = {
   tuned: { type: 'image', path: 'tuned.img', mountPoint: '/srv', fsType: 'ext4' },
   persist: { type: 'share', path: 'persist', mountPoint: '/persist' },
   outside: { type: 'share', path: '/srv/media', mountPoint: '/media' },
+  /** A share on storage that all hosts have. */
   nas: { type: 'share', path: SHARED_STORAGE, mountPoint: '/nas' },
+  /** The store's overlay, which the runner deletes at each start. It therefore cannot become a volume. */
   overlay: { type: 'image', path: 'overlay.img', mountPoint: '/nix/.rw-store', obstacle: 'scratch' },
   store: { type: 'share', path: '/nix/store', readOnly: true },
 } as const satisfies Record<string, DataPlace>;
@@ -22,7 +24,7 @@ const PLACES = {
 export type PlaceName = keyof typeof PLACES;
 
 /** The text with which a source declares these places. */
-export function declaring(names: readonly PlaceName[]): string {
+export function declarationText(names: readonly PlaceName[]): string {
   return ['declares', 'store', ...names].join('-');
 }
 
@@ -44,6 +46,6 @@ export function mountPointOf(path: string): string | undefined {
  * its last writes there.
  */
 export function dataPathsIn(text: string): string[] {
-  const others: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];
-  return declaredIn(text).flatMap((place) => (others.includes(place) ? [] : place.path));
+  const withoutLocalData: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];
+  return declaredIn(text).flatMap((place) => (withoutLocalData.includes(place) ? [] : place.path));
 }

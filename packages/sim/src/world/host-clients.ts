@@ -21,7 +21,7 @@ export const ANSWERED_ONCE = rule('S2 answered-once', {
 /** A command from a client. */
 export type AskedCommand = Extract<LoopInput, { type: 'command' }>['command'];
 
-/** Who asks for a command, and how the host allowed it. */
+/** Who asks for a command, and the permit with which the host allowed it. */
 export type Requester = Pick<Extract<LoopInput, { type: 'command' }>, 'principal' | 'permit'>;
 
 /** Called once. Gets undefined when the daemon ends first. */
@@ -29,7 +29,7 @@ export type CommandDone = (outcome: CommandOutcome | undefined) => void;
 export type ReadDone = (outcome: ReadOutcome | undefined) => void;
 
 /** A pending request of a client. */
-interface Waiting {
+interface PendingCommand {
   readonly requestId: string;
   /** On the host's monotonic clock. */
   readonly deadlineMs: number;
@@ -40,7 +40,7 @@ export class HostClients implements ClientPort {
   readonly #hostName: string;
   readonly #input: (input: LoopInput) => void;
   readonly #onAnswer: (requestId: string, outcome: CommandOutcome) => void;
-  readonly #commands = new Map<number, Waiting>();
+  readonly #commands = new Map<number, PendingCommand>();
   readonly #reads = new Map<number, ReadDone>();
   /** Commands that already have an answer. */
   readonly #answered = new Set<number>();

@@ -30,13 +30,15 @@ export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEnt
 export interface DaemonRun {
   /** The number of this run on the machine. */
   readonly boot: number;
+  /** Passes an input to the daemon's loop. */
   readonly deliver: (input: LoopInput) => void;
+  /** Called when the daemon reports a fatal event. */
   readonly fatal: (event: string) => void;
   readonly client: Ports['client'];
   readonly snapshots: SimulatedSnapshots | undefined;
 }
 
-/** The parts of a `Host`. */
+/** What a simulated host is built from. The host's own type is a parameter. */
 export interface HostParts<Host> {
   readonly name: string;
   /** Id of the cluster that it will join. */
@@ -52,15 +54,16 @@ export interface HostParts<Host> {
   readonly loop: HostLoopOptions;
   readonly latency: DiskLatency;
   readonly driver: DriverProfile;
+  /** Hooks that wrap the daemon's ports, inputs and options, to add features or to plant bugs. */
   readonly tampering: Tampering;
   /** Command formats that its first build reads. */
   readonly formats: FormatRange;
   readonly settings: HostSettings;
   /** Called when a rule is violated. */
   readonly onViolation: (violation: Violation) => void;
-  /** Without it, its builds have no sources. */
+  /** Simulates the sources that builds resolve and pin. Without it, its builds have no sources. */
   readonly sources: SimulatedSources | undefined;
-  /** What its pools can do. Without it, the host knows no snapshots. */
+  /** How its pools take snapshots. Without it, the host knows no snapshots. */
   readonly snapshots: PoolAbilities['snapshots'] | undefined;
   /**
    * Whether the replicas and backups of its running VMs use views, which expose a volume's state at one moment without
@@ -69,7 +72,10 @@ export interface HostParts<Host> {
   readonly hasViews: boolean;
   /** Whether its wall clock begins less than a second from the other wall clocks. */
   readonly clocksAgree: boolean;
-  /** Reads a volume of another machine, or one in its snapshot, on behalf of this one. */
+  /**
+   * Reads a volume of the machine `sourceId`, or a volume in one of its snapshots, on behalf of this machine. `base`
+   * names a snapshot from which only the difference is needed.
+   */
   readonly read: (reader: Host, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined) => Source;
   /** Connects a daemon that starts to its machine. */
   readonly attachPorts: (host: Host, parts: HostParts<Host>, run: DaemonRun) => Ports;

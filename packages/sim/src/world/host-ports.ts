@@ -49,6 +49,10 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
     onMessage: (from, message) => deliver({ type: 'received', from, message }),
     onPeer: (id, connected) => deliver({ type: 'peer', id, connected }),
     onRefused: (id) => deliver({ type: 'refused', id }),
+    /**
+     * A running daemon tells an unknown host that it is not a member, unless that host may have joined after this
+     * daemon's state.
+     */
     refuses: (id) => host.loop !== undefined && !host.isStalled && !joinedLater(host.loop.state, id),
   });
   const listener: DriverListener = {
@@ -69,7 +73,7 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
     observed: (system) => deliver({ type: 'systemObserved', system }),
     done: (token, outcome) => deliver({ type: 'systemDone', token, outcome }),
   });
-  const world: Ports = {
+  const machinePorts: Ports = {
     storage,
     transport,
     driver,
@@ -87,5 +91,5 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
     },
     random: random.fork(`boot/${boot}`),
   };
-  return observedPorts(tampering.ports?.(host, world, deliver) ?? world, host, observer);
+  return observedPorts(tampering.ports?.(host, machinePorts, deliver) ?? machinePorts, host, observer);
 }

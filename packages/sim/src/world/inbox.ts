@@ -11,13 +11,13 @@ export class Inbox {
   #isStalled = false;
   #backlog: LoopInput[] = [];
   /** Inputs that arrived while the loop was working. It takes them next. */
-  #next: LoopInput[] = [];
+  #queue: LoopInput[] = [];
   #isBusy = false;
 
-  /** `take` receives one input at a time. `instead` may replace an input. If it returns undefined, the input stays. */
-  constructor(take: (input: LoopInput) => void, instead: (input: LoopInput) => readonly LoopInput[] | undefined) {
+  /** `take` receives one input at a time. `replace` may replace an input. If it returns undefined, the input stays. */
+  constructor(take: (input: LoopInput) => void, replace: (input: LoopInput) => readonly LoopInput[] | undefined) {
     this.#take = take;
-    this.#replace = instead;
+    this.#replace = replace;
   }
 
   get isStalled(): boolean {
@@ -40,7 +40,7 @@ export class Inbox {
   clear(): void {
     this.#isStalled = false;
     this.#backlog = [];
-    this.#next = [];
+    this.#queue = [];
   }
 
   /** Passes an input on, or keeps it for later. */
@@ -49,14 +49,14 @@ export class Inbox {
       if (this.#backlog.length < STALL_BACKLOG) this.#backlog.push(input);
       return;
     }
-    const inputs = this.#replace(input);
-    if (inputs !== undefined) this.#next.push(...inputs);
-    else if (this.#isBusy) this.#next.push(input);
+    const replacements = this.#replace(input);
+    if (replacements !== undefined) this.#queue.push(...replacements);
+    else if (this.#isBusy) this.#queue.push(input);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    if (inputs === undefined) this.#take(input);
-    while (this.#next.length > 0) {
-      const next = this.#next.shift();
+    if (replacements === undefined) this.#take(input);
+    while (this.#queue.length > 0) {
+      const next = this.#queue.shift();
       if (next !== undefined) this.#take(next);
     }
     this.#isBusy = false;

@@ -18,8 +18,8 @@ export function drawLatency(profile: LinkProfile, random: Random): number {
   const { minMs, maxMs, slowPermille, slowMs, curve } = profile.latency;
   const slow = random.below(1_000) < slowPermille;
   const share = random.below(STEPS) / STEPS;
-  const usual = curve === undefined ? minMs + (maxMs - minMs) * share : onCurve(curve, share * 1_000);
-  return slow ? usual + ((slowMs - minMs) * random.below(STEPS)) / STEPS : usual;
+  const usualMs = curve === undefined ? minMs + (maxMs - minMs) * share : delayOnCurve(curve, share * 1_000);
+  return slow ? usualMs + ((slowMs - minMs) * random.below(STEPS)) / STEPS : usualMs;
 }
 
 /** True in `permille` of a thousand cases. Draws only if the chance is neither 0 nor 1000. */
@@ -27,8 +27,11 @@ export function drawChance(permille: number, random: Random): boolean {
   return permille > 0 && (permille >= 1_000 || random.below(1_000) < permille);
 }
 
-/** The delay at `permille` of a distribution. Outside its points, the delay of the nearest one. */
-function onCurve(curve: NonNullable<LatencyProfile['curve']>, permille: number): number {
+/**
+ * Returns the delay at `permille` of a distribution, interpolated between its points. Outside them, returns the delay
+ * of the nearest point.
+ */
+function delayOnCurve(curve: NonNullable<LatencyProfile['curve']>, permille: number): number {
   let belowAt = 0;
   let belowMs = curve[0]?.[1] ?? 0;
   for (const [at, ms] of curve) {
@@ -58,7 +61,8 @@ export function slowed(profile: LinkProfile, by: number): LinkProfile {
  */
 export function chained(first: LinkProfile, next: LinkFigures | undefined): LinkProfile {
   if (next === undefined) return first;
-  const either = (one: number, other: number) => Math.round(one + other - (one * other) / 1_000);
+  // The chance in permille that at least one of two independent events happens.
+  const combinedChance = (one: number, other: number) => Math.round(one + other - (one * other) / 1_000);
   const a = first.latency;
   const b = next.latency;
   return {
@@ -70,8 +74,8 @@ export function chained(first: LinkProfile, next: LinkFigures | undefined): Link
       slowMs: Math.max(a.slowMs + b.minMs, b.slowMs + a.minMs),
     },
     bytesPerSecond: Math.min(first.bytesPerSecond, next.bytesPerSecond),
-    lossPermille: either(first.lossPermille, next.lossPermille),
-    duplicatePermille: either(first.duplicatePermille, next.duplicatePermille),
-    reorderPermille: either(first.reorderPermille, next.reorderPermille),
+    lossPermille: combinedChance(first.lossPermille, next.lossPermille),
+    duplicatePermille: combinedChance(first.duplicatePermille, next.duplicatePermille),
+    reorderPermille: combinedChance(first.reorderPermille, next.reorderPermille),
   };
 }

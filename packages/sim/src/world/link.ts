@@ -15,13 +15,14 @@ export interface NetworkHandlers {
   refuses?(id: NodeId): boolean;
 }
 
-/** One run of one host. */
+/** One run of one host's daemon, from its start to its end. */
 export interface Incarnation {
   readonly id: NodeId;
   readonly handlers: NetworkHandlers;
   /** False once this run has ended. */
   isAttached: boolean;
   peers: ReadonlySet<NodeId>;
+  /** In a large cluster, limits the peers that this host connects to. Undefined if it connects to all. */
   dialling: Dialling | undefined;
 }
 
@@ -31,8 +32,9 @@ export interface Flight {
   /** Undefined for injected bytes that are not a message. */
   readonly message: PeerMessage | undefined;
   readonly bytes: Uint8Array | undefined;
-  /** When its last byte leaves the sender, and the session that sent it. */
+  /** The true time in ms at which its last byte leaves the sender. */
   readonly leavesMs: number;
+  /** The number of the session that sent it. */
   readonly session: number;
 }
 
@@ -50,15 +52,19 @@ export interface Link {
   doomed: 'cut' | 'gone' | undefined;
   /** Increases with each change of the link, which cancels events that were scheduled earlier. */
   generation: number;
-  /** Number of the session, and the end of the last one. */
+  /** Number of the current session. */
   session: number;
+  /** The true time in ms at which the last session ended. */
   endedAtMs: number;
+  /** The pause in ms after the next failed attempt to connect, before jitter. */
   pauseMs: number;
   /** When the last accepted byte will have left. */
   busyUntilMs: number;
+  /** When the last message that keeps its order arrives, in true ms. */
   lastArrivalMs: number;
   /** Messages of this session that keep their order. Each planned arrival delivers the first one. */
   inOrder: Flight[];
+  /** Number of messages in flight or waiting. */
   underWay: number;
 }
 

@@ -8,7 +8,10 @@ const BASE_BYTES = 24;
 /** A peer id and an address. */
 const MEMBER_BYTES = 90;
 
-/** Approximate length in bytes of the frame with `message`. */
+/**
+ * Returns the approximate length in bytes of the frame with `message`. The plain numbers in this file are rough sizes
+ * of the fixed fields.
+ */
 export function messageBytes(message: PeerMessage): number {
   switch (message.type) {
     case 'subscribe':

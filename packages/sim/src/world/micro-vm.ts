@@ -10,7 +10,7 @@ import type { Tenant } from './tenant.ts';
 /** The simulated state of one microVM and its process. */
 export interface MicroVm {
   readonly name: string;
-  /** The member that created or adopted it. */
+  /** Identifies the cluster member that created or adopted it. */
   mark: Tenant['mark'];
   /** Whether n3x has marked it as a VM that n3x manages. */
   managed: boolean;
@@ -18,11 +18,15 @@ export interface MicroVm {
   epoch: number;
   builtGeneration: number;
   runner: string;
+  /** The VM's count of requested restarts at its last start. */
   restarts: number;
+  /** The VM's generation at its last start. */
   startedGeneration: number;
   /** Number of starts so far. */
   starts: number;
+  /** The times at which it was started again after its process had ended, oldest first. */
   again: readonly number[];
+  /** The resources that the built configuration needs, if the build has reported them. */
   evaluated: ObservedVm['evaluated'];
   unhealthy: boolean;
   /**
@@ -31,15 +35,18 @@ export interface MicroVm {
    */
   unhealthySinceMs: number | undefined;
   bootedRunner: string;
+  /** The runner before `runner`, which is also protected from garbage collection. */
   oldRunner?: string | undefined;
-  /** The host's record of the last switch of its process, and what its guest really runs. */
+  /** The host's record of the last switch, in which the running guest activates a new system without a reboot. */
   lastSwitch?: ObservedSwitch | undefined;
+  /** The system that its guest really runs. */
   guestSystem?: GuestSystem | undefined;
   cdroms?: Cdroms | undefined;
   /** The volumes of its process, or of its last one. */
   volumes?: readonly AttachedVolume[];
-  /** The ssh keys that the guest accepts. The next field is what the driver knows about them. */
+  /** The ssh keys that the guest accepts. */
   authorizedKeys?: readonly string[];
+  /** What the driver knows about those keys. */
   keys?: ObservedKeys | undefined;
   process: { readonly pid: number; readonly startedAtMs: number } | undefined;
   ready: boolean;
@@ -47,7 +54,7 @@ export interface MicroVm {
   fenced: boolean;
   /** The step of a change to the watchdog's list that the last poll has carried out. */
   fenceIndex?: number | undefined;
-  /** Whether the fencing watchdog freezes that process, and does not kill it. */
+  /** Whether the fencing watchdog freezes that process instead of killing it. */
   freezes: boolean;
   /** Time in ms for which the VM keeps running after the watchdog has fired. */
   graceMs: number;
@@ -63,9 +70,11 @@ export interface MicroVm {
   standstill?:
     | { readonly pid: number; readonly runState: string; readonly isCrash: boolean; readonly sinceMs: number }
     | undefined;
+  /** The virtual hardware that its guest has booted with. */
   bootState?: BootState | undefined;
   /** The `-cpu` of its process, unless that is the runner's own. */
   cpu?: string | undefined;
+  /** The state of its live migration, if any. */
   transfer?: Transfer | undefined;
 }
 
@@ -95,7 +104,7 @@ export function failedUnitsIn(name: string, runner: string): string[] {
 }
 
 /** A microVM before its first build. Only its name, uid and owner are known. */
-export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm {
+export function unbuiltVm(name: string, uid: string, { mark }: Tenant): MicroVm {
   return {
     mark,
     name,
@@ -136,12 +145,12 @@ function usedVolumes(volumes: readonly AttachedVolume[], isOpen: boolean): UsedV
 }
 
 /** The VM in the form that its driver reports. */
-export function observedOf(vm: MicroVm): ObservedVm {
+export function toObservedVm(vm: MicroVm): ObservedVm {
   const { name, uid, epoch, builtGeneration, restarts, startedGeneration, again, runner, process, ready, lastExit } =
     vm;
   const { bootedRunner, mark } = vm;
-  const still = standstillIn(vm);
-  const active = vm.guestSystem?.runner ?? bootedRunner;
+  const currentStandstill = standstillIn(vm);
+  const activeRunner = vm.guestSystem?.runner ?? bootedRunner;
   return {
     name,
     ...(vm.managed ? { managed: { uid, mark, epoch, builtGeneration, restarts, startedGeneration, again } } : {}),
@@ -150,7 +159,8 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ready,
     ...(vm.oldRunner !== undefined && process === undefined && { oldRunner: vm.oldRunner }),
     ...(vm.lastSwitch && { lastSwitch: vm.lastSwitch }),
-    ...(ready && REPORTS_UNITS.test(active) && { units: { failed: failedUnitsIn(name, active), isComplete: true } }),
+    ...(ready &&
+      REPORTS_UNITS.test(activeRunner) && { units: { failed: failedUnitsIn(name, activeRunner), isComplete: true } }),
     ...(vm.volumes && { volumes: usedVolumes(vm.volumes, process !== undefined) }),
     ...(vm.cdroms && { cdroms: vm.cdroms }),
     ...(vm.bootState && process && { bootState: vm.bootState }),
@@ -159,7 +169,7 @@ export function observedOf(vm: MicroVm): ObservedVm {
     ...(vm.evaluated === undefined ? {} : { evaluated: vm.evaluated }),
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),
-    ...(still && { runState: still.runState }),
+    ...(currentStandstill && { runState: currentStandstill.runState }),
     ...(vm.frozen ? { frozen: true } : {}),
     ...(vm.fenceIndex !== undefined && process && { fenceIndex: vm.fenceIndex }),
     ...(vm.thawedAtMs === undefined ? {} : { thawedAtMs: vm.thawedAtMs }),

@@ -14,14 +14,15 @@ import type { ObservedHost, WorldObserver } from './observer.ts';
 import type { World } from './world.ts';
 
 /** The percentage of a misbehaving host's messages that are accompanied by a bad message. */
-const PERCENT = 20;
+const BAD_MESSAGE_PERCENT = 20;
 /** Number of messages kept per host for later repetition, even after its restart. */
-const KEPT = 128;
-/** Delay of a bad message in ms. Messages that are held back come later. */
+const MESSAGES_KEPT = 128;
+/** Maximum delay in ms of most bad messages. */
 const SOON_MS = 30;
+/** Maximum delay in ms of a stale copy of a message. */
 const LATE_MS = 20_000;
 /** Offsets of wrong terms: far beyond any real candidate, and absurdly large. */
-const LEAPS = [1_000, 1_000_000, 2 ** 40, Number.MAX_SAFE_INTEGER] as const;
+const TERM_OFFSETS = [1_000, 1_000_000, 2 ** 40, Number.MAX_SAFE_INTEGER] as const;
 
 interface Sent {
   readonly to: NodeId;
@@ -34,16 +35,16 @@ export class Misbehaviours implements WorldObserver {
   readonly #random: Random;
   readonly #sent = new Map<NodeId, Sent[]>();
   readonly #active = new Map<string, { readonly how: Misbehaviour; readonly random: Random }[]>();
-  #begun = 0;
+  #begunCount = 0;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
     this.#random = random;
   }
 
-  /** Makes `host` misbehave. Returns a function that ends it. */
+  /** Makes `host` misbehave. Returns a function that ends the misbehaviour. */
   begin(host: string, how: Misbehaviour): () => void {
-    const one = { how, random: this.#random.fork(`${host}/${how}/${this.#begun++}`) };
+    const one = { how, random: this.#random.fork(`${host}/${how}/${this.#begunCount++}`) };
     const active = this.#active.get(host) ?? [];
     this.#active.set(host, active);
     active.push(one);
@@ -54,20 +55,29 @@ export class Misbehaviours implements WorldObserver {
   }
 
   sending(host: ObservedHost, to: NodeId, message: PeerMessage): void {
-    const sent = this.#keep(host.id, { to, message });
+    const sent = this.#remember(host.id, { to, message });
     for (const { how, random } of this.#active.get(host.name) ?? []) {
-      if (random.below(100) < PERCENT) this.#misbehave(host.id, { to, message }, sent, how, random);
+      if (random.below(100) < BAD_MESSAGE_PERCENT) this.#misbehave(host.id, { to, message }, sent, how, random);
     }
   }
 
-  #keep(from: NodeId, one: Sent): readonly Sent[] {
+  #remember(from: NodeId, one: Sent): readonly Sent[] {
     const sent = this.#sent.get(from) ?? [];
     this.#sent.set(from, sent);
     sent.push(one);
-    if (sent.length > 2 * KEPT) sent.splice(0, KEPT);
+    if (sent.length > 2 * MESSAGES_KEPT) sent.splice(0, MESSAGES_KEPT);
     return sent;
   }
 
+  /**
+   * Injects one bad message:
+   * - `replay`: an earlier message, again.
+   * - `stale`: a copy of this message, much later.
+   * - `forge`: this message with a false sender.
+   * - `misroute`: this message, to another host.
+   * - `malform`: corrupted bytes.
+   * - `term`: this message with a term that is too high.
+   */
   #misbehave(from: NodeId, { to, message }: Sent, sent: readonly Sent[], how: Misbehaviour, random: Random): void {
     const soonMs = random.below(SOON_MS * 1_000) / 1_000;
     const inject = (receiver: NodeId, bytes: Uint8Array, delayMs = soonMs): void => {
@@ -115,10 +125,10 @@ export class Misbehaviours implements WorldObserver {
 
 /** Damages the bytes of a message: flips bits, shortens or extends them, or replaces them. */
 function corrupted(bytes: Uint8Array, random: Random): Uint8Array {
-  const kind = random.below(4);
-  if (kind === 0) return bytes.slice(0, random.below(bytes.length));
-  if (kind === 1) return Uint8Array.of(...bytes, ...noise(1 + random.below(16), random));
-  if (kind === 2) return noise(random.below(200), random);
+  const roll = random.below(4);
+  if (roll === 0) return bytes.slice(0, random.below(bytes.length));
+  if (roll === 1) return Uint8Array.of(...bytes, ...noise(1 + random.below(16), random));
+  if (roll === 2) return noise(random.below(200), random);
   const copy = bytes.slice();
   for (let times = 1 + random.below(4); times > 0; times--) {
     const at = random.below(copy.length);
@@ -146,18 +156,20 @@ function isRefused(bytes: Uint8Array, from: NodeId, to: NodeId): boolean {
 }
 
 /**
- * Returns the message with a term that its sender does not have, or undefined unless the message promises nothing in
- * that term. With a wrong term, answers would be false votes or acknowledgements, and entries would be a false log.
+ * Returns the message with a term that its sender does not have, or a `members` message with too high an index. Returns
+ * undefined for a message that would then be a lie: with a wrong term, answers would be false votes or
+ * acknowledgements, and entries would be a false log.
  */
-function withWrongTerm(peer: PeerMessage, random: Random): PeerMessage | undefined {
-  if (peer.type === 'members') return { ...peer, index: Math.min(Number.MAX_SAFE_INTEGER, peer.index + leap(random)) };
-  if (peer.type !== 'raft') return undefined;
-  const { message } = peer;
-  const term = Math.min(Number.MAX_SAFE_INTEGER, message.term + leap(random));
-  return promisesNothing(message) ? { type: 'raft', message: { ...message, term } } : undefined;
+function withWrongTerm(peerMessage: PeerMessage, random: Random): PeerMessage | undefined {
+  if (peerMessage.type === 'members')
+    return { ...peerMessage, index: Math.min(Number.MAX_SAFE_INTEGER, peerMessage.index + drawOffset(random)) };
+  if (peerMessage.type !== 'raft') return undefined;
+  const { message } = peerMessage;
+  const term = Math.min(Number.MAX_SAFE_INTEGER, message.term + drawOffset(random));
+  return isHarmlessInAnyTerm(message) ? { type: 'raft', message: { ...message, term } } : undefined;
 }
 
-function promisesNothing(message: Message): boolean {
+function isHarmlessInAnyTerm(message: Message): boolean {
   switch (message.type) {
     case 'MsgVote':
     case 'MsgPreVote':
@@ -171,6 +183,6 @@ function promisesNothing(message: Message): boolean {
   }
 }
 
-function leap(random: Random): number {
-  return LEAPS[random.below(LEAPS.length)] ?? 1;
+function drawOffset(random: Random): number {
+  return TERM_OFFSETS[random.below(TERM_OFFSETS.length)] ?? 1;
 }

@@ -27,7 +27,10 @@ export interface SimNetworkOptions {
   readonly omitsSent?: boolean;
 }
 
-/** An event on the link from one host to another. */
+/**
+ * An event on the link from one host to another. `doubled`: a message is duplicated. `shed`: the sender drops a
+ * message, because it has no session or its queue is full. `refused`: the receiver rejects an invalid frame.
+ */
 export interface NetworkEvent {
   readonly type: 'sent' | 'delivered' | 'lost' | 'doubled' | 'shed' | 'refused' | 'connected' | 'disconnected';
   readonly from: NodeId;

@@ -36,14 +36,15 @@ import { type Obstacle, Reachability } from './reachability.ts';
 
 export type { DetachKind, NetworkClock, NetworkEvent, NetworkStats, SimNetworkOptions };
 
-/**
- * In ms, as in the real transport: the longest pause between attempts to connect, and the times after which a silent
- * peer is given up.
- */
-const LAST_PAUSE_MS = 2_000;
+/** The longest pause in ms between attempts to connect, as in the real transport. */
+const MAX_PAUSE_MS = 2_000;
+/** Minimum and maximum time in ms after which a silent peer is given up, as in the real transport. */
 const DEAD_MIN_MS = 5_000;
 const DEAD_MAX_MS = 7_000;
-/** Longest message that passes a narrow link. Heartbeats and leases do, and most entries do not. */
+/**
+ * Size of the longest message that still reaches a host under {@link SimNetwork.narrow}. Heartbeats and leases are
+ * smaller, and most entries are not.
+ */
 const SMALL_BYTES = 200;
 
 /** The network of a simulated world. */
@@ -56,7 +57,7 @@ export class SimNetwork {
   readonly #omitsSent: boolean;
   readonly #hosts = new Map<NodeId, Incarnation>();
   readonly #links = new Map<number, Link>();
-  readonly #narrow = new Set<NodeId>();
+  readonly #narrowHosts = new Set<NodeId>();
   #profile: LinkProfile;
   readonly #shapes = new Map<NodeId, LinkFigures | undefined>();
   readonly #counts = { sent: 0, delivered: 0, lost: 0, doubled: 0, shed: 0, refused: 0 };
@@ -102,8 +103,13 @@ export class SimNetwork {
     host.isAttached = false;
     for (const peer of host.peers) {
       this.#reset(this.#link(id, peer));
-      const back = this.#link(peer, id);
-      if (back.connected) this.#breakLater(back, kind === 'process' ? this.#latency(back) : this.#deadMs(back), 'gone');
+      const reverseLink = this.#link(peer, id);
+      if (reverseLink.connected)
+        this.#breakLater(
+          reverseLink,
+          kind === 'process' ? this.#latency(reverseLink) : this.#drawGiveUpMs(reverseLink),
+          'gone',
+        );
     }
   }
 
@@ -144,8 +150,8 @@ export class SimNetwork {
 
   /** Loses all large messages to a host, as a switch port with too small an MTU does. Returns a function that reverts this. */
   narrow(id: NodeId): () => void {
-    this.#narrow.add(id);
-    return () => this.#narrow.delete(id);
+    this.#narrowHosts.add(id);
+    return () => this.#narrowHosts.delete(id);
   }
 
   /** Adds an obstacle, a predicate that blocks messages between hosts. Returns a function that removes it. */
@@ -189,12 +195,12 @@ export class SimNetwork {
   }
 
   /** Takes a host off the network, or connects it again. {@link heal} does not change that. */
-  plug(id: NodeId, works: boolean): void {
-    this.#reachability.plug(id, works);
+  plug(id: NodeId, isPluggedIn: boolean): void {
+    this.#reachability.plug(id, isPluggedIn);
     this.#reachabilityChanged();
   }
 
-  /** Ends the partition and all cuts. */
+  /** Ends the partition and all cuts, and removes all other obstacles. */
   heal(): void {
     this.#reachability.heal();
     this.#reachabilityChanged();
@@ -218,24 +224,27 @@ export class SimNetwork {
 
   #setPeers(host: Incarnation, peers: readonly PeerAddress[], dialling: Dialling | undefined): void {
     const former = host.peers;
-    const wanted = [...former].filter((id) => this.#wants(host.id, id));
+    const wantedBefore = [...former].filter((id) => this.#wantsSession(host.id, id));
     host.dialling = dialling;
     host.peers = new Set(peers.map((peer) => peer.id).filter((id) => id !== host.id));
     for (const id of former) {
       if (host.peers.has(id)) continue;
       this.#disconnect(this.#link(host.id, id));
-      const back = this.#link(id, host.id);
-      if (back.connected) this.#breakLater(back, this.#latency(back), 'gone');
+      const reverseLink = this.#link(id, host.id);
+      if (reverseLink.connected) this.#breakLater(reverseLink, this.#latency(reverseLink), 'gone');
     }
     for (const id of host.peers) {
       const link = this.#link(host.id, id);
-      if (!this.#wants(host.id, id)) this.#disconnect(link);
-      else if (!wanted.includes(id) && !link.connected) this.#attemptLater(link, 0);
+      if (!this.#wantsSession(host.id, id)) this.#disconnect(link);
+      else if (!wantedBefore.includes(id) && !link.connected) this.#attemptLater(link, 0);
     }
   }
 
-  /** Whether `from` keeps a session to `to`. */
-  #wants(from: NodeId, to: NodeId): boolean {
+  /**
+   * Whether `from` keeps a session to `to`. With `dialling`, it does so only for the listed peers, and with `answers`
+   * also for a peer that has connected to it.
+   */
+  #wantsSession(from: NodeId, to: NodeId): boolean {
     const { peers, dialling } = this.#hosts.get(from) ?? {};
     if (peers?.has(to) !== true) return false;
     return dialling === undefined || dialling.only.has(to) || (dialling.answers && this.isConnected(to, from));
@@ -256,15 +265,15 @@ export class SimNetwork {
     const profile = this.#profileOf(link);
     const { nowMs } = this.#clock;
     const bytesPerMs = profile.bytesPerSecond / 1_000;
-    const waiting = Math.max(0, link.busyUntilMs - nowMs) * bytesPerMs;
-    if (waiting + length > profile.maxBytes || link.underWay >= profile.maxMessages) {
+    const queuedBytes = Math.max(0, link.busyUntilMs - nowMs) * bytesPerMs;
+    if (queuedBytes + length > profile.maxBytes || link.underWay >= profile.maxMessages) {
       this.#count('shed', link, message);
       return;
     }
     this.#count('sent', link, message);
     link.busyUntilMs = Math.max(nowMs, link.busyUntilMs) + length / bytesPerMs;
     const receiver = this.#hosts.get(link.to);
-    const isTooLarge = length > SMALL_BYTES && this.#narrow.has(link.to);
+    const isTooLarge = length > SMALL_BYTES && this.#narrowHosts.has(link.to);
     if (receiver === undefined || isTooLarge || drawChance(profile.lossPermille, link.random)) {
       this.#count('lost', link, message);
       return;
@@ -298,10 +307,10 @@ export class SimNetwork {
   #arrive(link: Link, flight: Flight): void {
     link.underWay--;
     const { receiver, message, bytes } = flight;
-    const there = receiver.isAttached && receiver.peers.has(link.from);
+    const isReceiverListening = receiver.isAttached && receiver.peers.has(link.from);
     // Messages that had not left when their session ended were lost with the sender's queue.
-    const left = flight.session === link.session || flight.leavesMs <= link.endedAtMs;
-    if (!there || !left || !this.#reachability.open(link.from, link.to)) {
+    const hasLeftSender = flight.session === link.session || flight.leavesMs <= link.endedAtMs;
+    if (!isReceiverListening || !hasLeftSender || !this.#reachability.open(link.from, link.to)) {
       this.#count('lost', link, message);
       return;
     }
@@ -341,7 +350,7 @@ export class SimNetwork {
   #canConnect(link: Link): boolean {
     const from = this.#hosts.get(link.from);
     const to = this.#hosts.get(link.to);
-    if (from === undefined || to === undefined || !this.#wants(from.id, to.id) || !to.peers.has(link.from))
+    if (from === undefined || to === undefined || !this.#wantsSession(from.id, to.id) || !to.peers.has(link.from))
       return false;
     return this.isOpen(link.from, link.to);
   }
@@ -355,10 +364,10 @@ export class SimNetwork {
 
   #attempt(link: Link): void {
     const host = this.#hosts.get(link.from);
-    if (link.connected || host === undefined || !this.#wants(link.from, link.to)) return;
+    if (link.connected || host === undefined || !this.#wantsSession(link.from, link.to)) return;
     if (!this.#canConnect(link)) {
       const pause = link.pauseMs * (0.5 + link.random.below(1_000) / 2_000);
-      link.pauseMs = Math.min(link.pauseMs * 2, LAST_PAUSE_MS);
+      link.pauseMs = Math.min(link.pauseMs * 2, MAX_PAUSE_MS);
       this.#attemptLater(link, pause);
       const peer = this.isOpen(link.from, link.to) ? this.#hosts.get(link.to) : undefined;
       if (peer?.handlers.refuses?.(link.from)) host.handlers.onRefused?.(link.to);
@@ -382,8 +391,8 @@ export class SimNetwork {
     this.#onEvent?.({ type: 'connected', from: link.from, to: link.to });
     host.handlers.onPeer(link.to, true);
     // The peer sees the connection and immediately tries its own direction.
-    const back = this.#link(link.to, link.from);
-    if (!back.connected) this.#attemptLater(back, 0);
+    const reverseLink = this.#link(link.to, link.from);
+    if (!reverseLink.connected) this.#attemptLater(reverseLink, 0);
   }
 
   #breakLater(link: Link, delayMs: number, doomed: NonNullable<Link['doomed']>): void {
@@ -402,9 +411,10 @@ export class SimNetwork {
     if (!wasConnected) return;
     this.#onEvent?.({ type: 'disconnected', from: link.from, to: link.to });
     this.#hosts.get(link.from)?.handlers.onPeer(link.to, false);
-    const back = this.#link(link.to, link.from);
-    const wasAnswer = this.#hosts.get(link.to)?.dialling !== undefined && !this.#wants(link.to, link.from);
-    if (wasAnswer && back.connected) this.#breakLater(back, this.#latency(back), 'gone');
+    const reverseLink = this.#link(link.to, link.from);
+    // If the peer kept its own direction only to answer this session, that direction ends too.
+    const wasAnswer = this.#hosts.get(link.to)?.dialling !== undefined && !this.#wantsSession(link.to, link.from);
+    if (wasAnswer && reverseLink.connected) this.#breakLater(reverseLink, this.#latency(reverseLink), 'gone');
   }
 
   #reset(link: Link): void {
@@ -428,7 +438,7 @@ export class SimNetwork {
     for (const link of this.#links.values()) {
       if (!link.connected) continue;
       const open = this.#reachability.open(link.from, link.to);
-      if (!open && link.doomed === undefined) this.#breakLater(link, this.#deadMs(link), 'cut');
+      if (!open && link.doomed === undefined) this.#breakLater(link, this.#drawGiveUpMs(link), 'cut');
       if (!open || link.doomed !== 'cut') continue;
       link.doomed = undefined;
       link.generation++;
@@ -458,7 +468,7 @@ export class SimNetwork {
     return drawLatency(this.#profileOf(link), link.random);
   }
 
-  #deadMs(link: Link): number {
+  #drawGiveUpMs(link: Link): number {
     return DEAD_MIN_MS + link.random.below(DEAD_MAX_MS - DEAD_MIN_MS);
   }
 

@@ -35,6 +35,7 @@ export type SnapshotEvent =
  */
 export interface PlaceContent {
   readonly path: string;
+  /** A counter that replaces the data. */
   readonly content: number;
   /** The uid of the volume at that path. Undefined for a plain file. */
   readonly volume: string | undefined;
@@ -78,14 +79,16 @@ export interface ObservedHost {
 }
 
 /** The start or the end of a VM's process, with its cause. */
-export type VmCourse =
+export type VmProcessEvent =
   | {
       readonly type: 'started';
       readonly vm: DriverVm;
       readonly restarts: number;
       readonly devices?: readonly NamedMapping[] | undefined;
     }
-  /** `itself`: without an order, or ordered because the guest was unhealthy. */
+  /**
+   * The cause `itself` means that the process ended without an order, or was stopped because its guest was unhealthy.
+   */
   | {
       readonly type: 'ended';
       readonly uid: string;
@@ -94,7 +97,7 @@ export type VmCourse =
       readonly cutShort?: 'watchdog' | 'shutdown';
       /** Set when the guest has shut down because its host does. */
       readonly withHost?: true;
-      /** Null when it is unknown. */
+      /** The exit code. Null when it is unknown. */
       readonly code: number | null;
     };
 
@@ -102,6 +105,7 @@ export type VmCourse =
 export interface WorldObserver {
   /** A daemon starts with `stored`. Its loop does not exist yet. */
   started?(host: ObservedHost, stored: StoredState): void;
+  /** The daemon ends. With `power`, the whole machine does. */
   stopped?(host: ObservedHost, kind: 'process' | 'power'): void;
   /** The machine begins an orderly shutdown. */
   goesDown?(host: ObservedHost): void;
@@ -119,8 +123,8 @@ export interface WorldObserver {
   frozen?(host: ObservedHost, uid: string, isFrozen: boolean): void;
   /** The daemon passes an action to its driver. */
   acting?(host: ObservedHost, action: DriverAction): void;
-  /** Comes before `vm`, with the reason. */
-  course?(host: ObservedHost, course: VmCourse): void;
+  /** The process of a VM begins or ends. Called before `vm`, and with the cause. */
+  course?(host: ObservedHost, course: VmProcessEvent): void;
   /** An event of a volume's data on this machine. */
   volume?(host: ObservedHost, uid: string, event: VolumeEvent, content: number): void;
   /** An event of a guest's own images and shares on this machine. */
@@ -129,7 +133,10 @@ export interface WorldObserver {
   snapshot?(host: ObservedHost, event: SnapshotEvent): void;
   /** The daemon of this machine changes or uses something that another member of a cluster left on its disks. */
   touched?(host: ObservedHost, what: string, owner: Mark): void;
-  /** A change of this machine's NixOS system begins to affect it, or is over. */
+  /**
+   * A change of this machine's NixOS system has its revert timer set (`armed`), begins to affect the machine, or is
+   * over.
+   */
   system?(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void;
   /** The machine gets or loses the cluster's address. */
   address?(host: ObservedHost, has: boolean): void;
@@ -139,7 +146,7 @@ export interface WorldObserver {
 
 /** A violated rule. The run ends. */
 export class Violation extends Error {
-  /** Name of the rule, as in `list`. */
+  /** Name of the rule, as in `n3x-sim list`. */
   readonly rule: string;
 
   /** `cause` is the error that ended a daemon. */
@@ -248,7 +255,7 @@ export class Observers implements Required<WorldObserver> {
     for (const observer of this.#acting) observer.acting(host, action);
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     for (const observer of this.#course) observer.course(host, course);
   }
 

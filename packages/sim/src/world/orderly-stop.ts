@@ -1,6 +1,7 @@
 /**
- * Stops a daemon in an orderly way, as for an upgrade or a shutdown of its host. The daemon first requests a longer lease, waiting for a limited
- * time, and hands over leadership. Then this checks that the machine keeps the promised lease.
+ * Stops a daemon in an orderly way, as for an upgrade or a shutdown of its host. The daemon first requests a longer
+ * lease, waits a limited time for it, and hands over leadership. This file also checks that the fencing watchdog does
+ * not fire before that lease ends.
  */
 import { shouldKeepWaiting } from '@n3x/core/lease/restart-lease';
 import type { HostLoop } from '@n3x/core/loop/host-loop';
@@ -32,7 +33,9 @@ export interface StoppableHost {
   readonly loop: HostLoop | undefined;
   readonly isUp: boolean;
   input(input: LoopInput): void;
+  /** Stops all guests, each within the given ms, and then calls back. */
   readonly driver: { shutDown(mostMs: number, off: () => void): void };
+  /** Ends the daemon or the whole machine, and keeps it from restarting. */
   keepDown(kind: 'process' | 'power'): void;
   /** Tells the observers that the shutdown begins. */
   goesDown(): void;
@@ -45,7 +48,7 @@ export class OrderlyStop {
   readonly #onViolation: (violation: Violation) => void;
   /** Time on the machine's clock before which its fencing watchdog must not fire while no daemon runs. */
   #promisedMs: number | null = null;
-  #held = 0;
+  #stopsWithLease = 0;
   /** The daemon that is stopping. */
   #stopping: HostLoop | undefined;
 
@@ -61,21 +64,21 @@ export class OrderlyStop {
 
   /** Number of stops with the longer lease. */
   get held(): number {
-    return this.#held;
+    return this.#stopsWithLease;
   }
 
   /** Stops the daemon and then calls `stopped`. Does nothing more if the daemon ends earlier for another reason. */
   begin(stopped: () => void): void {
     const host = this.#host;
-    const loop = this.#claim();
+    const loop = this.#markStopping();
     if (loop === undefined) return;
     const askedMs = host.clock.nowMs;
     host.input({ type: 'restarting' });
-    this.#leave(loop, () => {
+    this.#awaitLeaseAndHandOver(loop, () => {
       const holdMs = loop.state.host(host.id)?.restarting?.holdMs;
       if (loop.restartLease === 'held' && holdMs !== undefined) {
         this.#promisedMs = askedMs + holdMs;
-        this.#held++;
+        this.#stopsWithLease++;
       }
       host.keepDown('process');
       stopped();
@@ -83,19 +86,19 @@ export class OrderlyStop {
   }
 
   /** Shuts the whole machine down, with its guests, and then calls `off`. That happens even if the daemon ends first. */
-  shutDown(off: () => void): void {
+  shutDown(onPoweredOff: () => void): void {
     const host = this.#host;
-    const loop = this.#claim();
+    const loop = this.#markStopping();
     if (loop === undefined) return;
     host.goesDown();
     host.input({ type: 'restarting', cause: 'shutdown' });
     const end = (): void => {
       host.keepDown('power');
-      off();
+      onPoweredOff();
     };
     host.driver.shutDown(GUEST_SHUTDOWN_MS, () => {
       if (host.loop === loop) host.input({ type: 'guestsOff' });
-      this.#leave(loop, end, end);
+      this.#awaitLeaseAndHandOver(loop, end, end);
     });
   }
 
@@ -103,26 +106,26 @@ export class OrderlyStop {
    * Marks the running daemon as stopping and returns its loop. Returns undefined if no daemon runs, or if it is already
    * stopping.
    */
-  #claim(): HostLoop | undefined {
+  #markStopping(): HostLoop | undefined {
     const { loop, isUp } = this.#host;
     if (loop === undefined || loop === this.#stopping || !isUp) return undefined;
     this.#stopping = loop;
     return loop;
   }
 
-  /** Waits for the leases, and hands over leadership. Calls `lost` in place of `left` if the daemon has ended meanwhile. */
-  #leave(loop: HostLoop, left: () => void, lost: () => void = () => undefined): void {
+  /** Waits for the leases, and hands over leadership. Calls `onDaemonEnded` in place of `onReady` if the daemon has ended meanwhile. */
+  #awaitLeaseAndHandOver(loop: HostLoop, onReady: () => void, onDaemonEnded: () => void = () => undefined): void {
     const host = this.#host;
     const beganMs = host.clock.nowMs;
-    const inspect = (): void => {
-      if (host.loop !== loop) lost();
-      else if (shouldKeepWaiting(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(POLL_MS, inspect);
+    const poll = (): void => {
+      if (host.loop !== loop) onDaemonEnded();
+      else if (shouldKeepWaiting(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(POLL_MS, poll);
       else {
         host.input({ type: 'handOver' });
-        this.#after(POLL_MS, () => (host.loop === loop ? left() : lost()));
+        this.#after(POLL_MS, () => (host.loop === loop ? onReady() : onDaemonEnded()));
       }
     };
-    inspect();
+    poll();
   }
 
   /** Drops the promised lease. Call it when a daemon starts or the machine loses power. */

@@ -7,44 +7,47 @@ import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import { refusal } from './driver-failures.ts';
-import { isOf, type Tenant } from './tenant.ts';
+import { belongsTo, type Tenant } from './tenant.ts';
 
 /** The image of a volume. */
 export interface Image {
   readonly mark: Tenant['mark'];
   readonly uid: string;
   readonly pool: string;
+  /** The last epoch for which a VM has opened it. */
   epoch: number;
   /** Number of writes. 0 when it is empty. */
   content: number;
   sizeMib: number;
-  /** The last transfer for which it was released. */
+  /** The last transfer for which it was released, which copies its data back to the VM's own directory. */
   released?: number;
-  /** The move that brought it into its pool. */
+  /** The id of the move that brought it into its pool. */
   readonly move?: number;
 }
 
 /** A copy of a volume for a move. */
 export interface Copy extends Image {
   readonly move: number;
-  /** Number of existing parts. */
+  /** Number of parts that have been copied so far. */
   parts: number;
   /** The attempt that read the last part. */
   attempt: string;
 }
 
 /** The state of one volume in a snapshot. */
-export type Frozen = Readonly<Pick<Image, 'content' | 'sizeMib'>>;
+export type VolumeState = Readonly<Pick<Image, 'content' | 'sizeMib'>>;
 
 /** A snapshot, or what an interrupted action has left of one. */
 export interface StoredSnapshot {
   readonly mark: Tenant['mark'];
   readonly id: string;
   /** The complete volumes, by uid. */
-  readonly volumes: Map<string, Frozen>;
+  readonly volumes: Map<string, VolumeState>;
   /** Number of fetched pieces. */
   pieces: number;
+  /** Whether all its volumes are complete on the disk. */
   isWhole: boolean;
+  /** When it was taken, and how consistent its data is. */
   moment?: Moment;
   /**
    * Set for a view: a snapshot that the running guest's process serves, and that is never complete on the disk. The
@@ -58,7 +61,7 @@ export function isOpenView({ view }: Pick<StoredSnapshot, 'view'>): boolean {
   return view?.isReleased === false && view.isAlive();
 }
 
-/** The content of an image that mixes several states. It never existed. */
+/** The content of a torn image, which mixes several states of a volume. The volume never had that content. */
 export const TORN = -1_000_000;
 
 /**
@@ -102,13 +105,13 @@ export class Directory {
   }
 
   /** Returns one volume of a complete snapshot. */
-  part({ snapshot, uid }: PartRef): Frozen | undefined {
+  part({ snapshot, uid }: PartRef): VolumeState | undefined {
     const found = this.snapshots.get(snapshot);
     return found?.isWhole === true ? found.volumes.get(uid) : undefined;
   }
 
   /** Like `part`, but also accepts a view that can be read. */
-  partOrView(ref: PartRef): Frozen | undefined {
+  partOrView(ref: PartRef): VolumeState | undefined {
     const found = this.snapshots.get(ref.snapshot);
     return found !== undefined && isOpenView(found) ? found.volumes.get(ref.uid) : this.part(ref);
   }
@@ -117,7 +120,7 @@ export class Directory {
    * Returns one volume of a snapshot that can be the base of an incremental copy, because this host knows the changes
    * since then.
    */
-  base(ref: PartRef): Frozen | undefined {
+  base(ref: PartRef): VolumeState | undefined {
     const found = this.snapshots.get(ref.snapshot);
     return found?.view?.isAlive() === true ? found.volumes.get(ref.uid) : this.part(ref);
   }
@@ -125,15 +128,15 @@ export class Directory {
   /** Takes over the content of another directory, and sorts it by its owner. */
   inherit({ images, copies, snapshots, others }: Directory, tenant: Tenant): void {
     for (const image of [...images.values(), ...others.images]) {
-      if (isOf(tenant, image.mark)) this.images.set(image.uid, image);
+      if (belongsTo(tenant, image.mark)) this.images.set(image.uid, image);
       else this.others.images.push(image);
     }
     for (const copy of [...copies.values(), ...others.copies]) {
-      if (isOf(tenant, copy.mark)) this.copies.set(copy.uid, copy);
+      if (belongsTo(tenant, copy.mark)) this.copies.set(copy.uid, copy);
       else this.others.copies.push(copy);
     }
     for (const snapshot of [...snapshots.values(), ...others.snapshots]) {
-      if (isOf(tenant, snapshot.mark)) this.snapshots.set(snapshot.id, snapshot);
+      if (belongsTo(tenant, snapshot.mark)) this.snapshots.set(snapshot.id, snapshot);
       else this.others.snapshots.push(snapshot);
     }
   }
@@ -141,9 +144,9 @@ export class Directory {
 
 /** What a host sends of an image, or the reason for its refusal. */
 export type Source =
-  | (Frozen & {
+  | (VolumeState & {
       readonly epoch: number;
-      /** Its content of the base that the reader has named, if it has that. */
+      /** The sender's content of the base snapshot that the reader has named. Undefined if the sender lacks it. */
       readonly base: number | undefined;
     })
   | { readonly refusal: string };
@@ -152,9 +155,9 @@ export type Source =
  * Returns the content that a reader ends up with, given its own copy of the `base` snapshot. Only the difference is
  * sent if both sides have the base. If their bases differ, the result is torn.
  */
-export function received(
+export function receivedContent(
   source: Exclude<Source, { refusal: string }>,
-  base: Frozen | undefined,
+  base: VolumeState | undefined,
 ): { readonly content: number; readonly isIncremental: boolean } {
   const isIncremental = base !== undefined && source.base !== undefined;
   return { isIncremental, content: isIncremental && base.content !== source.base ? TORN : source.content };

@@ -66,8 +66,8 @@ export class Reachability {
   }
 
   /** Takes a host off the network, or connects it again. {@link heal} does not change that. */
-  plug(id: NodeId, works: boolean): void {
-    if (works) this.#unplugged.delete(id);
+  plug(id: NodeId, isPluggedIn: boolean): void {
+    if (isPluggedIn) this.#unplugged.delete(id);
     else this.#unplugged.add(id);
   }
 

@@ -1,9 +1,9 @@
 /** A restic repository that all hosts reach. It has counters in place of data. */
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
-import type { SavedState, Stored } from '@n3x/core/model/backup/stored-backup';
+import type { SavedState, StoredBackup } from '@n3x/core/model/backup/stored-backup';
 
 /** A restic snapshot: one backup of a VM. */
-export interface Kept extends Stored {
+export interface KeptBackup extends StoredBackup {
   /** The job that stored it. Empty for the backups of another cluster. */
   readonly job: string;
   /** The n3x snapshot that the job has read. Undefined for a VM without volumes. */
@@ -19,14 +19,14 @@ export interface KeptState extends SavedState {
 }
 
 /**
- * `full`: writes fail halfway. `refusing`: every request fails. `silent`: no request is answered. `patchy`: a listing
- * leaves out a snapshot, about which restic only warns.
+ * The fault that a repository currently has, if any. `full`: writes fail halfway. `refusing`: every request fails.
+ * `silent`: no request is answered. `patchy`: a listing leaves out a snapshot, about which restic only warns.
  */
 export type Condition = 'fine' | 'full' | 'refusing' | 'silent' | 'patchy';
 
 export class Repository {
   readonly name: string;
-  readonly snapshots = new Map<string, Kept>();
+  readonly snapshots = new Map<string, KeptBackup>();
   readonly states = new Map<string, KeptState>();
   /** The jobs that have left data to which no snapshot refers. */
   readonly unused = new Set<string>();

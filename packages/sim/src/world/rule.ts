@@ -7,7 +7,7 @@
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';
 
 /** An explanation of a rule, for readers who have never seen it violated. */
-export interface Meaning {
+export interface RuleExplanation {
   /** What holds in a correct cluster, and why. */
   readonly promise: string;
   /** What a violation means, and where to look. */
@@ -17,7 +17,7 @@ export interface Meaning {
 }
 
 /** What `n3x-sim list` and `n3x-sim explain` say about a rule. */
-export interface Rule extends Meaning {
+export interface Rule extends RuleExplanation {
   /** The rule in one line. */
   readonly summary: string;
 }

@@ -13,7 +13,7 @@ import type { World } from './world.ts';
  * Wraps a VM driver so that it handles each VM's disk of secrets as n3xd does. A start first writes that disk and fails
  * if it cannot, and a stop removes the disk.
  */
-function withDisks(
+function withSecretDisks(
   host: ObservedHost,
   driver: DriverPort,
   secrets: SimulatedSecretDriver,
@@ -35,7 +35,7 @@ function withDisks(
   };
 }
 
-/** The keys and values of all machines. This object must be among the observers of its world. */
+/** The seal keys and secret values of all machines. This object must be among the observers of its world. */
 export class SecretMachines implements WorldObserver {
   readonly #machines = new Map<ObservedHost, SimulatedSecrets>();
   readonly #world: () => World;
@@ -74,14 +74,14 @@ export class SecretMachines implements WorldObserver {
     this.#machines.delete(host);
   }
 
-  /** Gives each daemon its port. `planted` changes the ports after that. */
+  /** Gives each daemon its secret port. The hooks in `planted`, such as a planted bug, then wrap the ports. */
   around(planted: Tampering): Tampering {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
         const secrets = this.of(host).attach(deliver);
-        const own = { ...ports, secrets, driver: withDisks(host, ports.driver, secrets, deliver) };
-        return planted.ports?.(host, own, deliver) ?? own;
+        const withSecrets = { ...ports, secrets, driver: withSecretDisks(host, ports.driver, secrets, deliver) };
+        return planted.ports?.(host, withSecrets, deliver) ?? withSecrets;
       },
     };
   }

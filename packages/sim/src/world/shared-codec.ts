@@ -8,7 +8,7 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { type FormatRange, supportsFormat } from '@n3x/core/machine/format-range';
 import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
-import { hasParts } from '@n3x/core/machine/state/in-order';
+import { isObjectOrList } from '@n3x/core/machine/state/in-order';
 import type { RecordObject } from '@n3x/core/machine/state/record-codec';
 import { hashWithoutWording } from '@n3x/core/machine/state/record-hash';
 import { STATE_CODEC, type StateCodec } from '@n3x/core/machine/state-codec';
@@ -17,7 +17,7 @@ import { STATE_CODEC, type StateCodec } from '@n3x/core/machine/state-codec';
 const VALUES_KEPT = 4_096;
 
 /** A record with what was computed for it. */
-interface Value<Kind = object> {
+interface CachedRecord<Kind = object> {
   readonly key: string;
   readonly object: Kind;
   bytes: Uint8Array | undefined;
@@ -28,10 +28,10 @@ interface Value<Kind = object> {
 export class SharedCodec implements StateCodec {
   readonly hash?: typeof hashWithoutWording;
   readonly #proposals = new WeakMap<Uint8Array, DecodedProposal>();
-  readonly #values = new Map<string, Value>();
-  readonly #records = new WeakMap<Uint8Array, Value<RecordObject>>();
-  /** A starting host hashes each record right after it has read it. */
-  #lastRead: Value<RecordObject> | undefined;
+  readonly #values = new Map<string, CachedRecord>();
+  readonly #records = new WeakMap<Uint8Array, CachedRecord<RecordObject>>();
+  /** The record that was decoded last. A starting host hashes each record right after it has read it. */
+  #lastRead: CachedRecord<RecordObject> | undefined;
 
   /** With `hashing`, the codec offers `hash`, so that each state maintains its hash from the start. */
   constructor(mode?: 'hashing') {
@@ -60,18 +60,19 @@ export class SharedCodec implements StateCodec {
   }
 
   encode(key: string, object: RecordObject): Uint8Array {
-    const value = this.#valueOf(key, object);
+    const value = this.#cacheEntry(key, object);
     value.bytes ??= STATE_CODEC.encode(key, object);
     return value.bytes;
   }
 
   #hash(key: string, object: object): number {
-    const value = this.#lastRead?.object === object ? this.#lastRead : this.#valueOf(key, object);
+    const value = this.#lastRead?.object === object ? this.#lastRead : this.#cacheEntry(key, object);
     value.hash ??= hashWithoutWording(key, object);
     return value.hash;
   }
 
-  #valueOf(key: string, object: object): Value {
+  /** Returns the cache entry for this record, or a new entry if the cached object has another value. */
+  #cacheEntry(key: string, object: object): CachedRecord {
     const known = this.#values.get(key);
     if (known !== undefined && same(known.object, object)) return known;
     if (this.#values.size >= VALUES_KEPT) this.#values.clear();
@@ -85,12 +86,12 @@ function deepFreeze<T extends object>(value: T): T {
   if (Object.isFrozen(value)) return value;
   Object.freeze(value);
   if (Array.isArray(value)) {
-    for (const part of value) if (hasParts(part)) deepFreeze(part);
+    for (const part of value) if (isObjectOrList(part)) deepFreeze(part);
     return value;
   }
   for (const key in value) {
     const part = value[key];
-    if (hasParts(part)) deepFreeze(part);
+    if (isObjectOrList(part)) deepFreeze(part);
   }
   return value;
 }

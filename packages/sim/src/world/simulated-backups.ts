@@ -9,37 +9,39 @@ import type { Listing } from '@n3x/core/model/backup/stored-backup';
 import type { BackupAction, BackupActionOf, BackupOutcome, BackupPort } from '@n3x/core/ports/backups';
 import type { ObservedHost } from './observer.ts';
 import { TORN } from './pool-disk.ts';
-import { type Kept, type KeptState, Repository } from './repository.ts';
+import { type KeptBackup, type KeptState, Repository } from './repository.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
-/** In ms: the longest step, and how long the lock of a killed restic stays. */
+/** Maximum time in ms for one step. */
 const STEP_MS = 200;
-const STALE_MS = 2_000;
+/** Time in ms for which the lock of a killed restic stays. */
+const STALE_LOCK_MS = 2_000;
 /** A copy gives up on a target that has not answered for this many steps. */
 const STALL_STEPS = 10;
 /** Number of slices into which a check of a repository is divided. */
 const SLICES = 3;
-/** The content of every volume in a client's file. */
+/** The content of every volume in a file that a client imports. Content is a number in place of data. */
 const FILE_CONTENT = 7;
 
 /** Sees what happens in the repositories. */
 export interface RepositoryObserver {
   /** A job has written data. `backup` is set if that write stored a backup. */
-  written(job: string, backup?: Kept): void;
-  copied(copy: Kept): void;
+  written(job: string, backup?: KeptBackup): void;
+  copied(copy: KeptBackup): void;
   /** A job has read one slice of a target. */
   verified(job: string, target: string, slice: Slices): void;
   actionEnded(action: BackupAction, outcome: BackupOutcome): void;
   /** Called after a backup was deleted. */
-  forgotten(job: string, backup: Kept): void;
+  forgotten(job: string, backup: KeptBackup): void;
   stateForgotten(job: string, state: KeptState, repository: Repository): void;
 }
 
 /** One action in progress. */
-interface Run {
+interface ActionRun {
   readonly host: SimulatedHost;
+  /** A progress counter in place of real bytes. */
   bytes: number;
   isCancelled: boolean;
   unlock(): void;
@@ -93,25 +95,26 @@ export class SimulatedBackups {
     return {
       ...inner,
       ports: (host, ports, deliver) => {
-        const own = { ...ports, backups: this.#port(host, deliver) };
-        return inner.ports?.(host, own, deliver) ?? own;
+        const withBackups = { ...ports, backups: this.#port(host, deliver) };
+        return inner.ports?.(host, withBackups, deliver) ?? withBackups;
       },
     };
   }
 
   #port({ id }: ObservedHost, deliver: (input: LoopInput) => void): BackupPort {
-    const runs = new Map<number, Run>();
+    const runs = new Map<number, ActionRun>();
     return {
       perform: (token, action) => {
         const { timeline } = this.#world();
         const host = this.#world().hostById(id);
         if (host === undefined) return;
         const { loop } = host;
-        const run: Run = { host, bytes: 0, isCancelled: false, unlock: () => undefined };
+        const run: ActionRun = { host, bytes: 0, isCancelled: false, unlock: () => undefined };
         const steps = this.#steps(run, action);
         const next = (): void => {
+          // The daemon has ended. The action stops, and its lock stays for a while.
           if (host.loop !== loop) {
-            timeline.after(STALE_MS, () => run.unlock());
+            timeline.after(STALE_LOCK_MS, () => run.unlock());
             return;
           }
           const { bytes } = run;
@@ -133,7 +136,11 @@ export class SimulatedBackups {
     };
   }
 
-  *#steps(run: Run, action: BackupAction): Steps {
+  /**
+   * Returns the steps of any action. The last lines handle `restore`, and a `verify` of one backup, which both read
+   * that backup.
+   */
+  *#steps(run: ActionRun, action: BackupAction): Steps {
     if (action.type === 'export') return yield* this.#transfer(run);
     if (action.type === 'import') {
       const outcome = yield* this.#transfer(run);
@@ -146,6 +153,8 @@ export class SimulatedBackups {
       const state = this.#saveState(run, repository);
       return state === undefined ? failure('it is no member') : { ok: true, state };
     }
+    // `forget` and `verify` need an exclusive lock, except for a `verify` of one backup that continues after earlier
+    // slices.
     const isExclusive =
       action.type === 'forget' || (action.type === 'verify' && !(action.backup && typeof action.after === 'object'));
     if (isExclusive || action.type === 'save') yield* this.#lock(run, repository, isExclusive);
@@ -158,17 +167,19 @@ export class SimulatedBackups {
     if (action.type === 'verify' && action.after === 'none') return { ok: true, slices: { done: 1, total: 2 } };
     run.bytes += 1;
     const { repacks } = repository;
-    const lost = (yield* this.#request(repository)) ?? (yield* this.#request(repository));
+    // Reading a backup takes two requests.
+    const requestFailure = (yield* this.#request(repository)) ?? (yield* this.#request(repository));
     const backup = repository.snapshots.get(action.backup ?? '');
-    if (lost !== undefined) return lost;
+    if (requestFailure !== undefined) return requestFailure;
     if (backup === undefined) return failure('no matching ID found');
     if (repository.repacks > repacks) return { ok: false, message: 'a pack does not exist', isUnreadable: true };
     return action.type === 'restore' ? yield* this.#fill(run, action, backup.contents) : DONE;
   }
 
+  /** Checks a whole repository, or with `after` its next slice. */
   *#check(repository: Repository, { job, after }: BackupActionOf<'verify'>): Steps {
-    const lost = yield* this.#request(repository);
-    if (lost !== undefined) return lost;
+    const requestFailure = yield* this.#request(repository);
+    if (requestFailure !== undefined) return requestFailure;
     const { done = 0, total = after === undefined ? 1 : SLICES } = typeof after === 'object' ? after : {};
     const slices = { done: done + 1, total };
     this.#observer.verified(job, repository.name, slices);
@@ -182,7 +193,7 @@ export class SimulatedBackups {
     return repository.condition === 'refusing' ? transientFailure(`${repository.name} does not answer`) : undefined;
   }
 
-  *#lock(run: Run, repository: Repository, isExclusive: boolean): Steps<void> {
+  *#lock(run: ActionRun, repository: Repository, isExclusive: boolean): Steps<void> {
     do yield;
     while (repository.condition === 'silent' || !repository.mayLock(isExclusive));
     const lock = { isExclusive };
@@ -190,14 +201,16 @@ export class SimulatedBackups {
     run.unlock = () => repository.locks.delete(lock);
   }
 
-  *#transfer(run: Run): Steps {
+  /** Simulates the transfer of a file from or to a client. One in four fails. */
+  *#transfer(run: ActionRun): Steps {
     yield;
     run.bytes += 1;
     yield;
     return this.#random.below(4) === 0 ? failure('the client has disconnected') : DONE;
   }
 
-  *#fill({ host }: Run, action: BackupActionOf<'restore' | 'import'>, contents: readonly number[]): Steps {
+  /** Writes the restored or imported contents to the volumes, and first to their mirrors. */
+  *#fill({ host }: ActionRun, action: BackupActionOf<'restore' | 'import'>, contents: readonly number[]): Steps {
     for (const [position, { mirror, origin }] of action.volumes.entries()) {
       const filling = mirror && origin && host.volumes.mirrors?.data.write(mirror.name, contents[position] ?? 0);
       if (filling !== undefined && !(yield* filling)) return failure('its mirror is no longer open');
@@ -210,25 +223,40 @@ export class SimulatedBackups {
    * Returns the content that a backup reads from each volume, or undefined if the snapshot is gone. Only the changes
    * since the base are read, so the content is `TORN` if the parent backup does not match that base.
    */
-  #read({ host }: Run, repository: Repository, { snapshot, parent }: BackupActionOf<'save'>): number[] | undefined {
+  #read(
+    { host }: ActionRun,
+    repository: Repository,
+    { snapshot, parent }: BackupActionOf<'save'>,
+  ): number[] | undefined {
     const { visible } = host.volumes;
     const earlier = parent && repository.snapshots.get(parent.id);
     const contents = (snapshot?.parts ?? []).flatMap(({ uid }, position) => {
-      const isSame = earlier !== undefined && parent?.base?.parts[position]?.uid === uid;
-      const base = isSame ? visible.base({ snapshot: parent?.base?.id ?? '', uid }) : undefined;
+      const isInParent = earlier !== undefined && parent?.base?.parts[position]?.uid === uid;
+      const base = isInParent ? visible.base({ snapshot: parent?.base?.id ?? '', uid }) : undefined;
       if (base !== undefined && base.content !== earlier?.contents[position]) return TORN;
       return visible.partOrView({ snapshot: snapshot?.id ?? '', uid })?.content ?? [];
     });
     return contents.length === (snapshot?.parts.length ?? 0) ? contents : undefined;
   }
 
-  *#save(run: Run, repository: Repository, action: BackupActionOf<'save'>): Steps {
+  /** Stores a backup. Half of the saves first store an incomplete backup (a step), and then the whole one. */
+  *#save(run: ActionRun, repository: Repository, action: BackupActionOf<'save'>): Steps {
     const { job, manifest, facts, snapshot } = action;
     const contents = this.#read(run, repository, action);
     if (contents === undefined) return transientFailure('its snapshot is gone from its pool');
     if (run.host.volumes.lacksRoom()) return { ok: false, message: 'a pool is full', isPoolFull: true };
     const { name: vm, uid: vmUid, cluster: clusterId, atMs, consistency, volumes } = manifest;
-    const about = { ...facts, job, target: repository.name, vm, vmUid, clusterId, atMs, consistency, sizeMib: 0 };
+    const backupFields = {
+      ...facts,
+      job,
+      target: repository.name,
+      vm,
+      vmUid,
+      clusterId,
+      atMs,
+      consistency,
+      sizeMib: 0,
+    };
     const hasSteps = this.#random.below(2) === 0;
     let id = '';
     for (const isWhole of hasSteps ? [false, true] : [true]) {
@@ -240,9 +268,9 @@ export class SimulatedBackups {
       if (repository.condition === 'full') return FULL;
       if (this.#read(run, repository, action) === undefined)
         return transientFailure('its snapshot has gone from its pool');
-      if (isWhole && hasSteps && this.losesAnswers && this.#random.below(2) === 0) return this.#breakOff();
+      if (isWhole && hasSteps && this.losesAnswers && this.#random.below(2) === 0) return this.#drawLostAnswer();
       id = this.newId();
-      const backup = { ...about, id, isWhole, volumes, contents, snapshot: snapshot?.id };
+      const backup = { ...backupFields, id, isWhole, volumes, contents, snapshot: snapshot?.id };
       repository.snapshots.set(id, backup);
       repository.unused.delete(job);
       this.#observer.written(job, backup);
@@ -250,12 +278,12 @@ export class SimulatedBackups {
     // Old versions of restic need another request to learn the whole id.
     const refused = yield* this.#request(repository);
     if (refused !== undefined) return refused;
-    if (this.losesAnswers && this.#random.below(4) === 0) return this.#breakOff();
+    if (this.losesAnswers && this.#random.below(4) === 0) return this.#drawLostAnswer();
     const state = action.withState ? this.#saveState(run, repository) : undefined;
     return { ok: true, made: { id, addedBytes: 1, hasSteps }, ...(state && { state }) };
   }
 
-  #breakOff(): BackupOutcome {
+  #drawLostAnswer(): BackupOutcome {
     return this.#random.below(2) === 0 ? transientFailure('the connection broke') : failure('its key no longer fits');
   }
 
@@ -269,18 +297,21 @@ export class SimulatedBackups {
    * Waits a limited time for both repositories, and returns a failure if one does not answer. A copy blocks the prunes
    * of its source, so like restic it must not wait for ever.
    */
-  *#reach(both: readonly Repository[]): Steps<BackupOutcome | undefined> {
+  *#awaitRepositories(both: readonly Repository[]): Steps<BackupOutcome | undefined> {
     yield;
     for (let step = 0; step < STALL_STEPS && both.some(({ condition }) => condition === 'silent'); step++) yield;
-    const away = both.find(({ condition }) => condition === 'silent' || condition === 'refusing');
-    return away && failure(`${away.name} does not answer`);
+    const unavailable = both.find(({ condition }) => condition === 'silent' || condition === 'refusing');
+    return unavailable && failure(`${unavailable.name} does not answer`);
   }
 
-  *#copy(run: Run, to: Repository, { job, source, ids }: BackupActionOf<'copy'>): Steps {
+  /** Copies backups and cluster states from one repository to another. Without `ids`, only lists both. */
+  *#copy(run: ActionRun, to: Repository, { job, source, ids }: BackupActionOf<'copy'>): Steps {
     const from = this.repository(source.name);
     const both = [from, to];
     if (ids.length === 0)
-      return (yield* this.#reach(both)) ?? { ok: true, listing: this.#list(to), sourceListing: this.#list(from) };
+      return (
+        (yield* this.#awaitRepositories(both)) ?? { ok: true, listing: this.#list(to), sourceListing: this.#list(from) }
+      );
     while (!both.every((one) => one.mayLock(false))) yield;
     const lock = { isExclusive: false };
     for (const { locks } of both) locks.add(lock);
@@ -290,7 +321,7 @@ export class SimulatedBackups {
     for (const original of ids) {
       to.unused.add(job);
       this.#observer.written(job);
-      const refused = yield* this.#reach(both);
+      const refused = yield* this.#awaitRepositories(both);
       if (refused !== undefined) return refused;
       if (to.condition === 'full') return FULL;
       to.unused.delete(job);
@@ -308,17 +339,25 @@ export class SimulatedBackups {
     return { ok: true, tried: { ids }, listing: this.#list(to) };
   }
 
-  #saveState({ host }: Run, { states, condition }: Repository): StateResult | undefined {
+  /** Saves the cluster's state in the repository. It fails if the repository has a fault, and at every fifth index. */
+  #saveState({ host }: ActionRun, { states, condition }: Repository): StateResult | undefined {
     const state = host.loop?.state;
     if (state?.cluster === undefined) return undefined;
     const { index, cluster } = state;
     if (condition !== 'fine' || index % 5 === 0) return { index, failure: 'the connection broke' };
     const vmUids = new Set([...state.vms()].map(({ uid }) => uid));
-    const about = { id: this.newId(), cluster: cluster.name, clusterId: cluster.id, host: host.name, formerly: [] };
-    states.set(about.id, { ...about, index, atMs: host.clock.wallMs, vmUids });
+    const stateFields = {
+      id: this.newId(),
+      cluster: cluster.name,
+      clusterId: cluster.id,
+      host: host.name,
+      formerly: [],
+    };
+    states.set(stateFields.id, { ...stateFields, index, atMs: host.clock.wallMs, vmUids });
     return { index };
   }
 
+  /** Deletes the given backups and cluster states, and then prunes the repository. */
   *#forget(repository: Repository, { job, ids }: BackupActionOf<'forget'>): Steps {
     for (const id of ids) {
       const state = repository.states.get(id);

@@ -9,7 +9,7 @@ export interface DeclaredGuest {
   readonly flaw?: 'build' | 'boot' | undefined;
   /** A label, which changes without a restart. */
   readonly tag: string;
-  /** Only a set has it. */
+  /** The number of VMs. Only a set has it. */
   readonly replicas?: number | undefined;
   /** The host that the guest is pinned to. */
   readonly host?: string | undefined;
@@ -27,6 +27,7 @@ export interface Commit extends Content {
   readonly id: string;
   readonly parent: Commit | undefined;
   readonly isSigned: boolean;
+  /** Whether Nix can evaluate it. */
   readonly evaluates: boolean;
 }
 
@@ -35,9 +36,9 @@ export function editionIn(text: string): string | undefined {
   return /edition-\d+/.exec(text)?.[0];
 }
 
-/** Whether `commit` has this id, or an ancestor with it. */
-export function contains(commit: Commit | undefined, id: string): boolean {
-  return commit !== undefined && (commit.id === id || contains(commit.parent, id));
+/** Whether `commit` or one of its ancestors has this id. */
+export function hasInHistory(commit: Commit | undefined, id: string): boolean {
+  return commit !== undefined && (commit.id === id || hasInHistory(commit.parent, id));
 }
 
 export class SimulatedBranch {

@@ -31,11 +31,11 @@ import {
   type Processes,
 } from './driver-parts.ts';
 import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
-import { type MicroVm, observedOf, unstarted } from './micro-vm.ts';
-import type { VmCourse } from './observer.ts';
+import { type MicroVm, toObservedVm, unbuiltVm } from './micro-vm.ts';
+import type { VmProcessEvent } from './observer.ts';
 import { askForKeys, bootWithKeys } from './simulated-keys.ts';
 import { isMountedBy } from './simulated-places.ts';
-import { isOf, NOBODY, type Tenant } from './tenant.ts';
+import { belongsTo, NOBODY, type Tenant } from './tenant.ts';
 
 /** Slowdown factor of a slow driver. */
 const SLOW_FACTOR = 10;
@@ -47,6 +47,7 @@ const WRITE_MS: readonly [number, number] = [300, 3_000];
 const POLL_MS = 5_000;
 /** Maximum time in ms from the end of a stall until a poll that fell due during the stall. */
 const OVERDUE_POLL_MS = 250;
+/** Time in ms between two checks of the guests while the machine shuts down. */
 const SHUTDOWN_POLL_MS = 250;
 
 /** The VMs of one host, and their driver. */
@@ -54,10 +55,11 @@ export class SimulatedDriver {
   readonly #time: DriverTime;
   readonly #random: Random;
   /** Separate generator for the health and exits of guests, so that other draws do not depend on them. */
-  readonly #care: Random;
+  readonly #healthRandom: Random;
   /** Decides whether an ending process is killed. */
-  readonly #kills: Random;
-  readonly #bootMs: () => number;
+  readonly #killRandom: Random;
+  /** Returns the current time on the host's clock. */
+  readonly #hostNowMs: () => number;
   readonly #machine: DriverMachine;
   readonly #vms = new Map<string, MicroVm>();
   /** Tokens of the builds that the current daemon has begun. */
@@ -71,14 +73,18 @@ export class SimulatedDriver {
   /** Increases with each process of the daemon. */
   #incarnation = 0;
   /** Increases with each power cut. */
-  #power = 0;
+  #powerCuts = 0;
   #nextPid = 100;
   #fencedEnds = 0;
   #isShuttingDown = false;
-  /** Undefined without a daemon. */
+  /**
+   * The daemon's latest instructions for a shutdown: which guests must wait, and whether the machine must stay up.
+   * Undefined without a daemon.
+   */
   #shutdownOrder: ShutdownOrder | undefined;
+  /** The VMs that the daemon has last asked the driver to watch. */
   #watched: readonly { readonly vm: DriverVm }[] = [];
-  /** The member whose daemon runs here. */
+  /** The cluster member whose daemon runs here. */
   tenant: Tenant = NOBODY;
   /** Whether guests get ready on the machine's NixOS system. */
   bootsGuests = true;
@@ -86,7 +92,7 @@ export class SimulatedDriver {
   readonly sick = new Set<string>();
   /** Set on a machine whose guests can migrate live. */
   transfers: MachineTransfers | undefined;
-  /** Set on a machine whose guests can switch in place. */
+  /** Set on a machine whose guests can switch: activate a new system without a reboot. */
   switches: ((vm: MicroVm, action: SwitchAction) => DriverOutcome) | undefined;
   readonly processes: Processes = {
     wake: (vm, start) => this.#execute(vm, start),
@@ -94,7 +100,7 @@ export class SimulatedDriver {
       vm.paused = isPaused;
       if (!vm.frozen) this.#machine.onFrozen(vm.uid, isPaused);
     },
-    kill: (vm) => this.#exit(vm, { code: null, signal: 'SIGKILL', atMs: this.#bootMs() }),
+    kill: (vm) => this.#exit(vm, { code: null, signal: 'SIGKILL', atMs: this.#hostNowMs() }),
     tell: () => this.#report(),
   };
 
@@ -102,9 +108,9 @@ export class SimulatedDriver {
     this.#machine = machine;
     this.#time = time;
     this.#random = random;
-    this.#care = random.fork('care');
-    this.#kills = random.fork('kills');
-    this.#bootMs = bootMs;
+    this.#healthRandom = random.fork('care');
+    this.#killRandom = random.fork('kills');
+    this.#hostNowMs = bootMs;
     this.#profile = profile;
   }
 
@@ -148,7 +154,10 @@ export class SimulatedDriver {
     return vm?.ready === true && !vm.unhealthy && vm.epoch === epoch;
   }
 
-  /** When the running VM's guest last became unhealthy, on the host's clock. Undefined when the VM is not running. */
+  /**
+   * When the running VM's guest last became unhealthy, on the host's clock. If it never did, when its time to get ready
+   * ends. Undefined when the VM is not running.
+   */
   unwellSinceMs(name: string, readyTimeoutMs: number): number | undefined {
     const vm = this.#vms.get(name);
     return vm?.process === undefined
@@ -164,7 +173,7 @@ export class SimulatedDriver {
 
   /**
    * Takes over the disks of another machine, or of this one before its reinstallation. VMs keep running under their old
-   * mark.
+   * mark, which names the member that created them.
    */
   inherit(former: SimulatedDriver): void {
     for (const [name, vm] of former.#vms) this.#vms.set(name, vm);
@@ -174,7 +183,7 @@ export class SimulatedDriver {
   /** Whether another member left a microVM with this name here. */
   hasOther(name: string): boolean {
     const vm = this.#vms.get(name);
-    return vm !== undefined && !isOf(this.tenant, vm.mark);
+    return vm !== undefined && !belongsTo(this.tenant, vm.mark);
   }
 
   /**
@@ -208,28 +217,31 @@ export class SimulatedDriver {
 
   #freeze(vm: MicroVm, isFrozen: boolean): void {
     vm.frozen = isFrozen;
-    if (!isFrozen) vm.thawedAtMs = this.#bootMs();
+    if (!isFrozen) vm.thawedAtMs = this.#hostNowMs();
     if (!vm.paused) this.#machine.onFrozen(vm.uid, isFrozen);
   }
 
   #thaw(name: string, untilMs: number): void {
     const vm = this.#vms.get(name);
-    if (vm?.frozen !== true || this.#bootMs() >= untilMs || !this.#machine.mayStart()) return;
+    if (vm?.frozen !== true || this.#hostNowMs() >= untilMs || !this.#machine.mayStart()) return;
     this.#freeze(vm, false);
     this.#report();
   }
 
   /**
-   * Shuts the machine down in an orderly way: no VM starts any more, and each guest takes up to `mostMs` to stop. Calls
-   * `off` at the end.
+   * Shuts the machine down in an orderly way: no VM starts any more, and each guest takes up to `maxMs` to stop. Calls
+   * `onPoweredOff` at the end.
    */
-  shutDown(mostMs: number, off: () => void): void {
+  shutDown(maxMs: number, onPoweredOff: () => void): void {
     this.#isShuttingDown = true;
-    const power = this.#power;
-    const left = [...this.#vms.values()].map((vm) => ({ vm, atMs: this.#time.nowMs + this.#between([1, mostMs]) }));
+    const powerCutsAtStart = this.#powerCuts;
+    const stopTimes = [...this.#vms.values()].map((vm) => ({
+      vm,
+      atMs: this.#time.nowMs + this.#drawBetween([1, maxMs]),
+    }));
     const inspect = (): void => {
-      if (power !== this.#power) return;
-      for (const one of left) {
+      if (powerCutsAtStart !== this.#powerCuts) return;
+      for (const one of stopTimes) {
         const { vm } = one;
         if (this.#shutdownOrder?.held.includes(vm.name) === true) one.atMs += SHUTDOWN_POLL_MS;
         else if (vm.frozen) this.#endByOrder(vm, { cutShort: 'shutdown' });
@@ -237,14 +249,14 @@ export class SimulatedDriver {
       }
       this.#report();
       const staysUp = this.#shutdownOrder?.staysUp === true;
-      if (staysUp || left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
-      else off();
+      if (staysUp || stopTimes.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
+      else onPoweredOff();
     };
     inspect();
   }
 
   /** Ends the VM's process, if it has one, and reports that end as ordered from outside. */
-  #endByOrder(vm: MicroVm, how: Pick<Extract<VmCourse, { type: 'ended' }>, 'cutShort' | 'withHost'> = {}): void {
+  #endByOrder(vm: MicroVm, how: Pick<Extract<VmProcessEvent, { type: 'ended' }>, 'cutShort' | 'withHost'> = {}): void {
     if (vm.process === undefined) return;
     this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...how });
     this.#end(vm);
@@ -258,9 +270,9 @@ export class SimulatedDriver {
 
   /** Creates a microVM that n3x does not know, as a user would. Observers know it by `uid`. */
   place(name: string, uid: string, runs: boolean, runner = `/nix/store/${name}`): void {
-    const process = runs ? { pid: this.#nextPid++, startedAtMs: this.#bootMs() } : undefined;
+    const process = runs ? { pid: this.#nextPid++, startedAtMs: this.#hostNowMs() } : undefined;
     const vm = {
-      ...unstarted(name, uid, this.tenant),
+      ...unbuiltVm(name, uid, this.tenant),
       managed: false,
       runner,
       bootedRunner: runner,
@@ -313,7 +325,7 @@ export class SimulatedDriver {
   #managedVm(name: string, uid: string): MicroVm | undefined {
     const vm = this.#vms.get(name);
     if (vm?.uid !== uid || !vm.managed) return undefined;
-    if (!isOf(this.tenant, vm.mark)) this.tenant.touched(`microVM ${name}`, vm.mark);
+    if (!belongsTo(this.tenant, vm.mark)) this.tenant.touched(`microVM ${name}`, vm.mark);
     return vm;
   }
 
@@ -321,7 +333,7 @@ export class SimulatedDriver {
   attach(listener: DriverListener): DriverPort {
     const incarnation = ++this.#incarnation;
     this.#listener = listener;
-    this.#time.after(0, () => this.#inspect(incarnation));
+    this.#time.after(0, () => this.#poll(incarnation));
     return {
       perform: (token, action) => {
         if (incarnation === this.#incarnation) this.#perform(incarnation, token, action);
@@ -329,7 +341,8 @@ export class SimulatedDriver {
       cancel: (token) => {
         if (incarnation === this.#incarnation) this.#cancel(incarnation, token);
       },
-      thaw: (name, untilMs) => this.#time.after(this.#slowed(this.#care.below(100)), () => this.#thaw(name, untilMs)),
+      thaw: (name, untilMs) =>
+        this.#time.after(this.#slowed(this.#healthRandom.below(100)), () => this.#thaw(name, untilMs)),
       watch: (vms) => {
         for (const { vm } of vms) if (vm.fenceIndex === undefined) this.#setWatchdogPolicy(vm);
         this.#watched = vms;
@@ -348,7 +361,7 @@ export class SimulatedDriver {
     this.#listener = undefined;
     this.#shutdownOrder = undefined;
     if (kind === 'process') return;
-    this.#power++;
+    this.#powerCuts++;
     this.#isShuttingDown = false;
     for (const vm of this.#vms.values()) this.#endByOrder(vm);
   }
@@ -371,11 +384,11 @@ export class SimulatedDriver {
     vm.guestSystem = undefined;
   }
 
-  #inspect(incarnation: number): void {
+  #poll(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
     const isStalled = this.#machine.isStalled();
     if (!isStalled) this.#report();
-    this.#time.after(isStalled ? OVERDUE_POLL_MS : POLL_MS, () => this.#inspect(incarnation));
+    this.#time.after(isStalled ? OVERDUE_POLL_MS : POLL_MS, () => this.#poll(incarnation));
   }
 
   /**
@@ -396,10 +409,10 @@ export class SimulatedDriver {
   /** Reports all VMs to the daemon, if one runs. */
   #report(): void {
     if (this.#listener !== undefined) this.#changeFences();
-    this.#listener?.observed([...this.#vms.values()].map(observedOf));
+    this.#listener?.observed([...this.#vms.values()].map(toObservedVm));
   }
 
-  #between([from, to]: readonly [number, number]): number {
+  #drawBetween([from, to]: readonly [number, number]): number {
     return from + this.#random.below(Math.max(1, to - from));
   }
 
@@ -414,18 +427,24 @@ export class SimulatedDriver {
   #perform(incarnation: number, token: number, action: DriverAction): void {
     const hangs = this.#chance(this.#profile.hangPermille) || this.#troubles.includes('hanging-driver');
     const fails = hangs || this.#chance(this.#profile.failPermille) || this.#troubles.includes('failing-driver');
-    const power = this.#power;
-    const starts = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
+    const powerCutsAtStart = this.#powerCuts;
+    const startsBefore = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
     if (action.type === 'build') this.#builds.add(token);
     if (hangs)
       this.#hangsUntilMs.set('vm' in action ? action.vm.name : action.name, this.#time.nowMs + this.#profile.hangMs);
-    const usualMs = this.#slowed(this.#between(durationOf(this.#profile, action)));
+    const usualMs = this.#slowed(this.#drawBetween(durationOf(this.#profile, action)));
     this.#time.after(hangs ? this.#profile.hangMs : usualMs, () => {
-      if (power !== this.#power || (this.#isShuttingDown && action.type === 'start')) return;
+      // Drop the action after a power cut, and drop a start while the machine shuts down.
+      if (powerCutsAtStart !== this.#powerCuts || (this.#isShuttingDown && action.type === 'start')) return;
+      // A cancelled build has already had its answer.
       if (action.type === 'build' && incarnation === this.#incarnation && !this.#builds.delete(token)) return;
-      // An action of an earlier daemon that a later one has completed is not repeated.
-      const isOver = action.type === 'start' && this.#vms.get(action.vm.name)?.starts !== starts;
-      const outcome: DriverOutcome = fails ? failure(action, hangs) : isOver ? { ok: true } : this.#do(action);
+      // A start that an earlier daemon began is not repeated if a later daemon has started the VM meanwhile.
+      const isAlreadyStarted = action.type === 'start' && this.#vms.get(action.vm.name)?.starts !== startsBefore;
+      const outcome: DriverOutcome = fails
+        ? failure(action, hangs)
+        : isAlreadyStarted
+          ? { ok: true }
+          : this.#carryOut(action);
       if (outcome.ok) this.#report();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
@@ -440,7 +459,7 @@ export class SimulatedDriver {
     });
   }
 
-  #do(action: DriverAction): DriverOutcome {
+  #carryOut(action: DriverAction): DriverOutcome {
     const needsRoom = action.type === 'build' || action.type === 'start';
     if (needsRoom && this.#troubles.includes('full-driver')) return refusal('DiskFull', 'the simulated disk is full');
     switch (action.type) {
@@ -470,7 +489,13 @@ export class SimulatedDriver {
         if (vm === undefined) return { ok: true };
         Object.assign(vm, { lastExit: undefined, transfer: undefined });
         if (action.unhealthy === true) {
-          this.#exit(vm, { code: null, signal: null, atMs: this.#bootMs(), unhealthy: true, crashed: action.crashed });
+          this.#exit(vm, {
+            code: null,
+            signal: null,
+            atMs: this.#hostNowMs(),
+            unhealthy: true,
+            crashed: action.crashed,
+          });
           return { ok: true };
         }
         this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
@@ -489,6 +514,7 @@ export class SimulatedDriver {
     }
   }
 
+  /** Attaches volumes to a running VM. */
   #plug({ name, uid, volumes, epoch }: Extract<DriverAction, { type: 'plug' }>): DriverOutcome {
     const vm = this.#managedVm(name, uid);
     if (vm?.process === undefined) return { ok: true };
@@ -507,12 +533,12 @@ export class SimulatedDriver {
     const evaluated = this.#machine.disks.places?.evaluate(wanted, built.runner ?? '', found);
     if (typeof evaluated === 'string')
       return { ok: false, reason: 'DataDropped', message: evaluated, retriable: false };
-    this.#vms.set(name, Object.assign(found ?? unstarted(name, uid, this.tenant), built, evaluated));
+    this.#vms.set(name, Object.assign(found ?? unbuiltVm(name, uid, this.tenant), built, evaluated));
     return { ok: true };
   }
 
   #keepWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
-    this.#time.after(this.#between(WRITE_MS), () => {
+    this.#time.after(this.#drawBetween(WRITE_MS), () => {
       if (vm.process !== process) return;
       if (!vm.frozen && !vm.paused) {
         this.#machine.disks.write(volumes);
@@ -539,7 +565,7 @@ export class SimulatedDriver {
     this.#setWatchdogPolicy(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
     vm.unhealthySinceMs = undefined;
-    const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };
+    const process = { pid: this.#nextPid++, startedAtMs: this.#hostNowMs() };
     vm.process = process;
     vm.starts++;
     vm.restarts = restarts;
@@ -548,6 +574,8 @@ export class SimulatedDriver {
     vm.ready = false;
     vm.lastExit = undefined;
     vm.cpu = start.cpu && cpuValue(start.cpu.booted, wanted.spec, start.cpu.here);
+    // The receiver of a live migration starts from the runner that the guest has booted. That is the older one if the
+    // guest has switched since.
     vm.bootedRunner = (incoming?.booted && vm.oldRunner) ?? vm.runner;
     if (vm.bootedRunner !== vm.runner)
       vm.lastSwitch = { runner: vm.runner, generation: wanted.generation, attempt: 1, phase: 'kept', sinceMs: 0 };
@@ -557,6 +585,10 @@ export class SimulatedDriver {
     return { ok: true };
   }
 
+  /**
+   * Lets the guest of a started process execute: opens its disks, and schedules its writes, its boot and its random
+   * failures.
+   */
   #execute(vm: MicroVm, { vm: wanted, restarts, devices }: Extract<DriverAction, { type: 'start' }>): void {
     const { name, uid, epoch, volumes } = wanted;
     vm.paused = false;
@@ -566,20 +598,22 @@ export class SimulatedDriver {
     const mounted = volumes?.filter((volume) => isMountedBy(vm.runner, volume));
     if (mounted !== undefined || hasPlaces) this.#keepWriting(vm, vm.process, mounted ?? []);
     this.#machine.onProcess(uid, true);
-    const isBad = vm.runner.endsWith('/boot');
-    const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
+    // The runner's path ends with its source's flaw. With `boot`, the guest never gets ready.
+    const neverGetsReady = vm.runner.endsWith('/boot');
+    const bootMs = this.#drawBetween(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
     const boot = (): void => {
-      // A real host reboots to leave such a system, which starts the guest again. A simulated host only switches.
+      // If the host's system runs no guests, or this guest is sick, try again later. A real host reboots to leave such
+      // a system, which starts the guest again. A simulated host only switches.
       if (!this.bootsGuests || this.sick.has(name)) this.#later(vm, bootMs + POLL_MS, boot);
-      else if (!isBad) vm.ready = true;
+      else if (!neverGetsReady) vm.ready = true;
     };
     this.#later(vm, bootMs, boot);
     planMishaps(vm, {
       profile: this.#profile,
       random: this.#random,
-      care: this.#care,
-      kills: this.#kills,
-      bootMs: this.#bootMs,
+      care: this.#healthRandom,
+      kills: this.#killRandom,
+      bootMs: this.#hostNowMs,
       later: (delayMs, happen) => this.#later(vm, delayMs, happen),
       exit: (exit) => this.#exit(vm, exit),
     });

@@ -14,6 +14,9 @@ export interface FenceTime {
 
 /** Time between two checks, in ms of the host's clock, whose rate may change in between. */
 const POLL_MS = 200;
+/**
+ * Time in ms between two checks after the deadline, while a VM still has its grace period or the watchdog is delayed.
+ */
 const GRACE_POLL_MS = 50;
 /** Time in ms that arming takes. */
 const ARM_MS: readonly [number, number] = [2, 40];
@@ -31,17 +34,17 @@ export class SimulatedFence {
    * stopped by `lateMs` after the deadline.
    */
   resetIfOverdue: ((lateMs: number) => void) | undefined;
-  #faults = 0;
+  #armingFaults = 0;
   /** Number of faults that keep it from firing. */
   #delays = 0;
   #isDead = false;
   #deadlineMs = Number.NEGATIVE_INFINITY;
   #incarnation = 0;
   /** Increases with each deadline, which cancels earlier checks. */
-  #armed = 0;
+  #armCount = 0;
 
   /**
-   * `goesOff` is called when the watchdog fires, `lateMs` after the deadline, and fences the VMs whose grace period is
+   * `onFire` is called when the watchdog fires, `lateMs` after the deadline, and fences the VMs whose grace period is
    * over. It returns true to be called again.
    */
   constructor(
@@ -49,19 +52,19 @@ export class SimulatedFence {
     clock: HostClock,
     random: Random,
     failPermille: number,
-    goesOff: (lateMs: number) => unknown,
+    onFire: (lateMs: number) => unknown,
   ) {
     this.#time = time;
     this.#clock = clock;
     this.#random = random;
     this.#failPermille = failPermille;
-    this.#fire = goesOff;
+    this.#fire = onFire;
   }
 
   /** Makes every attempt to arm the watchdog fail, until the returned function is called. */
   break(): () => void {
-    this.#faults++;
-    return () => this.#faults--;
+    this.#armingFaults++;
+    return () => this.#armingFaults--;
   }
 
   /**
@@ -94,7 +97,7 @@ export class SimulatedFence {
     return {
       arm: (deadlineMs) => {
         const [from, to] = ARM_MS;
-        const fails = this.#random.below(1_000) < this.#failPermille || this.#faults > 0;
+        const fails = this.#random.below(1_000) < this.#failPermille || this.#armingFaults > 0;
         this.#time.after(from + this.#random.below(to - from), () => {
           if (incarnation !== this.#incarnation) return;
           if (!fails) this.#arm(deadlineMs);
@@ -104,11 +107,12 @@ export class SimulatedFence {
           );
         });
       },
+      /** The daemon fences overdue VMs itself if the watchdog is dead or delayed. */
       enforce: () => {
         this.#time.after(ARM_MS[0], () => {
           const lateMs = this.#clock.nowMs - this.#deadlineMs;
-          const isOut = this.#isDead || this.#delays > 0;
-          if (incarnation === this.#incarnation && isOut && lateMs >= 0) this.#fire(lateMs);
+          const isWatchdogOut = this.#isDead || this.#delays > 0;
+          if (incarnation === this.#incarnation && isWatchdogOut && lateMs >= 0) this.#fire(lateMs);
         });
       },
     };
@@ -118,33 +122,37 @@ export class SimulatedFence {
   detach(kind: 'process' | 'power'): void {
     this.#incarnation++;
     if (kind === 'process') return;
-    this.#armed++;
+    this.#armCount++;
     this.#deadlineMs = Number.NEGATIVE_INFINITY;
   }
 
   #arm(deadlineMs: number): void {
     this.#deadlineMs = deadlineMs;
     this.#isDead = false;
-    this.#armed++;
+    this.#armCount++;
     if (deadlineMs === NO_DEADLINE_MS) return;
-    this.#inspect(this.#armed);
-    if (this.resetIfOverdue !== undefined) this.#watchByKernel(this.#armed);
+    this.#checkDeadline(this.#armCount);
+    if (this.resetIfOverdue !== undefined) this.#watchByKernel(this.#armCount);
   }
 
   /** Simulates the kernel's watchdog, which resets the machine at the latest permitted moment. */
-  #watchByKernel(armed: number): void {
-    if (armed !== this.#armed) return;
+  #watchByKernel(expectedArmCount: number): void {
+    if (expectedArmCount !== this.#armCount) return;
     const lateMs = this.#clock.nowMs - this.#deadlineMs - RESET_SECONDS * 1_000 + POLL_MS;
     if (lateMs >= 0) this.resetIfOverdue?.(lateMs);
-    this.#time.after(this.#clock.trueMs(Math.max(POLL_MS, -lateMs / 2)), () => this.#watchByKernel(armed));
+    this.#time.after(this.#clock.trueMs(Math.max(POLL_MS, -lateMs / 2)), () => this.#watchByKernel(expectedArmCount));
   }
 
-  #inspect(armed: number): void {
-    if (armed !== this.#armed || this.#isDead) return;
+  /**
+   * Fires once the deadline has passed, and otherwise schedules the next check. A new deadline or a kill ends the
+   * checks.
+   */
+  #checkDeadline(expectedArmCount: number): void {
+    if (expectedArmCount !== this.#armCount || this.#isDead) return;
     const leftMs = this.#deadlineMs - this.#clock.nowMs;
     if (leftMs <= 0 && this.#delays === 0 && this.#fire(-leftMs) !== true) return;
     this.#time.after(this.#clock.trueMs(leftMs > 0 ? Math.min(leftMs, POLL_MS) : GRACE_POLL_MS), () =>
-      this.#inspect(armed),
+      this.#checkDeadline(expectedArmCount),
     );
   }
 }

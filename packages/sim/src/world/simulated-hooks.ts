@@ -1,6 +1,6 @@
 /** Hooks that take a machine out of some service before its turn in a rollout, and put it back afterwards. */
 
-import type { HookedTurn, ObservedSystem, ObservedTurn } from '@n3x/core/ports/system';
+import type { ObservedSystem, ObservedTurn, TurnForHooks } from '@n3x/core/ports/system';
 
 /** The hooks of one machine. */
 export class SimulatedHooks {
@@ -11,20 +11,22 @@ export class SimulatedHooks {
    * `stuck`: the `after` hook has failed.
    */
   service: 'in' | 'leaving' | 'out' | 'stuck' = 'in';
-  #noted: HookedTurn | undefined;
+  /** The turn that is recorded on the machine's disk. */
+  #recordedTurn: TurnForHooks | undefined;
+  /** The results of the hooks, which only the daemon remembers. */
   #outcomes: Pick<ObservedTurn, 'before' | 'after'> = {};
 
   /** What a daemon sees. */
   get observed(): Pick<ObservedSystem, 'hasHooks' | 'turn'> {
     return {
       ...(this.exist && { hasHooks: true }),
-      ...(this.#noted && { turn: { ...this.#noted, ...this.#outcomes } }),
+      ...(this.#recordedTurn && { turn: { ...this.#recordedTurn, ...this.#outcomes } }),
     };
   }
 
   /** Records the turn, and begins the `before` hook. */
-  begin(turn: HookedTurn): void {
-    this.#noted = turn;
+  begin(turn: TurnForHooks): void {
+    this.#recordedTurn = turn;
     this.#outcomes = {};
     this.service = 'leaving';
   }
@@ -38,7 +40,7 @@ export class SimulatedHooks {
 
   /** Removes the record of the turn from the disk. */
   forget(): void {
-    this.#noted = undefined;
+    this.#recordedTurn = undefined;
   }
 
   /** The daemon ends. */

@@ -59,13 +59,14 @@ export class SimulatedHost implements ObservedHost {
   #bootstrapPeers: readonly PeerAddress[] = [];
   #loop: HostLoop | undefined;
   /** The loop with a scheduled wake-up. */
-  #wakes: HostLoop | undefined;
-  #runs = false;
+  #loopAwaitingWake: HostLoop | undefined;
+  #isDaemonRunning = false;
   #boots = 0;
+  /** The fatal event that the loop has reported, if any. */
   #fatal: string | undefined;
   stalledAtMs: number | undefined;
   #resumedAtMs = Number.NEGATIVE_INFINITY;
-  #keepDown = false;
+  #mustStayDown = false;
   #isRetired = false;
   #isDiscarded = false;
   #keepsDisks = false;
@@ -86,11 +87,13 @@ export class SimulatedHost implements ObservedHost {
       (requestId, outcome) => parts.observer.answered?.(this, requestId, outcome),
     );
     this.#inbox = new Inbox(
-      (input) => this.#take(input),
+      (input) => this.#handleInput(input),
       (input) => parts.tampering.input?.(this, input),
     );
     const clocks = random.fork('clock');
     const bootMs = 1_000 + clocks.below(10_000_000);
+    // The wall clock is the monotonic clock plus this offset. Subtracting the random boot time makes the wall clocks
+    // agree within half a second.
     const offsetMs = parts.clocksAgree ? clocks.below(500) - bootMs : clocks.below(2_000);
     this.clock = new HostClock(timeline, bootMs, WALL_START_MS + offsetMs);
     this.disk = new SimulatedDisk({ clock: timeline, random: random.fork('disk'), latency: this.#latency });
@@ -177,7 +180,7 @@ export class SimulatedHost implements ObservedHost {
 
   /** Whether its daemon runs, even if it is stalled. */
   get isUp(): boolean {
-    return this.#runs;
+    return this.#isDaemonRunning;
   }
 
   get isStalled(): boolean {
@@ -226,7 +229,7 @@ export class SimulatedHost implements ObservedHost {
   /** Replaces the build. Restarts a running daemon. */
   replaceBuild(formats: FormatRange): void {
     this.#formats = formats;
-    if (!this.#runs) return;
+    if (!this.#isDaemonRunning) return;
     this.crash('process');
     this.#startLater();
   }
@@ -277,8 +280,8 @@ export class SimulatedHost implements ObservedHost {
 
   /** Starts the daemon unless it is running. */
   start(): void {
-    this.#keepDown = false;
-    if (this.#runs || this.#isRetired || this.#isDisabled) return;
+    this.#mustStayDown = false;
+    if (this.#isDaemonRunning || this.#isRetired || this.#isDisabled) return;
     this.orderly.forget();
     const { timeline, stateCodec, observer, tampering } = this.#parts;
     const loaded = this.disk.load();
@@ -287,11 +290,11 @@ export class SimulatedHost implements ObservedHost {
       return;
     }
     const boot = ++this.#boots;
-    this.#runs = true;
+    this.#isDaemonRunning = true;
     this.#fatal = undefined;
     const stored = tampering.stored?.(this, loaded.state) ?? loaded.state;
     observer.started?.(this, stored);
-    const alive = (): boolean => this.#boots === boot && this.#runs;
+    const alive = (): boolean => this.#boots === boot && this.#isDaemonRunning;
     const deliver = (input: LoopInput): void => {
       if (alive()) this.input(input);
     };
@@ -345,12 +348,13 @@ export class SimulatedHost implements ObservedHost {
   /** The supervisor starts the daemon, unless it must stay down. */
   #startLater(): void {
     this.#parts.timeline.after(RESTART_MS, () => {
-      if (!this.#keepDown) this.start();
+      if (!this.#mustStayDown) this.start();
     });
   }
 
   /** Enables or disables the daemon, depending on whether the machine's NixOS system starts it. */
   #enable(runs: boolean): void {
+    // Do nothing if the daemon is already in the wanted state.
     if (runs !== this.#isDisabled) return;
     this.#isDisabled = !runs;
     if (runs) this.#startLater();
@@ -369,11 +373,11 @@ export class SimulatedHost implements ObservedHost {
       this.system.detach();
       this.system.reboot();
     }
-    if (!this.#runs) {
+    if (!this.#isDaemonRunning) {
       if (kind === 'power') this.disk.crash('power');
       return;
     }
-    this.#runs = false;
+    this.#isDaemonRunning = false;
     this.#loop = undefined;
     this.#inbox.clear();
     this.disk.crash(kind);
@@ -392,13 +396,13 @@ export class SimulatedHost implements ObservedHost {
    * Like {@link SimulatedHost.crash}, but the supervisor does not restart the daemon until {@link SimulatedHost.start}.
    */
   keepDown(kind: CrashKind): void {
-    this.#keepDown = true;
+    this.#mustStayDown = true;
     this.crash(kind);
   }
 
   /** Freezes the process. Time and network continue. */
   stall(): void {
-    if (!this.#runs) return;
+    if (!this.#isDaemonRunning) return;
     this.stalledAtMs ??= this.#parts.timeline.nowMs;
     this.#inbox.stall();
   }
@@ -431,7 +435,7 @@ export class SimulatedHost implements ObservedHost {
     done: CommandDone,
     by?: Requester,
   ): (() => void) | undefined {
-    if (!this.#runs || this.isStalled) return undefined;
+    if (!this.#isDaemonRunning || this.isStalled) return undefined;
     return this.#clients.command(requestId, command, this.clock.nowMs + timeoutMs, done, by);
   }
 
@@ -440,25 +444,26 @@ export class SimulatedHost implements ObservedHost {
    * read.
    */
   read(timeoutMs: number, done: ReadDone): (() => void) | undefined {
-    if (!this.#runs || this.isStalled) return undefined;
+    if (!this.#isDaemonRunning || this.isStalled) return undefined;
     return this.#clients.read(this.clock.nowMs + timeoutMs, done);
   }
 
   /** Passes an input to the loop and runs its consequences. A stalled process takes it later. */
   input(input: LoopInput): void {
-    if (this.#runs) this.#inbox.put(input);
+    if (this.#isDaemonRunning) this.#inbox.put(input);
   }
 
-  #armWake(loop: HostLoop, wakeMs: number): void {
-    this.#wakes = loop;
+  #scheduleWake(loop: HostLoop, wakeMs: number): void {
+    this.#loopAwaitingWake = loop;
     this.#parts.timeline.after(this.clock.trueMs(wakeMs), () => {
-      if (this.#wakes !== loop) return;
-      this.#wakes = undefined;
+      if (this.#loopAwaitingWake !== loop) return;
+      this.#loopAwaitingWake = undefined;
       if (this.#loop === loop) this.input({ type: 'wake' });
     });
   }
 
-  #take(input: LoopInput): void {
+  /** Lets the loop handle one input, and then runs the checks and observers. */
+  #handleInput(input: LoopInput): void {
     const loop = this.#loop;
     if (loop === undefined) return;
     try {
@@ -467,7 +472,7 @@ export class SimulatedHost implements ObservedHost {
       loop.flush();
       if (input.type === 'tick') this.#clients.checkDeadlines(input.nowMs);
       const { wakeMs } = loop;
-      if (wakeMs !== null && this.#wakes !== loop) this.#armWake(loop, wakeMs);
+      if (wakeMs !== null && this.#loopAwaitingWake !== loop) this.#scheduleWake(loop, wakeMs);
       if (this.#fatal === undefined) this.#parts.observer.settled?.(this, loop.status);
     } catch (error) {
       this.#handleLoopError(error);

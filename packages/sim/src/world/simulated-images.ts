@@ -1,6 +1,6 @@
 /**
  * Simulates the image driver. An action has several steps, and its partial result stays on the disk if the daemon ends
- * between two steps. Every download yields a different file, like a vendor's `latest` URL.
+ * between two steps. Every download yields a different file, like a vendor's `latestActions` URL.
  */
 import type { Random } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
@@ -17,9 +17,11 @@ import type { World } from './world.ts';
 
 /** Size of every image. */
 export const IMAGE_MIB = 32;
+/** Number of steps in which an image is downloaded or copied. */
 const PIECES = 3;
-/** In ms: the time between two regular checks, and the longest time for a step. */
+/** Time in ms between two regular checks. */
 const POLL_MS = 5_000;
+/** Maximum time in ms for one step. */
 const STEP_MS = 900;
 const DONE: DriverOutcome = { ok: true };
 
@@ -30,7 +32,7 @@ export interface StoredImage {
   content?: ImageContent;
 }
 
-type Fill = Exclude<ImageAction, { type: 'drop' }>;
+type FillAction = Exclude<ImageAction, { type: 'drop' }>;
 
 /**
  * The images of all machines. A URL that contains `html` is not an image, one with `down` never answers, and one with
@@ -44,7 +46,7 @@ export class SimulatedImages {
   readonly #disks = new WeakMap<SimulatedHost, Map<string, StoredImage>>();
   /** The port of each machine's latest daemon. */
   readonly #ports = new WeakMap<SimulatedHost, ImagePort>();
-  #files = 0;
+  #downloadCount = 0;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
@@ -58,20 +60,23 @@ export class SimulatedImages {
     return disk;
   }
 
-  /** Gives each daemon its port. `watch` and then `planted` change the ports after that. */
+  /**
+   * Gives each daemon its image port. `watch` then wraps the ports, and after it the hooks in `planted`, such as a
+   * planted bug.
+   */
   around(planted: Tampering, watch = (_host: SimulatedHost, ports: Ports) => ports): Tampering {
     return {
       ...planted,
       ports: (observed, ports, deliver) => {
         const host = this.#world().hosts.find((one) => one === observed);
-        const own = host === undefined ? ports : watch(host, { ...ports, images: this.#attach(host, deliver) });
-        return planted.ports?.(observed, own, deliver) ?? own;
+        const withImages = host === undefined ? ports : watch(host, { ...ports, images: this.#attach(host, deliver) });
+        return planted.ports?.(observed, withImages, deliver) ?? withImages;
       },
     };
   }
 
   #attach(host: SimulatedHost, deliver: (input: LoopInput) => void): ImagePort {
-    const latest = new Map<string, ImageAction>();
+    const latestActions = new Map<string, ImageAction>();
     const later = (delayMs: number, run: () => void): void =>
       void this.#world().timeline.after(delayMs, () => host.isUp && this.#ports.get(host) === port && run());
     const report = (): void => {
@@ -82,13 +87,14 @@ export class SimulatedImages {
         images: found.map(([id, { pieces: _, ...one }]) => ({ id, ...one, mark: tenant.mark })),
       });
     };
-    const inspect = (): void => {
+    const poll = (): void => {
       report();
-      later(POLL_MS, inspect);
+      later(POLL_MS, poll);
     };
     const run = (token: number, action: ImageAction): void =>
       later(1 + this.#random.below(STEP_MS), () => {
-        const outcome = latest.get(action.id) === action ? this.#step(host, action) : refusal('Cancelled', 'aborted');
+        const outcome =
+          latestActions.get(action.id) === action ? this.#step(host, action) : refusal('Cancelled', 'aborted');
         if (outcome === undefined) {
           const step = action.type === 'make' ? 'downloading' : 'copying';
           const bytes = this.of(host).get(action.id)?.pieces ?? 0;
@@ -101,12 +107,12 @@ export class SimulatedImages {
       });
     const port: ImagePort = {
       perform: (token, action) => {
-        latest.set(action.id, action);
+        latestActions.set(action.id, action);
         run(token, action);
       },
     };
     this.#ports.set(host, port);
-    later(0, inspect);
+    later(0, poll);
     return port;
   }
 
@@ -135,13 +141,17 @@ export class SimulatedImages {
     return DONE;
   }
 
-  #read(reader: SimulatedHost, action: Fill): ImageContent | DriverOutcome {
+  /**
+   * Returns the content that the action reads from its source (another host, a snapshot, an upload or a URL), or the
+   * failure.
+   */
+  #read(reader: SimulatedHost, action: FillAction): ImageContent | DriverOutcome {
     if (action.type === 'fetch') {
       const source = this.#world().hostById(action.sourceId);
-      const isThere =
+      const isReachable =
         source?.loop !== undefined && !source.isStalled && this.#world().network.isOpen(source.id, reader.id);
       const sends =
-        isThere && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
+        isReachable && !source.volumes.failure && imageFor(source.loop.state, reader.id, action.id) !== undefined;
       return (sends && this.of(source).get(action.id)?.content) || refusal('CopyRefused', 'the source sends nothing');
     }
     if (action.type === 'restore') return refusal('DownloadFailed', 'simulated targets keep no templates');
@@ -152,7 +162,7 @@ export class SimulatedImages {
     if (url.includes('html'))
       return { ok: false, reason: 'ImageRefused', message: 'it is a web page', retriable: false };
     if (url.includes('down')) return refusal('DownloadFailed', 'the server does not answer');
-    const digest = String(++this.#files).padStart(64, '0');
+    const digest = String(++this.#downloadCount).padStart(64, '0');
     const size = { bytes: IMAGE_MIB * 1_048_576, usedMib: IMAGE_MIB / 2 };
     return { type: url.includes('iso') ? 'iso' : 'disk', format: 'raw', sha256: digest, digest, ...size };
   }

@@ -1,6 +1,6 @@
 /**
  * Simulates a machine that is being installed. It runs the installer's real logic, on disks whose device names change,
- * and with a simulated disko.
+ * and with a simulated disko (the tool that partitions and formats them).
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -13,7 +13,11 @@ import type { BareMachine } from '@n3x/core/model/host/hardware';
 export interface InstallerWorld {
   after(delayMs: number, run: () => void): void;
   /** Sends a report to a boot server. The answer may come late, or never. */
-  report(server: string, peerId: string, report: InstallerReport, heard: (answer: InstallerAnswer) => void): void;
+  report(server: string, peerId: string, report: InstallerReport, onAnswer: (answer: InstallerAnswer) => void): void;
+  /**
+   * A wipe has destroyed the disks with these `serials`, out of `all` disks of the machine. `createdIndex` identifies
+   * the install.
+   */
   wiped(peerId: string, createdIndex: number, serials: readonly string[], all: readonly string[]): void;
   /** The new system has booted with this key and token. */
   booted(peerId: string, name: string, token: string): void;
@@ -21,10 +25,12 @@ export interface InstallerWorld {
 
 /** The hosts that serve netboot. */
 export const BOOT_SERVERS = ['n1', 'n2'];
+/** The partition labels of the layout that is installed. */
 const LABELS = Object.values(SAMPLE_LAYOUT.disks).flat();
 
 /** One machine. */
 export class SimulatedInstaller {
+  /** The id of the installer's key. It changes with each boot. */
   peerId = '';
   /** The hardware that the installer found when it last looked. */
   machine: BareMachine;
@@ -38,6 +44,7 @@ export class SimulatedInstaller {
   #actualHardware: BareMachine;
   #installer = new Installer();
   #boots = 0;
+  /** The join token that was written to the new system. */
   #token = '';
 
   constructor(name: string, mac: string, world: InstallerWorld, random: Random) {
@@ -56,9 +63,9 @@ export class SimulatedInstaller {
    * a different order.
    */
   replug(): void {
-    const others = [{ serial: 'A' }, { serial: 'B', labels: LABELS }, { serial: 'B', pools: ['zfs:tank'] }];
-    const own = { serial: 'A', pools: ['zfs:tank'], labels: this.#random.below(2) === 0 ? LABELS : [] };
-    const disks = [own, others[this.#random.below(8)] ?? { serial: 'B' }];
+    const secondDiskVariants = [{ serial: 'A' }, { serial: 'B', labels: LABELS }, { serial: 'B', pools: ['zfs:tank'] }];
+    const firstDisk = { serial: 'A', pools: ['zfs:tank'], labels: this.#random.below(2) === 0 ? LABELS : [] };
+    const disks = [firstDisk, secondDiskVariants[this.#random.below(8)] ?? { serial: 'B' }];
     this.#actualHardware = sampleMachine(
       this.#random.below(2) === 0 ? disks : disks.reverse(),
       this.#actualHardware.macs[0],
@@ -76,14 +83,20 @@ export class SimulatedInstaller {
   #keepReporting(server: string): void {
     this.#world.after(200 + this.#random.below(400), () => {
       const installer = this.#installer;
-      this.#world.report(server, this.peerId, { machine: this.machine, wants: installer.wantsOf(server) }, (answer) => {
-        if (installer === this.#installer) this.#begin(installer.heard(server, answer));
-      });
+      this.#world.report(
+        server,
+        this.peerId,
+        { machine: this.machine, wants: installer.stepToRecordAt(server) },
+        (answer) => {
+          if (installer === this.#installer) this.#perform(installer.heard(server, answer));
+        },
+      );
       this.#keepReporting(server);
     });
   }
 
-  #begin(action: InstallerAction | undefined): void {
+  /** Carries out an action of the installer after a random delay, and then the action that follows from its result. */
+  #perform(action: InstallerAction | undefined): void {
     if (action === undefined) return;
     this.action = action;
     if (action.type === 'layOut' && action.script === SAMPLE_INSTALL.wipe) this.#wipe(action);
@@ -94,10 +107,11 @@ export class SimulatedInstaller {
         this.#world.booted(this.peerId, action.order.name, this.#token);
         return this.boot();
       }
-      if (this.isFlaky && this.#random.below(12) === 0) return this.#begin(this.#installer.failed(action, 'I/O error'));
+      if (this.isFlaky && this.#random.below(12) === 0)
+        return this.#perform(this.#installer.failed(action, 'I/O error'));
       if (action.type === 'write') this.#token = action.grant.token;
       if (action.type === 'look') this.machine = this.#actualHardware;
-      this.#begin(this.#installer.done(action, this.machine));
+      this.#perform(this.#installer.done(action, this.machine));
     });
   }
 
@@ -107,11 +121,11 @@ export class SimulatedInstaller {
    */
   #wipe({ devices, order }: InstallerAction & { type: 'layOut' }): void {
     const { disks } = this.#actualHardware;
-    const given = disks.filter(({ name }) => [...devices.values()].includes(name));
-    const isHit = (disk: (typeof disks)[number]): boolean =>
-      given.some((one) => one === disk || one.pools.some((pool) => disk.pools.includes(pool))) ||
+    const namedDisks = disks.filter(({ name }) => [...devices.values()].includes(name));
+    const isDestroyed = (disk: (typeof disks)[number]): boolean =>
+      namedDisks.some((one) => one === disk || one.pools.some((pool) => disk.pools.includes(pool))) ||
       disk.labels.length > 0;
     const serials = (of: typeof disks) => of.map(({ serial }) => serial);
-    this.#world.wiped(this.peerId, order.createdIndex, serials(disks.filter(isHit)), serials(disks));
+    this.#world.wiped(this.peerId, order.createdIndex, serials(disks.filter(isDestroyed)), serials(disks));
   }
 }

@@ -9,8 +9,8 @@ export function hasAgent(name: string): boolean {
 }
 
 /**
- * Simulates the script that sets the keys. The guest's disk has no record of the keys that n3x added, as if an older
- * n3x had booted it.
+ * Simulates the script that sets the keys: it drops the `removed` keys, adds the wanted ones, and keeps all others. The
+ * guest's disk has no record of the keys that n3x added, as if an older n3x had booted it.
  */
 function writeKeys(vm: MicroVm, { keys, removed }: WantedKeys): void {
   vm.authorizedKeys = [...keysWithout(vm.authorizedKeys ?? [], [...removed, ...keys]), ...keys];
@@ -25,8 +25,8 @@ export function bootWithKeys(vm: MicroVm, wanted: DriverVm): void {
 /** Performs the driver action `keys`. The guest agent fails at its first attempt in each process. */
 export function askForKeys(vm: MicroVm | undefined, wanted: WantedKeys): DriverOutcome {
   if (vm?.process === undefined) return { ok: true };
-  const ofAgent = vm.keys === undefined ? 'failed' : 'confirmed';
-  vm.keys = { generation: wanted.generation, state: hasAgent(vm.name) ? ofAgent : 'noAgent' };
+  const stateWithAgent = vm.keys === undefined ? 'failed' : 'confirmed';
+  vm.keys = { generation: wanted.generation, state: hasAgent(vm.name) ? stateWithAgent : 'noAgent' };
   if (vm.keys.state === 'confirmed') writeKeys(vm, wanted);
   return { ok: true };
 }

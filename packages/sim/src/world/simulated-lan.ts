@@ -9,7 +9,7 @@ export function bridgesOf(machine: string): string[] {
 }
 
 /** The address that the router gives to a MAC of n3x. */
-export function leaseFor(mac: string): string {
+export function dhcpAddressFor(mac: string): string {
   const bytes = mac
     .split(':')
     .slice(3, 5)

@@ -1,7 +1,7 @@
 /**
- * Simulates the mirror drivers of all hosts on models of DRBD and Ceph, and the guests that write to their devices. The
- * engines belong to the machines, so they keep running without a daemon. In a third of the runs they have a separate
- * network.
+ * Simulates the mirror drivers of all hosts on models of DRBD and Ceph (the engines), and the guests that write to
+ * their devices. The engines belong to the machines, so they keep running without a daemon. In a third of the runs they
+ * have a separate network.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -16,13 +16,14 @@ import { MirrorContents } from './mirrors/contents.ts';
 import { DrbdModel } from './mirrors/drbd-model.ts';
 import { type EngineModel, type Surroundings, WORK_MS } from './mirrors/engine.ts';
 import { withLateReports } from './mirrors/late-reports.ts';
-import type { ObservedHost, VmCourse, WorldObserver } from './observer.ts';
+import type { ObservedHost, VmProcessEvent, WorldObserver } from './observer.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
-/** In ms: time between two polls, and the longest time of an action or a poll. A slow one takes ten times as long. */
+/** Time in ms between two polls. */
 const POLL_MS = 1_000;
+/** Maximum time in ms of an action or a poll. A slow one takes ten times as long. */
 const STEP_MS = 150;
 /** In permille: slow actions and polls, and failing actions. */
 const SLOW_PERMILLE = 50;
@@ -40,6 +41,7 @@ export interface Writer {
   readonly host: ObservedHost;
   /** Uid of the VM. */
   readonly vm: string;
+  /** Name of the mirror. */
   readonly name: string;
   readonly engine: MirrorEngine;
   readonly epoch: number;
@@ -53,7 +55,7 @@ export interface Writer {
    * thawed.
    */
   readonly unheard: number[];
-  /** Whether its last write is still open. */
+  /** Whether its last write has not been acknowledged. */
   isWaiting?: boolean;
 }
 
@@ -86,7 +88,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   /** The port of each running daemon, by its host. */
   readonly #ports = new Map<number, MirrorPort>();
   #writers: Writer[] = [];
-  #writes = 0;
+  #lastWriteId = 0;
 
   constructor(world: () => World, random: Random, observer: MirrorObserver) {
     this.#world = world;
@@ -101,14 +103,16 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     return {
       ...inner,
       input: (host, input) => {
-        const own = input.type === 'hostInfo' ? { ...input, settings: { ...input.settings, pools: POOLS } } : input;
-        return inner.input?.(host, own) ?? [own];
+        const withPools =
+          input.type === 'hostInfo' ? { ...input, settings: { ...input.settings, pools: POOLS } } : input;
+        return inner.input?.(host, withPools) ?? [withPools];
       },
       ports: (host, ports, deliver) => {
         const machine = this.#world().hostById(host.id);
         const transport = withLateReports(ports.transport, this.#world().timeline, this.#random, () => this.isFlaky);
-        const own = machine === undefined ? ports : { ...ports, transport, mirrors: this.#attach(machine, deliver) };
-        return inner.ports?.(host, own, deliver) ?? own;
+        const withMirrors =
+          machine === undefined ? ports : { ...ports, transport, mirrors: this.#attach(machine, deliver) };
+        return inner.ports?.(host, withMirrors, deliver) ?? withMirrors;
       },
     };
   }
@@ -118,7 +122,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     for (const engine of Object.values(this.engines)) for (const name of engine.work()) this.#observer.changed(name);
     for (const writer of this.#writers) {
       if (writer.state === 'paused' || this.#random.below(2) === 0) continue;
-      const id = ++this.#writes;
+      const id = ++this.#lastWriteId;
       const result = this.engines[writer.engine].write(writer.host.id, writer.name, id);
       if (result === 'acknowledged' && writer.state === 'runs') this.contents.acknowledge(writer.name, id);
       writer.isWaiting = result !== 'acknowledged';
@@ -131,7 +135,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   /** Returns all mirrors that the engines find on a machine. */
   inspect(hostId: number): ObservedMirror[] {
     const found = Object.values(this.engines).flatMap((engine) => engine.inspect(hostId));
-    return this.contents.stamped(hostId, found);
+    return this.contents.withStamps(hostId, found);
   }
 
   /** The processes that have a mirror open. */
@@ -151,7 +155,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     return hosts.some(({ id }) => id !== hostId && network.isOpen(hostId, id));
   }
 
-  course(host: ObservedHost, course: VmCourse): void {
+  course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type !== 'started') return;
     const { uid: vm, epoch, volumes = [] } = course.vm;
     for (const { mirror: name, pool } of volumes) {
@@ -172,15 +176,17 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
   }
 
   vm(host: ObservedHost, uid: string, runs: boolean): void {
+    // When a process ends, its paused writers have nothing in flight and are dropped. Its other writers become
+    // `killed`.
     if (runs) return;
     this.#writers = this.#writers.filter((one) => one.host !== host || one.vm !== uid || one.state !== 'paused');
-    this.#become(host, uid, 'killed');
+    this.#setWriterState(host, uid, 'killed');
   }
 
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
     const vms = this.#world().hostById(host.id)?.driver.vms.values() ?? [];
     const isPaused = [...vms].some((vm) => vm.uid === uid && vm.paused === true);
-    this.#become(host, uid, isPaused ? 'paused' : isFrozen ? 'frozen' : 'runs');
+    this.#setWriterState(host, uid, isPaused ? 'paused' : isFrozen ? 'frozen' : 'runs');
   }
 
   stopped({ id }: ObservedHost): void {
@@ -191,7 +197,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     this.#powerOff(id, true);
   }
 
-  #become(host: ObservedHost, uid: string, state: Writer['state']): void {
+  #setWriterState(host: ObservedHost, uid: string, state: Writer['state']): void {
     for (const one of this.#writers) {
       if (one.host !== host || one.vm !== uid || one.state === 'killed') continue;
       const wasFrozen = one.state === 'frozen';
@@ -210,7 +216,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     for (const { name } of isDiskLost ? this.engines.drbd.inspect(hostId) : []) this.#observer.destroyed(name);
     this.#writers = this.#writers.filter(({ host }) => host.id !== hostId);
     for (const engine of Object.values(this.engines)) engine.powerOff(hostId, isDiskLost);
-    // This forgets the stamps of lost mirrors.
+    // Inspecting has a side effect: it forgets the stamps (the records of being completely filled) of lost mirrors.
     this.inspect(hostId);
   }
 
@@ -248,11 +254,11 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     const report = (...after: LoopInput[]): void => {
       const mirrors = volumes.failure === undefined ? this.inspect(id) : [];
       const text = JSON.stringify(mirrors);
-      const news =
+      const observations =
         text === lastReport ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
       lastReport = text;
       lastDeliveryMs = Math.max(lastDeliveryMs, timeline.nowMs + this.#stepMs());
-      for (const input of [...news, ...after]) timeline.at(lastDeliveryMs, () => deliver(input));
+      for (const input of [...observations, ...after]) timeline.at(lastDeliveryMs, () => deliver(input));
     };
     const poll = (): void => {
       report();
@@ -282,6 +288,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     // Writes that were waiting for a device never reach it once it was closed.
     if (result === 'done' && ['close', 'open', 'remove'].includes(action.type)) {
       this.#dropKilled(hostId, name);
+      // Ceph unmaps the device even from processes that still have it open.
       for (const one of engine === 'rbd' ? this.users(name) : [])
         if (one.host.id === hostId) this.#observer.unmapped(one);
     }

@@ -1,10 +1,11 @@
 /**
  * The networks of one machine in virtual time. Making their links takes a moment and sometimes fails at first. They
- * outlive the daemon, and end with the machine's power. Now and then somebody removes links or tables, and a daemon brings them back.
+ * outlive the daemon, and end with the machine's power. Now and then somebody removes links or firewall tables, and a
+ * daemon brings them back.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { AllowedTraffic, HostNetwork, HostNetworks, NetworkPort, ObservedNetwork } from '@n3x/core/ports/networks';
-import { leaseFor } from './simulated-lan.ts';
+import { dhcpAddressFor } from './simulated-lan.ts';
 
 /** Time in ms to make all links, and to notice and repair what is missing. */
 const MAKE_MS: readonly [number, number] = [5, 1_500];
@@ -35,7 +36,7 @@ export class SimulatedNetworks {
   /** Networks whose rules the firewall has now. */
   #tables: readonly HostNetwork[] = [];
   #hasFailed = false;
-  #isLosing = false;
+  #isRemovalScheduled = false;
   /** Every network that has worked since the machine was started. */
   readonly #made = new Set<string>();
   #wanted: HostNetworks | undefined;
@@ -43,12 +44,12 @@ export class SimulatedNetworks {
   readonly #namedUntilMs = new Map<string, number>();
   #observed: ((networks: readonly ObservedNetwork[]) => void) | undefined;
   /** Identifies the daemon's scheduled poll, which carries out its latest order. Undefined if none is scheduled. */
-  #inspect: object | undefined;
+  #scheduledPoll: object | undefined;
 
   readonly #nowMs: () => number;
   readonly #onAddress: (has: boolean) => void;
   /** Increases with each change of the address. */
-  #holding = 0;
+  #addressChanges = 0;
 
   /** `nowMs` is the machine's clock. `onAddress` is told when the machine gets or loses the cluster's address. */
   constructor(
@@ -68,7 +69,7 @@ export class SimulatedNetworks {
     return this.#made.has(keyOf(network));
   }
 
-  /** Whether a TCP connection from one address reaches a port of this machine's guest with the other. */
+  /** Whether a TCP connection from the address `from` reaches `port` of this machine's guest with the address `to`. */
   admits(from: string, to: string, port: number): boolean {
     const hasGuest = ({ guests }: HostNetwork) => guests.some(({ addresses }) => addresses.includes(to));
     if (!this.#links.some(hasGuest)) return false;
@@ -76,6 +77,7 @@ export class SimulatedNetworks {
       (rule.from?.includes(from) ?? true) &&
       (rule.to?.includes(to) ?? true) &&
       (rule.ports?.some(({ protocol, first, last }) => protocol === 'tcp' && first <= port && port <= last) ?? true);
+    // Without firewall rules for the guest's network, everything is admitted.
     return this.#tables.find(hasGuest)?.allowed?.some(allows) ?? true;
   }
 
@@ -89,7 +91,7 @@ export class SimulatedNetworks {
   lose(what: 'links' | 'tables'): void {
     if (what === 'links') this.#links = [];
     else this.#tables = [];
-    if (this.#wanted !== undefined) this.#later(REPAIR_MS);
+    if (this.#wanted !== undefined) this.#schedulePoll(REPAIR_MS);
   }
 
   /** A daemon starts. */
@@ -101,7 +103,8 @@ export class SimulatedNetworks {
           for (const address of addresses) this.#namedUntilMs.set(`${name} ${address}`, this.#nowMs());
         this.#wanted = networks;
         // Most runs have no networks, and nothing to wait for.
-        if (networks.networks.length > 0 || networks.lans !== undefined || this.#links.length > 0) this.#later(MAKE_MS);
+        if (networks.networks.length > 0 || networks.lans !== undefined || this.#links.length > 0)
+          this.#schedulePoll(MAKE_MS);
       },
       assignAddress: (_address, untilMs) => this.#assignAddress(untilMs - this.#nowMs()),
     };
@@ -111,7 +114,7 @@ export class SimulatedNetworks {
   detach(kind: 'process' | 'power'): void {
     this.#observed = undefined;
     this.#wanted = undefined;
-    this.#inspect = undefined;
+    this.#scheduledPoll = undefined;
     if (kind === 'process') return;
     this.#links = [];
     this.#tables = [];
@@ -122,29 +125,33 @@ export class SimulatedNetworks {
 
   /** Assigns the cluster's address for `forMs`. The kernel then removes it on time, or up to half a second late. */
   #assignAddress(forMs: number): void {
-    const holding = ++this.#holding;
+    const thisChange = ++this.#addressChanges;
     this.#onAddress(forMs > 0);
     if (forMs <= 0) return;
     this.#time.after(forMs + this.#random.below(LATE_MS), () => {
-      if (holding === this.#holding) this.#onAddress(false);
+      if (thisChange === this.#addressChanges) this.#onAddress(false);
     });
   }
 
-  #within([shortest, longest]: readonly [number, number], run: () => void): void {
-    this.#time.after(shortest + this.#random.below(longest - shortest), run);
+  #afterRandomDelay([minMs, maxMs]: readonly [number, number], run: () => void): void {
+    this.#time.after(minMs + this.#random.below(maxMs - minMs), run);
   }
 
-  #later(rangeMs: readonly [number, number]): void {
-    if (this.#inspect !== undefined) return;
-    const inspect = {};
-    this.#inspect = inspect;
-    this.#within(rangeMs, () => {
-      if (inspect === this.#inspect) this.#make();
+  #schedulePoll(rangeMs: readonly [number, number]): void {
+    if (this.#scheduledPoll !== undefined) return;
+    const poll = {};
+    this.#scheduledPoll = poll;
+    this.#afterRandomDelay(rangeMs, () => {
+      if (poll === this.#scheduledPoll) this.#makeNetworks();
     });
   }
 
-  #make(): void {
-    this.#inspect = undefined;
+  /**
+   * Tries to make the wanted networks, and reports the result to the daemon. `lans` are the networks on a bridge to the
+   * LAN.
+   */
+  #makeNetworks(): void {
+    this.#scheduledPoll = undefined;
     const { networks = [], lans = [] } = this.#wanted ?? {};
     // An attempt never fails twice in a row, so that a repair has a time limit.
     this.#hasFailed = this.isFlaky && !this.#hasFailed && this.#random.below(FAILS_ONCE_IN) === 0;
@@ -167,20 +174,25 @@ export class SimulatedNetworks {
         // Every guest claims a false address, chosen at random for each report.
         sightings: guests.map(({ tap, mac }) => ({
           tap,
-          leased: leaseFor(mac),
+          leased: dhcpAddressFor(mac),
           claimed: [`172.16.0.${this.#random.below(256)}`],
         })),
       })),
     ]);
-    if (this.#hasFailed) this.#later(REPAIR_MS);
-    else if (this.isFlaky && networks.length > 0 && !this.#isLosing && this.#random.below(REMOVED_ONCE_IN) === 0)
+    if (this.#hasFailed) this.#schedulePoll(REPAIR_MS);
+    else if (
+      this.isFlaky &&
+      networks.length > 0 &&
+      !this.#isRemovalScheduled &&
+      this.#random.below(REMOVED_ONCE_IN) === 0
+    )
       this.#loseLater();
   }
 
   #loseLater(): void {
-    this.#isLosing = true;
-    this.#within(REMOVED_MS, () => {
-      this.#isLosing = false;
+    this.#isRemovalScheduled = true;
+    this.#afterRandomDelay(REMOVED_MS, () => {
+      this.#isRemovalScheduled = false;
       this.lose(this.#random.below(2) === 0 ? 'links' : 'tables');
     });
   }

@@ -52,15 +52,16 @@ export class SimulatedPlaces {
    * replace the `installed` build.
    */
   evaluate(vm: DriverVm, runner: string, installed?: MicroVm): Partial<MicroVm> | string {
+    // Only a VM's own Nix code can declare places.
     if (!hasOwnCode(vm.spec) && installed?.evaluated?.disks === undefined) return droppedVolumeProblem(vm) ?? {};
     const { vcpu, memoryMib } = vm.spec;
     if (installed?.runner === runner) return { evaluated: { ...installed.evaluated, vcpu, memoryMib } };
     const declared = declaredIn(runner);
     const counted = { vcpu, memoryMib, disks: declared.filter(({ readOnly }) => !readOnly).length };
     if (!this.#machine.readsPlaces()) return { evaluated: counted };
-    // A build that exists is not evaluated again.
-    const known = vm.restore ?? (vm.made?.runner === runner ? vm.made : undefined);
-    const listed = known === undefined || known.evaluated?.places !== undefined ? declared : undefined;
+    // A build that exists is not evaluated again, so it lists places only if it did before.
+    const existingBuild = vm.restore ?? (vm.made?.runner === runner ? vm.made : undefined);
+    const listed = existingBuild === undefined || existingBuild.evaluated?.places !== undefined ? declared : undefined;
     const files = this.#filesOf(vm.name);
     const places = listed?.map((one): DataPlace => (files.has(one.path) ? { ...one, isOccupied: true } : one));
     const problem = droppedVolumeProblem(vm, places) ?? this.#renameProblem(vm, installed?.evaluated?.places, places);
@@ -81,8 +82,8 @@ export class SimulatedPlaces {
   }
 
   /**
-   * Opens the places of a starting guest. Files at the paths of its volumes are set aside. Returns whether it has a
-   * place to write to.
+   * Opens the places of a starting guest. Files at the paths of its volumes are set aside, so the guest no longer sees
+   * them. Returns whether it has a place to write to.
    */
   open(vm: MicroVm): boolean {
     for (const { declared } of vm.volumes ?? []) if (declared) this.#filesOf(vm.name).delete(declared.path);

@@ -10,15 +10,16 @@ import { type Copy, type Directory, TORN } from './pool-disk.ts';
 type Action<Type extends VolumeAction['type']> = Extract<VolumeAction, { type: Type }>;
 
 /**
- * Number of steps of a copy. This is fewer than the parts of a complete copy, so the copy is never observed as
- * complete.
+ * Number of steps of a copy. It is less than `COPY_PARTS`, the number of parts of a complete copy between hosts, so
+ * this copy is never observed as complete.
  */
 const PARTS = 3;
 
 /** A copy that the daemon knows. */
-interface Session {
+interface CopySession {
+  /** The id of the move. */
   readonly move: number;
-  /** The process of its guest. */
+  /** The process of its guest when the copy began. Undefined if the guest did not run. */
   readonly process: object | undefined;
   isReady: boolean;
 }
@@ -26,8 +27,8 @@ interface Session {
 /** The moves of one host. */
 export class SimulatedPoolMoves {
   readonly #disk: Directory;
-  readonly #sessions = new Map<string, Session>();
-  /** The process of a microVM. */
+  readonly #sessions = new Map<string, CopySession>();
+  /** Returns an object that identifies the process of a microVM, or undefined if it has none. */
   processOf: (name: string) => object | undefined = () => undefined;
 
   constructor(disk: Directory) {
@@ -57,7 +58,7 @@ export class SimulatedPoolMoves {
     return this.#copy(action, session);
   }
 
-  *#copy({ volume, pool, move, guest }: Action<'copyToPool'>, session: Session): Generator<void, VolumeOutcome> {
+  *#copy({ volume, pool, move, guest }: Action<'copyToPool'>, session: CopySession): Generator<void, VolumeOutcome> {
     const { uid } = volume;
     const { copies } = this.#disk;
     let copy: Copy | undefined;
@@ -78,7 +79,7 @@ export class SimulatedPoolMoves {
     return { ok: true };
   }
 
-  #mirrorsWrites({ process }: Session, guest: string): boolean {
+  #mirrorsWrites({ process }: CopySession, guest: string): boolean {
     return process !== undefined && this.processOf(guest) === process;
   }
 
@@ -92,6 +93,7 @@ export class SimulatedPoolMoves {
       const image = this.#disk.imageIn(uid, volume.pool);
       if (session?.isReady !== true || session.move !== move || copy?.move !== move || image === undefined)
         return refusal('CopyBroken', 'the copy has ended');
+      // The guest must be as it was when the copy began: still stopped, or still the same process.
       if (guest === undefined ? session.process !== undefined : !this.#mirrorsWrites(session, guest.name))
         return refusal('CopyBroken', 'its guest has started or ended');
       this.#disk.copies.delete(uid);

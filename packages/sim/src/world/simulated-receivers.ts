@@ -43,18 +43,19 @@ export class SimulatedReceivers {
     this.#watch = watch;
   }
 
-  /** Gives each daemon its port. `planted` changes the ports after that. */
+  /** Gives each daemon its notify port. The hooks in `planted`, such as a planted bug, then wrap the ports. */
   around(planted: Tampering): Tampering {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
-        const own = { ...ports, notify: this.#port({ host }, deliver) };
-        return planted.ports?.(host, own, deliver) ?? own;
+        const withNotify = { ...ports, notify: this.#port({ host }, deliver) };
+        return planted.ports?.(host, withNotify, deliver) ?? withNotify;
       },
     };
   }
 
-  #fate(channel: string): 'delivered' | 'refused' | 'unanswered' | 'silent' {
+  /** Draws what happens to a message. With `unanswered`, it arrives but its answer is lost. */
+  #drawOutcome(channel: string): 'delivered' | 'refused' | 'unanswered' | 'silent' {
     if (channel === SILENT_CHANNEL) return 'silent';
     const failures = this.#failures.get(channel) ?? 0;
     const fails = this.isFlaky && failures < FAILURES_MAX && this.#random.below(4) === 0;
@@ -66,14 +67,14 @@ export class SimulatedReceivers {
     return {
       perform: (token, action) => {
         const { timeline } = this.#world();
-        const fate = this.#fate(action.channel);
-        const thereMs = 1 + this.#random.below(TRANSIT_MS);
-        if (fate === 'delivered' || fate === 'unanswered') {
-          timeline.after(thereMs, () => this.#watch.received(sender, action));
+        const outcome = this.#drawOutcome(action.channel);
+        const transitMs = 1 + this.#random.below(TRANSIT_MS);
+        if (outcome === 'delivered' || outcome === 'unanswered') {
+          timeline.after(transitMs, () => this.#watch.received(sender, action));
         }
-        timeline.after(fate === 'silent' ? SEND_LIMIT_MS : thereMs + 1 + this.#random.below(TRANSIT_MS), () => {
-          if (fate !== 'delivered') this.#watch.failed(action);
-          deliver({ type: 'notifyDone', token, failure: fate === 'delivered' ? undefined : fate });
+        timeline.after(outcome === 'silent' ? SEND_LIMIT_MS : transitMs + 1 + this.#random.below(TRANSIT_MS), () => {
+          if (outcome !== 'delivered') this.#watch.failed(action);
+          deliver({ type: 'notifyDone', token, failure: outcome === 'delivered' ? undefined : outcome });
         });
       },
     };

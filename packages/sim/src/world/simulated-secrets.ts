@@ -1,7 +1,7 @@
 /**
- * Simulates the secret driver. A wrap is a secret's key, encrypted for one recipient. Nothing is encrypted here: a wrap
- * names its recipient and the sealed text that it opens, and that text stands for the value. Keys survive everything,
- * and values survive the daemon but not a power cut.
+ * Simulates the secret driver. A wrap is a secret's key, encrypted for one recipient (a public key of age). Nothing is
+ * encrypted here: a wrap names its recipient and the sealed text that it opens, and that text serves as the secret's
+ * value. Keys survive everything, and values survive the daemon but not a power cut.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Reader } from '@n3x/core/machine/secret/readers';
@@ -42,8 +42,11 @@ export function fits({ recipient, key }: Wrap, { sealed }: Secret): boolean {
 
 /** Callbacks that are called before each change. */
 export interface SecretWatch {
+  /** A seal key is added (`isHeld`) or dropped. */
   key?(recipient: string, isHeld: boolean): void;
+  /** The file of a secret is written or removed. */
   file?(before: Secret | undefined, after: Secret | undefined): void;
+  /** The disk with a VM's secrets is written. */
   disk?(vm: string, secrets: readonly Secret[]): void;
   /** The worker removes the disk of a VM. */
   swept?(vm: string): void;
@@ -57,10 +60,13 @@ export interface SimulatedSecretDriver extends SecretPort {
 
 /** The state that a daemon loses when it ends. */
 interface Daemon {
+  /** Passes an input to the daemon's loop. */
   readonly tell: (input: SecretInput) => void;
+  /** The names of the secrets whose files this daemon has written. */
   readonly written: Set<string>;
   /** The queued steps of each lane. Steps in one lane run in order, and the first is in progress. */
   readonly lanes: Map<string, (() => void)[]>;
+  /** The seal keys that it has read. Undefined until it has read them. */
   keys: readonly string[] | undefined;
 }
 
@@ -68,9 +74,11 @@ interface Daemon {
 export class SimulatedSecrets {
   /** The recipients in the file of keys, newest first. A daemon reads it once. */
   keys: readonly string[] = [];
+  /** The secrets that the host has as files, by name. */
   readonly files = new Map<string, Secret>();
+  /** The secrets on each VM's disk of secrets, by the name of the VM. */
   readonly disks = new Map<string, readonly Secret[]>();
-  /** What fails every time. */
+  /** The file accesses that fail every time. `memory` is where the files and disks of secrets are kept. */
   readonly broken = new Set<'readKeys' | 'writeKeys' | 'memory'>();
   /** Whether steps are slow or fail at random. */
   isFlaky = false;
@@ -91,21 +99,22 @@ export class SimulatedSecrets {
     this.#daemon = daemon;
     return {
       perform: (token, action) =>
-        this.#step(daemon, SECRET_LANES[action.type], () => {
-          const outcome = this.#do(daemon, action);
+        this.#enqueue(daemon, SECRET_LANES[action.type], () => {
+          const outcome = this.#carryOut(daemon, action);
           // The daemon may end between an effect and its report.
           this.#observe(daemon, () => tell({ type: 'secretDone', token, outcome }));
         }),
       writeDisk: (vm, secrets, done) =>
-        this.#step(daemon, 'disks', () => {
-          const failure = secrets.map((secret) => this.#open(daemon, secret)).find(Boolean) ?? this.#use('memory');
+        this.#enqueue(daemon, 'disks', () => {
+          const failure =
+            secrets.map((secret) => this.#open(daemon, secret)).find(Boolean) ?? this.#accessFile('memory');
           if (failure === undefined) {
             this.#watch.disk?.(vm, secrets);
             this.disks.set(vm, secrets);
           }
           this.#observe(daemon, () => done(failure));
         }),
-      removeDisk: (vm) => this.#step(daemon, 'disks', () => void this.disks.delete(vm)),
+      removeDisk: (vm) => this.#enqueue(daemon, 'disks', () => void this.disks.delete(vm)),
     };
   }
 
@@ -129,7 +138,7 @@ export class SimulatedSecrets {
     });
   }
 
-  #step(daemon: Daemon, lane: string, work: () => void): void {
+  #enqueue(daemon: Daemon, lane: string, work: () => void): void {
     const steps = daemon.lanes.get(lane) ?? [];
     daemon.lanes.set(lane, steps);
     const next = (): void => {
@@ -140,6 +149,7 @@ export class SimulatedSecrets {
     if (steps.push(work) === 1) this.#later(daemon, next);
   }
 
+  /** Reports the keys, files and disks to the daemon after a delay, and then calls `then`. */
   #observe(daemon: Daemon, then: () => void): void {
     this.#later(daemon, () => {
       const files = [...this.files.keys()].sort().map((name) => ({
@@ -153,23 +163,25 @@ export class SimulatedSecrets {
   }
 
   /** Simulates one file access. Like the methods below, it returns a failure message, or undefined on success. */
-  #use(what: 'readKeys' | 'writeKeys' | 'memory'): string | undefined {
+  #accessFile(what: 'readKeys' | 'writeKeys' | 'memory'): string | undefined {
     const fails = this.broken.has(what) || (this.isFlaky && this.#random.below(FAILS_ONE_IN) === 0);
     return fails ? `simulated failure: ${what}` : undefined;
   }
 
-  #read(daemon: Daemon): string | undefined {
-    const failure = daemon.keys === undefined ? this.#use('readKeys') : undefined;
+  #readKeysOnce(daemon: Daemon): string | undefined {
+    const failure = daemon.keys === undefined ? this.#accessFile('readKeys') : undefined;
     if (failure === undefined) daemon.keys ??= this.keys;
     return failure;
   }
 
   #open(daemon: Daemon, secret: Secret): string | undefined {
-    return this.#read(daemon) ?? (this.opens(secret, daemon.keys) ? undefined : `cannot read secret ${secret.name}`);
+    return (
+      this.#readKeysOnce(daemon) ?? (this.opens(secret, daemon.keys) ? undefined : `cannot read secret ${secret.name}`)
+    );
   }
 
   #changeKeys(daemon: Daemon, added: readonly string[], dropped: readonly string[]): string | undefined {
-    const failure = this.#read(daemon) ?? this.#use('writeKeys');
+    const failure = this.#readKeysOnce(daemon) ?? this.#accessFile('writeKeys');
     if (failure !== undefined) return failure;
     for (const key of [...added, ...dropped]) this.#watch.key?.(key, added.includes(key));
     this.keys = [...added, ...(daemon.keys ?? []).filter((key) => !dropped.includes(key))];
@@ -178,7 +190,7 @@ export class SimulatedSecrets {
   }
 
   #writeFile(daemon: Daemon, secret: Secret): string | undefined {
-    const failure = this.#open(daemon, secret) ?? this.#use('memory');
+    const failure = this.#open(daemon, secret) ?? this.#accessFile('memory');
     if (failure !== undefined) return failure;
     this.#watch.file?.(this.files.get(secret.name), secret);
     this.files.set(secret.name, secret);
@@ -187,7 +199,7 @@ export class SimulatedSecrets {
   }
 
   #remove(from: 'files' | 'disks', names: readonly string[]): string | undefined {
-    const failure = this.#use('memory');
+    const failure = this.#accessFile('memory');
     if (failure !== undefined) return failure;
     for (const name of names.filter((one) => this[from].has(one))) {
       if (from === 'files') this.#watch.file?.(this.files.get(name), undefined);
@@ -197,12 +209,12 @@ export class SimulatedSecrets {
     return undefined;
   }
 
-  #do(daemon: Daemon, action: SecretAction): SecretOutcome {
+  #carryOut(daemon: Daemon, action: SecretAction): SecretOutcome {
     switch (action.type) {
       case 'look':
         return {};
       case 'readKeys':
-        return { failure: this.#read(daemon) };
+        return { failure: this.#readKeysOnce(daemon) };
       case 'addKey':
         return { failure: this.#changeKeys(daemon, [drawRecipient(this.#random)], []) };
       case 'dropKeys':

@@ -17,7 +17,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
 import type { DriverTime } from './driver-parts.ts';
 import type { SnapshotEvent } from './observer.ts';
-import { isOpenView, NO_ROOM, received, type Source, type StoredSnapshot, TORN } from './pool-disk.ts';
+import { isOpenView, NO_ROOM, receivedContent, type Source, type StoredSnapshot, TORN } from './pool-disk.ts';
 import type { SimulatedVolumes } from './simulated-volumes.ts';
 
 /** Callbacks to the loop. */
@@ -31,7 +31,7 @@ export interface SnapshotMachine {
   readonly time: DriverTime;
   readonly random: Random;
   readonly volumes: SimulatedVolumes;
-  /** What its pools can do. */
+  /** How its pools take snapshots. */
   readonly can: PoolAbilities['snapshots'];
   wallMs(): number;
   /** Whether the VM with this name has a process. */
@@ -40,25 +40,29 @@ export interface SnapshotMachine {
   viewer(vm: string): object | undefined;
   /** Asks another host for one volume of a snapshot. */
   read(sourceId: NodeId, part: PartRef, base: PartRef | undefined): Source;
+  /** Tells the observers of an event. */
   happened(event: SnapshotEvent): void;
 }
 
 type Action<T extends SnapshotAction['type']> = Extract<SnapshotAction, { type: T }>;
 
-/** The steps of an action. Each yields the time until the next one. */
+/** The steps of an action. Each yields the minimum and maximum time in ms until the next one. */
 type Steps = Generator<readonly [number, number], VolumeOutcome>;
 
 /** A take or fetch that runs. */
-interface Work {
+interface RunningAction {
   readonly isAborted: boolean;
 }
 
-/** In ms: time between two regular checks, and for a clone, a full copy and a fetched piece of one volume. */
+/** Time in ms between two regular checks. */
 const POLL_MS = 5_000;
+/** Minimum and maximum time in ms for an instant clone of a volume, and for other short steps. */
 const CLONE_MS = [2, 150] as const;
+/** Minimum and maximum time in ms for a full copy. */
 const COPY_MS = [200, 1_500] as const;
-/** The copy of a mirror may outlast a move of its VM. */
+/** The same for the copy of a mirror, which may outlast a move of its VM. */
 const MIRROR_MS = [200, 5_000] as const;
+/** The same for fetching one piece of a volume. */
 const PIECE_MS = [20, 700] as const;
 /** Number of pieces of a volume. The difference from a base counts as all of them. */
 const PIECES = 3;
@@ -138,7 +142,7 @@ export class SimulatedSnapshots {
       case 'take':
         return this.#abortable(action.id, (work) => this.#take(action, work));
       case 'fetch':
-        return this.#abortable(action.id, (work) => this.#fetch(action, work));
+        return this.#abortable(action.id, (work) => this.#work(action, work));
       case 'release':
         return this.#release(action);
       case 'drop':
@@ -165,7 +169,7 @@ export class SimulatedSnapshots {
     const { volumes, can } = this.#machine;
     for (const { uid, pool, writer, mirror } of wanted) {
       if (mirror !== undefined) {
-        if (this.#onMirror(mirror) === undefined) return refusal('VolumeMissing', `${mirror.name} is not open`);
+        if (this.#mirrorContent(mirror) === undefined) return refusal('VolumeMissing', `${mirror.name} is not open`);
         continue;
       }
       const image = volumes.image(uid, pool);
@@ -178,32 +182,33 @@ export class SimulatedSnapshots {
     return volumes.lacksRoom() ? NO_ROOM : undefined;
   }
 
-  #onMirror(mirror: OpenMirror | undefined): number | undefined {
+  /** Returns the content of an open mirror, or undefined if there is none. */
+  #mirrorContent(mirror: OpenMirror | undefined): number | undefined {
     return mirror && this.#machine.volumes.mirrors?.data.read(mirror);
   }
 
   /**
    * Returns the data of a volume at the end of a copy. Without QEMU, a mirror is read gradually, so the result is torn
-   * if its content has changed since `first`.
+   * if its content has changed since `contentAtStart`.
    */
-  #dataOf({ uid, pool, sizeMib, mirror }: Action<'take'>['volumes'][number], first: number | undefined) {
-    const content = this.#onMirror(mirror);
+  #dataOf({ uid, pool, sizeMib, mirror }: Action<'take'>['volumes'][number], contentAtStart: number | undefined) {
+    const content = this.#mirrorContent(mirror);
     if (content === undefined) return this.#machine.volumes.image(uid, pool);
-    return { content: content === (first ?? content) ? content : TORN, sizeMib };
+    return { content: content === (contentAtStart ?? content) ? content : TORN, sizeMib };
   }
 
-  #isUp(vm: string | undefined): boolean {
+  #isVmRunning(vm: string | undefined): boolean {
     return vm !== undefined && this.#machine.runs(vm);
   }
 
   /** Why a full copy cannot continue. `isLiveCopy`: its VM ran when it began. */
-  #interruption({ vm }: Action<'take'>, work: Work, isLiveCopy: boolean): VolumeOutcome | undefined {
+  #interruption({ vm }: Action<'take'>, work: RunningAction, isLiveCopy: boolean): VolumeOutcome | undefined {
     if (this.#machine.can !== 'copy') return undefined;
     if (isLiveCopy && work.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
-    return this.#isUp(vm) === isLiveCopy ? undefined : refusal('HostError', 'it has started or stopped');
+    return this.#isVmRunning(vm) === isLiveCopy ? undefined : refusal('HostError', 'it has started or stopped');
   }
 
-  *#take(action: Action<'take'>, work: Work): Steps {
+  *#take(action: Action<'take'>, work: RunningAction): Steps {
     const { id, vm, quiesce } = action;
     const { volumes, can, wallMs } = this.#machine;
     yield CLONE_MS;
@@ -211,23 +216,24 @@ export class SimulatedSnapshots {
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
     const viewer = vm !== undefined && action.mayStayView === true ? this.#machine.viewer(vm) : undefined;
     if (vm !== undefined && viewer !== undefined)
-      return yield* this.#view(action, () => this.#machine.viewer(vm) === viewer);
-    const isLiveCopy = can === 'copy' && this.#isUp(vm);
+      return yield* this.#takeView(action, () => this.#machine.viewer(vm) === viewer);
+    const isLiveCopy = can === 'copy' && this.#isVmRunning(vm);
     if (can === 'copy' && !isLiveCopy && action.shouldRun === true) return refusal('HostError', 'it is about to start');
     const snapshot = this.#begin(id);
-    const whileUp = quiesce === true ? 'quiesced' : 'running';
+    const runningConsistency = quiesce === true ? 'quiesced' : 'running';
     let consistency: Consistency = 'stopped';
     const copyMs = action.volumes.some(({ mirror }) => mirror !== undefined) ? MIRROR_MS : COPY_MS;
     for (const volume of action.volumes) {
       const { uid } = volume;
-      const first = isLiveCopy ? undefined : this.#onMirror(volume.mirror);
+      const contentAtStart = isLiveCopy ? undefined : this.#mirrorContent(volume.mirror);
+      // The volumes of a named VM are taken at one moment, so only the first takes time. Without a VM, each does.
       if (vm === undefined || snapshot.volumes.size === 0) {
         yield can === 'copy' ? copyMs : CLONE_MS;
         const obstacle = this.#interruption(action, work, isLiveCopy) ?? this.#takeRefusal(action);
         if (obstacle !== undefined) return obstacle;
-        if (this.#isUp(vm)) consistency = whileUp;
+        if (this.#isVmRunning(vm)) consistency = runningConsistency;
       }
-      const image = this.#dataOf(volume, first);
+      const image = this.#dataOf(volume, contentAtStart);
       if (image !== undefined) snapshot.volumes.set(uid, { content: image.content, sizeMib: image.sizeMib });
     }
     snapshot.moment = { atMs: wallMs(), consistency };
@@ -235,7 +241,7 @@ export class SimulatedSnapshots {
     return this.#finish(snapshot, 'taken');
   }
 
-  *#view(action: Action<'take'>, isAlive: () => boolean): Steps {
+  *#takeView(action: Action<'take'>, isAlive: () => boolean): Steps {
     const obstacle = this.#takeRefusal(action);
     if (obstacle !== undefined) return obstacle;
     const snapshot = this.#begin(action.id);
@@ -257,7 +263,8 @@ export class SimulatedSnapshots {
     return DONE;
   }
 
-  *#abortable(id: string, steps: (work: Work) => Steps): Steps {
+  /** Runs the steps, and lets a `drop` of the same snapshot abort them. */
+  *#abortable(id: string, steps: (work: RunningAction) => Steps): Steps {
     const work = { isAborted: false };
     this.#running.set(id, work);
     const outcome = yield* steps(work);
@@ -265,7 +272,11 @@ export class SimulatedSnapshots {
     return outcome;
   }
 
-  *#fetch({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: Work): Steps {
+  /**
+   * Fetches a snapshot from another host, one piece per step. It continues from the pieces that an earlier attempt has
+   * left.
+   */
+  *#work({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: RunningAction): Steps {
     const { volumes, read } = this.#machine;
     for (;;) {
       yield PIECE_MS;
@@ -279,7 +290,7 @@ export class SimulatedSnapshots {
       const source = read(sourceId, { snapshot: id, uid: next.uid }, next.base);
       if ('refusal' in source) return refusal('SourceUnreachable', source.refusal);
       if (volumes.lacksRoom()) return NO_ROOM;
-      const { content, isIncremental } = received(source, next.base && volumes.visible.part(next.base));
+      const { content, isIncremental } = receivedContent(source, next.base && volumes.visible.part(next.base));
       snapshot.pieces += isIncremental ? PIECES - (snapshot.pieces % PIECES) : 1;
       if (snapshot.pieces % PIECES === 0) snapshot.volumes.set(next.uid, { content, sizeMib: source.sizeMib });
       if (isIncremental) this.#machine.happened({ type: 'incremental', id });

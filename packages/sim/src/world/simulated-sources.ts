@@ -1,6 +1,7 @@
 /**
  * Simulates the Nix sources of guests on one host. Each host is configured with its own references, and every lookup of
- * a reference finds a new version. Two builds are therefore equal only if the cluster has pinned their sources.
+ * a reference finds a new version. Two builds are therefore equal only if the cluster has pinned their sources. A pin
+ * is a reference together with the version that it resolved to.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { SourceRefs } from '@n3x/core/model/cluster/sources';
@@ -12,7 +13,7 @@ import type { DriverListener, DriverTime } from './driver-parts.ts';
 import type { SimulatedDriver } from './simulated-driver.ts';
 
 /** Time in ms for looking up sources. Long enough for two hosts to do it at the same time. */
-const POLL_MS = 400;
+const LOOKUP_MS = 400;
 
 /** Adds sources to the builds of a simulated driver. */
 export class SimulatedSources {
@@ -42,9 +43,9 @@ export class SimulatedSources {
     });
     const perform: DriverPort['perform'] = (token, action) => {
       if (action.type === 'build') {
-        const found = action.needs?.map((need) => this.#find(need)) ?? this.#pinsOf(action.vm);
+        const found = action.needs?.map((need) => this.#lookUp(need)) ?? this.#pinsOf(action.vm);
         if (action.sourcesOnly === true) {
-          this.#time.after(POLL_MS, () => listener.done(token, { ok: true, found }));
+          this.#time.after(LOOKUP_MS, () => listener.done(token, { ok: true, found }));
           return;
         }
         this.#built.set(`${action.vm.uid}/${action.vm.generation}`, found);
@@ -54,12 +55,16 @@ export class SimulatedSources {
     return { ...port, perform };
   }
 
+  /**
+   * Returns the pins of a build: those of the VM's earlier build (`made`), or else the given pins, with a new lookup
+   * for each missing one.
+   */
   #pinsOf({ spec, pins = [], made }: DriverVm): Pin[] {
     if (made !== undefined) return made.pins;
-    return needsOfSpec(spec).map((need) => pinFor(need, pins) ?? this.#find(need));
+    return needsOfSpec(spec).map((need) => pinFor(need, pins) ?? this.#lookUp(need));
   }
 
-  #find(need: Need): Pin {
+  #lookUp(need: Need): Pin {
     const ref = need.role === undefined ? (need.ref ?? '') : this.#refs[need.role];
     return { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#lookups++}` };
   }

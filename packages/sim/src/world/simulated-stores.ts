@@ -16,11 +16,12 @@ import type { World } from './world.ts';
 
 /** Longest time in ms between two garbage collections of a machine. */
 const COLLECT_MS = 1_500;
-/** Longest time in ms for a copy, and the time after which a silent peer is given up. */
+/** Maximum time in ms for a copy. */
 const COPY_MS = 600;
+/** Time in ms after which a silent peer is given up. */
 const SILENCE_MS = 5_000;
 /** Maximum time in ms between the order to build and the check of the store. */
-const POLL_MS = 1_500;
+const STORE_CHECK_MS = 1_500;
 
 /** The store of one machine. It outlasts daemons and power cuts. */
 export interface Store {
@@ -58,6 +59,7 @@ export class SimulatedStores {
   of(host: ObservedHost): Store {
     const known = this.#stores.get(host);
     if (known !== undefined) return known;
+    // One store in three may hold only up to two runners.
     const limit = this.#random.below(3) === 0 ? this.#random.below(3) : Number.POSITIVE_INFINITY;
     const store: Store = { paths: new Set(), held: new Map(), everHeld: new Set(), limit };
     this.#stores.set(host, store);
@@ -65,24 +67,30 @@ export class SimulatedStores {
     return store;
   }
 
-  /** Gives each machine its store. `planted` changes ports and inputs after that. */
+  /** Gives each machine its store. The hooks in `planted`, such as a planted bug, then wrap the ports and inputs. */
   around(planted: Tampering): Tampering {
     return {
       ...planted,
       ports: (host, ports, deliver) => {
-        const own = { ...ports, driver: this.#driver(host, ports), standby: this.#standby(host, deliver) };
-        return planted.ports?.(host, own, deliver) ?? own;
+        const withStore = {
+          ...ports,
+          driver: this.#wrapDriver(host, ports),
+          standby: this.#standbyPort(host, deliver),
+        };
+        return planted.ports?.(host, withStore, deliver) ?? withStore;
       },
-      input: (host, given) => {
+      input: (host, original) => {
         const input =
-          given.type === 'observed' ? { ...given, vms: given.vms.map((vm) => this.#built(host, vm)) } : given;
+          original.type === 'observed'
+            ? { ...original, vms: original.vms.map((vm) => this.#recordRunner(host, vm)) }
+            : original;
         return planted.input?.(host, input) ?? [input];
       },
     };
   }
 
   /** Adds the VM's runner to the host's store, and reports it as built. */
-  #built(host: ObservedHost, vm: ObservedVm): ObservedVm {
+  #recordRunner(host: ObservedHost, vm: ObservedVm): ObservedVm {
     if (vm.currentRunner === undefined) return vm;
     this.of(host).paths.add(vm.currentRunner);
     return { ...vm, built: { runner: vm.currentRunner, pins: [] } };
@@ -115,7 +123,11 @@ export class SimulatedStores {
     );
   }
 
-  #driver(host: ObservedHost, { driver }: Ports): Ports['driver'] {
+  /**
+   * Wraps the VM driver. For a build whose runner is already known, it first reports where the host finds that runner.
+   */
+  #wrapDriver(host: ObservedHost, { driver }: Ports): Ports['driver'] {
+    // The builds that wait for the check of the store, and whether each was cancelled meanwhile.
     const cancels = new Map<number, boolean>();
     return {
       thaw: (name, untilMs) => driver.thaw(name, untilMs),
@@ -128,7 +140,7 @@ export class SimulatedStores {
         if (action.type !== 'build' || runner === undefined) return driver.perform(token, action);
         const { loop } = host;
         cancels.set(token, false);
-        this.#world().timeline.after(this.#random.below(POLL_MS), () => {
+        this.#world().timeline.after(this.#random.below(STORE_CHECK_MS), () => {
           if (host.loop !== loop) return;
           const source = this.of(host).paths.has(runner) ? 'store' : this.#isOffered(host, runner) ? 'peer' : 'build';
           this.#onRunner(host, action.vm, source);
@@ -140,7 +152,7 @@ export class SimulatedStores {
     };
   }
 
-  #standby(host: ObservedHost, deliver: (input: LoopInput) => void): StandbyPort {
+  #standbyPort(host: ObservedHost, deliver: (input: LoopInput) => void): StandbyPort {
     const store = this.of(host);
     const { timeline } = this.#world();
     const running = new Set<number>();
@@ -173,9 +185,10 @@ export class SimulatedStores {
     hasHung: boolean,
   ): DriverOutcome {
     const { paths, held, everHeld, limit } = this.of(host);
+    // A missing runner must be copied from a peer, unless the action names a `vm` to build.
     if (!paths.has(runner) && (hasHung || (vm === undefined && !this.#isOffered(host, runner))))
       return refusal(NOT_COPIED, 'got no runner');
-    // The real message has a number that changes, too.
+    // The real message also contains a number that changes.
     const message = `is full at ${this.#world().timeline.nowMs}`;
     if (held.size - Number(held.has(name)) >= limit) return refusal(OVER_LIMIT, message);
     paths.add(runner);

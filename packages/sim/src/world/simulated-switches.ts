@@ -9,9 +9,11 @@ import { failedUnitsIn, type GuestSystem, guestSystemOf, type MicroVm } from './
 import type { SimulatedHost } from './simulated-host.ts';
 import type { World } from './world.ts';
 
-/** The longest time in ms for sending the store paths, for an activation, and for an answer of the agent. */
+/** Maximum time in ms for sending the store paths. */
 const SEND_MS = 800;
+/** Maximum time in ms for an activation. */
 const ACTIVATE_MS = 1_500;
+/** Maximum time in ms for an answer of the guest agent. */
 const ANSWER_MS = 300;
 /**
  * The guest agent of a guest whose name ends with 0 or 2 is mostly busy, as during a snapshot. It accepts only one in
@@ -19,7 +21,10 @@ const ANSWER_MS = 300;
  */
 const BUSY_ODDS = 20;
 
-/** Whether two runners differ only in their system. Their names end with `/VCPU/REBUILDS/KIND`. */
+/**
+ * Whether two runners differ only in their system. Their names end with `/VCPU/REBUILDS/KIND`. The vCPUs must be equal,
+ * and either both or neither must have the kind `kernel`.
+ */
 function maySwitch(booted: string, next: string): boolean {
   const [from, to] = [booted, next].map((runner) => runner.split('/').slice(-3));
   return from?.[0] === to?.[0] && (from?.[2] === 'kernel') === (to?.[2] === 'kernel');
@@ -56,11 +61,11 @@ export class SimulatedSwitches {
   #perform(host: SimulatedHost, vm: MicroVm, action: SwitchAction): DriverOutcome {
     const { generation, attempt } = action;
     const last = vm.lastSwitch;
-    const isSame = last?.generation === generation && last.attempt === attempt;
+    const isSameAttempt = last?.generation === generation && last.attempt === attempt;
     if (vm.process === undefined || host.loop === undefined) return { ok: true };
     if (action.type === 'keep') {
-      if (isSame) vm.lastSwitch = { ...last, isApproved: true, sinceMs: host.clock.nowMs };
-    } else if (!isSame) {
+      if (isSameAttempt) vm.lastSwitch = { ...last, isApproved: true, sinceMs: host.clock.nowMs };
+    } else if (!isSameAttempt) {
       const keptRunner = last?.phase === 'kept' ? last.runner : last?.keptRunner;
       vm.lastSwitch = {
         runner: vm.runner,
@@ -70,7 +75,7 @@ export class SimulatedSwitches {
         sinceMs: host.clock.nowMs,
         keptRunner,
       };
-      this.#asDaemon(host, vm, SEND_MS, (sent) => this.#begin(host, vm, sent, action));
+      this.#asDaemon(host, vm, SEND_MS, (sent) => this.#beginActivation(host, vm, sent, action));
     }
     return { ok: true };
   }
@@ -79,14 +84,14 @@ export class SimulatedSwitches {
    * Runs `work` a little later, if the same daemon still follows the same switch. It waits while the daemon is stalled,
    * or the guest is frozen or paused.
    */
-  #asDaemon(host: SimulatedHost, vm: MicroVm, mostMs: number, work: (last: ObservedSwitch) => void): void {
+  #asDaemon(host: SimulatedHost, vm: MicroVm, maxMs: number, work: (last: ObservedSwitch) => void): void {
     const { loop } = host;
     const { process, lastSwitch: asked } = vm;
-    this.#world().timeline.after(1 + this.#random.below(mostMs), () => {
+    this.#world().timeline.after(1 + this.#random.below(maxMs), () => {
       const last = vm.lastSwitch;
       if (loop === undefined || host.loop !== loop || vm.process !== process || last === undefined) return;
       if (last.generation !== asked?.generation || last.attempt !== asked.attempt) return;
-      if (host.isStalled || vm.frozen || vm.paused) this.#asDaemon(host, vm, mostMs, work);
+      if (host.isStalled || vm.frozen || vm.paused) this.#asDaemon(host, vm, maxMs, work);
       else work(last);
     });
   }
@@ -108,7 +113,11 @@ export class SimulatedSwitches {
     this.#onPhase(host, vm);
   }
 
-  #begin(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, times: SwitchTimes): void {
+  /**
+   * Begins the activation in the guest, and sets the guest's timer. Once activated, the new system is on trial. The
+   * timer reverts it unless the daemon has confirmed it (`kept`).
+   */
+  #beginActivation(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, times: SwitchTimes): void {
     const { runner } = last;
     if (!maySwitch(vm.bootedRunner, runner)) {
       this.#reportPhase(host, vm, { ...last, phase: 'refused', problem: 'its kernel has changed' });
@@ -134,6 +143,10 @@ export class SimulatedSwitches {
     this.#reportPhase(host, vm, { ...last, phase: 'activating', sinceMs: host.clock.nowMs });
   }
 
+  /**
+   * Asks the guest for its phase until the switch is kept or reverted. Confirms a system on trial once the switch is
+   * approved.
+   */
   #pollSwitch(host: SimulatedHost, vm: MicroVm): void {
     this.#asDaemon(host, vm, ANSWER_MS, (last) => {
       const guest = guestSystemOf(vm);

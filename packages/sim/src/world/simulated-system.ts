@@ -22,7 +22,10 @@ import type {
 import type { HostClock } from './clock.ts';
 import { SimulatedHooks } from './simulated-hooks.ts';
 
-/** The defects that a new configuration can have on a host. */
+/**
+ * The defects that a new configuration can have on a host. `fails` and `hangs` concern its activation. With `ill`, it
+ * runs but fails its checks.
+ */
 const DEFECTS = ['build-fails', 'fails', 'hangs', 'no-network', 'no-daemon', 'ill', 'no-boot'] as const;
 type Defect = (typeof DEFECTS)[number];
 
@@ -31,7 +34,10 @@ export const KERNELS = { good: 'kernel', noGuests: 'kernel-no-guests' } as const
 /** The name prefix of flakes that work on every host, without a reboot. */
 export const SOUND = 'sound';
 
-/** In ms: finding a revision, building, activating, and checking during and after a change. */
+/**
+ * Minimum and maximum times in ms, in this order: to find a flake's revision, to build, to activate, to watch the
+ * system after a change, to check it during a change, and to run a hook.
+ */
 const LOCK_MS: readonly [number, number] = [20, 800];
 const BUILD_MS: readonly [number, number] = [100, 4_000];
 const SWITCH_MS: readonly [number, number] = [200, 5_000];
@@ -41,8 +47,8 @@ const HOOK_MS: readonly [number, number] = [50, 4_000];
 /** One in so many hooks fails. */
 const HOOKS_PER_FAILURE = 6;
 /** How many of ten configurations misbehave on a host, and how many need a reboot. */
-const BAD = 3;
-const REBOOTS = 3;
+const BAD_IN_TEN = 3;
+const REBOOTS_IN_TEN = 3;
 /** Time in ms between two revisions of a flake's branch. */
 const REVISION_MS = 7_000;
 /** Number of revisions. They repeat in a cycle, so that hosts meet systems that they already know. */
@@ -51,10 +57,13 @@ const REVISIONS = 3;
 const POLL_MS = 200;
 
 /** The record of a system change on the machine's disk. */
-interface Record {
+interface ChangeRecord {
   readonly change: SystemChange;
+  /** Whether the new system is kept or rolled back. `open` until that is decided. */
   decision: 'open' | 'keep' | 'back';
+  /** The result of the activation, once it has ended. */
   activated?: PartOutcome;
+  /** Why the change is rolled back. */
   message: string;
   interrupted?: Interruption;
   /** Whether observers have been told that the change is over. */
@@ -65,13 +74,13 @@ interface Record {
 export interface SystemEffects {
   /** Restarts the machine. */
   reboot(): void;
-  /** Runs its guests. */
+  /** The machine's VM driver. The system decides whether its guests get ready. */
   readonly driver: { bootsGuests: boolean };
-  /** Stops the daemon until the next system starts it. */
+  /** Stops the daemon, or lets it run again, depending on whether the running system starts it. */
   daemon(runs: boolean): void;
   /** Cuts the machine off, or connects it again. */
   network(works: boolean): void;
-  /** A change begins to affect the machine, or is over. */
+  /** A change has its rollback timer set (`armed`), begins to affect the machine, or is over. */
   changed(event: 'armed' | 'began' | 'over', token: number): void;
 }
 
@@ -89,31 +98,34 @@ export class SimulatedSystem {
   readonly #name: string;
   readonly #effects: SystemEffects;
   #running: string;
-  #next: string;
+  #bootDefault: string;
   /** The system of the next boot only. */
-  #once: string | undefined;
-  #record: Record | undefined;
-  /** When the timer fires, on the machine's clock. A boot clears it. */
+  #nextBootOnly: string | undefined;
+  #record: ChangeRecord | undefined;
+  /** When the rollback timer fires, on the machine's clock. A boot clears it. */
   #timerMs: number | undefined;
+  /** The result of the last check of the new system. */
   #checked: PartOutcome | undefined;
+  /** The flake with the revision that the last `lock` action has found. */
   #locked: LockedFlake | undefined;
   #built: BuiltSystem | undefined;
   #handlers: SystemHandlers | undefined;
   /** Ends the activation that hangs. */
-  #hung: (() => void) | undefined;
+  #endHungActivation: (() => void) | undefined;
   /** Increases with each boot, which cancels all work in progress. */
-  #boot = 0;
+  #bootCount = 0;
   /** Increases with each activation, rollback or boot. Only the last of them takes effect. */
-  #switch = 0;
+  #switchCount = 0;
   /** If set, every new configuration works, and needs this mode of activation. */
   sureWay: RolloutMode | undefined;
   /** Whether the garbage collector takes each system as soon as it has no root. */
   collectsGarbage = false;
   /** Whether builds can fetch their flake. */
   canFetch: () => boolean = () => true;
-  /** The garbage collector's roots: the result of the last build, and the system to roll back to. */
-  #result: string | undefined;
-  #wayBack: string | undefined;
+  /** A root of the garbage collector: the result of the last build. */
+  #resultRoot: string | undefined;
+  /** A root of the garbage collector: the system to roll back to. */
+  #rollbackRoot: string | undefined;
   readonly hooks = new SimulatedHooks();
 
   constructor(
@@ -128,13 +140,13 @@ export class SimulatedSystem {
     this.#clock = clock;
     this.#name = name;
     this.#effects = effects;
-    this.#running = this.#path('first');
-    this.#next = this.#running;
+    this.#running = this.#storePathOf('first');
+    this.#bootDefault = this.#running;
   }
 
   /** The running system, and the system that the next boot starts. */
   get systems(): { readonly running: string; readonly next: string } {
-    return { running: this.#running, next: this.#next };
+    return { running: this.#running, next: this.#bootDefault };
   }
 
   /** The record on the disk. */
@@ -150,7 +162,8 @@ export class SimulatedSystem {
       ...(activated === undefined ? {} : { activated }),
       ...(interrupted === undefined ? {} : { interrupted }),
       ...(this.#checked === undefined ? {} : { checked: this.#checked }),
-      isOver: decision !== 'open' && this.#running === wanted && this.#next === wanted && this.#timerMs === undefined,
+      isOver:
+        decision !== 'open' && this.#running === wanted && this.#bootDefault === wanted && this.#timerMs === undefined,
     };
   }
 
@@ -172,29 +185,35 @@ export class SimulatedSystem {
     this.#checked = undefined;
   }
 
-  /** The machine has lost its power, or restarts. It comes up with the system of its boot default. */
+  /**
+   * The machine has lost its power, or restarts. It comes up with the system that was set for this boot only, if that
+   * can boot, and otherwise with its boot default.
+   */
   reboot(): void {
-    this.#boot++;
-    this.#switch++;
+    this.#bootCount++;
+    this.#switchCount++;
     this.#timerMs = undefined;
     this.#checked = undefined;
-    const once = this.#once;
-    this.#once = undefined;
+    const once = this.#nextBootOnly;
+    this.#nextBootOnly = undefined;
     const record = this.#record;
-    const boots = once !== undefined && this.#defectOf(once) !== 'no-boot';
-    this.#enter(boots ? once : this.#next);
+    const bootsNewSystem = once !== undefined && this.#defectOf(once) !== 'no-boot';
+    this.#runSystem(bootsNewSystem ? once : this.#bootDefault);
     if (record?.decision === 'open' && record.change.way === 'reboot' && once !== undefined) {
-      record.activated = boots ? { ok: true, message: '' } : { ok: false, message: 'the new system did not boot' };
-      // The new system brings its own guard.
-      if (boots) this.#arm(record.change);
+      record.activated = bootsNewSystem
+        ? { ok: true, message: '' }
+        : { ok: false, message: 'the new system did not boot' };
+      // The new system sets the rollback timer again when it boots.
+      if (bootsNewSystem) this.#setRollbackTimer(record.change);
     }
     if (record?.decision !== 'back') this.#report();
-    // The rollback was decided during the reboot. As in change.sh, the guard of the new system carries it out.
-    else if (boots) this.#rollBack(record, { reason: record.message }, () => undefined);
-    else this.#settle(record);
+    // The rollback was decided during the reboot. As in change.sh, the new system carries it out after it has booted.
+    else if (bootsNewSystem) this.#rollBack(record, { reason: record.message }, () => undefined);
+    else this.#completeRollback(record);
   }
 
-  #path(flake: string): string {
+  /** Returns the store path of this machine's system for a flake, with a fake hash. */
+  #storePathOf(flake: string): string {
     const digits = [...`${this.#name}.${flake}`].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 2 ** 40, 7);
     return `/nix/store/${digits.toString(32).padStart(32, '0')}-nixos-system-${this.#name}-${flake}`;
   }
@@ -203,7 +222,7 @@ export class SimulatedSystem {
    * Returns the flake reference with a revision. If it names none, this machine looks up the current revision of its
    * branch.
    */
-  #revisionOf(flake: string): string {
+  #withRevision(flake: string): string {
     return flake.includes('.') ? flake : `${flake}.${Math.floor(this.#clock.wallMs / REVISION_MS) % REVISIONS}`;
   }
 
@@ -215,33 +234,33 @@ export class SimulatedSystem {
   #defectOf(path: string): Defect | undefined {
     if (path.includes(KERNELS.good) || path.includes(SOUND)) return undefined;
     const random = this.#randomFor(path);
-    if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD) return undefined;
+    if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD_IN_TEN) return undefined;
     return DEFECTS[random.below(DEFECTS.length)];
   }
 
   #rolloutModeOf(path: string): RolloutMode {
     if (path.includes(KERNELS.good)) return 'reboot';
     if (path.includes(SOUND)) return 'live';
-    return this.sureWay ?? (this.#randomFor(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
+    return this.sureWay ?? (this.#randomFor(`${path}/way`).below(10) < REBOOTS_IN_TEN ? 'reboot' : 'live');
   }
 
   #perform(handlers: SystemHandlers, token: number, action: SystemAction): void {
-    const boot = this.#boot;
+    const boot = this.#bootCount;
     const done = (outcome: SystemOutcome = { ok: true }): void => {
-      if (this.#handlers !== handlers || boot !== this.#boot) return;
+      if (this.#handlers !== handlers || boot !== this.#bootCount) return;
       this.#report();
       handlers.done(token, outcome);
     };
     const later = ([from, to]: readonly [number, number], run: () => void): void => {
       this.#time.after(from + this.#random.below(to - from), () => {
-        if (boot === this.#boot) run();
+        if (boot === this.#bootCount) run();
       });
     };
     switch (action.type) {
       case 'lock':
         later(LOCK_MS, () => {
           const { createdIndex } = action;
-          if (this.#handlers === handlers) this.#locked = { createdIndex, flake: this.#revisionOf(action.flake) };
+          if (this.#handlers === handlers) this.#locked = { createdIndex, flake: this.#withRevision(action.flake) };
           done();
         });
         return;
@@ -249,7 +268,7 @@ export class SimulatedSystem {
         later(BUILD_MS, () => {
           const built = this.#build(action);
           if (this.#handlers === handlers) this.#built = built;
-          if (this.#handlers === handlers && built.to !== null) this.#result = built.to;
+          if (this.#handlers === handlers && built.to !== null) this.#resultRoot = built.to;
           done(built.retriable ? { ok: false, message: built.message } : { ok: true });
         });
         return;
@@ -258,7 +277,7 @@ export class SimulatedSystem {
         else if (this.#isCollected(action.change.to)) done({ ok: false, message: 'the system is gone', final: true });
         else {
           this.#record = { change: action.change, decision: 'open', message: '' };
-          this.#arm(action.change);
+          this.#setRollbackTimer(action.change);
           this.#effects.changed('armed', action.change.token);
           later([1, 20], done);
         }
@@ -308,29 +327,39 @@ export class SimulatedSystem {
         done();
         return;
       case 'release':
-        this.#wayBack = undefined;
+        this.#rollbackRoot = undefined;
         done();
         return;
     }
   }
 
+  /**
+   * Removes the record of a finished change. If the change was kept and garbage is collected, the former system stays
+   * protected for a later rollback.
+   */
   #forget(token: number): void {
     this.#checked = undefined;
     if (this.#record?.change.token !== token) return;
-    if (this.#record.decision === 'keep' && this.collectsGarbage) this.#wayBack = this.#record.change.from;
+    if (this.#record.decision === 'keep' && this.collectsGarbage) this.#rollbackRoot = this.#record.change.from;
     this.#record = undefined;
     this.#built = undefined;
-    this.#result = undefined;
+    this.#resultRoot = undefined;
   }
 
   #isCollected(path: string): boolean {
-    return this.collectsGarbage && ![this.#running, this.#next, this.#result, this.#wayBack].includes(path);
+    return (
+      this.collectsGarbage && ![this.#running, this.#bootDefault, this.#resultRoot, this.#rollbackRoot].includes(path)
+    );
   }
 
+  /**
+   * Builds the system of a rollout. In the result, `to` is its path (null after a failure), and `way` says whether it
+   * is activated live or by a reboot.
+   */
   #build({ createdIndex, spec }: Extract<SystemAction, { type: 'build' }>): BuiltSystem {
-    if (spec.action === 'reboot') return { createdIndex, to: this.#next, way: 'reboot', message: '' };
+    if (spec.action === 'reboot') return { createdIndex, to: this.#bootDefault, way: 'reboot', message: '' };
     if (!this.canFetch()) return { createdIndex, to: null, way: 'live', message: 'no server', retriable: true };
-    const to = this.#path(this.#revisionOf(spec.flake ?? '').slice('sim:'.length));
+    const to = this.#storePathOf(this.#withRevision(spec.flake ?? '').slice('sim:'.length));
     if (this.#defectOf(to) === 'build-fails')
       return { createdIndex, to: null, way: 'live', message: 'it does not build' };
     return {
@@ -349,21 +378,21 @@ export class SimulatedSystem {
     }
     this.#effects.changed('began', change.token);
     if (change.way === 'reboot') {
-      this.#once = change.to;
+      this.#nextBootOnly = change.to;
       later([200, 1_000], () => this.#effects.reboot());
       return;
     }
-    const turn = ++this.#switch;
-    const misdeed = this.#defectOf(change.to);
-    if (misdeed === 'hangs') {
-      this.#hung = done;
+    const thisSwitch = ++this.#switchCount;
+    const defect = this.#defectOf(change.to);
+    if (defect === 'hangs') {
+      this.#endHungActivation = done;
       return;
     }
     later(SWITCH_MS, () => {
-      if (turn !== this.#switch || record.decision !== 'open') return;
+      if (thisSwitch !== this.#switchCount || record.decision !== 'open') return;
       record.activated =
-        misdeed === 'fails' ? { ok: false, message: 'a unit failed that had not before' } : { ok: true, message: '' };
-      this.#enter(change.to);
+        defect === 'fails' ? { ok: false, message: 'a unit failed that had not before' } : { ok: true, message: '' };
+      this.#runSystem(change.to);
       done();
     });
   }
@@ -378,19 +407,19 @@ export class SimulatedSystem {
     const { to, way } = record.change;
     this.#timerMs = undefined;
     later([10, 500], () => {
-      this.#next = to;
+      this.#bootDefault = to;
       if (this.#running === to) done();
       else if (way === 'reboot') this.#effects.reboot();
       else
         later(SWITCH_MS, () => {
-          this.#enter(to);
+          this.#runSystem(to);
           done();
         });
     });
   }
 
   /** Rolls back to the previous system, unless the change was already kept. This needs no daemon. */
-  #rollBack(record: Record, { reason, interrupted }: Why, done: () => void): void {
+  #rollBack(record: ChangeRecord, { reason, interrupted }: RollbackReason, done: () => void): void {
     if (record.decision === 'keep') {
       done();
       return;
@@ -400,45 +429,45 @@ export class SimulatedSystem {
       record.message = reason;
       if (interrupted !== undefined) record.interrupted = interrupted;
     }
-    const boot = this.#boot;
-    const turn = ++this.#switch;
+    const boot = this.#bootCount;
+    const thisSwitch = ++this.#switchCount;
     const [from, to] = SWITCH_MS;
     this.#time.after(from + this.#random.below(to - from), () => {
-      if (boot !== this.#boot || turn !== this.#switch) return;
-      this.#enter(record.change.from);
-      this.#settle(record);
-      this.#hung?.();
-      this.#hung = undefined;
+      if (boot !== this.#bootCount || thisSwitch !== this.#switchCount) return;
+      this.#runSystem(record.change.from);
+      this.#completeRollback(record);
+      this.#endHungActivation?.();
+      this.#endHungActivation = undefined;
       done();
     });
   }
 
   /** Completes a rollback: makes the previous system the boot default again, and clears the timer. */
-  #settle(record: Record): void {
-    this.#next = record.change.from;
+  #completeRollback(record: ChangeRecord): void {
+    this.#bootDefault = record.change.from;
     this.#timerMs = undefined;
     this.#report();
   }
 
   /** Makes `path` the running system, and applies the effects of its defect, if any. */
-  #enter(path: string): void {
+  #runSystem(path: string): void {
     this.#running = path;
-    const misdeed = this.#defectOf(path);
+    const defect = this.#defectOf(path);
     this.#effects.driver.bootsGuests = !path.includes(KERNELS.noGuests);
-    this.#effects.network(misdeed !== 'no-network');
-    this.#effects.daemon(misdeed !== 'no-daemon');
+    this.#effects.network(defect !== 'no-network');
+    this.#effects.daemon(defect !== 'no-daemon');
   }
 
-  #arm(change: SystemChange): void {
+  #setRollbackTimer(change: SystemChange): void {
     this.#timerMs = this.#clock.nowMs + change.timeoutSeconds * 1000;
-    this.#inspect(this.#timerMs, this.#boot);
+    this.#pollTimer(this.#timerMs, this.#bootCount);
   }
 
-  #inspect(timerMs: number, boot: number): void {
-    if (timerMs !== this.#timerMs || boot !== this.#boot) return;
+  #pollTimer(timerMs: number, boot: number): void {
+    if (timerMs !== this.#timerMs || boot !== this.#bootCount) return;
     const leftMs = timerMs - this.#clock.nowMs;
     if (leftMs > 0) {
-      this.#time.after(this.#clock.trueMs(Math.min(leftMs, POLL_MS)), () => this.#inspect(timerMs, boot));
+      this.#time.after(this.#clock.trueMs(Math.min(leftMs, POLL_MS)), () => this.#pollTimer(timerMs, boot));
     } else if (this.#record?.decision === 'open') {
       this.#rollBack(this.#record, { reason: 'the change was not complete in time' }, () => undefined);
     }
@@ -454,7 +483,7 @@ export class SimulatedSystem {
     this.#handlers?.observed({
       ...this.systems,
       ...this.hooks.observed,
-      ...(this.#wayBack !== undefined && { hasWayBack: true }),
+      ...(this.#rollbackRoot !== undefined && { hasWayBack: true }),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
       ...(change === undefined ? {} : { change }),
@@ -462,5 +491,5 @@ export class SimulatedSystem {
   }
 }
 
-type Why = Pick<Extract<SystemAction, { type: 'back' }>, 'reason' | 'interrupted'>;
+type RollbackReason = Pick<Extract<SystemAction, { type: 'back' }>, 'reason' | 'interrupted'>;
 type Later = (ms: readonly [number, number], run: () => void) => void;

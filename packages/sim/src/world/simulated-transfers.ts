@@ -1,13 +1,13 @@
 /**
  * Simulates live migrations between machines, with the pitfalls of the real QEMU:
  * - A source that misses the last answer resumes its guest by itself.
- * - A receiver without `-S` executes as soon as it has everything.
- * - `cont` works on a source that has already sent everything.
+ * - A receiver without `-S` (start paused) executes as soon as it has everything.
+ * - `cont` (resume) works on a source that has already sent everything.
  */
 
 import type { Random } from '@n3x/core/base/random';
 import type { DriverAction, DriverOutcome } from '@n3x/core/ports/driver';
-import { isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
+import { isMigrationUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
 import { startArguments } from '@n3x/core/runner/start-arguments';
 import { refusal } from './driver-failures.ts';
 import type { MicroVm } from './micro-vm.ts';
@@ -23,8 +23,9 @@ import type { World } from './world.ts';
 export const STAGES = ['waiting', 'disks', 'memory', 'switchover', 'completed', 'letGo', 'whole'] as const;
 export type Stage = (typeof STAGES)[number];
 
-/** In ms: the maximum time for a stage, and the silence of the other side after which a transfer is given up. */
+/** Maximum time in ms for a stage. */
 const STAGE_MS = 400;
+/** Time in ms without a word from the other side, after which a transfer is given up. */
 const SILENCE_MS = 2_000;
 /** Time in ms that one side waits for the other to begin. */
 const BEGIN_MS = 20_000;
@@ -38,17 +39,24 @@ export interface Side {
   readonly process: MicroVm['process'];
   /** The daemon that began it. */
   readonly loop: SimulatedHost['loop'];
+  /** The id of the move, which is the VM's epoch on the target. */
   readonly move: number;
+  /**
+   * When it last heard from the other side, in true ms. At first this is in the future, to give that side time to
+   * begin.
+   */
   heardAtMs: number;
 }
 
 interface Receiver extends Side {
   readonly start: Start;
+  /** Whether its guest has begun to execute here. */
   hasWoken: boolean;
 }
 
 /** Callbacks for the events of transfers. */
 export interface TransferEvents {
+  /** A transfer has reached a stage. */
   staged(stage: Stage, source: Side, target: Side): void;
   /** A receiver has got the memory that its source has now. */
   copied(source: Side, target: Side): void;
@@ -76,7 +84,7 @@ export class SimulatedTransfers {
    */
   attach(host: SimulatedHost): void {
     for (const vm of host.driver.vms.values()) {
-      if (vm.transfer && isUnderWay(vm.transfer))
+      if (vm.transfer && isMigrationUnderWay(vm.transfer))
         vm.transfer = { ...vm.transfer, phase: 'broken', problem: 'a restart' };
     }
     host.driver.transfers = {
@@ -102,13 +110,13 @@ export class SimulatedTransfers {
     return { host, vm, move, process: vm.process, loop: host.loop, heardAtMs: this.#world().timeline.nowMs + BEGIN_MS };
   }
 
-  #report({ host, vm, move }: Side, news: Partial<Transfer>): void {
-    if (vm.transfer?.move === move) vm.transfer = { ...vm.transfer, ...news };
+  #report({ host, vm, move }: Side, changes: Partial<Transfer>): void {
+    if (vm.transfer?.move === move) vm.transfer = { ...vm.transfer, ...changes };
     host.driver.processes.tell();
   }
 
   /** Whether the daemon that began this side of the transfer still works on it. */
-  #isOpen({ host, vm, loop, move, process }: Side): boolean {
+  #isActive({ host, vm, loop, move, process }: Side): boolean {
     const phase = vm.transfer?.move === move ? vm.transfer.phase : undefined;
     return (
       loop !== undefined && host.loop === loop && vm.process === process && (phase === 'copying' || phase === 'letGo')
@@ -122,7 +130,7 @@ export class SimulatedTransfers {
   #repeat(side: Side, step: (isSilent: boolean) => void): void {
     const { timeline } = this.#world();
     timeline.after(1 + this.#random.below(STAGE_MS), () => {
-      if (!this.#isOpen(side)) return;
+      if (!this.#isActive(side)) return;
       if (!side.host.isStalled) step(timeline.nowMs - side.heardAtMs > SILENCE_MS);
       this.#repeat(side, step);
     });
@@ -149,31 +157,32 @@ export class SimulatedTransfers {
   }
 
   #send(host: SimulatedHost, vm: MicroVm, { move, targetId }: Extract<LiveAction, { type: 'send' }>): DriverOutcome {
-    if (isUnderWay(vm.transfer)) return { ok: true };
+    if (isMigrationUnderWay(vm.transfer)) return { ok: true };
     if (vm.process === undefined || host.loop === undefined) return refusal('HostError', 'its QEMU has ended');
     const source = this.#begin(host, vm, move, 'sender');
     const world = this.#world();
-    let at = 0;
+    let stageIndex = 0;
     let target: Receiver | undefined;
     this.#repeat(source, (isSilent) => {
-      const other = world.hostById(targetId)?.driver.vms.get(vm.name);
-      if (at === 0) target = other && this.#receivers.get(other);
-      const isThere = target?.move === move && this.#isOpen(target) && !target.host.isStalled && !target.vm.frozen;
-      if (target === undefined || !isThere || vm.frozen || !world.network.isOpen(host.id, targetId)) {
-        if (isSilent && vm.transfer?.phase === 'copying') this.#takeBack(source);
+      const targetVm = world.hostById(targetId)?.driver.vms.get(vm.name);
+      if (stageIndex === 0) target = targetVm && this.#receivers.get(targetVm);
+      const isTargetReady =
+        target?.move === move && this.#isActive(target) && !target.host.isStalled && !target.vm.frozen;
+      if (target === undefined || !isTargetReady || vm.frozen || !world.network.isOpen(host.id, targetId)) {
+        if (isSilent && vm.transfer?.phase === 'copying') this.#abortAndResume(source);
         return;
       }
       for (const side of [source, target]) side.heardAtMs = world.timeline.nowMs;
       // QEMU pauses a guest only when all its writes are done.
-      if (STAGES[at] === 'switchover' && host.volumes.mirrors?.isWaiting(vm.uid)) return;
-      const stage = STAGES[at++] ?? 'whole';
-      this.#enter(stage, source, target);
+      if (STAGES[stageIndex] === 'switchover' && host.volumes.mirrors?.isWaiting(vm.uid)) return;
+      const stage = STAGES[stageIndex++] ?? 'whole';
+      this.#enterStage(stage, source, target);
       this.#events?.staged(stage, source, target);
     });
     return { ok: true };
   }
 
-  #enter(stage: Stage, source: Side, target: Receiver): void {
+  #enterStage(stage: Stage, source: Side, target: Receiver): void {
     const { host, vm } = source;
     if (stage === 'disks' || stage === 'memory')
       this.#report(source, { progress: { part: stage, doneMib: 1, totalMib: 2 } });
@@ -188,23 +197,29 @@ export class SimulatedTransfers {
     target.vm.guestSystem = vm.guestSystem && { ...vm.guestSystem };
     this.#events?.copied(source, target);
     this.#report(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
+    // The receiver executes at once unless n3xd's real arguments for QEMU start it paused.
     if (!startArguments({ processor: '' }, true).includes('-S')) this.cont(target.host, target.vm);
-    if (this.isFlaky && this.#random.below(8) === 0) this.#takeBack(source);
+    // Sometimes the source misses the last answer, and resumes its guest although the target has everything.
+    if (this.isFlaky && this.#random.below(8) === 0) this.#abortAndResume(source);
   }
 
   /** Aborts the transfer, and resumes the guest on the source. */
-  #takeBack(source: Side): void {
+  #abortAndResume(source: Side): void {
     this.cont(source.host, source.vm);
     this.#report(source, { phase: 'broken', problem: 'the sender has given up' });
   }
 
+  /**
+   * Resumes the guest on this side after a transfer. On the receiver, the copies of its volumes first become its
+   * images.
+   */
   #resume(
     host: SimulatedHost,
     vm: MicroVm,
     { move, volumes, isReady }: Extract<LiveAction, { type: 'resume' }>,
   ): DriverOutcome {
     const { transfer } = vm;
-    if (vm.process === undefined || transfer?.move !== move || !isUnderWay(transfer)) return { ok: true };
+    if (vm.process === undefined || transfer?.move !== move || !isMigrationUnderWay(transfer)) return { ok: true };
     if (vm.frozen) return refusal('HostError', 'its QEMU does not answer');
     if (transfer.side === 'receiver') {
       const { disk, failure } = host.volumes;

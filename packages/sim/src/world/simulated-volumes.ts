@@ -33,7 +33,7 @@ import {
   type Image,
   NO_ROOM,
   NOT_MOUNTED,
-  received,
+  receivedContent,
   type Source,
   TORN,
 } from './pool-disk.ts';
@@ -52,17 +52,18 @@ export type ReadSource = (sourceId: NodeId, uid: string, move: number, base: Par
 
 type Transfer = Extract<VolumeAction, { type: 'adopt' | 'release' }>;
 
-/** Number of parts of a copy, and time in ms for each. */
+/** Number of parts of a copy. */
 export const COPY_PARTS = 4;
+/** Minimum and maximum time in ms for each part. */
 const PART_MS: readonly [number, number] = [20, 1_500];
 /** Time in ms for one step of an adoption or a release. */
 const TRANSFER_STEP_MS: readonly [number, number] = [10, 500];
 
-/**
- * In ms: time between two regular checks, duration of an action, and time until a disk is mounted after a power cut.
- */
+/** Time in ms between two regular checks. */
 const POLL_MS = 5_000;
+/** Minimum and maximum time in ms for an action. */
 const ACTION_MS: readonly [number, number] = [5, 200];
+/** Minimum and maximum time in ms until a disk is mounted after a power cut. */
 const MOUNT_MS: readonly [number, number] = [1_000, 8_000];
 /** In permille: power cuts after which the disk is mounted late, and failing actions. */
 const LATE_PERMILLE = 400;
@@ -76,16 +77,16 @@ export class SimulatedVolumes {
   readonly #disk = new Directory();
   readonly #read: ReadSource;
   /** The content of the directory itself, visible while the disk is not mounted. */
-  readonly #beneath = new Directory();
+  readonly #underMountPoint = new Directory();
   #isMounted = true;
   /** Number of faults that keep the pool broken. */
-  #breaks = 0;
+  #poolFaults = 0;
   #listener: VolumeListener | undefined;
   #incarnation = 0;
-  #power = 0;
+  #powerCuts = 0;
   /** Volumes that were removed here. Removing them again has no effect. */
   readonly #removed = new Set<string>();
-  /** The member whose daemon runs here. */
+  /** The cluster member whose daemon runs here. */
   tenant: Tenant = NOBODY;
   /** Set on a machine with mirrored pools. They are on the same disk. */
   mirrors: MirrorDevices | undefined;
@@ -118,15 +119,16 @@ export class SimulatedVolumes {
   attach(listener: VolumeListener): VolumePort {
     const incarnation = ++this.#incarnation;
     this.#listener = listener;
-    this.#time.after(0, () => this.#inspect(incarnation));
+    this.#time.after(0, () => this.#poll(incarnation));
     if (!this.#isMounted) {
-      const power = this.#power;
-      this.#time.after(this.#between(MOUNT_MS), () => {
-        if (power === this.#power) this.#mount();
+      const powerCutsAtStart = this.#powerCuts;
+      this.#time.after(this.#drawBetween(MOUNT_MS), () => {
+        if (powerCutsAtStart === this.#powerCuts) this.#mount();
       });
     }
     if (this.#isSecondLate) {
-      this.#time.after(this.#between(MOUNT_MS), () => {
+      this.#time.after(this.#drawBetween(MOUNT_MS), () => {
+        // The second pool comes up, unless this daemon has ended meanwhile.
         this.#isSecondLate &&= incarnation !== this.#incarnation;
         this.#report();
       });
@@ -144,7 +146,7 @@ export class SimulatedVolumes {
     this.#listener = undefined;
     this.poolMoves.detach();
     if (kind === 'process') return;
-    this.#power++;
+    this.#powerCuts++;
     this.#isSecondLate = this.secondPool !== undefined && this.isFlaky && this.#random.below(2) === 0;
     this.#mount();
     const { images, snapshots } = this.#disk;
@@ -156,7 +158,7 @@ export class SimulatedVolumes {
   /** The machine has disappeared. */
   discard(): void {
     this.#disk.clear();
-    this.#beneath.clear();
+    this.#underMountPoint.clear();
   }
 
   /** Uids of the images on its disk. */
@@ -176,25 +178,25 @@ export class SimulatedVolumes {
 
   /** What the daemon finds at the path of its pools. It is empty while the pool is broken. */
   get visible(): Directory {
-    return this.#breaks > 0 ? new Directory() : this.#mounted;
+    return this.#poolFaults > 0 ? new Directory() : this.#mounted;
   }
 
   /** What a VM's runner finds at that path, even while the pool is broken. */
   get #mounted(): Directory {
-    return this.#isMounted ? this.#disk : this.#beneath;
+    return this.#isMounted ? this.#disk : this.#underMountPoint;
   }
 
   /** The outcome of every action while the pool cannot be used; undefined while it can. */
   get failure(): VolumeOutcome | undefined {
-    if (this.#breaks > 0) return BROKEN;
+    if (this.#poolFaults > 0) return BROKEN;
     return this.#isMounted ? undefined : NOT_MOUNTED;
   }
 
   /** Breaks the pool, which the daemon notices at its next poll. Returns a function that mends it. */
   break(): () => void {
-    this.#breaks += 1;
+    this.#poolFaults += 1;
     return () => {
-      this.#breaks -= 1;
+      this.#poolFaults -= 1;
     };
   }
 
@@ -207,7 +209,7 @@ export class SimulatedVolumes {
    * Finds an image or copy with this uid that another member left, and tells the observers that this member has touched
    * it.
    */
-  #other<T extends Image | Copy>(uid: string, others: readonly T[]): T | undefined {
+  #findForeign<T extends Image | Copy>(uid: string, others: readonly T[]): T | undefined {
     const found = others.find((one) => one.uid === uid);
     if (found !== undefined) this.tenant.touched(`volume ${uid}`, found.mark);
     return found;
@@ -228,7 +230,7 @@ export class SimulatedVolumes {
   }
 
   /**
-   * The effect of a VM's start on its volumes: each is stamped, and the runner opens it. Like the real runner, this
+   * The effect of a VM's start on its volumes: each gets the epoch, and the runner opens it. Like the real runner, this
    * creates an empty image in place of a missing one. Other code must prevent that case.
    */
   open(volumes: readonly AttachedVolume[], epoch: number): void {
@@ -237,7 +239,7 @@ export class SimulatedVolumes {
       const { mark } = this.tenant;
       const disk = this.#mounted;
       const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };
-      const image = disk.imageIn(uid, pool) ?? this.#other(uid, disk.others.images) ?? empty;
+      const image = disk.imageIn(uid, pool) ?? this.#findForeign(uid, disk.others.images) ?? empty;
       image.epoch = epoch;
       disk.put(image);
       this.poolMoves.opened(uid);
@@ -270,35 +272,37 @@ export class SimulatedVolumes {
     if (this.lacksRoom()) return NO_ROOM;
     for (const [position, { uid, pool, sizeMib, mirror, origin }] of volumes.entries()) {
       const content = contents[position] ?? 0;
+      // Skip a plain volume that already exists, and a mirrored volume that does not wait for its data (`origin`).
       if (mirror === undefined ? this.#disk.images.has(uid) : origin === undefined) continue;
       if (mirror !== undefined) this.mirrors?.data.finish(mirror.name);
       else this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
       this.#onData(uid, 'filled', content);
     }
     // The backup driver has created the volumes, so the loop may learn that its action has ended before it sees them.
-    this.#time.after(this.#between(ACTION_MS), () => this.#report());
+    this.#time.after(this.#drawBetween(ACTION_MS), () => this.#report());
     return { ok: true };
   }
 
   #mount(): void {
     this.#isMounted = true;
-    this.#beneath.clear();
+    this.#underMountPoint.clear();
     this.#report();
     this.onMount();
   }
 
-  #between([from, to]: readonly [number, number]): number {
+  #drawBetween([from, to]: readonly [number, number]): number {
     return from + this.#random.below(to - from);
   }
 
-  #inspect(incarnation: number): void {
+  #poll(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
     this.#report();
-    this.#time.after(POLL_MS, () => this.#inspect(incarnation));
+    this.#time.after(POLL_MS, () => this.#poll(incarnation));
   }
 
   #report(): void {
     const { images, twins, copies, others } = this.visible;
+    // While the second pool is late, hide what is in a pool that cannot be used.
     const isSeen = ({ pool }: Image): boolean => this.#failureOf(pool) === undefined || !this.#isSecondLate;
     const failed = [DEFAULT_POOL, ...(this.secondPool === undefined ? [] : [this.secondPool])].flatMap((pool) => {
       const failure = this.#failureOf(pool);
@@ -334,7 +338,7 @@ export class SimulatedVolumes {
   }
 
   #perform(incarnation: number, token: number, action: VolumeAction): void {
-    const power = this.#power;
+    const powerCutsAtStart = this.#powerCuts;
     if (action.type === 'adopt' || action.type === 'release') {
       this.#stepThrough(incarnation, token, this.#transfer(action));
       return;
@@ -348,9 +352,9 @@ export class SimulatedVolumes {
       return;
     }
     if (action.type === 'discard') this.poolMoves.abort(action.volume.uid);
-    const finish = action.type === 'switch' ? this.poolMoves.switch(action) : () => this.#do(action);
-    this.#time.after(this.#between(ACTION_MS), () => {
-      if (power !== this.#power) return;
+    const finish = action.type === 'switch' ? this.poolMoves.switch(action) : () => this.#carryOut(action);
+    this.#time.after(this.#drawBetween(ACTION_MS), () => {
+      if (powerCutsAtStart !== this.#powerCuts) return;
       const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
       const outcome = fails ? NO_ROOM : (this.#failureOf(action.volume.pool) ?? finish());
       if (outcome.ok) this.#report();
@@ -360,7 +364,7 @@ export class SimulatedVolumes {
 
   /** Takes the steps of an action one by one. The end of the daemon or a full disk may come before each. */
   #stepThrough(incarnation: number, token: number, steps: Generator<void, VolumeOutcome>): void {
-    this.#time.after(this.#between(TRANSFER_STEP_MS), () => {
+    this.#time.after(this.#drawBetween(TRANSFER_STEP_MS), () => {
       if (incarnation !== this.#incarnation) return;
       const outcome = this.failure ?? (this.lacksRoom() ? NO_ROOM : steps.next().value);
       if (outcome === undefined) return this.#stepThrough(incarnation, token, steps);
@@ -369,7 +373,10 @@ export class SimulatedVolumes {
     });
   }
 
-  /** The steps of an adoption or a release: the copy, its stamp, and the answer. The source stays valid. */
+  /**
+   * The steps of an adoption, which turns a guest's own file into a volume, or of a release, which copies the volume
+   * back to that file. The steps are the copy, recording it, and the answer. The source stays valid.
+   */
   *#transfer(action: Transfer): Generator<void, VolumeOutcome> {
     const { uid, pool, sizeMib, declared } = action.volume;
     assert(declared !== undefined, 'only a declared volume is transferred');
@@ -399,7 +406,7 @@ export class SimulatedVolumes {
       this.#report();
       this.#listener?.done(token, outcome);
     };
-    this.#time.after(this.#between(PART_MS), () => {
+    this.#time.after(this.#drawBetween(PART_MS), () => {
       // The daemon does the copying. When it ends, so does the copy, but existing parts stay.
       if (incarnation !== this.#incarnation) return;
       if (this.failure !== undefined || this.isFull()) {
@@ -412,14 +419,15 @@ export class SimulatedVolumes {
         return;
       }
       const { copies } = this.visible;
-      const before = copies.get(uid);
-      const { content, isIncremental } = received(source, base && this.visible.part(base));
+      const existing = copies.get(uid);
+      const { content, isIncremental } = receivedContent(source, base && this.visible.part(base));
       const attempt = `${incarnation}.${token}`;
-      // An attempt compares existing parts with the source, but does not read its own parts again.
-      const continuesCopy = before?.move === move && (before.attempt === attempt || before.content === content);
+      // A new attempt keeps the existing parts only if they match the source. An attempt does not read its own parts
+      // again, so the copy is torn if the source changes meanwhile.
+      const continuesCopy = existing?.move === move && (existing.attempt === attempt || existing.content === content);
       const { mark } = this.tenant;
       const { epoch, sizeMib } = source;
-      const copy = continuesCopy ? before : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
+      const copy = continuesCopy ? existing : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
       if (copy.content !== content) copy.content = TORN;
       copy.attempt = attempt;
       copy.parts = isIncremental ? COPY_PARTS : Math.min(COPY_PARTS, copy.parts + 1);
@@ -433,7 +441,7 @@ export class SimulatedVolumes {
   }
 
   /** Creates an image, but never overwrites one. */
-  #make(action: Extract<VolumeAction, { type: 'create' | 'restore' }>): VolumeOutcome {
+  #createImage(action: Extract<VolumeAction, { type: 'create' | 'restore' }>): VolumeOutcome {
     const { uid, pool, sizeMib } = action.volume;
     if (this.#disk.images.has(uid)) return { ok: true };
     if (this.isFull()) return NO_ROOM;
@@ -444,14 +452,14 @@ export class SimulatedVolumes {
     return { ok: true };
   }
 
-  #do(action: Exclude<VolumeAction, { type: 'copy' | 'copyToPool' | 'switch' } | Transfer>): VolumeOutcome {
+  #carryOut(action: Exclude<VolumeAction, { type: 'copy' | 'copyToPool' | 'switch' } | Transfer>): VolumeOutcome {
     const { uid, pool } = action.volume;
     const { images, twins, copies, others } = this.visible;
     const { mark } = this.tenant;
     switch (action.type) {
       case 'create':
       case 'restore':
-        return this.#make(action);
+        return this.#createImage(action);
       case 'grow': {
         const image = images.get(uid);
         if (image === undefined) return refusal('VolumeMissing', `volume ${uid} is not here`);
@@ -460,10 +468,12 @@ export class SimulatedVolumes {
         return { ok: true };
       }
       case 'remove': {
+        // A volume that moves between pools may have a second image (a twin). Remove only the image in this pool.
         if (twins.get(uid)?.pool === pool && twins.delete(uid)) return { ok: true };
         const image = images.get(uid);
         if (image !== undefined && image.pool !== pool) return { ok: true };
-        if (image === undefined && !copies.has(uid) && !this.#removed.has(uid)) this.#other(uid, others.images);
+        // Removing what this member never had counts as touching an image that another member left.
+        if (image === undefined && !copies.has(uid) && !this.#removed.has(uid)) this.#findForeign(uid, others.images);
         this.#removed.add(uid);
         images.delete(uid);
         copies.delete(uid);
@@ -474,7 +484,7 @@ export class SimulatedVolumes {
       }
       case 'discard': {
         const copy = copies.get(uid);
-        if (copy === undefined && !this.#removed.has(`copy ${uid}`)) this.#other(uid, others.copies);
+        if (copy === undefined && !this.#removed.has(`copy ${uid}`)) this.#findForeign(uid, others.copies);
         this.#removed.add(`copy ${uid}`);
         copies.delete(uid);
         if (copy !== undefined) this.#onData(uid, 'discarded', copy.content);

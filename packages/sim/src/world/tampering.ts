@@ -16,5 +16,6 @@ export interface Tampering {
   stored?(host: ObservedHost, stored: StoredState): StoredState;
   /** Replaces `input`. */
   input?(host: ObservedHost, input: LoopInput): readonly LoopInput[];
+  /** Replaces the options of a new loop. */
   options?(options: LoopOptions): LoopOptions;
 }

@@ -15,6 +15,6 @@ export interface Tenant {
 export const NOBODY: Tenant = { mark: { cluster: '', host: '' }, touched: () => undefined };
 
 /** Whether a thing with the given mark belongs to this tenant. */
-export function isOf({ mark }: Tenant, { cluster, host }: Mark): boolean {
+export function belongsTo({ mark }: Tenant, { cluster, host }: Mark): boolean {
   return cluster === mark.cluster && host === mark.host;
 }

@@ -11,8 +11,9 @@ export class Timeline {
   /** The heap: the time and the slot of each event. */
   readonly #times: number[] = [];
   readonly #slots: number[] = [];
-  /** By slot. */
+  /** The action of each event, by slot. */
   readonly #actions: ((() => void) | undefined)[] = [];
+  /** The position of each event in scheduling order, by slot. */
   readonly #sequences: number[] = [];
   readonly #freeSlots: number[] = [];
   #nowMs = 0;
@@ -40,36 +41,38 @@ export class Timeline {
     this.#actions[slot] = action;
     this.#sequences[slot] = this.#sequence++;
     const time = Math.max(this.#nowMs, atMs);
-    let at = this.#times.length;
+    let position = this.#times.length;
     this.#times.push(time);
     this.#slots.push(slot);
-    // The new event comes after all other events of the same time.
-    while (at > 0 && time < this.#timeAt((at - 1) >> 1)) at = this.#fill(at, (at - 1) >> 1);
-    this.#times[at] = time;
-    this.#slots[at] = slot;
+    // Sift the event up the heap. It comes after all other events of the same time.
+    while (position > 0 && time < this.#timeAt((position - 1) >> 1))
+      position = this.#moveIntoGap(position, (position - 1) >> 1);
+    this.#times[position] = time;
+    this.#slots[position] = slot;
   }
 
-  /** Runs all events due up to `untilMs` and advances the time. Calls `each` after every event. */
-  run(untilMs: number, each: () => void): void {
+  /** Runs all events due up to `untilMs` and advances the time. Calls `afterEach` after every event. */
+  run(untilMs: number, afterEach: () => void): void {
     while (this.#times.length > 0 && this.#timeAt(0) <= untilMs) {
       this.#nowMs = this.#timeAt(0);
       this.#takeFirst()?.();
       this.#executed++;
-      each();
+      afterEach();
     }
     this.#nowMs = Math.max(this.#nowMs, untilMs);
   }
 
+  /** Removes the earliest event and returns its action. The last event of the heap sifts down into the gap. */
   #takeFirst(): (() => void) | undefined {
     const slot = this.#slotAt(0);
     const last = this.#times.length - 1;
-    let at = 0;
-    for (let child = 1; child < last; child = 2 * at + 1) {
+    let position = 0;
+    for (let child = 1; child < last; child = 2 * position + 1) {
       if (child + 1 < last && this.#isBefore(child + 1, child)) child++;
       if (this.#isBefore(last, child)) break;
-      at = this.#fill(at, child);
+      position = this.#moveIntoGap(position, child);
     }
-    this.#fill(at, last);
+    this.#moveIntoGap(position, last);
     this.#times.pop();
     this.#slots.pop();
     const action = this.#actions[slot];
@@ -79,7 +82,7 @@ export class Timeline {
   }
 
   /** Moves an event into a gap of the heap. Returns the new gap. */
-  #fill(gap: number, from: number): number {
+  #moveIntoGap(gap: number, from: number): number {
     this.#times[gap] = this.#timeAt(from);
     this.#slots[gap] = this.#slotAt(from);
     return from;
@@ -90,15 +93,15 @@ export class Timeline {
     return lead > 0 || (lead === 0 && this.#sequenceAt(one) < this.#sequenceAt(other));
   }
 
-  #timeAt(at: number): number {
-    return this.#times[at] ?? 0;
+  #timeAt(position: number): number {
+    return this.#times[position] ?? 0;
   }
 
-  #slotAt(at: number): number {
-    return this.#slots[at] ?? 0;
+  #slotAt(position: number): number {
+    return this.#slots[position] ?? 0;
   }
 
-  #sequenceAt(at: number): number {
-    return this.#sequences[this.#slotAt(at)] ?? 0;
+  #sequenceAt(position: number): number {
+    return this.#sequences[this.#slotAt(position)] ?? 0;
   }
 }

@@ -40,9 +40,9 @@ export interface WorldOptions {
   readonly cluster: ClusterSettings;
   /** Command formats that the first hosts read. Default: the formats of this build. */
   readonly formats?: FormatRange;
-  /** Whether builds have sources. */
+  /** Whether builds have simulated Nix sources, which the cluster must pin. */
   readonly hasSources?: boolean;
-  /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
+  /** How the pools of the host with this name take snapshots. By default, hosts know no snapshots. */
   readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
   /**
    * Whether the replicas and backups of running VMs use views, which expose a volume's state at one moment without
@@ -51,13 +51,14 @@ export interface WorldOptions {
   readonly hasViews?: boolean;
   /** Whether the wall clocks begin less than a second apart. By default they differ by hours. */
   readonly clocksAgree?: boolean;
-  /** See the network's option. */
+  /** `wire` sends real bytes through the real codec. `reference` passes the message object on, which is faster. */
   readonly codec: 'wire' | 'reference';
   readonly stateCodec: StateCodec;
   readonly observer: WorldObserver;
+  /** Hooks that wrap each daemon's ports, inputs and options, to add features or to plant bugs. */
   readonly tampering: Tampering;
   readonly onNetworkEvent: (event: NetworkEvent) => void;
-  /** See the network's option. */
+  /** Leaves out the network events `sent`, which are half of all. */
   readonly omitsSent?: boolean;
   readonly onViolation: (violation: Violation) => void;
   /** Called when a daemon cannot run until an operator has dealt with `error`. */
@@ -75,9 +76,9 @@ export interface UsedMachine {
 }
 
 /** Time in ms between two attempts of a joining host. */
-const JOIN_AGAIN_MS = 500;
+const JOIN_RETRY_MS = 500;
 /** A distant time, for tokens that must not expire. */
-const FAR_MS = 4_000_000_000_000;
+const FAR_FUTURE_MS = 4_000_000_000_000;
 
 /** The hosts, their network, and time. */
 export class World {
@@ -128,13 +129,13 @@ export class World {
   beside(clusterId: string, observer: WorldObserver): World {
     const { timeline } = this;
     const random = this.#options.random.fork(`beside/${clusterId}`);
-    const alone = { random, timeline, clusterId, observer, tampering: {}, onNetworkEvent: () => undefined };
-    return new World({ ...this.#options, ...alone });
+    const overrides = { random, timeline, clusterId, observer, tampering: {}, onNetworkEvent: () => undefined };
+    return new World({ ...this.#options, ...overrides });
   }
 
   /** Founds the cluster. */
   found(machine?: UsedMachine): SimulatedHost {
-    const host = this.#make('server', machine);
+    const host = this.#createHost('server', machine);
     const addresses = [`/memory/${host.name}`];
     const records = bootstrapRecords({
       clusterId: this.#options.clusterId,
@@ -159,7 +160,7 @@ export class World {
 
   /** Adds a member of an existing cluster, with that cluster's state on its disk. Its daemon is not started. */
   resume({ id, name, settings }: Host, snapshot: StorageWrite['snapshot']): SimulatedHost {
-    const host = this.#make(settings.role, { name });
+    const host = this.#createHost(settings.role, { name });
     host.disk.reset(snapshot);
     host.becomeMember(id, []);
     this.#hosts.push(host);
@@ -174,28 +175,28 @@ export class World {
 
   /** Lets a new machine join, retrying until it is accepted. Calls `done` once its daemon runs. */
   join(done: (host: SimulatedHost) => void, role: HostRole = 'server', machine?: UsedMachine): void {
-    const host = this.#make(role, machine);
+    const host = this.#createHost(role, machine);
     const secretHash = host.name.charCodeAt(1).toString(16).padStart(2, '0').repeat(32);
     // A machine may join several times under one name, but needs a new token each time.
-    const turn = machine === undefined ? host.name : `${host.name}.${this.#nextJoin}`;
+    const joinName = machine === undefined ? host.name : `${host.name}.${this.#nextJoin}`;
     const number = machine === undefined ? Number(host.name.slice(1)) : 0xf0000 + this.#nextJoin++;
     const tokenId = number.toString(16).padStart(16, '0');
     this.#sendUntilAccepted(
-      { type: 'tokenCreate', id: tokenId, secretHash, expiresAtMs: FAR_MS },
-      `token.${turn}`,
+      { type: 'tokenCreate', id: tokenId, secretHash, expiresAtMs: FAR_FUTURE_MS },
+      `token.${joinName}`,
       () => {
         const join: Command = {
           type: 'hostJoin',
           tokenId,
           secretHash,
           peerId: `sim-${host.name}`,
-          uid: `uid-${turn}`,
+          uid: `uid-${joinName}`,
           name: host.name,
           addresses: [`/memory/${host.name}`],
           settings: { ...SIMULATED_SETTINGS, role },
           facts: host.facts,
         };
-        this.#sendUntilAccepted(join, `join.${turn}`, (result, member) => {
+        this.#sendUntilAccepted(join, `join.${joinName}`, (result, member) => {
           const id = Number(result.values?.['hostId']);
           assert(Number.isSafeInteger(id), `${host.name} was let in without an id`);
           const known = [...(member.loop?.state.hosts() ?? [])];
@@ -221,11 +222,11 @@ export class World {
   }
 
   /** Advances time until `ready` holds or `limitMs` have passed. Returns whether it holds. */
-  runUntil(ready: () => boolean, limitMs: number, each: () => void): boolean {
+  runUntil(ready: () => boolean, limitMs: number, afterEach: () => void): boolean {
     const end = this.timeline.nowMs + limitMs;
     while (!ready()) {
       if (this.timeline.nowMs >= end) return false;
-      this.timeline.run(Math.min(end, this.timeline.nowMs + 100), each);
+      this.timeline.run(Math.min(end, this.timeline.nowMs + 100), afterEach);
     }
     return true;
   }
@@ -236,24 +237,24 @@ export class World {
     requestId: string,
     done: (result: CommandResult & { ok: true }, host: SimulatedHost) => void,
   ): void {
-    let turn = 0;
+    let attempts = 0;
     const attempt = (): void => {
       const up = this.#hosts.filter((host) => host.isUp);
-      const host = up[turn++ % Math.max(1, up.length)];
-      const again = (): void => void this.timeline.after(JOIN_AGAIN_MS, attempt);
+      const host = up[attempts++ % Math.max(1, up.length)];
+      const retry = (): void => void this.timeline.after(JOIN_RETRY_MS, attempt);
       const sent = host?.command(requestId, command, 5_000, (outcome) => {
         if (outcome?.type === 'result' && outcome.result.ok) {
           const { result } = outcome;
           // The answer comes from inside the loop, so continue in the next event.
           this.timeline.after(0, () => done(result, host));
-        } else again();
+        } else retry();
       });
-      if (sent === undefined) again();
+      if (sent === undefined) retry();
     };
     attempt();
   }
 
-  #make(role: HostRole, machine?: Partial<UsedMachine>): SimulatedHost {
+  #createHost(role: HostRole, machine?: Partial<UsedMachine>): SimulatedHost {
     const name = machine?.name ?? `n${this.#nextName++}`;
     const label = machine === undefined ? name : `${name}/${this.#nextJoin}`;
     const { random, loop, latency, driver, stateCodec, observer, tampering, onViolation, onRefused } = this.#options;
@@ -286,8 +287,8 @@ export class World {
   /** Returns the image that the source's daemon allows `reader` to read, or the reason for a refusal. */
   #read(reader: SimulatedHost, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined): Source {
     const source = this.hostById(sourceId);
-    const isThere = source?.loop !== undefined && !source.isStalled && this.network.isOpen(sourceId, reader.id);
-    if (!isThere) return { refusal: `host ${sourceId} cannot be reached` };
+    const isReachable = source?.loop !== undefined && !source.isStalled && this.network.isOpen(sourceId, reader.id);
+    if (!isReachable) return { refusal: `host ${sourceId} cannot be reached` };
     if ('snapshot' in what) {
       const refusal = source.loop.maySendSnapshot(reader.id, what.snapshot);
       return refusal === undefined ? source.volumes.send(what, base) : { refusal };

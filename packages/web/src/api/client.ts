@@ -22,7 +22,7 @@ export interface Input<Id extends OperationId> {
 export const LOCAL = { consistency: 'stale' } as const;
 
 /** The time limit of a request that reads a backup repository. */
-export const PATIENT = { timeoutMs: 180_000 } as const;
+export const LONG_TIMEOUT = { timeoutMs: 180_000 } as const;
 
 /** Sends a request, and returns the unread answer. */
 export function send<Id extends OperationId>(id: Id, input: Input<Id>, signal?: AbortSignal): Promise<Response> {

@@ -1,4 +1,4 @@
-/** The WebSocket to the console or screen of a VM. */
+/** The WebSocket to the console or screen of a VM, or for the upload of an image. */
 import { CONSOLE_UPGRADE, operationPath, SCREEN_UPGRADE } from '@n3x/cli/sdk/operations/operations';
 import type { ErrorBody } from '@n3x/core/base/errors';
 import { UPLOAD_UPGRADE } from '@n3x/core/model/image/image-names';
@@ -10,14 +10,20 @@ const PROTOCOLS = { openVmConsole: CONSOLE_UPGRADE, openVmScreen: SCREEN_UPGRADE
  * A JSON message from the server. One comes before the guest's first byte, and one with an error may come after the
  * last.
  */
-export interface Remark {
+export interface ControlMessage {
+  /** Whether the user may type. */
   readonly input?: boolean;
+  /** Who else has the console open, separated by commas. */
   readonly others?: string;
   readonly error?: ErrorBody;
 }
 
-/** Opens the WebSocket. Remarks go only to the callback, so other listeners get only the guest's bytes. */
-export function guestSocket(id: keyof typeof PROTOCOLS, name: string, onRemark: (remark: Remark) => void): WebSocket {
+/** Opens the WebSocket. JSON messages go only to the callback, so other listeners get only the guest's bytes. */
+export function guestSocket(
+  id: keyof typeof PROTOCOLS,
+  name: string,
+  onControlMessage: (remark: ControlMessage) => void,
+): WebSocket {
   const socket = new WebSocket(`${location.origin.replace('http', 'ws')}${operationPath(id, { name })}`, [
     PROTOCOLS[id],
     session.token,
@@ -26,7 +32,7 @@ export function guestSocket(id: keyof typeof PROTOCOLS, name: string, onRemark: 
   socket.addEventListener('message', (event) => {
     if (typeof event.data !== 'string') return;
     event.stopImmediatePropagation();
-    onRemark(JSON.parse(event.data));
+    onControlMessage(JSON.parse(event.data));
   });
   return socket;
 }

@@ -20,7 +20,7 @@ const hex = (bytes: ArrayBuffer) =>
   Array.from(new Uint8Array(bytes), (one) => one.toString(16).padStart(2, '0')).join('');
 
 /** The name in `n3xctl key list`. */
-function device(): string {
+function deviceName(): string {
   const systems = ['Android', 'iPhone', 'iPad', 'Windows', 'Mac', 'Linux'];
   return `browser@${systems.find((name) => navigator.userAgent.includes(name)) ?? 'other'}`;
 }
@@ -35,7 +35,7 @@ export async function logIn(invitation: string): Promise<void> {
   localStorage.setItem(SEED_KEY, seed);
   const secret = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(seed + invitation));
   const secretHash = hex(await crypto.subtle.digest('SHA-256', secret));
-  const body = JSON.stringify({ secretHash, device: device() });
+  const body = JSON.stringify({ secretHash, device: deviceName() });
   const answer = await request(invitation, '/v1/login', { method: 'POST', body }).catch((error: unknown) => {
     const refusal = REFUSALS[problemOf(error).code];
     throw refusal === undefined ? error : new N3xError('N3X_TOKEN_INVALID', refusal);

@@ -25,6 +25,7 @@ async function askHost(key: string, send: () => Promise<Response>): Promise<Resp
     const response = await send();
     const seconds = response.status === 429 ? Number(response.headers.get('retry-after')) : 0;
     if (response.status === 401) refusedKey = key;
+    // Return the answer unless it is a 429 with a short enough `Retry-After`, and retries are left.
     else if (retries === RETRIES_MAX || !(seconds > 0 && seconds <= PAUSE_SECONDS_MAX)) return response;
     else await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
   }

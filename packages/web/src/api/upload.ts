@@ -9,6 +9,7 @@ const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 const POLL_MS = 50;
 const REPORT_MS = 300;
 
+/** Reads a piece of the file, and puts its length in front as four bytes. */
 async function frameOf(piece: Blob): Promise<Uint8Array<ArrayBuffer>> {
   const frame = new Uint8Array(4 + piece.size);
   new DataView(frame.buffer).setUint32(0, piece.size);
@@ -31,27 +32,27 @@ export async function sendFile(
 ): Promise<void> {
   let problem: ErrorBody = { code: 'N3X_UNREACHABLE', message: 'the upload broke off: try it again' };
   let isOpen = false;
-  let isWhole = false;
-  let at = 0;
+  let isFullySent = false;
+  let offset = 0;
   const socket = guestSocket('openImageUpload', name, ({ error }) => {
     isOpen = error === undefined;
     problem = error ?? problem;
   });
-  const reports = setInterval(() => onProgress(Math.max(0, at - socket.bufferedAmount)), REPORT_MS);
+  const progressTimer = setInterval(() => onProgress(Math.max(0, offset - socket.bufferedAmount)), REPORT_MS);
   try {
     while (socket.readyState <= WebSocket.OPEN) {
       signal.throwIfAborted();
-      if (isOpen && !isWhole && socket.bufferedAmount < QUEUED_BYTES_MAX) {
-        const piece = file.slice(at, at + PIECE_BYTES);
+      if (isOpen && !isFullySent && socket.bufferedAmount < QUEUED_BYTES_MAX) {
+        const piece = file.slice(offset, offset + PIECE_BYTES);
         socket.send(await frameOf(piece));
-        at += piece.size;
+        offset += piece.size;
         // An empty piece ends the file.
-        isWhole = piece.size === 0;
+        isFullySent = piece.size === 0;
       } else await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   } finally {
-    clearInterval(reports);
+    clearInterval(progressTimer);
     socket.close();
   }
-  if (!isWhole) throw new N3xError(problem.code, problem.message);
+  if (!isFullySent) throw new N3xError(problem.code, problem.message);
 }

@@ -8,17 +8,17 @@ import { NAME, optionsOf, projectChoice, QUIESCE } from './common-fields.ts';
 import { commandLine, type Field, type Findings, type Form, step, type Values } from './form.ts';
 import { valuesOf } from './inputs.ts';
 
-const requests = () => import('@n3x/cli/sdk/requests/schedule-request');
+const loadRequestBuilders = () => import('@n3x/cli/sdk/requests/schedule-request');
 const days = (count: number | undefined) => (count === undefined ? undefined : `${count}d`);
 
 /** The fields of a schedule. Their initial values come from `settings`, or are those of a nightly backup. */
 function scheduleFields(targets: readonly string[], entered: Values, settings?: ScheduleView['settings']): Field[] {
   const { target = settings?.target ?? targets[0] } = entered;
-  const others = targets.filter((one) => one !== target);
+  const otherTargets = targets.filter((one) => one !== target);
   const copy: Field = {
     name: 'copyTo',
     label: 'Copy to',
-    options: [['', 'No second copy'], ...optionsOf(others)],
+    options: [['', 'No second copy'], ...optionsOf(otherTargets)],
     initial: settings?.copyTo,
   };
   return [
@@ -47,7 +47,7 @@ function scheduleFields(targets: readonly string[], entered: Values, settings?: 
       hint: 'Like tier=prod. Empty: all VMs of the project that have volumes.',
     },
     { ...QUIESCE, initial: settings?.quiesce ? 'true' : undefined },
-    ...(others.length > 0 ? [copy] : []),
+    ...(otherTargets.length > 0 ? [copy] : []),
     {
       name: 'verify',
       label: 'Verify every',
@@ -74,7 +74,7 @@ const describeSchedule = ({ schedule }: { schedule: ScheduleView }): Findings =>
 
 /** `backup schedule set`. Only changed fields become flags, so that concurrent changes by other users are kept. */
 export async function editSchedule({ name, settings }: ScheduleView, targets: readonly string[]): Promise<Form> {
-  const { scheduleChanges } = await requests();
+  const { scheduleChanges } = await loadRequestBuilders();
   const initialValues = valuesOf(scheduleFields(targets, {}, settings), {});
   return {
     title: `Edit the schedule ${name}`,
@@ -85,7 +85,7 @@ export async function editSchedule({ name, settings }: ScheduleView, targets: re
     steps: (values) => {
       const { target, at = 'TIME', timeZone = 'ZONE', keep = 'RULE', select = '', quiesce } = values;
       const { copyTo = false, verify = false, test = false } = values;
-      const all = {
+      const allFlags = {
         target,
         at,
         timeZone,
@@ -96,7 +96,7 @@ export async function editSchedule({ name, settings }: ScheduleView, targets: re
         verify,
         test,
       };
-      const flags = Object.fromEntries(Object.entries(all).filter(([key]) => values[key] !== initialValues[key]));
+      const flags = Object.fromEntries(Object.entries(allFlags).filter(([key]) => values[key] !== initialValues[key]));
       const line = commandLine('backup schedule set', [name], { ...flags, ...('keep' in flags && { yes: true }) });
       return [
         step(line, 'setBackupSchedule', () => ({ params: { name }, body: scheduleChanges(flags) }), describeSchedule),
@@ -107,7 +107,10 @@ export async function editSchedule({ name, settings }: ScheduleView, targets: re
 
 /** `backup schedule create`. */
 export async function addSchedule(targets: readonly string[]): Promise<Form> {
-  const [project, { scheduleRequest }] = await Promise.all([projectChoice('backupschedule.add'), requests()]);
+  const [project, { scheduleRequest }] = await Promise.all([
+    projectChoice('backupschedule.add'),
+    loadRequestBuilders(),
+  ]);
   return {
     title: 'Add a backup schedule',
     submit: 'Add',

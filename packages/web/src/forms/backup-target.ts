@@ -1,6 +1,6 @@
 /** The form that adds a backup target. A typed password becomes a secret that every host gets as a file. */
 import { N3xError } from '@n3x/core/base/errors';
-import { call, LOCAL, PATIENT } from '../api/client.ts';
+import { call, LOCAL, LONG_TIMEOUT } from '../api/client.ts';
 import { checkPassword, KEY_PROJECT, NAME, passwordFields } from './common-fields.ts';
 import { commandLine, type Field, type Form, pause, type Step, step, type Values } from './form.ts';
 
@@ -8,6 +8,7 @@ import { commandLine, type Field, type Form, pause, type Step, step, type Values
 const POLLS_MAX = 120;
 const POLL_MS = 500;
 
+/** The optional files that a repository server may need: field name, label and hint. */
 const FILES = [
   ['credentialsFile', 'Credentials file', 'Lines of NAME=VALUE for S3 or REST.'],
   ['caFile', 'CA file', 'The CA certificate of the server.'],
@@ -50,7 +51,7 @@ function deliveryStep(name: string): Step {
       // Wait only for the host that answers, because it opens the repository. The others follow automatically.
       const host = (await call('getCluster', { query: LOCAL }, signal)).local.name;
       tell(`${host} gets the password…`);
-      for (let look = 1; look <= POLLS_MAX; look++) {
+      for (let poll = 1; poll <= POLLS_MAX; poll++) {
         const { state } = await call(
           'getHostProgress',
           { params: { name: host }, query: { kind: 'secret', object: name } },
@@ -71,8 +72,9 @@ export async function addTarget(): Promise<Form> {
     call('getCluster', { query: LOCAL }),
     call('listProjects', { query: LOCAL }),
   ]);
-  const fileOf = (name = 'NAME') => `${local.secretsDirectory}/${KEY_PROJECT}.${name}`;
-  const project = projects.items.some(({ name }) => name === KEY_PROJECT)
+  const keyFileOf = (name = 'NAME') => `${local.secretsDirectory}/${KEY_PROJECT}.${name}`;
+  // The step that creates the project for the passwords, unless it exists.
+  const projectSteps = projects.items.some(({ name }) => name === KEY_PROJECT)
     ? []
     : [
         step(
@@ -105,21 +107,21 @@ export async function addTarget(): Promise<Form> {
       },
       ...(key === 'password'
         ? passwordFields('Password', 'Write it down: a restore needs it.', true)
-        : [{ name: 'keyFile', label: 'Key file', required: true, initial: fileOf(name) }]),
+        : [{ name: 'keyFile', label: 'Key file', required: true, initial: keyFileOf(name) }]),
       ...FILES.map(
         ([file, label, hint]): Field => ({ name: file, label, hint, group: 'Files on the hosts, for a server' }),
       ),
     ],
     steps: (values) => {
-      const { name = 'NAME', repository = 'REPOSITORY', keyFile = fileOf(name), key } = values;
+      const { name = 'NAME', repository = 'REPOSITORY', keyFile = keyFileOf(name), key } = values;
       const secret = `${KEY_PROJECT}.${name}`;
       const flags = { keyFile, ...Object.fromEntries(FILES.map(([file]) => [file, values[file]])) };
       return [
-        ...(key === 'password' ? [...project, secretStep(secret, values), deliveryStep(secret)] : []),
+        ...(key === 'password' ? [...projectSteps, secretStep(secret, values), deliveryStep(secret)] : []),
         step(
           commandLine('backup target create', [name, repository], flags),
           'addBackupTarget',
-          () => ({ ...PATIENT, params: { name }, body: { repository, ...flags } }),
+          () => ({ ...LONG_TIMEOUT, params: { name }, body: { repository, ...flags } }),
           () => ({ effects: ['The dry run does not open the repository.'] }),
         ),
       ];

@@ -1,7 +1,7 @@
 /** The forms that make and restore backups. */
 import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
-import { PATIENT } from '../api/client.ts';
+import { LONG_TIMEOUT } from '../api/client.ts';
 import { vms } from '../live/vms.ts';
 import { hostField, NAME, optionsOf, QUIESCE } from './common-fields.ts';
 import { checked, commandLine, type Field, type Form, step, type Values } from './form.ts';
@@ -38,23 +38,24 @@ export const backUp = (name: string, targets: readonly string[]): Form => ({
 
 /** `backup restore`. */
 export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
-  const own = nameInProject(vm);
+  const localName = nameInProject(vm);
   const backup = id.slice(0, 8);
   const exists = vms.value.data?.some(({ name }) => name === vm);
-  const named = ({ name = 'NAME', inPlace }: Values) => (inPlace ? vm : vm.slice(0, -own.length) + name);
+  // The full name of the restored VM. A new name stays in the project of the original.
+  const restoredName = ({ name = 'NAME', inPlace }: Values) => (inPlace ? vm : vm.slice(0, -localName.length) + name);
   return {
     title: `Restore ${vm}`,
     submit: 'Restore',
     intro: `This restores the backup of ${new Date(atMs).toLocaleString()}. It deletes no data.`,
     fields: ({ inPlace }) => [
       ...(exists ? [{ name: 'inPlace', label: `Replace the data of ${vm}`, type: 'check' } as const] : []),
-      ...(inPlace ? [] : [{ ...NAME, initial: exists ? `${own}-restored` : own }]),
+      ...(inPlace ? [] : [{ ...NAME, initial: exists ? `${localName}-restored` : localName }]),
       hostField('to'),
       { name: 'start', label: 'Start it afterwards', type: 'check', initial: 'true' },
     ],
     steps: (values) => {
       const { to } = values;
-      const as = named(values) === vm ? undefined : named(values);
+      const as = restoredName(values) === vm ? undefined : restoredName(values);
       const start = values.start ? undefined : false;
       const inPlace = checked(values.inPlace);
       const body = { backup, project: 'default', target, as, inPlace, host: to, start };
@@ -63,11 +64,11 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
         step(
           commandLine('backup restore', [backup], { target, as, inPlace, to, start }),
           'restoreBackup',
-          () => ({ ...PATIENT, body }),
-          ({ job }) => ({ effects: [`${named(values)} ${effect} on ${job.host}.`] }),
+          () => ({ ...LONG_TIMEOUT, body }),
+          ({ job }) => ({ effects: [`${restoredName(values)} ${effect} on ${job.host}.`] }),
         ),
       ];
     },
-    next: (values) => `/vms/${named(values)}`,
+    next: (values) => `/vms/${restoredName(values)}`,
   };
 }

@@ -25,13 +25,13 @@ export async function addDevice({ host, shareRoots }: HostDevices, hardware?: Ha
     fields: () => [NAME, project.field, !hardware && { name: 'folder', label: 'Folder', required: true, hint }],
     steps: (values) => {
       const { name = 'NAME', folder = 'FOLDER' } = values;
-      const what = hardware ? flagsOf(hardware) : { folder: folder.replace(/\/+$/, '') };
+      const deviceFlags = hardware ? flagsOf(hardware) : { folder: folder.replace(/\/+$/, '') };
       const projects = [project.of(values)];
       return [
         step(
-          commandLine('device create', [name], { host, ...what, grant: projects }),
+          commandLine('device create', [name], { host, ...deviceFlags, grant: projects }),
           'mapDevice',
-          () => ({ params: { name, host }, body: { ...what, projects } }),
+          () => ({ params: { name, host }, body: { ...deviceFlags, projects } }),
           ({ mapping }) => ({ effects: [`${name} is ${mappingText(mapping)}.`] }),
         ),
       ];

@@ -12,7 +12,7 @@ import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
 import { badge, box, button, notice, type Tone, type View } from '../parts/elements.ts';
 import { prose } from '../parts/page.ts';
 import { checkDiskUnits } from './disk-units.ts';
-import { type Field, type Form, pause, type Running, type Step, type Values } from './form.ts';
+import { type Field, type Form, pause, type RunContext, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
 /** Debounce times in ms: from the last keystroke until the commands update, and from then until the dry run. */
@@ -37,27 +37,27 @@ function messageOf(error: unknown, fields: readonly Field[]): string {
 }
 
 async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Preview> {
-  const found = [];
-  for (const one of steps) found.push(await one.dryRun(signal));
-  const effects = found.flatMap((one) => one.effects ?? []);
-  const warnings = found.flatMap((one) => one.warnings ?? []);
+  const findings = [];
+  for (const one of steps) findings.push(await one.dryRun(signal));
+  const effects = findings.flatMap((one) => one.effects ?? []);
+  const warnings = findings.flatMap((one) => one.warnings ?? []);
   return warnings.length > 0
     ? ['warn', 'Possible, with warnings', ...warnings, ...effects]
     : ['good', 'The cluster would accept this', ...effects];
 }
 
 /**
- * Runs the steps that are not `done`, and returns their warnings. If the cluster refuses a step, the earlier steps that
- * have an `undo` are undone.
+ * Runs the steps whose command lines are not in `done`, and returns their warnings. A finished step without an `undo`
+ * is added to `done`. If the cluster refuses a step, the earlier steps that have an `undo` are undone.
  */
-async function carryOut(steps: readonly Step[], done: Set<string>, running: Running): Promise<string[]> {
-  const left = steps.filter(({ line }) => !done.has(line));
+async function runSteps(steps: readonly Step[], done: Set<string>, running: RunContext): Promise<string[]> {
+  const remaining = steps.filter(({ line }) => !done.has(line));
   // Dry-run all steps first, so that a mistake in the last one does not waste an upload.
-  if (left.length > 1) await dryRun(left, running.signal);
+  if (remaining.length > 1) await dryRun(remaining, running.signal);
   const warnings: string[] = [];
   const undos: NonNullable<Step['undo']>[] = [];
   try {
-    for (const one of left) {
+    for (const one of remaining) {
       running.tell('Waiting for the cluster…');
       warnings.push(...(await one.run(running)));
       if (one.undo) undos.unshift(one.undo);
@@ -74,10 +74,14 @@ function FormDialog({ form }: { form: Form }): View {
   const [entered, setEntered] = useState<Values>({});
   const [file, setFile] = useState<File>();
   const [lines, setLines] = useState<readonly string[]>([]);
-  const [tried, setTried] = useState<{ key: string; verdict: Preview }>();
+  // The latest dry run. `key` identifies the values that it was for.
+  const [lastDryRun, setLastDryRun] = useState<{ key: string; verdict: Preview }>();
+  // The progress of the real run. `share` is from 0 to 1.
   const [work, setWork] = useState<{ text: string; share?: number | undefined }>();
   const [failure, setFailure] = useState('');
-  const [isHeld, setHeld] = useState(false);
+  // Set when a submit was stopped because the dry run had new warnings.
+  const [needsConfirmation, setNeedsConfirmation] = useState(false);
+  // The command lines that have already run, and a controller that aborts when the dialog closes.
   const [done, closed] = useMemo(() => [new Set<string>(), new AbortController()] as const, []);
   const fields = form.fields(entered).filter((field) => field !== false);
   const values = valuesOf(fields, entered);
@@ -90,27 +94,28 @@ function FormDialog({ form }: { form: Form }): View {
     const outdated = new AbortController();
     const { signal } = outdated;
     const preview = async (): Promise<Preview> => {
-      await pause(tried ? COMMAND_MS : 0, signal);
+      await pause(lastDryRun ? COMMAND_MS : 0, signal);
       const steps = (await form.steps(values, file)).filter(({ line }) => !done.has(line));
       signal.throwIfAborted();
       setLines(steps.map(({ line }) => line));
       if (missing.length > 0) return ['quiet', 'Not complete yet', `Fill in: ${missing.join(', ')}.`];
-      await pause(tried ? DRY_RUN_MS : 0, signal);
+      await pause(lastDryRun ? DRY_RUN_MS : 0, signal);
       checkDiskUnits(fields, values);
       return dryRun(steps, signal);
     };
+    // During the real run, make the browser ask before the page is left. Otherwise start a dry run.
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
     else
       void preview()
         .catch((error): Preview => ['bad', 'This would fail', messageOf(error, fields)])
-        .then((verdict) => signal.aborted || setTried({ key, verdict }));
+        .then((verdict) => signal.aborted || setLastDryRun({ key, verdict }));
     return () => outdated.abort();
   }, [key, isBusy]);
 
   const enter = (name: string, text: string, chosen?: File) => {
     setEntered((before) => ({ ...before, [name]: text }));
     setFailure('');
-    setHeld(false);
+    setNeedsConfirmation(false);
     if (chosen) setFile(chosen);
   };
   const onSubmit = async (event: SubmitEvent) => {
@@ -122,27 +127,31 @@ function FormDialog({ form }: { form: Form }): View {
     const { signal } = closed;
     const tell = (text: string, share?: number) => setWork({ text, share });
     setFailure('');
-    setHeld(false);
+    setNeedsConfirmation(false);
     tell('Checking…');
     try {
       checkDiskUnits(fields, values);
       const steps = await form.steps(values, file);
-      const seen: readonly string[] = tried?.key === key ? tried.verdict : [];
+      const shownPreview: readonly string[] = lastDryRun?.key === key ? lastDryRun.verdict : [];
       if (form.disrupts && done.size === 0) {
         const verdict = await dryRun(steps, signal);
         // Stop if there are warnings that the user has not seen: the user was faster than the dry run, or the VM has
         // started since.
-        if (verdict[0] === 'warn' && seen[0] !== 'warn') {
-          setTried({ key, verdict });
-          setHeld(true);
+        if (verdict[0] === 'warn' && shownPreview[0] !== 'warn') {
+          setLastDryRun({ key, verdict });
+          setNeedsConfirmation(true);
           return setWork(undefined);
         }
       }
-      const warnings = await carryOut(steps, done, { signal, tell });
+      const warnings = await runSteps(steps, done, { signal, tell });
       signal.throwIfAborted();
       closeDialog();
       // A warning toast stays until it is closed, so use one only if the dry run has not shown all warnings.
-      announce(warnings.every((one) => seen.includes(one)) ? 'good' : 'warn', `${form.title}: accepted`, warnings);
+      announce(
+        warnings.every((one) => shownPreview.includes(one)) ? 'good' : 'warn',
+        `${form.title}: accepted`,
+        warnings,
+      );
       if (form.next) go(form.next(values));
     } catch (error) {
       if (signal.aborted)
@@ -153,7 +162,7 @@ function FormDialog({ form }: { form: Form }): View {
   };
   // Ignore Escape while busy, so that only the Cancel button ends a long upload.
   const onKeyDown = (event: KeyboardEvent) => isBusy && event.key === 'Escape' && event.preventDefault();
-  const [tone, title, ...texts]: Preview = tried?.key === key ? tried.verdict : ['quiet', 'Checking…'];
+  const [tone, title, ...texts]: Preview = lastDryRun?.key === key ? lastDryRun.verdict : ['quiet', 'Checking…'];
   return h(
     'form',
     { class: 'form', onSubmit, onKeyDown },
@@ -161,7 +170,7 @@ function FormDialog({ form }: { form: Form }): View {
     box(
       'preview',
       h('h3', null, 'Dry run'),
-      h('div', { role: 'status', 'aria-busy': tried?.key !== key }, notice(tone, title, ...texts.map(prose))),
+      h('div', { role: 'status', 'aria-busy': lastDryRun?.key !== key }, notice(tone, title, ...texts.map(prose))),
       h('h3', null, 'The same in a terminal'),
       lines.map((line) => command(line)),
     ),
@@ -171,7 +180,7 @@ function FormDialog({ form }: { form: Form }): View {
       !failure &&
         (tone === 'warn' || tone === 'bad') &&
         h('div', { class: 'gist', 'aria-hidden': true }, badge(tone, title), ' ', prose(texts[0] ?? '')),
-      isHeld &&
+      needsConfirmation &&
         h('div', { role: 'alert' }, `Nothing has changed yet. Read the dry run, and press ${form.submit} again.`),
       failure && h('div', { role: 'alert' }, notice('bad', 'That did not work', prose(failure))),
       work &&

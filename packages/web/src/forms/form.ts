@@ -1,4 +1,7 @@
-/** What a form is: fields, and the steps that follow from them. Each step is a command of n3xctl with its request. */
+/**
+ * The types and helpers of forms. A form has fields, and steps that follow from their values. Each step is a command of
+ * n3xctl with its request.
+ */
 import type { OperationId, ROUTES, RouteResult } from '@n3x/core/api/routes';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { messagesOf } from '@n3x/core/model/note';
@@ -40,7 +43,7 @@ export interface Findings {
 }
 
 /** What a running step gets. */
-export interface Running {
+export interface RunContext {
   readonly signal: AbortSignal;
   /** Shows the step's progress. `share` is from 0 to 1. */
   tell(text: string, share?: number): void;
@@ -48,11 +51,12 @@ export interface Running {
 
 /** One command. Its methods reject with `N3xError` or `UsageError`. */
 export interface Step {
+  /** The equivalent n3xctl command line. It also identifies the step. */
   readonly line: string;
   /** Changes nothing. */
   dryRun(signal: AbortSignal): Promise<Findings>;
   /** Resolves with warnings. */
-  run(running: Running): Promise<readonly string[]>;
+  run(running: RunContext): Promise<readonly string[]>;
   /**
    * Undoes the step after a later step was refused. A step without `undo` counts as done, and the next attempt skips
    * it.

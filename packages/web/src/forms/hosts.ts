@@ -25,6 +25,7 @@ export const drain = (name: string): Form => ({
           params: { name },
           query: { ...LOCAL, event: 'drains' },
         });
+        // The verdict `covered` means that every VM would run again. Any other verdict is a warning.
         return { effects: [], [verdict === 'covered' ? 'effects' : 'warnings']: [`Forecast: ${summary}`] };
       },
     ),

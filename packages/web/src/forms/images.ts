@@ -18,7 +18,7 @@ import {
   type Form,
   type Option,
   pause,
-  type Running,
+  type RunContext,
   type Step,
   step,
   type Values,
@@ -55,10 +55,10 @@ export function imageOptions(images: readonly ImageView[], project: string, type
  */
 async function waitUntilAccepted(
   { name, id }: ImageView,
-  { signal, tell }: Running,
+  { signal, tell }: RunContext,
   maxPolls = Number.POSITIVE_INFINITY,
 ): Promise<boolean> {
-  for (let look = 0; look < maxPolls; look++) {
+  for (let poll = 0; poll < maxPolls; poll++) {
     const now = await call('getImage', { params: { name } }, signal);
     if (now.id !== id) throw new N3xError('N3X_CONFLICT', `image ${name} was replaced meanwhile`);
     if (now.state === 'ready') return true;
@@ -82,11 +82,11 @@ export function uploadStep(name: string, file: File | undefined, sha256?: string
       if (!file?.size) throw new N3xError('N3X_INVALID', 'the file is empty: choose another one');
       const { image } = await call('createImage', input());
       if (image.state === 'ready') return [];
-      const sent = (amount: number) =>
+      const reportSent = (amount: number) =>
         running.tell(`Uploading: ${bytes(amount)} of ${bytes(file.size)}`, amount / file.size);
       try {
-        sent(0);
-        await sendFile(name, file, sent, running.signal).catch(async (error) => {
+        reportSent(0);
+        await sendFile(name, file, reportSent, running.signal).catch(async (error) => {
           if (!(await waitUntilAccepted(image, running, FINAL_POLLS))) throw error;
         });
         await waitUntilAccepted(image, running);
@@ -101,6 +101,7 @@ export function uploadStep(name: string, file: File | undefined, sha256?: string
   };
 }
 
+/** Suggests a name for the image, from its catalogue entry, its file, or the last part of its URL. */
 function suggestedName({
   from = 'file',
   file,
@@ -108,14 +109,14 @@ function suggestedName({
   entry = IMAGE_CATALOGUE[0]?.name ?? '',
 }: Values): string | undefined {
   if (from === 'entry') return localImageName(entry);
-  const last =
+  const fileName =
     from === 'file'
       ? file
       : URL.parse(url ?? '')
           ?.pathname.split('/')
           .at(-1)
           ?.replaceAll(/%../g, '-');
-  return last && nameOfFile(last);
+  return fileName && nameOfFile(fileName);
 }
 
 /** `image create`. */

@@ -3,7 +3,8 @@ import { h } from 'preact';
 import { box, type View } from '../parts/elements.ts';
 import type { Field, Values } from './form.ts';
 
-type Enter = (name: string, text: string, file?: File) => void;
+/** Reports that the user has changed a field. */
+type FieldChangeHandler = (name: string, text: string, file?: File) => void;
 
 /** Returns the current value of a field. A choice that is no longer among its options is ignored. */
 function textOf({ name, initial, options }: Field, entered: Values): string {
@@ -23,11 +24,12 @@ export function valuesOf(fields: readonly Field[], entered: Values): Values {
   return Object.fromEntries(pairs.filter(([, text]) => text !== ''));
 }
 
-function control(field: Field, value: string, enter: Enter): View {
+/** Renders the input element of a field, without its label. */
+function control(field: Field, value: string, enter: FieldChangeHandler): View {
   const { name, type, options, required, placeholder, hint } = field;
   const onInput = ({ currentTarget }: { currentTarget: { value: string } }) => enter(name, currentTarget.value);
   const common = { id: `field-${name}`, required, 'aria-describedby': hint && `hint-${name}` };
-  const typed = { ...common, value, onInput, placeholder, spellcheck: false, autocapitalize: 'off' } as const;
+  const textProps = { ...common, value, onInput, placeholder, spellcheck: false, autocapitalize: 'off' } as const;
   if (options)
     return h(
       'select',
@@ -42,15 +44,16 @@ function control(field: Field, value: string, enter: Enter): View {
       onChange: () => enter(name, value ? '' : 'true'),
     });
   if (type === 'lines')
-    return h('textarea', { ...typed, rows: Math.max(field.rows ?? 1, Math.min(6, value.split('\n').length)) });
-  if (type === 'password') return h('input', { ...typed, type, autocomplete: 'new-password' });
-  if (type !== 'file') return h('input', { ...typed, type: 'text', autocomplete: 'off' });
+    return h('textarea', { ...textProps, rows: Math.max(field.rows ?? 1, Math.min(6, value.split('\n').length)) });
+  if (type === 'password') return h('input', { ...textProps, type, autocomplete: 'new-password' });
+  if (type !== 'file') return h('input', { ...textProps, type: 'text', autocomplete: 'off' });
   const onChange = ({ currentTarget: { files } }: { currentTarget: HTMLInputElement }) =>
     enter(name, files?.[0]?.name ?? '', files?.[0]);
   return h('input', { ...common, type, onChange });
 }
 
-function row(field: Field, entered: Values, enter: Enter): View {
+/** Renders a field with its label and hint. */
+function row(field: Field, entered: Values, enter: FieldChangeHandler): View {
   const { name, label, type, options = [], hint, short } = field;
   const value = textOf(field, entered);
   const remark = hint && h('small', { id: `hint-${name}` }, hint);
@@ -70,21 +73,21 @@ function row(field: Field, entered: Values, enter: Enter): View {
 }
 
 /** Renders the fields. The first group is a collapsed section, and the other groups are nested within it. */
-export function inputs(fields: readonly Field[], entered: Values, enter: Enter): View {
+export function inputs(fields: readonly Field[], entered: Values, enter: FieldChangeHandler): View {
   const rows = (heading?: string) =>
     box(
       'fields',
       fields.filter(({ group }) => group === heading).map((field) => row(field, entered, enter)),
     );
-  const folded = (group: string, inner?: View) =>
+  const collapsedGroup = (group: string, inner?: View) =>
     h('details', { key: group }, h('summary', null, group), rows(group), inner);
   const [first, ...others] = new Set(fields.flatMap(({ group }) => group ?? []));
   return [
     rows(),
     first &&
-      folded(
+      collapsedGroup(
         first,
-        others.map((group) => folded(group)),
+        others.map((group) => collapsedGroup(group)),
       ),
   ];
 }

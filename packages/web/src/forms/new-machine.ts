@@ -1,11 +1,13 @@
-/** The form that accepts a discovered machine. */
+/** The form that accepts a machine that has booted from the network and waits to be installed as a host. */
 import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { diskText } from '@n3x/core/model/host/hardware-text';
-import { PATIENT } from '../api/client.ts';
+import { LONG_TIMEOUT } from '../api/client.ts';
 import { NAME } from './common-fields.ts';
 import { commandLine, type Form, type Option, step } from './form.ts';
 
-/** `host accept`, for layouts with the one disk `main`. No disk is chosen at first. */
+/**
+ * `host accept`. It supports only disk layouts with a single disk, named `main`. No disk is chosen for wiping at first.
+ */
 export function acceptMachine({ code, disks }: Discovered): Form {
   const options = disks.flatMap((disk): Option[] => (disk.serial ? [[disk.serial, diskText(disk)]] : []));
   return {
@@ -24,7 +26,7 @@ export function acceptMachine({ code, disks }: Discovered): Form {
         commandLine('host accept', [code], { name, class: className, flake, wipe: serial && `main=${serial}` }),
         'acceptMachine',
         () => ({
-          ...PATIENT,
+          ...LONG_TIMEOUT,
           params: { name },
           body: {
             machine: code,

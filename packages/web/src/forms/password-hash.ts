@@ -33,20 +33,22 @@ function encoded(sum: Bytes): string {
 export const newSalt = (): string =>
   Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => DIGITS[byte & 63]).join('');
 
-/** The hash of a password that is not empty. */
+/**
+ * The hash of a password that is not empty. The steps follow Ulrich Drepper's "Unix crypt using SHA-256 and SHA-512".
+ */
 export async function hashPassword(password: string, saltText: string): Promise<string> {
   const [key = [], salt = []] = [password, saltText].map((text) => [...new TextEncoder().encode(text)]);
-  const other = await digest(key, salt, key);
-  const byLength = [...key.length.toString(2)].reverse().map((bit) => (bit === '1' ? other : key));
-  let sum = await digest(key, salt, stretched(other, key.length), ...byLength);
-  const ofKey = stretched(await digest(stretched(key, key.length ** 2)), key.length);
-  const ofSalt = stretched(await digest(stretched(salt, salt.length * (16 + (sum[0] ?? 0)))), salt.length);
+  const alternateSum = await digest(key, salt, key);
+  const byLength = [...key.length.toString(2)].reverse().map((bit) => (bit === '1' ? alternateSum : key));
+  let sum = await digest(key, salt, stretched(alternateSum, key.length), ...byLength);
+  const keySequence = stretched(await digest(stretched(key, key.length ** 2)), key.length);
+  const saltSequence = stretched(await digest(stretched(salt, salt.length * (16 + (sum[0] ?? 0)))), salt.length);
   for (let round = 0; round < ROUNDS; round++) {
     sum = await digest(
-      round % 2 ? ofKey : sum,
-      round % 3 ? ofSalt : [],
-      round % 7 ? ofKey : [],
-      round % 2 ? sum : ofKey,
+      round % 2 ? keySequence : sum,
+      round % 3 ? saltSequence : [],
+      round % 7 ? keySequence : [],
+      round % 2 ? sum : keySequence,
     );
   }
   return `$6$${saltText}$${encoded(sum)}`;

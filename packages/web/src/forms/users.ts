@@ -22,7 +22,7 @@ export async function changeRole({ name }: User): Promise<Form> {
     projectsFor('user.grant'),
     may('user.grant', {}),
   ]);
-  const whole: Option[] = isAdmin ? [['', 'The whole cluster']] : [];
+  const clusterOption: Option[] = isAdmin ? [['', 'The whole cluster']] : [];
   return {
     title: `Change the roles of ${name}`,
     submit: 'Save',
@@ -42,7 +42,7 @@ export async function changeRole({ name }: User): Promise<Form> {
         options: optionsOf(USER_ROLES),
         hint: roles.find((one) => one.name === role)?.summary ?? '',
       },
-      { name: 'project', label: 'Project', options: [...optionsOf(projects), ...whole] },
+      { name: 'project', label: 'Project', options: [...optionsOf(projects), ...clusterOption] },
     ],
     steps: ({ verb = 'grant', role = '', project }) => [
       step(

@@ -11,10 +11,10 @@ import { box, notice, type View } from '../parts/elements.ts';
 import { empty, failure, page } from '../parts/page.ts';
 import { Menu } from './menu.ts';
 import { mayOpen, SECTIONS, type Section } from './sections.ts';
-import { Strip } from './strip.ts';
+import { StatusBar } from './strip.ts';
 
 /** Shows a banner when the page may be out of date: no cluster, no session, no connection or no quorum. */
-function Alarm(): View {
+function StatusBanner(): View {
   const problem = useCell(outage);
   const { data } = useRead('getHealth', {}, ['clock']);
   if (problem?.code === 'N3X_NOT_INITIALISED')
@@ -27,6 +27,7 @@ function Alarm(): View {
   return data?.status === 'noLeader' && notice('bad', 'No quorum', advice);
 }
 
+/** Renders the page of a section or of its object `name`, or else an error page. */
 function Content({ section, name }: { section: Section | undefined; name: string }): View {
   const [error]: [unknown, unknown] = useErrorBoundary(reportError);
   const errorPage = (title: string, verb: string, why: View) => page({ title, command: ctl(verb) }, box('card', why));
@@ -74,10 +75,10 @@ export function App(): View {
       h(
         'main',
         { ref: main, tabIndex: -1 },
-        h('div', { class: 'alarm', role: 'alert' }, h(Alarm, null)),
+        h('div', { class: 'alarm', role: 'alert' }, h(StatusBanner, null)),
         h(Content, { key: pathname, section, name }),
       ),
-      h(Strip, null),
+      h(StatusBar, null),
     ),
     h(Overlays, null),
   ];

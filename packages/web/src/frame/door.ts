@@ -1,4 +1,4 @@
-/** The page of a browser without a session. */
+/** The pages that a browser sees before it has a session: the login, and the explanation that it needs a new link. */
 import type { ErrorBody } from '@n3x/core/base/errors';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
@@ -28,22 +28,23 @@ export const noSessionPage = (error: unknown): View => frame(needsLink(problemOf
 export function Login({ invitation }: { invitation: string }): View {
   const [problem, setProblem] = useState<ErrorBody>();
   const [isBusy, setBusy] = useState(false);
-  const enter = () => location.replace(location.pathname + location.search);
+  // Reloads the page without the invitation, which is in the fragment of the URL.
+  const openApp = () => location.replace(location.pathname + location.search);
   const submit = () => {
     if (isBusy) return;
     setBusy(true);
     import('../api/login.ts')
       .then(({ logIn }) => logIn(invitation))
-      .then(enter, (error) => {
+      .then(openApp, (error) => {
         setProblem(problemOf(error));
         setBusy(false);
       });
   };
-  const isOver = problem?.code === 'N3X_TOKEN_INVALID';
+  const isLinkInvalid = problem?.code === 'N3X_TOKEN_INVALID';
   const text = problem?.message ?? 'The link works once. This browser then stays logged in.';
   return frame(
-    h('div', { role: 'status' }, isOver ? needsLink(problem) : empty('Log in with this browser', text)),
-    !isOver && button(isBusy ? 'Logging in…' : 'Log in', submit, 'primary'),
-    localStorage.getItem(STORAGE_KEY) !== null && button('Keep my current login', enter),
+    h('div', { role: 'status' }, isLinkInvalid ? needsLink(problem) : empty('Log in with this browser', text)),
+    !isLinkInvalid && button(isBusy ? 'Logging in…' : 'Log in', submit, 'primary'),
+    localStorage.getItem(STORAGE_KEY) !== null && button('Keep my current login', openApp),
   );
 }

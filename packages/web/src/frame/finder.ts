@@ -22,6 +22,7 @@ function Finder(): View {
   const [position, setPosition] = useState(0);
   const words = text.toLowerCase().trim().split(/\s+/);
   const tabWords = words.includes('vnc') ? ['screen'] : words;
+  // Makes the results for one kind of object. If a search of several words names a tab, the results lead to that tab.
   const objects = (kind: string, all: readonly { name: string }[] = []) => {
     const tab = words.length > 1 ? TABS[kind]?.find((one) => tabWords.includes(one)) : undefined;
     return all.map(({ name }) => ({
@@ -31,7 +32,7 @@ function Finder(): View {
     }));
   };
   const matches = matcher(text);
-  const exact = ({ title }: { title: string }) => Number(words.includes(title.toLowerCase()));
+  const exactMatchScore = ({ title }: { title: string }) => Number(words.includes(title.toLowerCase()));
   const results = [
     ...SECTIONS.filter(mayOpen).map(({ title, path }) => ({ title, kind: 'page', path })),
     ...objects('host', useCell(cluster).data?.hosts),
@@ -40,7 +41,7 @@ function Finder(): View {
     ...objects('follow', useCell(follows).data?.items),
   ]
     .filter(({ title, path }) => matches(`${title} ${path}`))
-    .sort((a, b) => exact(b) - exact(a))
+    .sort((a, b) => exactMatchScore(b) - exactMatchScore(a))
     .slice(0, RESULTS_MAX);
   const open = (path: string) => {
     closeDialog();

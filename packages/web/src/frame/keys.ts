@@ -67,6 +67,10 @@ const KEYS: Readonly<Record<string, () => void>> = {
   x: () => document.activeElement?.closest('tr')?.querySelector('input')?.click(),
 };
 
+/**
+ * Returns the action for a key press, if any. Dialogs and consoles keep their keys. In a search field, Escape leaves
+ * the field, and Enter or the down arrow goes to the first row.
+ */
 function commandFor({ key, target, ctrlKey, metaKey, altKey }: KeyboardEvent): (() => void) | undefined {
   if (!(target instanceof HTMLElement) || target.closest('dialog, .console, .display') || altKey) return undefined;
   if (ctrlKey || metaKey) return key === 'k' ? openFinder : undefined;

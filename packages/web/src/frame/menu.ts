@@ -28,7 +28,7 @@ function Theme(): View {
 export function Menu({ current }: { current: Section | undefined }): View {
   const status = useCell(cluster).data;
   const name = status?.cluster.name ?? caller?.cluster.name;
-  const troubled: Record<string, number | undefined> = {
+  const problemCounts: Record<string, number | undefined> = {
     '/vms': useCell(vms).data?.filter(isTroubled).length,
     '/hosts': status?.hosts.filter((host) => hostState(host)[0] === 'bad').length,
   };
@@ -41,7 +41,7 @@ export function Menu({ current }: { current: Section | undefined }): View {
   }, [current]);
   const entry = (section: Section) => {
     const { path, title, icon, apart } = section;
-    const amount = troubled[path] ?? 0;
+    const amount = problemCounts[path] ?? 0;
     return h(
       'a',
       { href: path, class: apart && 'apart', 'aria-current': section === current && 'page' },

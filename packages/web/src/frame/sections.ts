@@ -130,6 +130,9 @@ export const SECTIONS: readonly Section[] = [
   },
 ];
 
-/** Whether the user may open a section. */
+/**
+ * Whether the user may open a section. `governs` needs the role admin or owner, and `wide` needs a role in the whole
+ * cluster.
+ */
 export const mayOpen = ({ wide, governs }: Section): boolean =>
   governs ? governedProjects().length > 0 : !wide || seesCluster();

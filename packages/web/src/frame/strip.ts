@@ -11,7 +11,7 @@ import { outage } from '../live/connection.ts';
 import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { badge, dim, link, type View } from '../parts/elements.ts';
-import { objectLink, PHASES } from '../parts/objects.ts';
+import { objectLink, PHASE_TONES } from '../parts/objects.ts';
 import { count } from '../parts/words.ts';
 
 /** If more objects than this have the same work, only their number is shown. */
@@ -36,10 +36,10 @@ function groupView(kind: Work['kind'], work: string, group: readonly Work[], vol
     ]);
   }
   const counted = count(group.length, NOUNS[kind] ?? kind);
-  return [kind === 'vm' ? link(work in PHASES ? `/vms?state=${work}` : '/vms', counted) : counted];
+  return [kind === 'vm' ? link(work in PHASE_TONES ? `/vms?state=${work}` : '/vms', counted) : counted];
 }
 
-export function Strip(): View {
+export function StatusBar(): View {
   const volumes = useRead('listVolumes', { query: LOCAL }, ['volume']).data?.items ?? [];
   const all = workOf({
     follow: useCell(follows).data?.items,

@@ -1,6 +1,6 @@
 /**
- * Finds the unused ones among the pages that most clusters never need. The menu hides them while they are empty, but
- * the search always finds them.
+ * Finds which of the optional pages (follows, sets, locks and tokens) are unused. The menu hides them while they are
+ * empty, but the search always finds them.
  */
 import { call, LOCAL } from '../api/client.ts';
 import { may, seesCluster } from '../live/caller.ts';

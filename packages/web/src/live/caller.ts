@@ -54,10 +54,13 @@ export async function may(action: string, { project, name, anywhere }: Target): 
   return answer;
 }
 
-/** Whether the page offers an action, such as `vm.stop`. */
+/**
+ * Whether the page offers an action, such as `vm.stop`. It does not while the answer is awaited, but does if the check
+ * has failed.
+ */
 export function useMay(action: string, target: Target = {}): boolean {
-  const asks = isLimited() && !session.readOnly;
+  const mustAsk = isLimited() && !session.readOnly;
   const key = JSON.stringify([action, target]);
-  const { data, problem } = useWatched(key, asks ? () => may(action, target) : null, ['user', 'policy']);
-  return asks ? (data ?? problem !== undefined) : !session.readOnly;
+  const { data, problem } = useWatched(key, mustAsk ? () => may(action, target) : null, ['user', 'policy']);
+  return mustAsk ? (data ?? problem !== undefined) : !session.readOnly;
 }

@@ -3,12 +3,12 @@ import type { ErrorBody } from '@n3x/core/base/errors';
 import { IS_HOSTED } from '../api/request.ts';
 import { session } from '../api/session.ts';
 import { Cell } from './cell.ts';
-import { type Change, PRESENCE_MS, type Presence, SharedWatch, type WatchMessage } from './shared-watch.ts';
+import { type Change, HEARTBEAT_MS, type Presence, SharedWatch, type WatchMessage } from './shared-watch.ts';
 
 /** Whether somebody can see this tab. */
 export const visible = new Cell(!document.hidden);
 /** Grows whenever this tab may have missed changes. It is 0 until the first watch opens. */
-export const epoch = new Cell(0);
+export const watchGeneration = new Cell(0);
 /** The latest batch of changes. */
 export const changes = new Cell<readonly Change[]>([]);
 /** Why the watch is down. */
@@ -32,20 +32,20 @@ export function connect(): Promise<unknown> {
   port.onmessage = ({ data }: MessageEvent<WatchMessage>) => {
     if (data.type === 'changes') return changes.set(data.changes);
     outage.set(data.type === 'down' ? data.problem : undefined);
-    if (data.type === 'open') epoch.set(epoch.value + 1);
+    if (data.type === 'open') watchGeneration.set(watchGeneration.value + 1);
   };
-  const report = (shown: boolean) => {
+  const reportVisibility = (shown: boolean) => {
     visible.set(shown);
     port.postMessage({ token: session.token, visible: shown } satisfies Presence);
     if (shown) clock.set(Date.now());
   };
-  document.addEventListener('visibilitychange', () => report(!document.hidden));
-  addEventListener('pagehide', () => report(false));
-  setInterval(() => report(!document.hidden), PRESENCE_MS);
-  report(!document.hidden);
+  document.addEventListener('visibilitychange', () => reportVisibility(!document.hidden));
+  addEventListener('pagehide', () => reportVisibility(false));
+  setInterval(() => reportVisibility(!document.hidden), HEARTBEAT_MS);
+  reportVisibility(!document.hidden);
   // Callers wait for the watch, because a read before it opens would have to be repeated.
   return new Promise((resolve) => {
     port.addEventListener('message', resolve, { once: true });
-    setTimeout(resolve, PRESENCE_MS);
+    setTimeout(resolve, HEARTBEAT_MS);
   });
 }

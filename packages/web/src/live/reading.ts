@@ -5,7 +5,7 @@ import type { ObjectKind } from '@n3x/core/model/object';
 import { useEffect, useState } from 'preact/hooks';
 import { call, type Input } from '../api/client.ts';
 import { problemOf } from '../api/request.ts';
-import { changes, clock, epoch, visible } from './connection.ts';
+import { changes, clock, visible, watchGeneration } from './connection.ts';
 
 /** The last answer, and the failure of the last request. Both are absent during the first request. */
 export interface Reading<T> {
@@ -20,7 +20,7 @@ export type Trigger = ObjectKind | `${ObjectKind}/${string}` | 'clock';
 const PAUSE_MIN_MS = 500;
 const PAUSE_MAX_MS = 5000;
 /** After these errors, the last answer must not be shown any more. */
-const FINAL: readonly ErrorBody['code'][] = ['N3X_NOT_FOUND', 'N3X_FORBIDDEN'];
+const FINAL_CODES: readonly ErrorBody['code'][] = ['N3X_NOT_FOUND', 'N3X_FORBIDDEN'];
 
 /** A read that repeats. */
 export interface Watch {
@@ -36,36 +36,36 @@ export function watch<T>(
 ): Watch {
   const stopped = new AbortController();
   let last: Reading<T> = {};
-  let wanted = false;
-  let busy = false;
+  let needsLoad = false;
+  let isLoading = false;
   const run = async () => {
-    if (busy) return;
-    busy = true;
-    while (wanted && visible.value && !stopped.signal.aborted) {
-      wanted = false;
-      const began = performance.now();
+    if (isLoading) return;
+    isLoading = true;
+    while (needsLoad && visible.value && !stopped.signal.aborted) {
+      needsLoad = false;
+      const startedAtMs = performance.now();
       try {
         last = { data: await load(stopped.signal) };
       } catch (error) {
         const problem = problemOf(error);
-        last = { problem, data: FINAL.includes(problem.code) ? undefined : last.data };
+        last = { problem, data: FINAL_CODES.includes(problem.code) ? undefined : last.data };
       }
       if (!stopped.signal.aborted) show(last);
-      const pauseMs = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, 4 * (performance.now() - began)));
+      const pauseMs = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, 4 * (performance.now() - startedAtMs)));
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
-    busy = false;
+    isLoading = false;
   };
   const refresh = () => {
     // Do not retry a forbidden read, because each refusal would add a line to the audit log.
-    wanted = last.problem?.code !== 'N3X_FORBIDDEN';
+    needsLoad = last.problem?.code !== 'N3X_FORBIDDEN';
     void run();
   };
   const cleanups = [() => stopped.abort(), visible.listen(run)];
   if (triggers.length > 0) {
-    const failed = () => last.problem !== undefined && !FINAL.includes(last.problem.code);
+    const failed = () => last.problem !== undefined && !FINAL_CODES.includes(last.problem.code);
     cleanups.push(
-      epoch.listen(refresh),
+      watchGeneration.listen(refresh),
       clock.listen(() => (triggers.includes('clock') || failed()) && refresh()),
       changes.listen((batch) => {
         if (batch.some(({ kind, name }) => triggers.includes(kind) || triggers.includes(`${kind}/${name}`))) refresh();

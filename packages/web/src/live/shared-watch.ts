@@ -1,13 +1,13 @@
 /**
- * Shares one watch among all tabs. A browser opens only six connections to an origin, so a watch per tab would block
- * the seventh tab.
+ * Shares one watch (the request on which n3xd streams all changes) among all tabs. A browser opens only six connections
+ * to an origin, so a watch per tab would block the seventh tab.
  */
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { chunksOf, problemOf, request } from '../api/request.ts';
 
 /** A visible tab sends a heartbeat at this interval in ms, because a crashed tab cannot sign off. */
-export const PRESENCE_MS = 5000;
+export const HEARTBEAT_MS = 5000;
 /** n3xd sends a line every 10 s. A watch counts as broken after this time in ms without one. */
 const SILENCE_MS = 25_000;
 /** Changes within this time in ms reach the tabs together. */
@@ -36,50 +36,53 @@ export class SharedWatch {
   readonly #tabs = new Map<MessagePort, ReturnType<typeof setTimeout>>();
   #token = '';
   #running: AbortController | undefined;
-  #state: WatchMessage | undefined;
+  /** The last `open` or `down` message. A tab gets it when it becomes visible. */
+  #lastStatus: WatchMessage | undefined;
   #batch: Change[] = [];
 
   /** Serves a tab. */
   connect(tab: MessagePort): void {
     tab.onmessage = ({ data }: MessageEvent<Presence>) =>
-      data.visible ? this.#show(tab, data.token) : this.#hide(tab);
+      data.visible ? this.#keepTab(tab, data.token) : this.#dropTab(tab);
   }
 
-  #show(tab: MessagePort, token: string): void {
+  #keepTab(tab: MessagePort, token: string): void {
     if (!this.#tabs.has(tab)) {
       this.#token = token;
-      if (this.#state !== undefined) tab.postMessage(this.#state);
+      if (this.#lastStatus !== undefined) tab.postMessage(this.#lastStatus);
     }
     clearTimeout(this.#tabs.get(tab));
     this.#tabs.set(
       tab,
-      setTimeout(() => this.#hide(tab), 4 * PRESENCE_MS),
+      setTimeout(() => this.#dropTab(tab), 4 * HEARTBEAT_MS),
     );
     if (this.#running !== undefined) return;
     this.#running = new AbortController();
     void this.#run(this.#running.signal);
   }
 
-  #hide(tab: MessagePort): void {
+  /** Forgets a tab, and stops the watch if no visible tab is left. */
+  #dropTab(tab: MessagePort): void {
     clearTimeout(this.#tabs.get(tab));
     this.#tabs.delete(tab);
     if (this.#tabs.size > 0) return;
     this.#running?.abort();
     this.#running = undefined;
-    this.#state = undefined;
+    this.#lastStatus = undefined;
   }
 
-  #broadcast(news: WatchMessage): void {
-    if (news.type !== 'changes') this.#state = news;
-    for (const tab of this.#tabs.keys()) tab.postMessage(news);
+  #broadcast(message: WatchMessage): void {
+    if (message.type !== 'changes') this.#lastStatus = message;
+    for (const tab of this.#tabs.keys()) tab.postMessage(message);
   }
 
+  /** Opens the watch again each time it ends. The pause doubles while the attempts to open it fail. */
   async #run(stopped: AbortSignal): Promise<void> {
     let pauseMs = RETRY_MIN_MS;
     while (!stopped.aborted) {
       const problem = await this.#watch(stopped).catch(problemOf);
       if (stopped.aborted) return;
-      pauseMs = this.#state?.type === 'open' ? RETRY_MIN_MS : Math.min(2 * pauseMs, RETRY_MAX_MS);
+      pauseMs = this.#lastStatus?.type === 'open' ? RETRY_MIN_MS : Math.min(2 * pauseMs, RETRY_MAX_MS);
       this.#broadcast({ type: 'down', problem });
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -88,19 +91,20 @@ export class SharedWatch {
   /** Reads one watch. Returns the reason for its end. */
   async #watch(stopped: AbortSignal): Promise<ErrorBody> {
     const silent = new AbortController();
-    const arm = () => setTimeout(() => silent.abort(new N3xError('N3X_TIMEOUT', 'n3xd does not answer')), SILENCE_MS);
-    let timer = arm();
+    const startSilenceTimer = () =>
+      setTimeout(() => silent.abort(new N3xError('N3X_TIMEOUT', 'n3xd does not answer')), SILENCE_MS);
+    let timer = startSilenceTimer();
     try {
       const signal = AbortSignal.any([stopped, silent.signal]);
       const response = await request(this.#token, '/v1/watch?view=brief', { signal });
       this.#broadcast({ type: 'open' });
       const decoder = new TextDecoder();
-      let rest = '';
+      let partialLine = '';
       for await (const chunk of chunksOf(response)) {
         clearTimeout(timer);
-        timer = arm();
-        const texts = (rest + decoder.decode(chunk, { stream: true })).split('\n');
-        rest = texts.pop() ?? '';
+        timer = startSilenceTimer();
+        const texts = (partialLine + decoder.decode(chunk, { stream: true })).split('\n');
+        partialLine = texts.pop() ?? '';
         for (const text of texts) {
           const line: WatchLine = JSON.parse(text);
           if (line.type === 'error') return { code: line.error.code, message: line.error.message };
@@ -114,6 +118,7 @@ export class SharedWatch {
     }
   }
 
+  /** Adds a change to the batch. The first change of a batch starts the timer that sends it. */
   #collect(change: Change): void {
     if (this.#batch.push(change) > 1) return;
     setTimeout(() => this.#broadcast({ type: 'changes', changes: this.#batch.splice(0) }), BATCH_MS);

@@ -1,4 +1,7 @@
-/** All VMs that the user sees, in their brief form: listed once, then changed by the watch. */
+/**
+ * Keeps the list of all VMs that the user sees, in their brief form. It lists them, and then applies the changes from
+ * the watch.
+ */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { HostView } from '@n3x/core/api/schemas';
 import { LOCAL, send } from '../api/client.ts';
@@ -19,41 +22,45 @@ export async function listVmBriefs(signal: AbortSignal, at?: number): Promise<{ 
   return (await send('listVms', { query: { ...LOCAL, view: 'brief', at } }, signal)).json();
 }
 
-const byKey = (items: VmBrief[]) => new Map(items.sort((a, b) => byName(a.name, b.name)).map((vm) => [vm.name, vm]));
+const sortedMap = (items: VmBrief[]) =>
+  new Map(items.sort((a, b) => byName(a.name, b.name)).map((vm) => [vm.name, vm]));
 
 /** Keeps {@link vms} current. Call it once. */
 export function watchVms(): void {
   let known = new Map<string, VmBrief>();
-  let listedAt = Number.POSITIVE_INFINITY;
+  // The log index of the last list. Until the first list arrives, no change applies.
+  let listIndex = Number.POSITIVE_INFINITY;
   /** Changes that arrive while a list request is in flight. They may be newer than its answer. */
   let changesDuringList: (readonly Change[])[] | undefined;
+  // For each host, the fields whose change requires a new list, joined into one text.
   const hostStates = new Map<string, string>();
 
+  // Applies the changes of VMs that are newer than the list. Returns whether there were any.
   const apply = (batch: readonly Change[]): boolean => {
-    const news = batch.filter(({ kind, index }) => kind === 'vm' && index > listedAt);
+    const newChanges = batch.filter(({ kind, index }) => kind === 'vm' && index > listIndex);
     let added = false;
-    for (const change of news) {
+    for (const change of newChanges) {
       added ||= !known.has(change.name);
       if (change.type === 'removed') known.delete(change.name);
       else known.set(change.name, change.object as VmBrief);
     }
-    if (added) known = byKey([...known.values()]);
-    return news.length > 0;
+    if (added) known = sortedMap([...known.values()]);
+    return newChanges.length > 0;
   };
   const list = async (signal: AbortSignal) => {
     changesDuringList = [];
     try {
       const { items, index } = await listVmBriefs(signal);
-      known = byKey(items);
-      listedAt = index;
+      known = sortedMap(items);
+      listIndex = index;
       apply(changesDuringList.flat());
       return true;
     } finally {
       changesDuringList = undefined;
     }
   };
-  // A VM becomes lost with its host, without a change of its own. Users who see no changes of hosts therefore poll on
-  // the clock.
+  // A VM becomes lost with its host, and the watch reports no change of the VM. So a change of a host's state reloads
+  // the list (see below). Users who do not see hosts reload it every few seconds instead.
   const { refresh } = watch(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
     vms.set({ data: data ? [...known.values()] : undefined, problem }),
   );

@@ -32,7 +32,8 @@ function stateOf({ code }: Warning): string {
   return words.join(' ').toLowerCase();
 }
 
-function objectOf(warning: Warning): View {
+/** Links to the object of a warning. A warning with `count` sums up many others, so it has no single object. */
+function objectCell(warning: Warning): View {
   const { kind, name, code, count: more } = warning;
   if (more === undefined) return [dim(`${kind} `), objectLink(kind, name)];
   return code.startsWith('Vm') ? link(`/vms?state=${stateOf(warning)}`, `All ${stateOf(warning)} VMs`) : dim('others');
@@ -45,7 +46,7 @@ function warningsTable({ items }: { readonly items: readonly Warning[] }): View 
     id: ({ key }) => key,
     empty: h('p', null, dim('Nothing needs your attention.')),
     columns: [
-      { head: 'Object', cell: objectOf },
+      { head: 'Object', cell: objectCell },
       { head: 'State', cell: (one) => badge(one.severity === 'error' ? 'bad' : 'warn', stateOf(one)) },
       { head: 'Why', classes: 'prose', cell: ({ message }) => box('reason', message) },
       { head: 'For', cell: ({ sinceMs }) => sinceMs !== undefined && age(sinceMs) },
@@ -53,21 +54,25 @@ function warningsTable({ items }: { readonly items: readonly Warning[] }): View 
   });
 }
 
-/** Renders the notice that sums up the quorum, the hosts that are down, and the failover forecast. */
-function verdict(
+/**
+ * Renders the notice that sums up the quorum, the hosts that are down, and `coverage`: the forecast of whether the
+ * cluster and its VMs would survive the death of each host.
+ */
+function healthNotice(
   { hosts, quorum: { voters, needed, reachable, note } }: ClusterStatus,
   coverage: Coverage | undefined,
 ): View {
-  const spare = reachable - needed;
-  const tolerates = spare > 0 ? `and tolerates ${count(spare, 'more failure')}` : 'but tolerates no more failure';
+  const spareVoters = reachable - needed;
+  const tolerates =
+    spareVoters > 0 ? `and tolerates ${count(spareVoters, 'more failure')}` : 'but tolerates no more failure';
   const title =
     voters === 1
       ? `The cluster works, but only as long as ${hosts.find(({ leader }) => leader)?.name ?? 'its leader'} does`
       : `The cluster has a quorum with ${reachable} of ${voters} voters, ${tolerates}`;
   const down = hosts.filter((host) => hostState(host)[0] === 'bad').map(({ name }) => name);
-  const isWell = down.length === 0 && (spare > 0 || voters === 1) && !coverage?.uncovered.length;
+  const isHealthy = down.length === 0 && (spareVoters > 0 || voters === 1) && !coverage?.uncovered.length;
   return notice(
-    isWell ? (voters === 1 ? 'quiet' : 'good') : 'warn',
+    isHealthy ? (voters === 1 ? 'quiet' : 'good') : 'warn',
     down.length === 0 ? title : `${some(down, 3)} ${down.length === 1 ? 'is' : 'are'} down. ${title}`,
     note && prose(sentence(note)),
     coverage && box('actions', `${sentence(coverage.summary)}.`, link('/whatif', 'See the forecast')),
@@ -78,21 +83,22 @@ function verdict(
 function totalsTiles(all: readonly VmBrief[], hosts: readonly HostView[] | undefined): View {
   const tile = (title: string, value: string, total?: string) =>
     box('card', dim(title), box('', h('b', null, value), total && dim(` of ${total}`)));
-  const up = hosts?.filter((host) => host.reachable);
-  const resource = (title: string, key: 'vcpu' | 'memoryMib', format: (amount: number) => string) => {
+  const reachableHosts = hosts?.filter((host) => host.reachable);
+  // A user who does not see hosts gets the sum over the placed VMs, without a capacity.
+  const resourceTile = (title: string, key: 'vcpu' | 'memoryMib', format: (amount: number) => string) => {
     const sum = (amounts: readonly HostView['used'][]) => format(amounts.reduce((total, one) => total + one[key], 0));
     return tile(
       title,
-      sum(up?.map(({ used }) => used) ?? all.filter((vm) => vm.hostName !== null)),
-      up && sum(up.map(({ capacity }) => capacity)),
+      sum(reachableHosts?.map(({ used }) => used) ?? all.filter((vm) => vm.hostName !== null)),
+      reachableHosts && sum(reachableHosts.map(({ capacity }) => capacity)),
     );
   };
   return box(
     'figures',
-    hosts && tile('Hosts up', formatNumber(up?.length ?? 0), formatNumber(hosts.length)),
+    hosts && tile('Hosts up', formatNumber(reachableHosts?.length ?? 0), formatNumber(hosts.length)),
     tile('VMs running', formatNumber(all.filter((vm) => vm.phase === 'running').length), formatNumber(all.length)),
-    resource('vCPUs assigned', 'vcpu', formatNumber),
-    resource('Memory assigned', 'memoryMib', roughSizeMib),
+    resourceTile('vCPUs assigned', 'vcpu', formatNumber),
+    resourceTile('Memory assigned', 'memoryMib', roughSizeMib),
   );
 }
 
@@ -109,11 +115,14 @@ export function ClusterPage(): View {
     'key',
     'clock',
   ]);
-  const isLive = useCell(outage) === undefined;
+  const isConnected = useCell(outage) === undefined;
   const coverage = useRead('getCoverage', seesCluster() ? { query: LOCAL } : null, ['host', 'clock']);
   const content = (all: readonly VmBrief[], status?: ClusterStatus) => [
-    // The frame reports a lost quorum or connection.
-    isLive && status?.leader && status.quorum.reachable >= status.quorum.needed && verdict(status, coverage.data),
+    // Show the health only with a connection and a quorum. The frame around all pages reports the loss of either.
+    isConnected &&
+      status?.leader &&
+      status.quorum.reachable >= status.quorum.needed &&
+      healthNotice(status, coverage.data),
     totalsTiles(all, status?.hosts),
     all.length === 0 && box('card', noVms()),
     card('Needs attention', null, loaded(warnings, warningsTable)),

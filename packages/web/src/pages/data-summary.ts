@@ -1,4 +1,4 @@
-/** The storage and the backups of the cluster, for its first page. */
+/** The two cards of the start page that sum up the cluster's storage and its backups. */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -15,25 +15,26 @@ const NAMES_SHOWN = 5;
 /**
  * With more hosts than this, usage is measured once instead of periodically, because each measurement asks all hosts.
  */
-const HOSTS_WATCHED = 20;
+const POLLED_HOSTS_MAX = 20;
 
 /** The fullest pools. The hosts measure their disks, where snapshots and other files count too. */
 export function Storage({ hosts }: { hosts: readonly HostView[] }): View {
-  const { data } = useRead('getUsage', { query: { pools: true } }, hosts.length > HOSTS_WATCHED ? [] : ['clock']);
+  const { data } = useRead('getUsage', { query: { pools: true } }, hosts.length > POLLED_HOSTS_MAX ? [] : ['clock']);
   const pools = hosts.flatMap(({ name: host, pools }) =>
     pools.map((pool) => {
       const real = data?.hosts.find(({ name }) => name === host)?.pools?.find(({ name }) => name === pool.name);
       return { ...pool, host, real, share: real ? 1 - real.freeBytes / Math.max(1, real.sizeBytes) : 0 };
     }),
   );
-  const isCut = pools.length > POOLS_SHOWN;
+  const isTruncated = pools.length > POOLS_SHOWN;
+  // A failed pool ranks above all others, whose used share is at most 1.
   const urgency = ({ failure, share }: (typeof pools)[number]) => (failure ? 2 : share);
   return card(
-    isCut ? `Storage: the fullest of ${formatNumber(pools.length)} pools` : 'Storage',
+    isTruncated ? `Storage: the fullest of ${formatNumber(pools.length)} pools` : 'Storage',
     link('/volumes', 'All volumes'),
     table({
       label: 'Pools',
-      rows: isCut ? pools.toSorted((a, b) => urgency(b) - urgency(a)).slice(0, POOLS_SHOWN) : pools,
+      rows: isTruncated ? pools.toSorted((a, b) => urgency(b) - urgency(a)).slice(0, POOLS_SHOWN) : pools,
       id: ({ host, name }) => `${host} ${name}`,
       empty: h('p', null, dim('No host has reported a pool.')),
       columns: [
@@ -49,7 +50,8 @@ export function Storage({ hosts }: { hosts: readonly HostView[] }): View {
   );
 }
 
-function names(vms: readonly VmBrief[]): View {
+/** Links to the Backups tab of the first few VMs, and counts the rest. */
+function vmLinks(vms: readonly VmBrief[]): View {
   const links = vms
     .slice(0, NAMES_SHOWN)
     .map(({ name }, at) => [at > 0 && ', ', link(`/vms/${name}?tab=backups`, name)]);
@@ -58,25 +60,26 @@ function names(vms: readonly VmBrief[]): View {
 
 /** Which VMs have a backup, and how old those are. */
 export function backupSummary(all: readonly VmBrief[]): View {
+  // Only a VM with volumes or backups has the field `backup`.
   const withData = all.filter(({ backup }) => backup);
-  const saved = withData
+  const backedUp = withData
     .flatMap(({ name, backup }) => (backup?.atMs ? { name, atMs: backup.atMs } : []))
     .sort((a, b) => a.atMs - b.atMs);
-  const dated = (one?: (typeof saved)[number]) =>
+  const ageAndVm = (one?: (typeof backedUp)[number]) =>
     one && [age(one.atMs, ' ago'), dim(' of '), objectLink('vm', one.name)];
-  const having = (problem: string) => names(withData.filter(({ backup }) => backup?.problem === problem));
+  const vmsWithProblem = (problem: string) => vmLinks(withData.filter(({ backup }) => backup?.problem === problem));
   return card(
     'Backups',
     link('/backups', 'All backups'),
     withData.length === 0
       ? h('p', null, dim('No VM has a disk to back up.'))
       : fields({
-          'VMs with a backup': meter(saved.length, withData.length, formatNumber, 'good'),
-          'Last one failed': having('failed'),
-          Overdue: having('late'),
-          'Never backed up': names(withData.filter(({ backup }) => backup?.atMs === null)),
-          'Newest backup': dated(saved.at(-1)),
-          'Oldest last backup': saved.length > 1 && dated(saved[0]),
+          'VMs with a backup': meter(backedUp.length, withData.length, formatNumber, 'good'),
+          'Last one failed': vmsWithProblem('failed'),
+          Overdue: vmsWithProblem('late'),
+          'Never backed up': vmLinks(withData.filter(({ backup }) => backup?.atMs === null)),
+          'Newest backup': ageAndVm(backedUp.at(-1)),
+          'Oldest last backup': backedUp.length > 1 && ageAndVm(backedUp[0]),
         }),
   );
 }

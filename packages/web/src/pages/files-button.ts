@@ -11,8 +11,8 @@ export type FileLocation = RouteQuery<'getBackupFile'>;
 
 /** The URL of the page that shows this path. */
 export function filesAddress({ backup, ...rest }: FileLocation & { offset?: number }): string {
-  const given = Object.entries(rest).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
-  return `/backups/${backup}?${new URLSearchParams(given)}`;
+  const parameters = Object.entries(rest).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  return `/backups/${backup}?${new URLSearchParams(parameters)}`;
 }
 
 function FilesButton({ vm, place }: { vm: string; place: FileLocation }): View {

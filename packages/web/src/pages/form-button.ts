@@ -16,31 +16,34 @@ export interface FormButtonProps {
   readonly about?: string;
   /** The permission, such as `vm.create`. */
   readonly needs: string;
+  /** The object or project for which the user needs that permission. */
   readonly target?: Target;
   readonly primary?: boolean;
   /** Renders the button as a switch in this position. Nothing changes until its form is submitted. */
   readonly isOn?: boolean;
+  /** Builds the form from the catalogue of forms, once that is loaded. */
   form(forms: typeof Forms): Form | Promise<Form>;
 }
 
-let hasStyle = false;
+let isStyleLoaded = false;
 
 function FormButton({ label, about, needs, target, primary, isOn, form }: FormButtonProps): View {
-  const [isLoading, setLoads] = useState(false);
+  const [isLoading, setIsLoading] = useState(false);
   if (!useMay(needs, target)) return null;
   const onClick = async () => {
     if (isLoading) return;
-    setLoads(true);
+    setIsLoading(true);
     const { pathname } = location;
     try {
-      const [forms] = await Promise.all([import('../forms/catalogue.ts'), hasStyle || loadStyle('form')]);
-      hasStyle = true;
+      const [forms] = await Promise.all([import('../forms/catalogue.ts'), isStyleLoaded || loadStyle('form')]);
+      isStyleLoaded = true;
       const made = await form(forms);
+      // The user may have left the page while the form was loading.
       if (location.pathname === pathname) forms.openForm(made);
     } catch (error) {
       announce('bad', `${label}: cannot open the form`, [problemOf(error).message]);
     }
-    setLoads(false);
+    setIsLoading(false);
   };
   if (isOn !== undefined)
     return h('button', { type: 'button', role: 'switch', 'aria-checked': isOn, 'aria-label': label, onClick });

@@ -1,4 +1,4 @@
-/** The images: what disks and CD-ROMs come from. */
+/** The page that lists the images, from which volumes and CD-ROM drives are made. */
 
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { call, LOCAL } from '../api/client.ts';
@@ -12,21 +12,24 @@ import { actionColumn } from '../parts/table.ts';
 import { bytes, some } from '../parts/words.ts';
 import { formButton } from './form-button.ts';
 
-const STATES = { pending: 'busy', ready: 'good', failed: 'bad', lost: 'bad' } as const;
+const STATE_TONES = { pending: 'busy', ready: 'good', failed: 'bad', lost: 'bad' } as const;
 
+/** The hosts that have a complete copy of the image. */
 const holders = ({ hosts }: ImageView) => hosts.filter(({ isWhole }) => isWhole).map(({ host }) => host);
 
+/** Says why the copy on this host cannot be used: the host is unreachable, has a problem, or is still at work. */
 function hostText({ host, reachable, problem, progress }: ImageView['hosts'][number]): string {
   const work = progress === null ? 'waiting' : `${progress.step}${progress.bytes ? ` ${bytes(progress.bytes)}` : ''}`;
   return `${host}: ${reachable ? (problem ?? work) : 'unreachable'}`;
 }
 
+/** The Note cell: the image's message, or else the hosts whose copy cannot be used, or else its source. */
 function note({ message, hosts, source }: ImageView): View {
   const unusable = hosts.filter(({ isWhole, reachable }) => !isWhole || !reachable);
   return message || some(unusable.map(hostText), 3) || dim(`from ${source}`);
 }
 
-function deletion({ name, project, id }: ImageView): View {
+function deleteButton({ name, project, id }: ImageView): View {
   return action({
     label: 'Delete',
     needs: 'image.delete',
@@ -59,7 +62,12 @@ export function ImagesPage(): View {
       ),
       columns: [
         { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
-        { head: 'State', classes: 'word', cell: ({ state }) => badge(STATES[state], state), sort: (one) => one.state },
+        {
+          head: 'State',
+          classes: 'word',
+          cell: ({ state }) => badge(STATE_TONES[state], state),
+          sort: (one) => one.state,
+        },
         { head: 'Type', cell: (one) => one.content?.type },
         {
           head: 'Size',
@@ -69,7 +77,7 @@ export function ImagesPage(): View {
         },
         { head: 'Hosts', cell: (one) => some(holders(one), 3) },
         { head: 'Note', classes: 'prose', cell: note },
-        actionColumn(deletion),
+        actionColumn(deleteButton),
       ],
     }),
   );

@@ -14,17 +14,22 @@ import { formatNumber } from '../parts/words.ts';
 import { formButton } from './form-button.ts';
 
 /** Shows the number of free addresses in the address family that has fewer left. */
-function freeCell({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {
-  const least = Math.min(ipv4, ipv6);
-  return least === 0 ? badge('bad', 'full') : least > 1e9 ? 'many' : formatNumber(least);
+function freeAddressesCell({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {
+  const fewest = Math.min(ipv4, ipv6);
+  return fewest === 0 ? badge('bad', 'full') : fewest > 1e9 ? 'many' : formatNumber(fewest);
 }
 
+/** Describes how n3x connects the network: by a bridge, a VLAN or a trunk, and otherwise by a VXLAN. */
 function linkText({ spec: { link } }: NetworkView): View {
   if (link === undefined) return undefined;
   const trunk = link.trunk && `trunk ${link.untagged ? 'untagged,' : ''}${link.trunk.join()}`;
   return [link.bridge, link.vlan && `VLAN ${link.vlan}`, trunk].filter(Boolean).join(', ') || 'VXLAN';
 }
 
+/**
+ * Lists the addresses in use, and the released ones that are still held. `uses` counts the VM interfaces on the
+ * network, and `users` lists VMs.
+ */
 function Addresses({ name }: { name: string }): View {
   return loaded(
     useRead('getNetwork', { params: { name }, query: LOCAL }, ['network', 'vm']),
@@ -93,7 +98,7 @@ export function NetworksPage(): View {
         },
         { head: 'Used', classes: 'number', cell: (one) => one.uses },
         { head: 'Held', classes: 'number', cell: (one) => one.held },
-        { head: 'Free', classes: 'number', cell: freeCell },
+        { head: 'Free', classes: 'number', cell: freeAddressesCell },
       ],
     }),
     name && h(Addresses, { name }),

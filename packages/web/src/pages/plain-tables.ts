@@ -1,4 +1,4 @@
-/** The pages that are one table each: sets, locks, projects and tokens. */
+/** The pages that are one table each: sets, locks, projects and join tokens. */
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -13,7 +13,13 @@ import { empty, page } from '../parts/page.ts';
 import type { Column } from '../parts/table.ts';
 import { formatNumber, some } from '../parts/words.ts';
 
-const SET_STATES = { settled: 'good', stopped: 'quiet', working: 'busy', failed: 'bad', deleting: 'busy' } as const;
+const SET_STATE_TONES = {
+  settled: 'good',
+  stopped: 'quiet',
+  working: 'busy',
+  failed: 'bad',
+  deleting: 'busy',
+} as const;
 
 /** The sets of VMs. */
 export function SetsPage(): View {
@@ -26,7 +32,7 @@ export function SetsPage(): View {
       empty: empty('No sets yet', 'A set keeps a number of identical VMs running.', ctl('vm create web --count 3')),
       columns: [
         { head: 'Name', cell: ({ name }) => link(`/vms?q=set=${name}`, name) },
-        { head: 'State', cell: ({ state }) => badge(SET_STATES[state], state) },
+        { head: 'State', cell: ({ state }) => badge(SET_STATE_TONES[state], state) },
         { head: 'Ready', cell: (set) => meter(set.ready, set.replicas, formatNumber, 'good') },
         { head: 'Up to date', classes: 'number', cell: (set) => set.updated },
         { head: 'Revision', classes: 'number', cell: (set) => set.current },
@@ -78,6 +84,7 @@ export function LocksPage(): View {
   );
 }
 
+/** A column for what a project uses of one resource, with its maximum and its guarantee if it has them. */
 function quotaColumn(
   head: string,
   key: keyof ProjectView['used'],
@@ -116,7 +123,7 @@ export function ProjectsPage(): View {
 
 /** The join tokens, without their secrets. */
 export function TokensPage(): View {
-  const revoke = (id: string) =>
+  const revokeButton = (id: string) =>
     action({
       label: 'Revoke',
       needs: 'token.revoke',
@@ -141,7 +148,7 @@ export function TokensPage(): View {
           cell: (token) => token.state === 'open' && `in ${formatSpan(token.expiresAtMs - Date.now())}`,
         },
         { head: 'Used by', cell: (token) => objectLink('host', token.usedBy?.hostName) },
-        { head: 'Action', cell: (token) => token.state === 'open' && revoke(token.id) },
+        { head: 'Action', cell: (token) => token.state === 'open' && revokeButton(token.id) },
       ],
     }),
   );

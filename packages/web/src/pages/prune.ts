@@ -12,13 +12,17 @@ import { bytes, some } from '../parts/words.ts';
 export function Prune({ vm }: { vm: string | undefined }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm']);
   const all = data?.items ?? [];
+  // Take the replaced volumes of the VM (of any VM without `vm`), except those whose replacement is still being
+  // restored.
   const volumes = all.filter(
     (one) => isPrunable(one) && (vm ?? one.formerVm) === one.formerVm && !awaitsRestore(one, all),
   );
   const owners = [...new Set(volumes.flatMap(({ formerVm }) => formerVm ?? []))];
-  const used = volumes.reduce((sum, { usedBytes }) => sum + (usedBytes ?? 0), 0);
-  const size = volumes.every(({ usedBytes }) => typeof usedBytes === 'number') ? `, with ${bytes(used)} of data` : '';
-  const snapshots = volumes.some((one) => one.snapshots !== undefined) ? ', and their snapshots' : '';
+  const totalBytes = volumes.reduce((sum, { usedBytes }) => sum + (usedBytes ?? 0), 0);
+  const sizeClause = volumes.every(({ usedBytes }) => typeof usedBytes === 'number')
+    ? `, with ${bytes(totalBytes)} of data`
+    : '';
+  const snapshotsClause = volumes.some((one) => one.snapshots !== undefined) ? ', and their snapshots' : '';
   return action({
     label: 'Delete',
     caption: 'Delete replaced volumes',
@@ -29,7 +33,7 @@ export function Prune({ vm }: { vm: string | undefined }): View {
     confirm: {
       verb: 'volume prune',
       line: ctl('volume prune', ...(vm === undefined ? [] : [vm])),
-      effect: `n3x deletes the replaced volumes of ${some(owners)}${size}${snapshots}. They are the only copies of the later writes. You cannot undo this.`,
+      effect: `n3x deletes the replaced volumes of ${some(owners)}${sizeClause}${snapshotsClause}. They are the only copies of the later writes. You cannot undo this.`,
       danger: true,
     },
     run: (ref) => call('deleteVolume', { params: { ref } }),

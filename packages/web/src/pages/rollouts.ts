@@ -26,14 +26,15 @@ import {
 } from '../parts/elements.ts';
 import { useListing } from '../parts/listing.ts';
 import { Log, TAIL } from '../parts/log.ts';
-import { objectLink, ROLLOUT_STATES } from '../parts/objects.ts';
+import { objectLink, ROLLOUT_TONES } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { count } from '../parts/words.ts';
 import { LastEvents } from './events/table.ts';
 import { formButton } from './form-button.ts';
 
-const STEPS: Readonly<Record<RolloutHostView['step'], Tone>> = {
+/** The badge colour for each step of a host. `rolloutStepSchema` explains the steps. */
+const STEP_TONES: Readonly<Record<RolloutHostView['step'], Tone>> = {
   building: 'busy',
   ready: 'quiet',
   draining: 'busy',
@@ -52,13 +53,14 @@ const STEPS: Readonly<Record<RolloutHostView['step'], Tone>> = {
  * warning.
  */
 const toneOf = ({ state, steps }: RolloutView) =>
-  state === 'done' && (steps.returned || steps.failed || steps.skipped) ? 'warn' : ROLLOUT_STATES[state];
+  state === 'done' && (steps.returned || steps.failed || steps.skipped) ? 'warn' : ROLLOUT_TONES[state];
 const stateBadge = (rollout: RolloutView) => badge(toneOf(rollout), rollout.state);
 const progress = (rollout: RolloutView) => meter(countFinishedHosts(rollout), rollout.total, String, toneOf(rollout));
 
 /** The list, newest first. */
 export function RolloutsPage(): View {
   const { data, problem } = useCell(rollouts);
+  // The form proposes the flake of the newest rollout that had one.
   const flake = data?.items.findLast(({ spec }) => spec.flake)?.spec.flake;
   const start = formButton({
     label: 'Start rollout',
@@ -94,26 +96,27 @@ export function RolloutsPage(): View {
 
 function actions({ name, state }: RolloutView): View {
   const params = { name };
-  const when = (...states: RolloutView['state'][]) => ({
+  // Offers a button only in these states. A button without names is not shown.
+  const offeredIn = (...states: RolloutView['state'][]) => ({
     needs: 'rollout.steer',
     names: states.includes(state) ? [name] : [],
   });
   return [
     action({
-      ...when('planned'),
+      ...offeredIn('planned'),
       label: 'Start',
       confirm: { verb: 'rollout start', effect: 'The hosts switch to their new systems, and reboot if they must.' },
       run: () => call('startRollout', { params }),
     }),
-    action({ ...when('running'), label: 'Pause', run: () => call('pauseRollout', { params }) }),
+    action({ ...offeredIn('running'), label: 'Pause', run: () => call('pauseRollout', { params }) }),
     action({
-      ...when('paused'),
+      ...offeredIn('paused'),
       label: 'Resume',
       confirm: { verb: 'rollout resume', effect: 'This accepts the failures so far, and the next host begins.' },
       run: () => call('resumeRollout', { params }),
     }),
     action({
-      ...when('planned', 'running', 'paused'),
+      ...offeredIn('planned', 'running', 'paused'),
       label: 'Abort',
       confirm: {
         verb: 'rollout abort',
@@ -178,7 +181,11 @@ export function RolloutPage({ name }: { name: string }): View {
           id: (one) => one.hostId,
           columns: [
             { head: 'Host', cell: (one) => objectLink('host', one.host) },
-            { head: 'Step', cell: (one) => (one.ill ? badge('bad', 'unhealthy') : badge(STEPS[one.step], one.step)) },
+            // `ill` is set if the host did not stay healthy after its update.
+            {
+              head: 'Step',
+              cell: (one) => (one.ill ? badge('bad', 'unhealthy') : badge(STEP_TONES[one.step], one.step)),
+            },
             { head: 'Since', cell: (one) => age(one.sinceMs) },
             { head: 'Way', cell: (one) => one.way },
             {
@@ -194,6 +201,7 @@ export function RolloutPage({ name }: { name: string }): View {
         card(
           `Log of ${host}`,
           button('Close', () => setHost('')),
+          // The log starts again whenever the host reaches another step.
           h(Log, { source: `${host} ${rollout.hosts.find((one) => one.host === host)?.step}`, open }),
         ),
       planCard(rollout),

@@ -23,7 +23,8 @@ function clusterCards({
   index,
 }: ClusterStatus): View {
   const { ttlMs, clockError, fenceMarginMs } = leaseTimingOf(settings);
-  const source = (role: SourceRole): string => {
+  // Describes the pin of nixpkgs or microvm.nix: the fixed version that the cluster builds guests from.
+  const sourceText = (role: SourceRole): string => {
     const pin = sources?.[role]?.pin;
     const others = otherSourcesText(sources, role, hosts);
     return pin === undefined ? 'not chosen yet' : `${pinText(pin)}${others === undefined ? '' : `; ${others}`}`;
@@ -65,7 +66,7 @@ function clusterCards({
     card(
       'Sources of guests',
       command(ctl('cluster update-sources')),
-      fields({ nixpkgs: source('nixpkgs'), 'microvm.nix': source('microvm') }),
+      fields({ nixpkgs: sourceText('nixpkgs'), 'microvm.nix': sourceText('microvm') }),
     ),
   );
 }

@@ -12,7 +12,7 @@ import { actionColumn, table } from '../parts/table.ts';
 import { filesButton } from './files-button.ts';
 import { formButton } from './form-button.ts';
 
-const STATES = {
+const STATE_TONES = {
   pending: 'busy',
   ready: 'good',
   failed: 'bad',
@@ -21,14 +21,14 @@ const STATES = {
   ended: 'good',
 } as const;
 /** Maximum number of snapshots in the table. */
-const SHOWN = 50;
+const SNAPSHOTS_SHOWN = 50;
 
 /** Joins the problems of a VM's replicas into one string, which is empty if there are none. */
 export function replicaProblems(replicas: ReplicasView | undefined): string {
-  const ofHosts = (replicas?.hosts ?? []).map(({ host, reachable, problem }) =>
+  const hostProblems = (replicas?.hosts ?? []).map(({ host, reachable, problem }) =>
     reachable ? problem && `${host}: ${problem}` : `${host} is unreachable`,
   );
-  return [replicas?.problem, ...ofHosts].filter(Boolean).join('; ');
+  return [replicas?.problem, ...hostProblems].filter(Boolean).join('; ');
 }
 
 /** The age of the newest replica, and its hosts. */
@@ -39,6 +39,7 @@ export function replicaState(replicas: ReplicasView | undefined): View {
   return [newest.lossMs === 0 ? 'current' : age(newest.atMs, ' old'), ` on ${newest.hosts.join(', ')}`];
 }
 
+/** The Note cell: the snapshot's failure, or else the first problem of one of its hosts, or else its note. */
 function note({ failure, note, hosts }: SnapshotView): View {
   return failure ?? hosts.find(({ problem }) => problem !== null)?.problem ?? note;
 }
@@ -87,19 +88,19 @@ export function Snapshots({ vm }: { vm: string | undefined }): View {
   const { data, problem } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, ['snapshot', 'host']);
   const all = data?.items.filter(isShown) ?? [];
   if (all.length === 0 && vm === undefined) return null;
-  const ofVm = { head: 'VM', cell: (one: SnapshotView) => objectLink('vm', one.vm) };
+  const vmColumn = { head: 'VM', cell: (one: SnapshotView) => objectLink('vm', one.vm) };
   return card(
     'Snapshots',
-    [all.length > SHOWN && dim(`the newest ${SHOWN} of ${all.length}`), vm && snapshotButton(vm)],
+    [all.length > SNAPSHOTS_SHOWN && dim(`the newest ${SNAPSHOTS_SHOWN} of ${all.length}`), vm && snapshotButton(vm)],
     table<SnapshotView>({
       label: 'Snapshots',
-      rows: all.slice(-SHOWN).reverse(),
+      rows: all.slice(-SNAPSHOTS_SHOWN).reverse(),
       id: (one) => one.id,
       empty: h('p', { class: 'dim' }, data ? 'No snapshots yet.' : (problem?.message ?? 'Loading…')),
       columns: [
         { head: 'Name', cell: (one) => (one.purpose === 'schedule' ? dim('scheduled') : one.name) },
-        { head: 'State', classes: 'word', cell: (one) => badge(STATES[one.state], one.state) },
-        ...(vm === undefined ? [ofVm] : []),
+        { head: 'State', classes: 'word', cell: (one) => badge(STATE_TONES[one.state], one.state) },
+        ...(vm === undefined ? [vmColumn] : []),
         { head: 'Volumes', cell: (one) => one.volumes.map(({ name }) => name).join(', ') },
         { head: 'Taken', cell: (one) => age(one.atMs, ' ago') },
         { head: 'Guest', classes: 'minor', cell: (one) => one.consistency },

@@ -19,7 +19,7 @@ import { formButton } from './form-button.ts';
 import { Prune } from './prune.ts';
 import { replicaProblems, replicaState, Snapshots } from './snapshots.ts';
 
-const STATES = {
+const STATE_TONES = {
   planned: 'quiet',
   attached: 'good',
   kept: 'quiet',
@@ -43,8 +43,8 @@ function note(volume: VolumeView): View {
   const formerVm = standalone ? null : volume.formerVm;
   const problems = replicaProblems(replicas);
   if (problems !== '') return `replicas: ${problems}`;
-  const broken = mirror?.problems.map(({ host, problem }) => `${host}: ${problem}`).join('; ');
-  if (broken) return `mirror: ${broken}`;
+  const mirrorProblems = mirror?.problems.map(({ host, problem }) => `${host}: ${problem}`).join('; ');
+  if (mirrorProblems) return `mirror: ${mirrorProblems}`;
   if (mirror?.nextPeer !== undefined) return `gets the peer ${mirror.nextPeer}`;
   if (restoring !== undefined)
     return restoring.problem ?? (standalone && restoring.snapshot === null ? 'is being created' : 'is being restored');
@@ -53,17 +53,20 @@ function note(volume: VolumeView): View {
   if (replaced !== undefined && moveFailure === null) {
     return [`replaced by a ${replaced.by}; has the writes of ${replaced.vm} since `, age(replaced.afterMs, ' ago')];
   }
-  const usual = formerVm ? `belonged to ${formerVm}` : volume.protection?.backup === false && 'excluded from backups';
-  return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : usual);
+  const fallbackNote = formerVm
+    ? `belonged to ${formerVm}`
+    : volume.protection?.backup === false && 'excluded from backups';
+  return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : fallbackNote);
 }
 
-/** A volume has replicas or a mirror, but never both. */
+/** Shows the state of the volume's mirror, or else of its replicas. A volume never has both. */
 function copyState({ mirror, replicas }: VolumeView): View {
   if (mirror === undefined) return replicaState(replicas);
   const { text, tone = 'quiet' } = mirrorState(mirror);
   return badge(tone, text);
 }
 
+/** The button that replaces the peer: the host with the second image of a mirror. */
 function peerButton(volume: VolumeView): View {
   if (!volume.mirror?.peer || volume.state === 'deleting') return null;
   return formButton({
@@ -99,7 +102,7 @@ export function VolumesPage(): View {
           head: 'State',
           classes: 'word',
           cell: ({ state, host, reachable }) =>
-            host && !reachable && state !== 'lost' ? badge('bad', 'unreachable') : badge(STATES[state], state),
+            host && !reachable && state !== 'lost' ? badge('bad', 'unreachable') : badge(STATE_TONES[state], state),
           sort: (one) => one.state,
         },
         { head: 'VM', cell: (one) => objectLink('vm', one.vm), sort: (one) => one.vm ?? '' },

@@ -13,9 +13,14 @@ import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
 import { formatNumber, sentence } from '../parts/words.ts';
 
-const VERDICTS = { quorum: 'bad', uncovered: 'bad', bound: 'warn', covered: 'good' } as const;
+/**
+ * The badge colour for the worst consequence of losing a host, worst first. `quorum`: the cluster stops. `uncovered`:
+ * no other host has capacity for a VM. `bound`: its data or its spec binds a VM to the host. `covered`: every VM runs
+ * again.
+ */
+const VERDICT_TONES = { quorum: 'bad', uncovered: 'bad', bound: 'warn', covered: 'good' } as const;
 const VERDICT_LABELS = { quorum: 'no quorum', uncovered: 'no capacity', bound: 'VMs wait', covered: 'covered' };
-const OUTCOMES = { moves: 'good', down: 'bad', stays: 'warn' } as const;
+const OUTCOME_TONES = { moves: 'good', down: 'bad', stays: 'warn' } as const;
 
 const basisRemark = ({ index, atMs }: { index: number; atMs: number }) =>
   box(
@@ -32,12 +37,16 @@ const bulletList = (all: readonly string[]) =>
     all.map((one) => h('li', null, one)),
   );
 
+/**
+ * Renders the forecast for one host. `tight` are the shortages that would remain, and `assumed` the assumptions, one
+ * sentence each.
+ */
 function forecastView(forecast: HostForecast): View {
   const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
-  const unready = buildsWarning(vms);
+  const buildWarning = buildsWarning(vms);
   return [
-    notice(VERDICTS[verdict], sentence(summary)),
-    unready && notice('warn', 'A failover would need a build', unready),
+    notice(VERDICT_TONES[verdict], sentence(summary)),
+    buildWarning && notice('warn', 'A failover would need a build', buildWarning),
     card(
       'VMs',
       counts.total > vms.length && dim(`the first ${formatNumber(vms.length)} of ${formatNumber(counts.total)}`),
@@ -48,7 +57,7 @@ function forecastView(forecast: HostForecast): View {
         empty: empty('No VM is affected'),
         columns: [
           { head: 'VM', cell: (vm) => objectLink('vm', vm.name) },
-          { head: 'Outcome', cell: (vm) => badge(OUTCOMES[vm.outcome], vm.outcome) },
+          { head: 'Outcome', cell: (vm) => badge(OUTCOME_TONES[vm.outcome], vm.outcome) },
           { head: 'To', cell: (vm) => objectLink('host', vm.to) },
           { head: 'Runner', cell: runnerText },
           {
@@ -80,8 +89,8 @@ function forecastView(forecast: HostForecast): View {
 }
 
 function OneHost({ name }: { name: string }): View {
-  const [written, setEvent] = useParameter('event');
-  const event = written === 'drains' ? written : 'dies';
+  const [eventParameter, setEvent] = useParameter('event');
+  const event = eventParameter === 'drains' ? eventParameter : 'dies';
   const reading = useRead('getHostForecast', { params: { name }, query: { ...LOCAL, event } }, ['host', 'vm']);
   const state = choice(
     'Event',
@@ -117,8 +126,8 @@ function AllHosts(): View {
             { head: 'Host', cell: ({ host }) => link(`/whatif?host=${host}`, host), sort: (one) => one.host },
             {
               head: 'Verdict',
-              cell: ({ verdict }) => badge(VERDICTS[verdict], VERDICT_LABELS[verdict]),
-              sort: (one) => Object.keys(VERDICTS).indexOf(one.verdict),
+              cell: ({ verdict }) => badge(VERDICT_TONES[verdict], VERDICT_LABELS[verdict]),
+              sort: (one) => Object.keys(VERDICT_TONES).indexOf(one.verdict),
             },
             {
               head: 'VMs that run again',

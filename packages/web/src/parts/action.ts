@@ -11,8 +11,9 @@ import { count, formatNumber, some } from './words.ts';
 
 /** Maximum number of concurrent requests. The browser's other connections stay free for reads. */
 const PARALLEL = 3;
-/** Maximum number of names in a command, and of failures in a message. */
+/** Maximum number of names in a command. */
 const NAMES_MAX = 20;
+/** Maximum number of failures, or of notes, in a message. */
 const FAILURES_MAX = 5;
 /** After one of these errors, the other requests would fail too. */
 const ABORT_CODES = ['N3X_NO_QUORUM', 'N3X_UNREACHABLE', 'N3X_UNAUTHENTICATED', 'N3X_TIMEOUT'];
@@ -26,6 +27,7 @@ export interface Action {
   readonly about?: string;
   /** The permission, such as `vm.stop`. */
   readonly needs: string;
+  /** The object or project for which the user needs that permission. */
   readonly target?: Target;
   readonly names: readonly string[];
   /** The singular noun for counting the objects, such as `VM`. */
@@ -44,6 +46,7 @@ export interface Action {
     /** The code of a note in the response that is not shown, because `effect` has already said the same. */
     readonly foretells?: NoteCode | undefined;
   };
+  /** Sends the request for one object. `option` is the state of the dialog's checkbox. */
   run(name: string, option: boolean): Promise<unknown>;
   /** Called when all requests have succeeded. */
   readonly done?: () => void;
@@ -57,12 +60,12 @@ function titleOf({ label, names, noun = 'object' }: Action): string {
  * Runs the action on each object, a few at a time, and announces the outcome. `progress` gets the number of objects
  * left.
  */
-async function carryOut(action: Action, option: boolean, progress: (left: number) => void): Promise<void> {
+async function runAction(action: Action, option: boolean, progress: (left: number) => void): Promise<void> {
   const waiting = action.names.toReversed();
   const failures: string[] = [];
   const notes: string[] = [];
   let accepted = 0;
-  const work = async () => {
+  const worker = async () => {
     for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
       progress(waiting.length + 1);
       try {
@@ -77,7 +80,7 @@ async function carryOut(action: Action, option: boolean, progress: (left: number
       }
     }
   };
-  await Promise.all(Array.from({ length: PARALLEL }, work));
+  await Promise.all(Array.from({ length: PARALLEL }, worker));
   progress(0);
   if (failures.length > 0) {
     const outcome = accepted === 0 ? 'failed' : `only ${formatNumber(accepted)} accepted`;
@@ -91,7 +94,7 @@ function Confirmation({ label, names, confirm, start }: Action & { start(option:
   const [checked, setChecked] = useState(false);
   if (confirm === undefined) return null;
   const { effect, verb, option, danger, line } = confirm;
-  const agree = () => {
+  const onConfirm = () => {
     closeDialog();
     start(checked);
   };
@@ -106,17 +109,17 @@ function Confirmation({ label, names, confirm, start }: Action & { start(option:
     box(
       'actions end',
       h('button', { type: 'button', autofocus: true, onClick: closeDialog }, 'Cancel'),
-      button(label, agree, danger ? 'primary bad' : 'primary'),
+      button(label, onConfirm, danger ? 'primary bad' : 'primary'),
     ),
   ];
 }
 
 function ActionButton(action: Action): View {
-  const [left, setLeft] = useState(0);
+  const [remaining, setRemaining] = useState(0);
   if (!useMay(action.needs, action.target)) return null;
-  const start = (option: boolean) => void carryOut(action, option, setLeft);
+  const start = (option: boolean) => void runAction(action, option, setRemaining);
   const onClick = () => {
-    if (left > 0) return;
+    if (remaining > 0) return;
     if (action.confirm === undefined) start(false);
     else openDialog(`${titleOf(action)}?`, h(Confirmation, { ...action, start }));
   };
@@ -127,11 +130,11 @@ function ActionButton(action: Action): View {
       type: 'button',
       class: confirm?.danger ? 'danger' : '',
       'aria-label': about && `${caption} ${about}`,
-      'aria-disabled': left > 0,
+      'aria-disabled': remaining > 0,
       onClick,
     },
     caption,
-    left > 1 && ` (${formatNumber(left)} left)`,
+    remaining > 1 && ` (${formatNumber(remaining)} left)`,
   );
 }
 

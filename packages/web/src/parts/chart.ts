@@ -15,6 +15,7 @@ const PEAK_FILLS = ['#6b8fe838', '#e0a03c38'];
 /** One or two lines with the same times. The value axis reaches from 0 to `full`, or further. */
 export interface ChartProps {
   readonly curves: readonly Curve[];
+  /** The periods without data, which are hatched. One without `toMs` lasts to the end of the chart. */
   readonly gaps: readonly { readonly fromMs: number; readonly toMs?: number }[];
   readonly full: number;
   format(value: number): string;
@@ -31,6 +32,10 @@ export function momentText(atMs: number, hasSeconds = false): string {
   return day.replaceAll(' ', '\u00a0') + clockText(atMs, hasSeconds);
 }
 
+/**
+ * Labels a tick of the time axis, whose ticks are `tickMs` apart. A tick shows the date if the ticks are days apart, or
+ * if it is at midnight.
+ */
 function tickText(atMs: number, tickMs: number): string {
   const isDay = tickMs >= DAY_MS || (tickMs >= 60_000 && clockText(atMs) === '00:00');
   return isDay ? dayText(atMs) : clockText(atMs, tickMs < 60_000);
@@ -40,7 +45,7 @@ function tickText(atMs: number, tickMs: number): string {
  * Returns the top of the value axis: the smallest of `full` times 1, 1.5, 2, 3, 4, 6 and so on that is at least
  * `highest`.
  */
-function topOf(full: number, highest: number): number {
+function axisTop(full: number, highest: number): number {
   const power = 2 ** Math.max(0, Math.floor(Math.log2(highest / full)));
   return full * power * ([1, 1.5].find((factor) => full * power * factor >= highest) ?? 2);
 }
@@ -73,6 +78,7 @@ function hatch(plot: Plot, gaps: ChartProps['gaps'], colour: string): void {
   ctx.restore();
 }
 
+/** Builds uPlot's options. `props` is a ref, so that the callbacks always see the latest props. */
 function optionsOf(
   frame: HTMLElement,
   props: { readonly current: ChartProps },
@@ -104,8 +110,9 @@ function optionsOf(
           return [firstMs, Math.max(x[x.length - 1] ?? 0, firstMs + SPAN_MIN_MS)];
         },
       },
-      y: { range: (_plot, _min, max) => [0, topOf(props.current.full, max || 0)] },
+      y: { range: (_plot, _min, max) => [0, axisTop(props.current.full, max || 0)] },
     },
+    /** The series follow the order of the data: the times, the peaks of each curve, then the averages of each curve. */
     series: [
       {},
       ...curves.map((_, at) => ({ width: 0, fill: PEAK_FILLS[at] ?? '', points: { show: false } })),
@@ -122,25 +129,25 @@ function optionsOf(
 }
 
 /** Draws the chart. It is hidden from screen readers, because the numbers beside it give the same information. */
-export function Chart(given: ChartProps): View {
+export function Chart(chartProps: ChartProps): View {
   const ref = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>();
-  const props = useRef(given);
-  props.current = given;
+  const props = useRef(chartProps);
+  props.current = chartProps;
   useLayoutEffect(() => {
     const frame = ref.current;
     if (frame === null) return undefined;
     const size = () => ({ width: frame.clientWidth, height: frame.clientHeight });
-    const made = new Plot({ ...size(), ...optionsOf(frame, props) }, undefined, frame);
-    plot.current = made;
-    const sizes = new ResizeObserver(() => made.setSize(size()));
-    sizes.observe(frame);
+    const newPlot = new Plot({ ...size(), ...optionsOf(frame, props) }, undefined, frame);
+    plot.current = newPlot;
+    const resizeObserver = new ResizeObserver(() => newPlot.setSize(size()));
+    resizeObserver.observe(frame);
     return () => {
-      sizes.disconnect();
-      made.destroy();
+      resizeObserver.disconnect();
+      newPlot.destroy();
     };
   }, []);
-  const { curves, full } = given;
+  const { curves, full } = chartProps;
   const [first = []] = curves;
   useLayoutEffect(
     () =>

@@ -15,8 +15,8 @@ function quoted(word: string): string {
 export function ctl(verb: string, ...names: readonly string[]): string {
   const context = session.context ? ['--context', quoted(session.context)] : [];
   // A name without a dot belongs to the project `default`, but n3xctl would look for it in the user's own project.
-  const bare = /^(vm|image|backup|secret) /.test(verb) && names.some((name) => !name.includes('.'));
-  const project = bare && (session.project ?? 'default') !== 'default' ? ['--project default'] : [];
+  const hasNameWithoutProject = /^(vm|image|backup|secret) /.test(verb) && names.some((name) => !name.includes('.'));
+  const project = hasNameWithoutProject && (session.project ?? 'default') !== 'default' ? ['--project default'] : [];
   return ['n3xctl', ...context, ...project, verb, ...names.map(quoted)].join(' ');
 }
 

@@ -18,7 +18,7 @@ const toasts = new Cell<readonly Toast[]>([]);
 
 /** Opens a modal dialog. Escape closes it. */
 export const openDialog = (title: string, ...body: View[]): void => dialog.set({ title, body });
-/** Closes the dialog, and returns the focus. */
+/** Closes the dialog, so that the focus returns to where it was. */
 export function closeDialog(): void {
   document.querySelector('dialog')?.close();
   dialog.set(undefined);

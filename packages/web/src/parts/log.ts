@@ -4,7 +4,7 @@ import { h } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { chunksOf, problemOf } from '../api/request.ts';
 import { useCell } from '../live/cell.ts';
-import { epoch, visible } from '../live/connection.ts';
+import { visible, watchGeneration } from '../live/connection.ts';
 import type { Reading } from '../live/reading.ts';
 import { box, search, type View } from './elements.ts';
 import { loaded } from './page.ts';
@@ -15,10 +15,16 @@ export const TAIL = { lines: 1000, follow: true } as const;
 const CHARACTERS_MAX = 200_000;
 /** Pause in ms after each chunk, so that a guest cannot keep the browser busy. */
 const PAUSE_MS = 50;
-/** Matches the colour codes and carriage returns that `ControlFilter` lets through. */
+/**
+ * Matches the colour codes and carriage returns that remain after `ControlFilter` has removed the other terminal
+ * control sequences.
+ */
 const COLOURS = /(?![\n\t])\p{Cc}(\[[0-?]*m)?/gu;
 
-/** Streams the log while the browser tab is visible. It starts again when `source` changes. */
+/**
+ * Streams the log that `open` requests, while the browser tab is visible. `source` is any text that identifies the log:
+ * the stream starts again when it changes. `controls` go into the toolbar.
+ */
 export function Log({
   source,
   open,
@@ -30,21 +36,21 @@ export function Log({
 }): View {
   const [reading, setReading] = useState<Reading<string>>({});
   const [filter, setFilter] = useState('');
-  const shown = useCell(visible);
+  const isTabVisible = useCell(visible);
   const ref = useRef<HTMLPreElement>(null);
   const atEnd = useRef(true);
   useEffect(() => setReading({}), [source]);
   useEffect(() => {
-    if (!shown) return undefined;
+    if (!isTabVisible) return undefined;
     const aborter = new AbortController();
     const read = async () => {
       const response = await open(aborter.signal);
-      const controls = new ControlFilter();
+      const controlFilter = new ControlFilter();
       const decoder = new TextDecoder();
       let data = '';
       setReading((last) => ({ data: last.data ?? '' }));
       for await (const chunk of chunksOf(response)) {
-        const text = decoder.decode(controls.push(chunk), { stream: true }).replaceAll(COLOURS, '');
+        const text = decoder.decode(controlFilter.push(chunk), { stream: true }).replaceAll(COLOURS, '');
         data = (data + text).slice(-CHARACTERS_MAX);
         setReading({ data });
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
@@ -52,7 +58,7 @@ export function Log({
     };
     read().catch((error) => aborter.signal.aborted || setReading(({ data }) => ({ data, problem: problemOf(error) })));
     return () => aborter.abort();
-  }, [source, shown, useCell(epoch)]);
+  }, [source, isTabVisible, useCell(watchGeneration)]);
   useLayoutEffect(() => {
     if (atEnd.current) ref.current?.scrollTo(0, ref.current.scrollHeight);
   });

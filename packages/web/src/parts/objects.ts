@@ -9,7 +9,7 @@ import { seesCluster, type Target } from '../live/caller.ts';
 import { badge, link, type Tone, type View } from './elements.ts';
 
 /** The tone of each phase. */
-export const PHASES: Readonly<Record<VmPhase, Tone>> = {
+export const PHASE_TONES: Readonly<Record<VmPhase, Tone>> = {
   running: 'good',
   failed: 'bad',
   lost: 'bad',
@@ -22,7 +22,7 @@ export const PHASES: Readonly<Record<VmPhase, Tone>> = {
 };
 
 /** The tone of each state of a rollout. */
-export const ROLLOUT_STATES: Readonly<Record<RolloutView['state'], Tone>> = {
+export const ROLLOUT_TONES: Readonly<Record<RolloutView['state'], Tone>> = {
   planned: 'quiet',
   running: 'busy',
   paused: 'warn',
@@ -34,12 +34,12 @@ export const ROLLOUT_STATES: Readonly<Record<RolloutView['state'], Tone>> = {
 
 /** Whether a VM needs a person's attention. */
 export function isTroubled({ phase }: Pick<VmBrief, 'phase'>): boolean {
-  return PHASES[phase] === 'bad' || PHASES[phase] === 'warn';
+  return PHASE_TONES[phase] === 'bad' || PHASE_TONES[phase] === 'warn';
 }
 
 /** The state of a VM. */
 export function vmBadge({ phase, deleting }: Pick<VmBrief, 'phase' | 'deleting'>): View {
-  return deleting ? badge('busy', 'deleting') : badge(PHASES[phase], phase);
+  return deleting ? badge('busy', 'deleting') : badge(PHASE_TONES[phase], phase);
 }
 
 /** The state of a host in a word or two. */
@@ -47,6 +47,7 @@ export function hostState(host: HostView): [Tone, string] {
   const { membership, reachable, drain, cordonedSinceMs } = host;
   const work = hostWork(host);
   if (work !== undefined) return ['busy', work];
+  // The membership `lost` means that the cluster was recovered or restored without this host.
   if (membership === 'lost' || !reachable) return ['bad', membership === 'lost' ? membership : absenceWord(host)];
   if (drain === undefined) return cordonedSinceMs === undefined ? ['good', 'up'] : ['quiet', 'cordoned'];
   return drain.outcome === 'drained' ? ['quiet', 'drained'] : ['warn', `drain ${drain.outcome}`];

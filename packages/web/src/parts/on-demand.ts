@@ -15,7 +15,7 @@ export function loadStyle(name: string): Promise<unknown> {
   });
 }
 
-/** A component that loads its code and its style sheet first. */
+/** Returns a component that loads its code, and the style sheet named `style`, when it is first shown. */
 export function onDemand<Props extends object>(
   style: string | null,
   load: () => Promise<FunctionComponent<Props>>,

@@ -35,7 +35,7 @@ export function empty(title: string, text?: View, line?: string): View {
   return box('empty', h('strong', null, title), text && h('p', null, text), line && command(line));
 }
 
-const TITLES: Partial<Record<ErrorBody['code'], string>> = {
+const ERROR_TITLES: Partial<Record<ErrorBody['code'], string>> = {
   N3X_FORBIDDEN: 'You may not see this',
   N3X_NOT_FOUND: 'Not found',
   N3X_UNREACHABLE: 'No answer',
@@ -51,7 +51,8 @@ export const prose = (message: string): View =>
   message.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : h('code', null, part)));
 
 /** Explains why there is nothing to show. */
-export const failure = ({ code, message }: ErrorBody): View => empty(TITLES[code] ?? 'Not available', prose(message));
+export const failure = ({ code, message }: ErrorBody): View =>
+  empty(ERROR_TITLES[code] ?? 'Not available', prose(message));
 
 /**
  * Draws the data of a read, or its loading or failure state. After a failure, earlier data stays visible with a remark.

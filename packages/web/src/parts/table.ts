@@ -30,7 +30,10 @@ export interface TableProps<Row> {
   readonly columns: readonly Column<NoInfer<Row>>[];
   readonly rows: readonly Row[];
   id(row: Row): string | number;
-  /** Treats the table as long, so that it keeps its look while a filter shortens it. */
+  /**
+   * Whether the table is long. By default its number of rows decides. Set it to keep the look while a filter shortens
+   * the table.
+   */
   readonly long?: boolean;
   /** The table scrolls to its top when this changes. */
   readonly filter?: string;
@@ -47,14 +50,18 @@ function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number
   });
 }
 
-/** Returns the offset in pixels of each row from the first, followed by the total height. */
+/**
+ * Returns the offset in pixels of each row from the first, followed by the total height. `below` is the column that
+ * adds a second line to a row.
+ */
 function rowOffsets<Row>(rows: readonly Row[], below: Column<Row> | undefined): number[] {
-  const edges = [0];
-  for (const row of rows) edges.push((edges.at(-1) ?? 0) + ROW_PX + (below?.cell(row) ? LINE_PX : 0));
-  return edges;
+  const offsets = [0];
+  for (const row of rows) offsets.push((offsets.at(-1) ?? 0) + ROW_PX + (below?.cell(row) ? LINE_PX : 0));
+  return offsets;
 }
 
 function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHORT_MAX }: TableProps<Row>): View {
+  // The index of the sort column, or -1 for none. `sign` is 1 for ascending, and -1 for descending.
   const [order, setOrder] = useState({ column: -1, sign: 1 });
   const [topPx, setTop] = useState(0);
   const frame = useRef<HTMLDivElement>(null);
@@ -63,14 +70,18 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
     frame.current?.scrollTo(0, 0);
     setTop(0);
   }, [filter, order]);
-  const all = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
-  const size = long ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS : all.length;
+  const sortedRows = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
+  const drawnCount = long
+    ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS
+    : sortedRows.length;
   const below = long ? columns.find(({ classes }) => classes?.includes('below')) : undefined;
-  const edges = useMemo(() => rowOffsets(all, below), [all]);
-  const top = edges.findLastIndex((edge) => edge <= topPx);
-  const first = Math.max(0, Math.min(top - SPARE_ROWS, all.length - size));
-  const gap = (key: string, from: number, to: number) =>
-    from < to && h('tr', { key, 'aria-hidden': true, style: { height: `${(edges[to] ?? 0) - (edges[from] ?? 0)}px` } });
+  const offsets = useMemo(() => rowOffsets(sortedRows, below), [sortedRows]);
+  const topRow = offsets.findLastIndex((edge) => edge <= topPx);
+  const firstDrawn = Math.max(0, Math.min(topRow - SPARE_ROWS, sortedRows.length - drawnCount));
+  // An empty row that is as high as the undrawn rows that it replaces.
+  const spacerRow = (key: string, from: number, to: number) =>
+    from < to &&
+    h('tr', { key, 'aria-hidden': true, style: { height: `${(offsets[to] ?? 0) - (offsets[from] ?? 0)}px` } });
 
   const heads = columns.map(({ head, sort, classes }, column) => {
     const sign = order.column === column ? order.sign : 0;
@@ -78,23 +89,25 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
     return h(
       'th',
       { scope: 'col', class: classes, 'aria-sort': direction },
+      // The first click sorts in ascending order, and each further click reverses the order.
       sort ? button(head, () => setOrder({ column, sign: -sign || 1 })) : head,
     );
   });
   const cellsOf = (row: Row) =>
     columns.map(({ head, cell, classes = '' }) => {
       const value = cell(row);
+      // An empty cell shows a dash, except in a `prose` column.
       if (!value && value !== 0) return h('td', { class: `${classes} blank` }, classes.includes('prose') || dim('–'));
       const title = long && typeof value === 'string' ? value : undefined;
       const content = long && /below|lines/.test(classes) ? box('', value) : value;
       return h('td', { class: classes, title, 'data-head': typeof head === 'string' ? head : undefined }, content);
     });
-  const drawn = all
-    .slice(first, first + size)
+  const drawn = sortedRows
+    .slice(firstDrawn, firstDrawn + drawnCount)
     .map((row, at) =>
       h(
         'tr',
-        { key: id(row), class: below?.cell(row) ? 'tall' : undefined, 'aria-rowindex': first + at + 2 },
+        { key: id(row), class: below?.cell(row) ? 'tall' : undefined, 'aria-rowindex': firstDrawn + at + 2 },
         cellsOf(row),
       ),
     );
@@ -110,9 +123,15 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
     },
     h(
       'table',
-      { 'aria-label': label, 'aria-rowcount': all.length + 1 },
+      { 'aria-label': label, 'aria-rowcount': sortedRows.length + 1 },
       h('thead', null, h('tr', { 'aria-rowindex': 1 }, heads)),
-      h('tbody', null, gap('above', 0, first), drawn, gap('below', first + size, all.length)),
+      h(
+        'tbody',
+        null,
+        spacerRow('above', 0, firstDrawn),
+        drawn,
+        spacerRow('below', firstDrawn + drawnCount, sortedRows.length),
+      ),
     ),
   );
 }

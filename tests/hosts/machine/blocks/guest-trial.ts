@@ -2,7 +2,7 @@
  * Guests with KVM live through all that a block pool offers, on two hosts with real n3xd. `db` is from an image and in
  * the pool `default`, and `web` is generated and in `mixed`. Only n1 votes, so n2 can lose its power.
  */
-import type { PoolOffer, VolumeView } from '@n3x/core/api/volume-routes';
+import type { PublicPool, VolumeView } from '@n3x/core/api/volume-routes';
 import type { Test } from 'tap';
 import { COMMAND_MS, KvmCluster } from '../kvm/cluster.ts';
 import { guestImage } from '../kvm/image.ts';
@@ -26,7 +26,7 @@ class Scene extends RecordScene {
 
   async poolsWork(): Promise<void> {
     await this.waitFor('all pools work', async () => {
-      const pools = await this.list<PoolOffer>('/v1/pools');
+      const pools = await this.list<PublicPool>('/v1/pools');
       const working = pools.filter(
         ({ failure, can }) => failure === undefined && (can?.snapshots ?? 'none') !== 'none',
       );

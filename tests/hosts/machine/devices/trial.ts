@@ -167,7 +167,7 @@ passed('an unplugged stick is reported, and the guest sees it after a replug int
 for (const { node } of await readUsb('/')) chownSync(node, -1, 7);
 await guest.kill();
 await layout.remove('a');
-await lender.tend('a');
+await lender.reconcile('a');
 assert.equal(await drivers(), OWN);
 assert.deepEqual(
   (await readUsb('/')).map(({ node }) => `${statSync(node).uid}:${statSync(node).gid}`),
@@ -181,7 +181,7 @@ for (let starts = 0; starts < 2; starts += 1) {
   await lender.lend({ name: 'b', devices: [card], memoryMib: 128, hasPorts: false }, async () => {
     assert.match(await drivers(), /^vfio-pci,vfio-pci/);
   });
-  await lender.tend('b');
+  await lender.reconcile('b');
   assert.equal(await drivers(), ',ahci,usb-storage');
 }
 passed('a driver that refuses its card holds up neither the other functions nor the next start');

@@ -95,9 +95,15 @@ export interface HostAdoption {
   cleanLeft(what: readonly string[]): Promise<Cleaned>;
   /** Removes remains: either only what n3x created, or everything. */
   clean(interfaces: ReadonlySet<string>, all: boolean): Promise<Cleaned>;
-  /** Starts to manage it as `vm` without touching its process, unless that is done. Examines it if the caller has not. */
+  /**
+   * Starts to manage a microVM as `vm` without touching its process, unless it is managed already. Examines it first if
+   * `examined` is absent.
+   */
   adopt(vm: DriverVm, examined?: Adoptable): Promise<void>;
-  /** Checks that these places of a VM can become volumes. `mib` is the size of an image, or the content of a share. */
+  /**
+   * Checks that these places of a VM (images and shares that its Nix code declares) can become volumes. `mib` is the
+   * size of an image, or of the content of a share.
+   */
   measure(name: string, places: readonly DataPlace[]): Promise<{ path: string; mib: number }[]>;
   /** Stops managing a VM, whose process keeps running. */
   release(name: string, uid: string): Promise<void>;
@@ -135,7 +141,10 @@ export interface ApiBackend extends AccessHost {
   local(): LocalStatus;
   /** Undefined while traces are off. */
   readonly spans?: RequestSpans | undefined;
-  /** This host's own view. Null while it knows a leader, whose view counts for all. */
+  /**
+   * What this host itself observes of the other hosts and its own VMs. Null while it knows a leader, whose view counts
+   * for all.
+   */
   sight(): Sight | null;
   /** The applied state of this host. Null until it belongs to a cluster. Never change it. */
   state(): ClusterState | null;
@@ -196,7 +205,7 @@ export interface ApiBackend extends AccessHost {
   readonly power: HostPower;
   /** Lets this host run its VMs without a quorum. Returns false if it has a quorum by now, or is not a member. */
   runAlone(): Promise<boolean>;
-  /** Whether this host has what its state says about an object. */
+  /** How far this host has brought an object to what the state asks for. */
   progress(subject: ProgressSubject): Promise<HostProgress>;
   /** A raw byte stream to the API server of another member, for requests that only that host can answer. */
   tunnel(hostId: number): Promise<Duplex>;
@@ -206,8 +215,8 @@ export interface ApiBackend extends AccessHost {
 export interface NetworkProbes {
   /** Why guests cannot use a network on this host; empty if they can. */
   problemOf(network: string): string;
-  /** Size in bytes of the largest packet from this host that arrives at an address, up to `most`. 0 when none does. */
-  largestPacket(address: string, most: number, signal: AbortSignal): Promise<number>;
+  /** Size in bytes of the largest packet from this host that arrives at an address, up to `maxBytes`. 0 when none does. */
+  largestPacket(address: string, maxBytes: number, signal: AbortSignal): Promise<number>;
   /** The link that has this address of the host, and its largest packet in bytes. */
   linkWith(address: string): Promise<{ readonly name: string; readonly mtu: number } | undefined>;
   /** Why this host could not take a new address of the cluster; undefined when it could. */

@@ -14,8 +14,8 @@ import type { ApiBackend, RequestOptions } from './backend.ts';
 import type { DryRun } from './dry-run.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
 import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
-import { seenState } from './sight.ts';
-import { suggesting } from './unknown-object.ts';
+import { stateAsSeen } from './sight.ts';
+import { withSuggestion } from './unknown-object.ts';
 
 /** Maximum number of attempts of a change whose permissions keep changing. */
 const ATTEMPTS_MAX = 4;
@@ -38,7 +38,7 @@ export class Call<Id extends OperationId = OperationId> {
    * Whether the authenticator has just passed a read barrier, so that the first linearizable read of this request can
    * skip its own.
    */
-  #isCurrent: boolean;
+  #maySkipBarrier: boolean;
 
   constructor(
     backend: ApiBackend,
@@ -50,7 +50,7 @@ export class Call<Id extends OperationId = OperationId> {
     this.dryRun = dryRun;
     this.backend = backend;
     this.caller = callerOf(request.raw);
-    this.#isCurrent = this.caller.arrival.isCurrent === true;
+    this.#maySkipBarrier = this.caller.arrival.isCurrent === true;
     this.request = request;
     this.reply = reply;
     this.params = input.params;
@@ -70,10 +70,10 @@ export class Call<Id extends OperationId = OperationId> {
     const requestId = requestIdOf(this.request.raw.headers);
     this.reply.header('n3x-request-id', requestId);
     const { caller, timeoutMs } = this;
-    const inLog = caller.requestId(requestId);
-    this.backend.spans?.identify(this.reply.raw, inLog);
+    const logRequestId = caller.requestId(requestId);
+    this.backend.spans?.setRequestId(this.reply.raw, logRequestId);
     return {
-      requestId: inLog,
+      requestId: logRequestId,
       principal: caller.name,
       permit: caller.permit(command),
       timeoutMs,
@@ -99,11 +99,11 @@ export class Call<Id extends OperationId = OperationId> {
     const now = this.stateNow();
     if (consistency === 'stale') {
       const sight = this.backend.sight();
-      const seen = sight === null ? now : seenState(now, sight);
+      const seen = sight === null ? now : stateAsSeen(now, sight);
       return hasCluster(seen) ? seen : now;
     }
-    if (this.#isCurrent) {
-      this.#isCurrent = false;
+    if (this.#maySkipBarrier) {
+      this.#maySkipBarrier = false;
       return now;
     }
     await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: abortWhenClosed(this.request.raw.socket) });
@@ -135,7 +135,7 @@ export class Call<Id extends OperationId = OperationId> {
     if (this.dryRun !== undefined) {
       const state = await this.stateFor('linearizable');
       this.caller.permit(command);
-      return await this.suggesting(this.dryRun.command(state, command, this.backend.local().term, this.signal));
+      return await this.withNameSuggestion(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
     let options = this.options(command, abortWhenClosed(this.request.raw.socket));
@@ -143,8 +143,10 @@ export class Call<Id extends OperationId = OperationId> {
       try {
         return await this.backend.command(command, options);
       } catch (error) {
+        // Retry only if the permit was outdated when the command was applied, because permissions had changed
+        // meanwhile.
         const isFinal = attempt === ATTEMPTS_MAX || !(error instanceof N3xError) || !isOutdated(error);
-        if (isFinal) throw suggesting(this.backend.state(), error);
+        if (isFinal) throw withSuggestion(this.backend.state(), error);
       }
       options = { ...options, permit: this.caller.permit(command) };
     }
@@ -174,11 +176,11 @@ export class Call<Id extends OperationId = OperationId> {
   }
 
   /** Runs `work`. If it rejects because a VM or host does not exist, the error suggests the nearest existing name. */
-  async suggesting<T>(work: Promise<T>): Promise<T> {
+  async withNameSuggestion<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (error) {
-      throw suggesting(this.backend.state(), error);
+      throw withSuggestion(this.backend.state(), error);
     }
   }
 }

@@ -45,12 +45,12 @@ export function updateReport(
   call: Pick<Call, 'dryRun' | 'stateNow'>,
   before: Vm | VmSet | undefined,
   rebuild: boolean,
-  ofCheck: readonly Note[],
+  notesOfCheck: readonly Note[],
 ): Pick<RouteResult<'updateVm'>, 'fields' | 'notes' | 'noteCodes'> {
   const state = call.stateNow();
   const after = before && state.table(before.kind).get(before.name);
-  if (before === undefined || after === undefined) return noteFields(ofCheck);
-  const notes = [...notesOn(state, before, after, rebuild), ...ofCheck];
+  if (before === undefined || after === undefined) return noteFields(notesOfCheck);
+  const notes = [...notesOn(state, before, after, rebuild), ...notesOfCheck];
   const effects = effectNotes(before, after, rebuild);
   if (call.dryRun === undefined)
     return noteFields([...effects.filter(({ code }) => code === 'GuestRestarts'), ...notes]);

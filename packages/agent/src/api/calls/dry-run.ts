@@ -10,6 +10,7 @@ import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Caller } from '../../access/caller.ts';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 
+/** A queue that runs long computations in short slices, so that they do not block the event loop. */
 const inSlices = slicedQueue();
 
 /** The dry run of one request. */

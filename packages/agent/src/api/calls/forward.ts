@@ -11,7 +11,7 @@ import type { ApiRequest, Reply } from './exchange.ts';
 /**
  * Sends the same request, which has no body, through `tunnel` and streams the answer back. Rejects with
  * `N3X_UNREACHABLE` when the tunnel breaks before the answer begins, and with `N3X_TIMEOUT` when the answer does not
- * begin in time.
+ * begin in time. `role` follows the host's name in the error message.
  */
 export async function forwardRequest(
   tunnel: Duplex,
@@ -92,8 +92,13 @@ export async function upgradeThrough(
   role = ', which runs the VM',
 ): Promise<Record<string, string>> {
   const switching = new Promise<IncomingMessage>((resolve, reject) => {
-    const own = { host: 'n3x', connection: 'Upgrade', upgrade: protocol, [TIMEOUT_HEADER]: String(timeoutMs) };
-    const headers = { ...own, ...callerOf(request).forwarding() };
+    const upgradeHeaders = {
+      host: 'n3x',
+      connection: 'Upgrade',
+      upgrade: protocol,
+      [TIMEOUT_HEADER]: String(timeoutMs),
+    };
+    const headers = { ...upgradeHeaders, ...callerOf(request).forwardingHeaders() };
     const outgoing = httpRequest({ createConnection: () => tunnel, path: request.url, headers });
     outgoing.once('upgrade', (answer, _socket, head) => {
       tunnel.on('error', () => tunnel.destroy());
@@ -108,8 +113,8 @@ export async function upgradeThrough(
   });
   try {
     const { headers } = await withDeadline(switching, timeoutMs, `reaching host ${hostName}`, () => undefined);
-    const ours = Object.entries(headers).filter(([name]) => name.startsWith('n3x-'));
-    return Object.fromEntries(ours.map(([name, value]) => [name, String(value)]));
+    const n3xHeaders = Object.entries(headers).filter(([name]) => name.startsWith('n3x-'));
+    return Object.fromEntries(n3xHeaders.map(([name, value]) => [name, String(value)]));
   } catch (cause) {
     tunnel.destroy();
     if (cause instanceof N3xError) throw cause;
@@ -134,9 +139,10 @@ export async function firstAnswer(
       path,
       headers: {
         host: 'n3x',
-        // A server that closes resets the tunnel, which may drop the unread end of a document.
+        // Keep the connection alive for a document: a server that closes it resets the tunnel, which may drop the
+        // unread end of the answer.
         connection: body === undefined ? 'close' : 'keep-alive',
-        ...callerOf(request.raw).forwarding(),
+        ...callerOf(request.raw).forwardingHeaders(),
         [TIMEOUT_HEADER]: String(timeoutMs),
         ...(body === undefined || method === 'GET' ? {} : bodyHeaders(request, body)),
       },

@@ -1,4 +1,7 @@
-/** Reads the body of a request. The schemas decide which keys are accepted, so no key can do harm. */
+/**
+ * Reads the JSON body of a request. The schemas decide later which property names are accepted, so none can do harm
+ * here.
+ */
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { Route } from '@n3x/core/api/route';
@@ -49,21 +52,24 @@ export function readJsonBody(
   }
   const parts: Buffer[] = [];
   let bytes = 0;
-  const take = (part: Buffer): void => {
+  const onData = (part: Buffer): void => {
     parts.push(part);
     bytes += part.length;
+    // A body without a content type is accepted only if it is empty.
     const isUntyped = request.headers['content-type'] === undefined;
     if (!isUntyped && bytes <= BODY_BYTES_MAX) return;
-    release();
+    removeListeners();
     failed(isUntyped ? notJson() : tooLarge());
   };
-  const end = (): void => {
-    release();
+  const onEnd = (): void => {
+    removeListeners();
     let body: unknown;
     try {
-      body = parsed((parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts));
+      body = parseJson((parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts));
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
+      // A route whose body has a secret replaces the message with its `privateBody`, because the parser's error could
+      // quote the body.
       failed(new N3xError('N3X_INVALID', route?.privateBody ?? `the body is not valid JSON: ${what.slice(0, 200)}`));
       return;
     }
@@ -71,11 +77,11 @@ export function readJsonBody(
   };
   // Removes the listeners, so that an idle connection, which keeps its last request, does not keep the body too. The
   // stream keeps flowing, and drops the rest.
-  const release = (): void => void request.off('data', take).off('end', end);
-  request.on('data', take).on('end', end);
+  const removeListeners = (): void => void request.off('data', onData).off('end', onEnd);
+  request.on('data', onData).on('end', onEnd);
 }
 
-function parsed(bytes: Buffer): unknown {
+function parseJson(bytes: Buffer): unknown {
   const text = bytes.toString();
   // Decoding replaces invalid bytes, which would store a damaged string.
   if (text.includes('\ufffd') && !isUtf8(bytes)) throw new SyntaxError('it must be encoded as UTF-8');

@@ -23,9 +23,9 @@ const SINGLE_OBJECT_OPERATIONS: ReadonlySet<OperationId> = new Set([
   'setBackupSchedule',
 ]);
 
-function normalizedObject(state: ClusterState | null, written: unknown, name: unknown = Object(written).name): unknown {
+function normalizedObject(state: ClusterState | null, input: unknown, name: unknown = Object(input).name): unknown {
   const stored = typeof name === 'string' ? (state?.vm(name) ?? state?.table('vmset').get(name)) : undefined;
-  return normalized(written, stored && specOf(stored));
+  return normalized(input, stored && specOf(stored));
 }
 
 /** The unchecked body of a request, as its schema should get it. `name` comes from its path. */

@@ -13,7 +13,7 @@ import { guarded } from '../../access/test-access.ts';
 import { ChangeHistory } from '../../daemon/change-history.ts';
 import { objectView } from '../../views/object-view.ts';
 import { open } from '../test-cluster.ts';
-import { undone } from './past-state.ts';
+import { stateWithChangesUndone } from './past-state.ts';
 
 function changesOf(state: ClusterState, step: Step): readonly ObjectChange[] {
   const index = state.index + 1;
@@ -49,7 +49,7 @@ t.test('every remembered state equals the one that was recorded then', async (t)
       const isForgotten = index < history.oldest.index;
       deepStrictEqual([later === null, byTime === null], [isForgotten, isForgotten]);
       if (later === null) continue;
-      deepStrictEqual(shown(await undone(state, later, index)), then);
+      deepStrictEqual(shown(await stateWithChangesUndone(state, later, index)), then);
       deepStrictEqual(recorded.get(byTime ?? 0), then);
     }
     deepStrictEqual(shown(state), recorded.get(state.index));

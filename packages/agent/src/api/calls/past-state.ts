@@ -15,7 +15,9 @@ const PIECE_OBJECTS = 256;
 
 /** A moment in the past, by index or by the answering host's clock. */
 export interface Moment {
+  /** A Raft index. */
   readonly at?: number | undefined;
+  /** A wall clock time, in ms since 1970. */
   readonly atMs?: number | undefined;
 }
 
@@ -24,6 +26,7 @@ export function isPast({ at, atMs }: Moment): boolean {
   return at !== undefined || atMs !== undefined;
 }
 
+/** Returns the cluster's record, and all objects of the other kinds that events can be about. */
 function subjectsOf(state: ClusterState): Subject[] {
   return SUBJECT_KINDS.flatMap((kind): Subject[] => {
     if (kind === 'cluster') return state.cluster === undefined ? [] : [state.cluster];
@@ -48,10 +51,15 @@ async function inPieces<T>(items: Iterable<T>, each: (item: T) => void): Promise
  * Rebuilds the state at `index` by undoing `later`, which has all changes since then. The result has no events, results
  * or released addresses. `now` is read before the first `await`, so it may change afterwards.
  */
-export async function undone(now: ClusterState, later: readonly ObjectChange[], index: number): Promise<ClusterState> {
+export async function stateWithChangesUndone(
+  now: ClusterState,
+  later: readonly ObjectChange[],
+  index: number,
+): Promise<ClusterState> {
   const objects = new Map<string, Subject>();
   await inPieces(subjectsOf(now), (object) => objects.set(keyOf(object), object));
   await inPieces(later.toReversed(), ({ before = null, object }) => {
+    // Undo a creation by deleting the object, and any other change by putting back its earlier version.
     if (object !== null && object.kind !== 'event' && before === null) objects.delete(keyOf(object));
     if (before !== null && before.kind !== 'event') objects.set(keyOf(before), before);
   });
@@ -68,7 +76,7 @@ export async function undone(now: ClusterState, later: readonly ObjectChange[], 
  * The tail of the queue of past states to build. Only one is built at a time, which bounds memory and the time of an
  * event loop turn.
  */
-let building: Promise<unknown> = Promise.resolve();
+let queueTail: Promise<unknown> = Promise.resolve();
 
 /**
  * The state at a moment. Rejects with `N3X_COMPACTED` if this host has forgotten it, and with `N3X_INVALID` for an index
@@ -80,7 +88,7 @@ export function pastState(
   { at, atMs }: Moment,
   signal: AbortSignal,
 ): Promise<ClusterState> {
-  const built = building.then(() => {
+  const built = queueTail.then(() => {
     if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
     if (at !== undefined && atMs !== undefined) throw new N3xError('N3X_INVALID', 'use either at or atMs');
     const now = stateNow();
@@ -96,10 +104,10 @@ export function pastState(
     if (index > now.index) {
       throw new N3xError('N3X_INVALID', `index ${index} is in the future: the latest index is ${now.index}`);
     }
-    return undone(now, later, index);
+    return stateWithChangesUndone(now, later, index);
   });
   // The caller gets the error. The queue must keep neither it nor the state.
-  building = Promise.allSettled([built]).then(() => undefined);
+  queueTail = Promise.allSettled([built]).then(() => undefined);
   return built;
 }
 
@@ -110,12 +118,12 @@ export function pastState(
  */
 export function hideFormerProjects(caller: Caller, past: ClusterState, now: ClusterState, asked?: string): void {
   if (caller.seesIn('vm', undefined)) return;
-  const seen = [...past.table('project').all()].filter(({ name }) => caller.seesIn('vm', name));
-  const former = seen
+  const visibleProjects = [...past.table('project').all()].filter(({ name }) => caller.seesIn('vm', name));
+  const former = visibleProjects
     .filter(({ name, createdAtMs }) => now.table('project').get(name)?.createdAtMs !== createdAtMs)
     .map(({ name }) => name);
-  const isAll = former.length === seen.length && !caller.seesIn('vm', DEFAULT_PROJECT);
-  const refused = former.find((name) => (asked === undefined ? isAll : name === asked));
+  const seesOnlyFormer = former.length === visibleProjects.length && !caller.seesIn('vm', DEFAULT_PROJECT);
+  const refused = former.find((name) => (asked === undefined ? seesOnlyFormer : name === asked));
   if (refused !== undefined) {
     throw new N3xError('N3X_FORBIDDEN', `your project ${refused} did not exist yet: choose a later moment`);
   }

@@ -49,7 +49,7 @@ export function errorAnswer(error: unknown, journal: Pick<JournalPort, 'log'>, o
     if (error.code === 'N3X_INTERNAL') journal.log('error', 'api.internal', { operation, error: describeError(error) });
     return { status: HTTP_STATUS[error.code], body: { error: error.toBody() } };
   }
-  const refused = clientsFault(error);
+  const refused = clientErrorAnswer(error);
   if (refused !== null) return refused;
   const stack = error instanceof Error ? error.stack : undefined;
   journal.log('error', 'api.internal', { operation, error: describeError(error), stack });
@@ -57,7 +57,7 @@ export function errorAnswer(error: unknown, journal: Pick<JournalPort, 'log'>, o
   return { status: HTTP_STATUS.N3X_INTERNAL, body: { error: { code: 'N3X_INTERNAL', message } } };
 }
 
-function clientsFault(error: unknown): ErrorAnswer | null {
+function clientErrorAnswer(error: unknown): ErrorAnswer | null {
   if (error instanceof UnusableRequest) return unusable(error.status, error.message);
   if (!(error instanceof Error && 'code' in error && typeof error.code === 'string')) return null;
   const known = SERVER_PROBLEMS[error.code];

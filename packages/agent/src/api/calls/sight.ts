@@ -23,7 +23,7 @@ export interface Sight {
 }
 
 /** A copy of the state in which hosts and VMs are as the answering host sees them. Everything derived from it agrees. */
-export function seenState(state: ClusterState, sight: Sight): ClusterState {
+export function stateAsSeen(state: ClusterState, sight: Sight): ClusterState {
   const seen = new ClusterState(state.limits);
   for (const object of state.objects()) {
     if (object.kind === 'host') seen.put(seenHost(object, sight));
@@ -43,7 +43,8 @@ function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
     host.id === sight.hostId ? { connected: true, sinceMs: host.reachableSinceMs } : sight.contact(host.id);
   const seen = connected === host.reachable ? host : { ...host, reachable: connected, reachableSinceMs: sinceMs };
   if (!connected || seen.shutdownIndex === undefined) return seen;
-  // After a shutdown of the cluster, the first hosts cannot record that they are back.
+  // After a shutdown of the cluster, the first hosts that return have no quorum to record that. So drop the marks of
+  // the shutdown from a connected host.
   const { shutdownIndex: _index, guestsOff: _off, restarting: _restarting, ...back } = seen;
   return back;
 }

@@ -18,7 +18,7 @@ import type { Caller } from '../../access/caller.ts';
  */
 const NAMES_MAX = 1000;
 
-const DISCOVERED = '`n3xctl host list --discovered` shows those that do';
+const DISCOVERED_HINT = '`n3xctl host list --discovered` shows those that do';
 
 /** Kinds whose messages need a different noun, or a hint other than `n3xctl KIND list`. */
 const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
@@ -31,8 +31,8 @@ const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly 
   backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
   snapshot: { hint: () => '`n3xctl snapshot list` lists them' },
   channel: { hint: () => '`n3xctl notify list` shows those that do' },
-  install: { hint: () => DISCOVERED },
-  bootimage: { hint: () => DISCOVERED },
+  install: { hint: () => DISCOVERED_HINT },
+  bootimage: { hint: () => DISCOVERED_HINT },
   rollout: { hint: () => '`n3xctl rollout list` lists them' },
   lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
   project: {
@@ -64,20 +64,20 @@ export function unknownObject(state: ClusterState, kind: SubjectKind, name: stri
   // All names in a project share its prefix, so the prefix does not count towards the allowed number of typos.
   const suggestion = nearest(name, seen, name.length - name.indexOf('.') - 1);
   const word = wordFor(kind);
-  const otherwise = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
-  const hint = suggestion === undefined ? otherwise : `did you mean ${suggestion}?`;
+  const defaultHint = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
+  const hint = suggestion === undefined ? defaultHint : `did you mean ${suggestion}?`;
   return new N3xError('N3X_NOT_FOUND', `${word} ${name} does not exist: ${hint}`, {
     details: { kind: word.toLowerCase(), name, ...(suggestion === undefined ? {} : { suggestion }) },
   });
 }
 
 /** Returns `error`. If it says that an object does not exist, adds the nearest existing name. */
-export function suggesting(state: ClusterState | null, error: unknown): unknown {
+export function withSuggestion(state: ClusterState | null, error: unknown): unknown {
   if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || state === null) return error;
   const { kind: kindWord, name, suggestion: known } = error.details ?? {};
   const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
   if (typeof name !== 'string' || known !== undefined || kind === undefined) return error;
-  // For the other kinds, the error already says what they were needed for.
+  // For hosts and networks, the error already says what they were needed for, so it is kept and only extended.
   if (kind !== 'host' && kind !== 'network') return unknownObject(state, kind, name);
   const suggestion = nearest(name, namesOf(state, kind));
   if (suggestion === undefined) return error;
@@ -92,32 +92,33 @@ export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'sta
   if (state === null || error.code === 'N3X_INTERNAL') return error;
   const { kind: kindWord, name, suggestion } = error.details ?? {};
   const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
+  // The suggested name may be one that the caller does not see, so look for a suggestion again.
   if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
   const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };
   return new N3xError(error.code, String(caller.shown(error.message)), details);
 }
 
-function known<T>(found: T | undefined, state: ClusterState, kind: SubjectKind, name: string): T {
+function foundOrThrow<T>(found: T | undefined, state: ClusterState, kind: SubjectKind, name: string): T {
   if (found === undefined) throw unknownObject(state, kind, name);
   return found;
 }
 
 /** The object of this kind and name. Throws `N3X_NOT_FOUND`. */
 export function knownObject<K extends NamedKind>(state: ClusterState, kind: K, name: string): Subjects[K] {
-  return known(state.table(kind).get(name), state, kind, name);
+  return foundOrThrow(state.table(kind).get(name), state, kind, name);
 }
 
 /** The VM of this name. Throws `N3X_NOT_FOUND`. */
 export function knownVm(state: ClusterState, name: string): Vm {
-  return known(state.vm(name), state, 'vm', name);
+  return foundOrThrow(state.vm(name), state, 'vm', name);
 }
 
 /** The host of this name. Throws `N3X_NOT_FOUND`. */
 export function knownHost(state: ClusterState, name: string): Host {
-  return known(state.hostByName(name), state, 'host', name);
+  return foundOrThrow(state.hostByName(name), state, 'host', name);
 }
 
 /** The project of this name. Throws `N3X_NOT_FOUND`. */
 export function knownProject(state: ClusterState, name: string): Project {
-  return known(findProject(state, name), state, 'project', name);
+  return foundOrThrow(findProject(state, name), state, 'project', name);
 }

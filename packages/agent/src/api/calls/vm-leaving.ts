@@ -6,16 +6,16 @@ import type { ApiBackend } from './backend.ts';
 export const LEFT_LINGER_MS = 2_000;
 
 /**
- * Calls `left` once, as soon as `vm` is deleted or is no longer on the host `hostId`. Returns a function that stops
+ * Calls `onLeft` once, as soon as `vm` is deleted or is no longer on the host `hostId`. Returns a function that stops
  * watching.
  */
-export function whenVmLeaves(backend: ApiBackend, vm: Vm, hostId: number, left: () => void): () => void {
+export function whenVmLeaves(backend: ApiBackend, vm: Vm, hostId: number, onLeft: () => void): () => void {
   let stopped = false;
   const check = (): void => {
     const now = backend.state()?.vm(vm.name);
     if (stopped || (now?.uid === vm.uid && now.assignment?.hostId === hostId)) return;
     stop();
-    left();
+    onLeft();
   };
   const unsubscribe = backend.subscribe({
     changed: (changes) => {

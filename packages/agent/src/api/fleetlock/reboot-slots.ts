@@ -18,9 +18,9 @@ const PRINCIPAL = 'fleetlock';
 /** Time limit in ms for the cluster's decision. */
 const TIMEOUT_MS = 15_000;
 /** Maximum number of holders named in an answer. */
-const NAMED = 8;
+const NAMED_MAX = 8;
 
-type Claim = Extract<Command, { type: 'lockAcquire' }>;
+type LockAcquire = Extract<Command, { type: 'lockAcquire' }>;
 
 /** The parts of the daemon that this needs. */
 export type SlotBackend = Pick<ApiBackend, 'state' | 'command' | 'readBarrier'>;
@@ -28,7 +28,7 @@ export type SlotBackend = Pick<ApiBackend, 'state' | 'command' | 'readBarrier'>;
 /** The holders of a lock, and since when they have it. */
 function heldBy({ name, holders }: Lock): string {
   const named = holders.map((one) => `${one.holder} since ${new Date(one.acquiredAtMs).toISOString()}`);
-  return `lock ${name} is held by ${firstFew(named, NAMED)}`;
+  return `lock ${name} is held by ${firstFew(named, NAMED_MAX)}`;
 }
 
 /** Gives machines slots, and takes them back. */
@@ -44,8 +44,8 @@ export class RebootSlots {
   /** Gives the machine a slot, or renews its claim. Rejects with `Problem` or `N3xError` if it gets no slot. */
   async take(client: FleetClient, signal: AbortSignal): Promise<void> {
     const slots = this.#slotsOf(client);
-    const host = this.#memberOf(client);
-    const claim: Claim = {
+    const host = this.#hostOf(client);
+    const claim: LockAcquire = {
       type: 'lockAcquire',
       name: client.group,
       holder: holderOf(client),
@@ -56,7 +56,8 @@ export class RebootSlots {
     };
     try {
       await this.#command({ ...claim, slots }, signal).catch((error: unknown) => {
-        // A lock in use keeps the number of slots that it was first claimed with.
+        // A lock in use keeps the number of slots that it was first claimed with. So after a conflict, claim it again
+        // without naming a number.
         if (!(error instanceof N3xError) || error.code !== ERROR_CODES.conflict) throw error;
         return this.#command(claim, signal);
       });
@@ -69,6 +70,7 @@ export class RebootSlots {
 
   /** Takes the machine's slot back, if it has one. */
   async giveBack(client: FleetClient, signal: AbortSignal): Promise<void> {
+    // This call only refuses an unknown group.
     this.#slotsOf(client);
     await this.#backend.readBarrier({ timeoutMs: TIMEOUT_MS, signal });
     const holder = holderOf(client);
@@ -77,7 +79,7 @@ export class RebootSlots {
     if (hold === undefined) return;
     const release = { type: 'lockRelease', name: client.group, holder, token: hold.token } as const;
     await this.#command(release, signal).catch((error: unknown) => {
-      // It has ended meanwhile.
+      // A claim that has ended meanwhile is no error.
       if (!(error instanceof N3xError) || error.code !== ERROR_CODES.lockLost) throw error;
     });
   }
@@ -92,7 +94,7 @@ export class RebootSlots {
    * The cluster's host whose name or id the client uses as its id, if any. The lock then takes that host's vote into
    * account.
    */
-  #memberOf({ id }: FleetClient): Host | undefined {
+  #hostOf({ id }: FleetClient): Host | undefined {
     return [...(this.#backend.state()?.hosts() ?? [])].find((host) => host.name === id || String(host.id) === id);
   }
 

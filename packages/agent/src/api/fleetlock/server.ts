@@ -47,8 +47,8 @@ async function handle(slots: RebootSlots, request: IncomingMessage, signal: Abor
     throw new Problem(403, 'forbidden', 'web pages may not use this server');
   }
   const [path] = (request.url ?? '').split('?');
-  const isBefore = path === '/v1/pre-reboot';
-  if (!isBefore && path !== '/v1/steady-state') {
+  const isPreReboot = path === '/v1/pre-reboot';
+  if (!isPreReboot && path !== '/v1/steady-state') {
     throw new Problem(404, 'not_found', 'there are only /v1/pre-reboot and /v1/steady-state');
   }
   if (request.method !== 'POST') throw new Problem(405, 'method_not_allowed', 'only POST is allowed');
@@ -56,7 +56,7 @@ async function handle(slots: RebootSlots, request: IncomingMessage, signal: Abor
     throw new Problem(400, 'missing_header', `the request needs the header "${PROTOCOL_HEADER}: true"`);
   }
   const client = readClient(await bodyOf(request));
-  await (isBefore ? slots.take(client, signal) : slots.giveBack(client, signal));
+  await (isPreReboot ? slots.take(client, signal) : slots.giveBack(client, signal));
 }
 
 function refuse(response: ServerResponse, { status, kind, message }: Problem): void {

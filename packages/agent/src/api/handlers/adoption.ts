@@ -30,8 +30,8 @@ type HostCall = Call<'listFound'> | Call<'adoptVm'> | Call<'listOrphans'> | Call
 
 /** `GET /v1/hosts/:name/found` */
 async function listFound(call: Call<'listFound'>): Promise<RouteResult<'listFound'>> {
-  const other = await remoteHost(call, call.params.name);
-  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'listFound'>;
+  const otherHost = await remoteHost(call, call.params.name);
+  if (otherHost !== undefined) return (await forwardTo(call, otherHost)) as RouteResult<'listFound'>;
   return { host: call.params.name, items: await call.backend.adoption.found() };
 }
 
@@ -46,7 +46,7 @@ function interfacesHere(call: HostCall): ReadonlySet<string> {
 /** Lists the old copies on this host of volumes that have moved to another host, as far as the caller may see them. */
 function oldCopiesHere(call: HostCall): OldCopyView[] {
   const state = call.stateNow();
-  return [...state.indexes.formerOn(call.backend.local().hostId ?? 0)].sort().flatMap((uid) => {
+  return [...state.indexes.oldCopiesOn(call.backend.local().hostId ?? 0)].sort().flatMap((uid) => {
     const { volume, vm } = volumeOf(state, uid) ?? {};
     if (volume?.place === undefined || !call.caller.sees('volume', uid)) return [];
     return { uid, name: volume.name, vm: vm?.name ?? null, movedTo: volume.place.host, dataMib: usedMib(volume) };
@@ -97,7 +97,10 @@ const foundSchema = z.object({
   memoryMib: z.int(),
 });
 
-/** Whether a server has passed the request to this host, and must also propose its command. */
+/**
+ * Whether this host is a confined agent, and a server has forwarded the request to it. That server must then propose
+ * the command.
+ */
 function serverProposes(call: Call<'adoptVm'> | Call<'releaseVm'>): boolean {
   return call.caller.arrival.isForwarded === true && isConfined(call.stateNow(), call.backend.local().hostId);
 }
@@ -112,8 +115,8 @@ async function adoptThere(call: Call<'adoptVm'>, host: Host): Promise<RouteResul
     return await ask();
   } catch (error) {
     if (!isAgentRefusal(error)) throw error;
-    const wanted = adoptedSpec(call, readInput(foundSchema, error.details?.['found']));
-    const { changed, index } = await proposeAdoption(call, host.id, wanted);
+    const specAndPower = adoptedSpec(call, readInput(foundSchema, error.details?.['found']));
+    const { changed, index } = await proposeAdoption(call, host.id, specAndPower);
     return { ...(await ask()), changed, index };
   }
 }
@@ -126,7 +129,7 @@ function proposeAdoption(call: Call<'adoptVm'>, hostId: number, { spec, power }:
 async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true; examined?: Adoptable }> {
   const hostId = call.backend.local().hostId ?? 0;
   const before = call.stateNow().vm(call.body.vm);
-  // An earlier attempt was interrupted. The host already has its VM, so continue from there.
+  // An earlier attempt has already recorded the VM on this host, and was interrupted. Continue from there.
   if (before?.assignment?.hostId === hostId && before.adoptedAt === before.assignment.epoch) {
     if (!serverProposes(call)) return await proposeAdoption(call, hostId, before);
     return { ok: true, changed: false, index: call.stateNow().index, values: { epoch: before.assignment.epoch } };
@@ -139,6 +142,7 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
     return { ...(await proposeAdoption(call, hostId, adoptedSpec(call, found))), examined };
   } catch (error) {
     if (!isAgentRefusal(error)) throw error;
+    // A confined agent cannot propose. It sends its findings with the error, so that the server can.
     throw new N3xError(error.code, error.message, { details: { ...error.details, found: foundSchema.parse(found) } });
   }
 }
@@ -225,8 +229,8 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   if (host !== undefined && host.id !== call.backend.local().hostId) {
     return { ...noteFields(notes), ...(await releaseThere(call, host)) };
   }
-  const isProposed = vm.releasing === true && serverProposes(call);
-  const { changed, index } = isProposed ? { changed: false, index: before.index } : await proposeRelease(call);
+  const isAlreadyProposed = vm.releasing === true && serverProposes(call);
+  const { changed, index } = isAlreadyProposed ? { changed: false, index: before.index } : await proposeRelease(call);
   await call.backend.adoption.release(name, vm.uid);
   while (call.stateNow().vm(name)?.uid === vm.uid || call.stateNow().index < index) {
     if (call.signal.aborted || performance.now() > deadline) {

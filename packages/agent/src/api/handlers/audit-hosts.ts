@@ -4,7 +4,7 @@ import { type AuditProof, auditPageSchema, auditProofSchema } from '@n3x/core/ap
 import { ROUTES, type RouteQuery, type RouteResult } from '@n3x/core/api/routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host/host';
-import type { Reading, Redactor } from '../../audit/search.ts';
+import type { ReadContext, Redactor } from '../../audit/search.ts';
 import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
@@ -19,7 +19,8 @@ const REACH_MS = 3_000;
 const ANSWER_MS = 120_000;
 const LINE_LENGTH_MAX = 16 * 1_048_576;
 
-const WHOLE_LOG = { action: 'cluster.audit', because: 'An owner reads the lines of one project, with --project' };
+/** The permission to read the whole audit log. `because` is the hint in a refusal. */
+const WHOLE_LOG_NEED = { action: 'cluster.audit', because: 'An owner reads the lines of one project, with --project' };
 
 /**
  * Limits the concurrent searches of project owners, because a search holds a whole file in memory. Admins do not queue
@@ -31,7 +32,7 @@ const OWNERS_SEARCHES = new Slots(2);
  * Requires the cluster-wide audit permission if the request names no project. The route has checked any other request.
  */
 export function requireScope({ caller }: AuditCall, project: string | undefined): void {
-  if (project === undefined) caller.require(WHOLE_LOG);
+  if (project === undefined) caller.require(WHOLE_LOG_NEED);
 }
 
 /**
@@ -39,7 +40,7 @@ export function requireScope({ caller }: AuditCall, project: string | undefined)
  * undefined.
  */
 function lineFilterFor(call: AuditCall, project: string | undefined): Redactor {
-  if (call.caller.allows(WHOLE_LOG)) return (line) => line;
+  if (call.caller.allows(WHOLE_LOG_NEED)) return (line) => line;
   return (line) =>
     project === undefined ? undefined : lineOfProject(call.stateNow(), project, line, Date.parse(line.time));
 }
@@ -53,14 +54,18 @@ export async function catchUp({ backend, signal }: AuditCall): Promise<void> {
   }
 }
 
-function readingOf(call: AuditCall): Reading {
+/**
+ * Returns what a reader of the audit files must know: the ids of the cluster and its predecessors, and the applied
+ * index.
+ */
+function readingOf(call: AuditCall): ReadContext {
   const { id, recoveries = [] } = call.stateNow().cluster;
   const lineage = [...recoveries.map(({ fromClusterId }) => fromClusterId), id];
   return { lineage, index: () => call.stateNow().index, signal: call.signal };
 }
 
 /** Searches this host's audit log, and returns one page of lines. */
-export async function ownPage(
+export async function localPage(
   call: AuditCall,
   query: RouteQuery<'getLocalAudit'>,
 ): Promise<RouteResult<'getLocalAudit'>> {
@@ -68,15 +73,18 @@ export async function ownPage(
   const { search } = await import('../../audit/search.ts');
   const run = () => search(call.backend.audit, { ...query, sight: lineFilterFor(call, query.project) }, reading);
   try {
-    const found = call.caller.allows(WHOLE_LOG) ? run() : OWNERS_SEARCHES.run(run, call.signal);
+    const found = call.caller.allows(WHOLE_LOG_NEED) ? run() : OWNERS_SEARCHES.run(run, call.signal);
     return await withDeadline(found, ANSWER_MS, 'the search', () => undefined);
   } catch (cause) {
     throw new N3xError('N3X_STORAGE', `cannot read the audit log: ${describeError(cause)}`);
   }
 }
 
-/** Yields this host's proof of its audit log, which `GET /v1/audit/verify` compares with those of the other hosts. */
-export async function* ownProof(call: AuditCall): AsyncGenerator<AuditProof> {
+/**
+ * Yields this host's proof of its audit log: where its files contradict their hash chain, and a digest of each change.
+ * `GET /v1/audit/verify` compares it with those of the other hosts.
+ */
+export async function* localProof(call: AuditCall): AsyncGenerator<AuditProof> {
   await catchUp(call);
   const { prove } = await import('../../audit/proof.ts');
   yield* prove(call.backend.audit, readingOf(call));
@@ -88,6 +96,7 @@ async function* ask({ backend, request, signal }: AuditCall, host: Host, path: s
   try {
     const answer = await firstAnswer(tunnel, request, ANSWER_MS, undefined, path);
     if (answer.statusCode === 404) throw new N3xError('N3X_VERSION', 'its n3xd is too old to have an audit log');
+    // This call throws the error that the answer contains.
     if (answer.statusCode !== 200) await documentOf(answer);
     const chunks = answer.setEncoding('utf8')[Symbol.asyncIterator]();
     let rest = '';
@@ -117,23 +126,26 @@ export async function pageOf(
   host: Host,
   query: RouteQuery<'getLocalAudit'>,
 ): Promise<RouteResult<'getLocalAudit'>> {
-  if (host.id === call.backend.local().hostId) return await ownPage(call, query);
+  if (host.id === call.backend.local().hostId) return await localPage(call, query);
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) if (value !== undefined) search.set(name, String(value));
   for await (const document of ask(call, host, `${ROUTES.getLocalAudit.path}?${search}`)) {
     const page = auditPageSchema.parse(document);
-    // The other host may not know yet that a role has ended, or that the project is a new one.
-    const sight = lineFilterFor(call, query.project);
-    const asked = page.items
-      .flatMap((line) => sight(line) ?? [])
+    // Filter the lines again: the other host may not know yet that a role has ended, or that the project is a new one.
+    const filterLine = lineFilterFor(call, query.project);
+    const visibleLines = page.items
+      .flatMap((line) => filterLine(line) ?? [])
       .filter(({ type }) => type !== 'change' || !query.withoutChanges);
-    return { ...page, items: asked.map((line) => (line.type === 'change' ? line : { ...line, host: host.name })) };
+    return {
+      ...page,
+      items: visibleLines.map((line) => (line.type === 'change' ? line : { ...line, host: host.name })),
+    };
   }
   throw new Error('its answer is empty');
 }
 
-/** Yields the proof of any host's audit log; see {@link ownProof}. */
+/** Yields the proof of any host's audit log; see {@link localProof}. */
 export async function* proofOf(call: AuditCall, host: Host): AsyncGenerator<AuditProof> {
-  if (host.id === call.backend.local().hostId) return yield* ownProof(call);
+  if (host.id === call.backend.local().hostId) return yield* localProof(call);
   for await (const step of ask(call, host, ROUTES.getLocalAuditProof.path)) yield auditProofSchema.parse(step);
 }

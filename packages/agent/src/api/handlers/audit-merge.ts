@@ -11,7 +11,10 @@ import { type AuditCall, catchUp, pageOf } from './audit-hosts.ts';
 
 type Item = RouteResult<'getAudit'>;
 
-/** Time in ms between two polls of the hosts, and lines per series in one poll. */
+/**
+ * Time in ms between two polls of the hosts, and the maximum number of lines per poll from each series (sequence of
+ * audit files) of a host.
+ */
 const FOLLOW_MS = 1_000;
 const FOLLOW_LINES = 1_000;
 /** Number of hosts that are asked at the same time. */
@@ -23,6 +26,7 @@ class Merge {
   readonly #filter: AuditFilter;
   readonly #ownId: number | null;
   readonly #startedAtMs = Date.now();
+  /** Where the next poll continues in each host's log, by host id. */
   readonly #cursors = new Map<number, string>();
   /** The last warning about each host, so that it is not repeated. */
   readonly #warned = new Map<number, string>();
@@ -31,8 +35,9 @@ class Merge {
    * The indexes of the changes that `past` has yielded. Other hosts may have been ahead of this one, so following could
    * repeat them.
    */
-  readonly #shown = new Set<number>();
-  #more = false;
+  readonly #yieldedChanges = new Set<number>();
+  /** Whether lines were left out because of a limit. */
+  #hasMore = false;
 
   constructor(call: AuditCall, filter: AuditFilter) {
     this.#call = call;
@@ -47,40 +52,42 @@ class Merge {
   async *past(): AsyncGenerator<Item> {
     const state = this.#call.stateNow();
     let kept: AuditLine[] = [];
-    for await (const lines of this.#round(({ id }) => ({
+    for await (const lines of this.#askAllHosts(({ id }) => ({
       withoutChanges: id !== this.#ownId && isConfined(state, id),
     }))) {
+      // Equal changes from several hosts count once. Every other line is kept.
       const unique = new Map(
         [...kept, ...lines].map((line) => [line.type === 'change' ? JSON.stringify(line) : line, line]),
       );
       const excess = Math.max(0, unique.size - this.#filter.limit);
       kept = [...unique.values()].sort(byTime).slice(excess);
-      this.#more ||= excess > 0;
+      this.#hasMore ||= excess > 0;
     }
-    for (const line of kept) if (line.type === 'change') this.#shown.add(line.index);
-    if (this.#more) yield { type: 'more' };
+    for (const line of kept) if (line.type === 'change') this.#yieldedChanges.add(line.index);
+    if (this.#hasMore) yield { type: 'more' };
     yield* kept;
     yield* this.#warnings.splice(0);
   }
 
   /** Waits for the next poll, and yields the new lines. A host that was unreachable continues where it stopped. */
   async *news(): AsyncGenerator<Item> {
-    await setTimeout(this.#more ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
-    this.#more = false;
-    const round = this.#round(({ id }) => ({
+    await setTimeout(this.#hasMore ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
+    this.#hasMore = false;
+    const round = this.#askAllHosts(({ id }) => ({
       withoutChanges: id !== this.#ownId,
       limit: FOLLOW_LINES,
+      /** Without a cursor, begin at the start of the log, but show only lines since this request began. */
       after: this.#cursors.get(id) ?? '0.0.0.0.0.0',
       ...(this.#cursors.has(id) ? {} : { sinceMs: this.#startedAtMs }),
     }));
     for await (const lines of round) {
-      yield* lines.filter((line) => line.type !== 'change' || !this.#shown.has(line.index)).sort(byTime);
+      yield* lines.filter((line) => line.type !== 'change' || !this.#yieldedChanges.has(line.index)).sort(byTime);
     }
     yield* this.#warnings.splice(0);
   }
 
   /** Asks all hosts, a batch at a time, and yields the lines of each batch. */
-  async *#round(queryFor: (host: Host) => Partial<RouteQuery<'getLocalAudit'>>): AsyncGenerator<AuditLine[]> {
+  async *#askAllHosts(queryFor: (host: Host) => Partial<RouteQuery<'getLocalAudit'>>): AsyncGenerator<AuditLine[]> {
     const hosts = [...this.#call.stateNow().hosts()];
     for (let at = 0; at < hosts.length; at += HOSTS_AT_ONCE) {
       const asked = hosts.slice(at, at + HOSTS_AT_ONCE).map((host) => this.#linesOf(host, queryFor(host)));
@@ -96,7 +103,7 @@ class Merge {
     try {
       const page = await pageOf(this.#call, host, { ...this.#filter, withoutChanges: false, ...query });
       this.#cursors.set(host.id, page.cursor);
-      this.#more ||= page.more;
+      this.#hasMore ||= page.more;
       this.#warn(host, page.warnings.join('; it '));
       return page.items;
     } catch (error) {
@@ -106,6 +113,7 @@ class Merge {
     }
   }
 
+  /** Queues a warning about a host, unless it is the same as the last one. An empty text only clears the last one. */
   #warn({ id, name }: Host, what: string): void {
     const isNew = what !== '' && what !== this.#warned.get(id);
     if (isNew) this.#warnings.push({ type: 'warning', host: name, message: `host ${name} ${what}` });

@@ -6,10 +6,10 @@ import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Call } from '../calls/call.ts';
-import { ownPage, ownProof, proofOf, requireScope } from './audit-hosts.ts';
+import { localPage, localProof, proofOf, requireScope } from './audit-hosts.ts';
 
 /** Time in ms between two keep-alive lines. */
-const ALIVE_MS = 5_000;
+const KEEP_ALIVE_MS = 5_000;
 
 async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<unknown>): Promise<void> {
   reply.raw.writeHead(200, {
@@ -26,6 +26,7 @@ async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<un
 /** Throws `N3X_INVALID` for an unknown action. Otherwise a typo would look as if nobody had done that action. */
 function requireAction(action: string): void {
   const ofRoutes = Object.values<Route>(ROUTES).map(({ access }) => actionName(access));
+  // Both whole actions, such as `vm.create`, and their first parts, such as `vm`, are valid.
   const known = new Set([...ACTIONS.keys(), ...ofRoutes, 'host.join'].flatMap((one) => [one, one.replace(/\..*/, '')]));
   if (known.has(action)) return;
   const near = nearest(action, known);
@@ -35,6 +36,7 @@ function requireAction(action: string): void {
 
 /** `GET /v1/audit` */
 export async function getAudit(call: Call<'getAudit'>): Promise<void> {
+  // This call throws if the host belongs to no cluster.
   call.stateNow();
   requireScope(call, call.query.project);
   if (call.query.action !== undefined) requireAction(call.query.action);
@@ -43,7 +45,7 @@ export async function getAudit(call: Call<'getAudit'>): Promise<void> {
   if (raw.destroyed) return;
   const alive = setInterval(() => {
     if (!raw.writableEnded && !raw.writableNeedDrain) raw.write('{"type":"alive"}\n');
-  }, ALIVE_MS);
+  }, KEEP_ALIVE_MS);
   try {
     await sendLines(call, mergedLines(call, call.query));
   } finally {
@@ -53,14 +55,15 @@ export async function getAudit(call: Call<'getAudit'>): Promise<void> {
 
 /** `GET /v1/local/audit/proof` */
 export async function getLocalAuditProof(call: Call<'getLocalAuditProof'>): Promise<void> {
+  // This call throws if the host belongs to no cluster.
   call.stateNow();
-  await sendLines(call, ownProof(call));
+  await sendLines(call, localProof(call));
 }
 
 /** `GET /v1/local/audit` */
 function getLocalAudit(call: Call<'getLocalAudit'>): Promise<RouteResult<'getLocalAudit'>> {
   requireScope(call, call.query.project);
-  return ownPage(call, call.query);
+  return localPage(call, call.query);
 }
 
 /** `GET /v1/audit/verify` */

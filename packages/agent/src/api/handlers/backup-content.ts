@@ -23,9 +23,10 @@ import { openTunnel } from './vm-streams.ts';
 
 type FileCall = Call<'listBackupFiles'> | Call<'getBackupFile'>;
 
-interface Found extends Source {
+/** The backup or snapshot that a request names. */
+interface FoundSource extends Source {
   readonly origin: Pick<BackupFiles, 'source' | 'vm' | 'atMs'>;
-  /** Set if another host must answer. */
+  /** The host with the snapshot, if it is not this one. That host must answer. */
   readonly holder?: Host | undefined;
 }
 
@@ -46,7 +47,7 @@ function requireExport({ caller }: FileCall, vm: string): void {
   caller.require({ ...subject, action: 'vm.export', because: 'The files contain the data of the VM' });
 }
 
-async function ofBackup(call: FileCall): Promise<Found> {
+async function backupSource(call: FileCall): Promise<FoundSource> {
   const { id, target: name, vm, atMs } = await findBackup(call, 'backup.restore', call.query);
   requireExport(call, vm);
   const target = oneTarget(call.stateNow(), name);
@@ -59,10 +60,11 @@ async function ofBackup(call: FileCall): Promise<Found> {
   };
 }
 
-async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
+async function snapshotSource(call: FileCall, ref: string): Promise<FoundSource> {
   const { backend, caller, query } = call;
   if (query.target !== undefined)
     throw new N3xError('N3X_INVALID', 'snapshots are not stored in a backup target: leave out --target');
+  // With a snapshot, the parameter `backup` names the VM.
   const vm = query.backup.replace(/^default\./, '');
   requireExport(call, vm);
   const state = await call.stateFor('linearizable');
@@ -78,6 +80,7 @@ async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
     const message = `${what} is ${snapshotView(state, snapshot).state}: choose a ready one from \`n3xctl snapshot list ${vm}\``;
     throw new N3xError('N3X_REFUSED', message);
   }
+  // `commandFormats[1]` is the newest format that the host's n3xd knows.
   if (holder !== undefined && (holder.facts?.commandFormats[1] ?? 0) < FILES_SINCE)
     throw new N3xError('N3X_VERSION', `host ${holder.name} has ${what}, and its n3xd is too old for this: upgrade it`);
   const spec = state.vm(vm)?.spec;
@@ -91,9 +94,9 @@ async function ofSnapshot(call: FileCall, ref: string): Promise<Found> {
 }
 
 /** Finds the backup or the snapshot, checks the caller's rights, and writes the audit line. */
-async function find(call: FileCall): Promise<Found> {
+async function find(call: FileCall): Promise<FoundSource> {
   const { snapshot } = call.query;
-  const found = await (snapshot === undefined ? ofBackup(call) : ofSnapshot(call, snapshot));
+  const found = await (snapshot === undefined ? backupSource(call) : snapshotSource(call, snapshot));
   await call.caller.record();
   return found;
 }

@@ -1,11 +1,11 @@
-/** Backups of VMs, and the jobs that make, check and delete them. */
+/** Handlers for backups of VMs, and for the jobs that make, check and delete them. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import { isOwn } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningKey } from '@n3x/core/machine/warning/warnings';
-import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Warning } from '@n3x/core/model/warning/warning';
 import { savedGapNotes } from '@n3x/core/notes/backup-gaps';
@@ -30,12 +30,12 @@ export async function startJob(
   return { job: findJob(call, await call.stateAt(index), String(values?.['job'])), notes };
 }
 
-/** A backup as commands name it. */
-export function storedAs({ target, id, vm }: Stored): BackupCommand<'backupVerify'>['of'] {
+/** Returns the fields by which a command identifies a backup. */
+export function backupReference({ target, id, vm }: StoredBackup): BackupCommand<'backupVerify'>['of'] {
   return { target, backup: id, vm };
 }
 
-/** The id of this host, which runs the job because it has just reached the repository. */
+/** The id of this host. A new job runs here, because this host has just reached the repository. */
 function localHostId(call: Pick<Call, 'backend'>): number {
   return call.backend.local().hostId ?? 0;
 }
@@ -46,13 +46,14 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
   const { index } = await call.stateFor(consistency);
   const { found, problems } = await visibleBackups(call, target);
   const items = found
+    // The filters `vm` and `project` are optional: an absent one matches every backup.
     .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
     .map(({ isWhole: _w, scheduleIndex: _s, ...view }) => view);
   return { items, index, stale: consistency === 'stale', problems };
 }
 
 /** Returns notes on what a new backup or export of a VM will lack. */
-export function gapsOf(state: ClusterState, name: string, copy: 'backup' | 'export'): string[] {
+export function missingDataNotes(state: ClusterState, name: string, copy: 'backup' | 'export'): string[] {
   const vm = state.vm(name);
   return vm === undefined ? [] : savedGapNotes(state, vm, copy).map(({ message }) => message);
 }
@@ -64,12 +65,12 @@ async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'cr
   const state = await call.stateFor('linearizable');
   const target = oneTarget(state, call.body.target).name;
   const command = { type: 'backupNow', name, target, ...(quiesce && { quiesce }), ...(full && { full }) } as const;
-  return await startJob(call, command, gapsOf(state, name, 'backup'));
+  return await startJob(call, command, missingDataNotes(state, name, 'backup'));
 }
 
 /** `POST /v1/backups/verify` */
 async function verifyBackup(call: Call<'verifyBackup'>): Promise<RouteResult<'verifyBackup'>> {
-  const of = storedAs(await findBackup(call, 'backup.verify', call.body));
+  const of = backupReference(await findBackup(call, 'backup.verify', call.body));
   return await startJob(call, { type: 'backupVerify', on: localHostId(call), of });
 }
 
@@ -87,7 +88,7 @@ function pruneBackupTarget(call: Call<'pruneBackupTarget'>): Promise<RouteResult
  * Returns a note on the backup's other copy if its schedule has two targets, because a deletion affects only one
  * target.
  */
-function secondCopyNotes(state: ClusterState, backup: Stored): string[] {
+function secondCopyNotes(state: ClusterState, backup: StoredBackup): string[] {
   const { target, copyTo } = state.table('backupschedule').get(backup.schedule)?.settings ?? {};
   if (copyTo === undefined || !isOwn(state, backup)) return [];
   if (backup.target === target)
@@ -98,7 +99,7 @@ function secondCopyNotes(state: ClusterState, backup: Stored): string[] {
 /** `POST /v1/backups/delete` */
 async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'deleteBackup'>> {
   const backup = await findBackup(call, 'backup.delete', call.body);
-  const command = { type: 'backupDelete', on: localHostId(call), of: storedAs(backup) } as const;
+  const command = { type: 'backupDelete', on: localHostId(call), of: backupReference(backup) } as const;
   return await startJob(call, command, secondCopyNotes(call.stateNow(), backup));
 }
 
@@ -106,16 +107,17 @@ async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'de
 async function listBackupJobs(call: Call<'listBackupJobs'>): Promise<RouteResult<'listBackupJobs'>> {
   const { project, consistency } = call.query;
   const state = await call.stateFor(consistency);
-  const fits = (kind: 'backup' | Warning['kind'], name: string): boolean =>
+  const isListed = (kind: 'backup' | Warning['kind'], name: string): boolean =>
     (project ?? projectOf(name)) === projectOf(name) && call.caller.sees(kind, name);
   const items = [...state.table('backup').all()]
-    .filter(({ name }) => fits('backup', name))
+    .filter(({ name }) => isListed('backup', name))
     .sort((a, b) => a.index - b.index)
     .map(({ name }) => findJob(call, state, name));
+  // Only warnings about backups are included: those of targets, of schedules, and of an object's own backups.
   const warnings = warningViews(state, (one) =>
     one.kind === 'backuptarget'
       ? call.caller.sees(one.kind, one.name)
-      : (one.kind === 'backupschedule' || one.key === warningKey(one, 'backup')) && fits(one.kind, one.name),
+      : (one.kind === 'backupschedule' || one.key === warningKey(one, 'backup')) && isListed(one.kind, one.name),
   );
   return { items, index: state.index, stale: consistency === 'stale', warnings };
 }
@@ -128,7 +130,7 @@ async function getBackupJob(call: Call<'getBackupJob'>): Promise<RouteResult<'ge
 /** `POST /v1/backup-jobs/:name/cancel` */
 async function cancelBackupJob(call: Call<'cancelBackupJob'>): Promise<RouteResult<'cancelBackupJob'>> {
   const { name, vm, target } = findJob(call, await call.stateFor('linearizable'), call.params.name);
-  // Work on a whole repository is for all projects.
+  // A job without a VM works on a whole repository. That affects all projects, so it needs a cluster-wide right.
   if (vm === undefined) call.caller.require({ action: 'backuptarget.verify', name: target, project: undefined });
   return await call.change({ type: 'backupCancel', job: name });
 }

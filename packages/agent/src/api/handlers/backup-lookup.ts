@@ -2,7 +2,7 @@
 import { N3xError } from '@n3x/core/base/errors';
 import {
   isLastGood,
-  isOfLivingProject,
+  isOfCurrentProject,
   isOwn,
   madeBy,
   meantByName,
@@ -11,7 +11,7 @@ import {
 } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
-import type { Listing, Stored } from '@n3x/core/model/backup/stored-backup';
+import type { Listing, StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { listStored } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
@@ -26,7 +26,7 @@ const RUNS_MAX = 4;
  * The number of running restic requests of each target. The limit is per target, so that an unresponsive one does not
  * block the others.
  */
-const runs = new Map<string, number>();
+const activeRuns = new Map<string, number>();
 
 /** The named target, or all targets. Throws when it finds no target. */
 function targetsFor(state: ClusterState, name: string | undefined): [BackupTarget, ...BackupTarget[]] {
@@ -46,110 +46,122 @@ export function oneTarget(state: ClusterState, name: string | undefined): Backup
   throw new N3xError('N3X_INVALID', `choose a backup target with --target: ${all.map((one) => one.name).join(', ')}`);
 }
 
-/** Runs restic for a request, within half of its time limit. */
+/**
+ * Runs `work` with restic on a target's repository, within half of the request's time limit. Throws `N3X_OVERLOADED` if
+ * the target is too busy, and `N3X_DRIVER` if the time runs out.
+ */
 export async function withRepository<T>(
   call: AnyCall,
   target: Restic['target'],
   work: (restic: Restic) => Promise<T>,
 ): Promise<T> {
-  const running = runs.get(target.name) ?? 0;
+  const running = activeRuns.get(target.name) ?? 0;
   if (running >= RUNS_MAX)
     throw new N3xError('N3X_OVERLOADED', `other requests wait for backup target ${target.name}: try again`);
   const limitMs = Math.ceil(call.timeoutMs / 2);
-  const late = AbortSignal.timeout(limitMs);
-  runs.set(target.name, running + 1);
+  const timeout = AbortSignal.timeout(limitMs);
+  activeRuns.set(target.name, running + 1);
   try {
-    return await work(call.backend.backups.restic(target, AbortSignal.any([call.signal, late])));
+    return await work(call.backend.backups.restic(target, AbortSignal.any([call.signal, timeout])));
   } catch (cause) {
-    if (cause instanceof N3xError || !(late.aborted || call.signal.aborted)) throw cause;
+    if (cause instanceof N3xError || !(timeout.aborted || call.signal.aborted)) throw cause;
     const message = `backup target ${target.name} has not answered within ${Math.ceil(limitMs / 1000)} s: check its server, or give a longer --timeout`;
     throw new N3xError('N3X_DRIVER', message, { cause });
   } finally {
-    const left = (runs.get(target.name) ?? 1) - 1;
-    if (left === 0) runs.delete(target.name);
-    else runs.set(target.name, left);
+    const left = (activeRuns.get(target.name) ?? 1) - 1;
+    if (left === 0) activeRuns.delete(target.name);
+    else activeRuns.set(target.name, left);
   }
 }
 
 /**
- * Whether the caller may see a backup. A project of another cluster, or an earlier one with the same name, had other
- * members. So only admins see those backups.
+ * Whether the caller may see a backup. Only admins see the backups of another cluster, or of a deleted project, because
+ * a project that has the same name here and now has other members.
  */
-function mayKnow(call: AnyCall, backup: Stored): boolean {
+function maySee(call: AnyCall, backup: StoredBackup): boolean {
   const state = call.stateNow();
-  return isOwn(state, backup) && isOfLivingProject(state, backup)
+  return isOwn(state, backup) && isOfCurrentProject(state, backup)
     ? call.caller.seesIn('backup', projectOf(backup.vm))
     : call.caller.allows({ action: 'backuptarget.add', project: undefined });
 }
 
 /**
- * The backups that the caller may see, newest first, and one line for each target that was not read whole. Rejects when
- * no target answers.
+ * Lists the backups that the caller may see, newest first. For each target that was not read completely, `problems` has
+ * a message and `unread` has its name. Rejects when no target answers.
  */
 export async function visibleBackups(
   call: AnyCall,
   target: string | undefined,
-): Promise<{ found: Stored[]; problems: string[]; unread: string[] }> {
+): Promise<{ found: StoredBackup[]; problems: string[]; unread: string[] }> {
   const targets = targetsFor(call.stateNow(), target);
   const answers = await Promise.allSettled(targets.map((one) => withRepository(call, one, listStored)));
-  const isNoneRead = answers.every(({ status }) => status === 'rejected');
+  const allFailed = answers.every(({ status }) => status === 'rejected');
   const listings = answers.map((answer): Listing => {
     if (answer.status === 'fulfilled') return answer.value;
-    if (isNoneRead || !(answer.reason instanceof N3xError)) throw answer.reason;
+    if (allFailed || !(answer.reason instanceof N3xError)) throw answer.reason;
     return { stored: [], gap: answer.reason.message };
   });
+  // Leave out the partial uploads of unfinished backups.
   const found = listings.flatMap(({ stored }) => stored.filter(({ isWhole }) => isWhole));
   const problems = listings.flatMap(({ gap }) => gap ?? []);
   const unread = targets.filter((_, at) => listings[at]?.gap !== undefined).map(({ name }) => name);
   call.caller.recheck();
   const state = call.stateNow();
   return {
-    found: underLastNames(state, newestFirst(state, found)).filter((one) => mayKnow(call, one)),
+    found: underLastNames(state, newestFirst(state, found)).filter((one) => maySee(call, one)),
     problems,
     unread,
   };
 }
 
-/** How a request names a backup. */
-export interface Chosen {
+/** How a request names a backup. `backup` is the start of an id (at least 8 hex digits), or the name of a VM. */
+export interface BackupSelector {
   readonly backup: string;
   readonly project?: string | undefined;
   readonly target?: string | undefined;
 }
 
 /** A backup, and the schedules of this cluster that have made backups under the name of its VM. */
-interface Found extends Stored {
+interface FoundBackup extends StoredBackup {
   readonly schedules: string[];
 }
 
 /** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
-export async function findBackup(call: AnyCall, action: string, { backup, project, target }: Chosen): Promise<Found> {
+export async function findBackup(
+  call: AnyCall,
+  action: string,
+  { backup, project, target }: BackupSelector,
+): Promise<FoundBackup> {
+  // Read `backup` as a VM's qualified name: `PROJECT.NAME`, or only `NAME` in the default project.
   const vm = backup.includes('.')
     ? backup.replace(/^default\./, '')
     : qualifiedName(project ?? DEFAULT_PROJECT, backup);
+  // If it cannot be an id, the project is known already, so check the right before running restic.
   if (!/^[0-9a-f]{8,}$/.test(backup)) call.caller.require({ action, name: vm, project: projectOf(vm) });
   await call.stateFor('linearizable');
   const { found, problems, unread } = await visibleBackups(call, target);
   const byId = backup.length < 8 ? [] : found.filter(({ id }) => id.startsWith(backup));
   if (byId.length > 1)
     throw new N3xError('N3X_INVALID', `${backup} matches several backups: give more digits, or --target`);
-  const named = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
+  // A deletion accepts only an id, never the name of a VM.
+  const byVmName = action === 'backup.delete' ? [] : found.filter((one) => one.vm === vm);
   // Clusters that share a repository may each have a VM with this name.
-  const own = named.filter((one) => isOwn(call.stateNow(), one));
-  const meant = meantByName(call.stateNow(), own);
-  // The newest backup may be the one that could not be read.
-  if (byId.length === 0 && problems.length > 0 && !(meant && isLastGood(call.stateNow(), meant, unread))) {
-    const others = target === undefined && call.stateNow().table('backuptarget').size > 1 ? ', or a --target' : '';
-    const message = `the list of backups is not complete, so the right one for ${backup} may be missing: ${problems[0]}. To go on without it, give an id from \`n3xctl backup list\`${others}`;
+  const ofThisCluster = byVmName.filter((one) => isOwn(call.stateNow(), one));
+  const preferred = meantByName(call.stateNow(), ofThisCluster);
+  // A target could not be read, and may hold a newer backup. Go on only if an id has matched, or if the cluster's state
+  // proves that the backup found is the newest.
+  if (byId.length === 0 && problems.length > 0 && !(preferred && isLastGood(call.stateNow(), preferred, unread))) {
+    const targetHint = target === undefined && call.stateNow().table('backuptarget').size > 1 ? ', or a --target' : '';
+    const message = `the list of backups is not complete, so the right one for ${backup} may be missing: ${problems[0]}. To go on without it, give an id from \`n3xctl backup list\`${targetHint}`;
     throw new N3xError('N3X_DRIVER', message);
   }
-  if (byId.length + own.length === 0 && new Set(named.map(({ clusterId }) => clusterId)).size > 1) {
+  if (byId.length + ofThisCluster.length === 0 && new Set(byVmName.map(({ clusterId }) => clusterId)).size > 1) {
     throw new N3xError(
       'N3X_INVALID',
       `several clusters have backups of a VM ${vm}: name an id from \`n3xctl backup list ${vm}\``,
     );
   }
-  const chosen = byId[0] ?? meant ?? named[0];
+  const chosen = byId[0] ?? preferred ?? byVmName[0];
   if (chosen === undefined) {
     const byName = action === 'backup.delete' ? '' : ', and no VM with that name has a backup';
     const message = `there is no backup ${backup}${byName}: \`n3xctl backup list -A\` shows all`;

@@ -1,4 +1,4 @@
-/** Backup targets and schedules. */
+/** Handlers that list, add, change and remove backup targets (restic repositories) and backup schedules. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -28,6 +28,7 @@ function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult
         state: _state,
         ...bare
       } = target;
+      // A caller who may not read the target still sees it listed, but without its settings and its condition.
       return call.caller.sees('backuptarget', target.name) ? target : bare;
     }),
   );
@@ -40,33 +41,38 @@ export async function recipientOf(call: Parameters<typeof withRepository>[0], ta
 
 /** `PUT /v1/backup-targets/:name` */
 async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResult<'addBackupTarget'>> {
+  // `secrets` says whether the repository's key can decrypt the cluster's secrets.
   const { secrets = true, ...settings } = call.body;
   const target = { name: call.params.name, settings };
   // For a name that exists already, the state machine decides, and no repository is created.
-  const known = (await call.stateFor('linearizable')).table('backuptarget').get(target.name);
-  if (!secrets && known?.recipient !== undefined) {
+  const existing = (await call.stateFor('linearizable')).table('backuptarget').get(target.name);
+  if (!secrets && existing?.recipient !== undefined) {
     const message = `backup target ${target.name} already exists, and its key can decrypt the secrets: change that with \`n3xctl backup target set\``;
     throw new N3xError('N3X_CONFLICT', message);
   }
-  const ofPlace = known === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];
-  const opens = known === undefined && !call.dryRun;
-  const isNewRepository = opens && (await withRepository(call, target, (restic) => restic.openOrCreate()));
-  const draft = opens && secrets ? { recipient: await recipientOf(call, target) } : {};
+  const pathNotes = existing === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];
+  const opensRepository = existing === undefined && !call.dryRun;
+  const isNewRepository = opensRepository && (await withRepository(call, target, (restic) => restic.openOrCreate()));
+  const draft = opensRepository && secrets ? { recipient: await recipientOf(call, target) } : {};
   const { changed, index } = await call.command({ type: 'backupTargetAdd', ...target, draft });
   const state = await call.stateAt(index);
   const notes = changed ? notesOn(state, undefined, knownObject(state, 'backuptarget', target.name)) : [];
-  return { changed, index, isNewRepository, ...noteFields([...notes, ...ofPlace]) };
+  return { changed, index, isNewRepository, ...noteFields([...notes, ...pathNotes]) };
 }
 
 /** `POST /v1/backup-targets/:name/settings` */
 async function setBackupTarget(call: Call<'setBackupTarget'>): Promise<RouteResult<'setBackupTarget'>> {
   const { name } = call.params;
+  // `files` are the new paths of the target's key and credential files.
   const { secrets, ...files } = call.body;
   const before = knownObject(await call.stateFor('linearizable'), 'backuptarget', name);
-  // This also proves that the new files open the repository.
-  const reads = secrets === true || Object.keys(files).length > 0;
-  const found = reads ? await recipientOf(call, { name, settings: withFiles(before.settings, files) }) : null;
-  const recipient = secrets === undefined ? {} : { recipient: secrets ? found : null };
+  // Reading the recipient from the repository also proves that the new files open it.
+  const readsRepository = secrets === true || Object.keys(files).length > 0;
+  const storedRecipient = readsRepository
+    ? await recipientOf(call, { name, settings: withFiles(before.settings, files) })
+    : null;
+  // Without `secrets` the recipient stays as it is. `secrets: false` removes it.
+  const recipient = secrets === undefined ? {} : { recipient: secrets ? storedRecipient : null };
   const { changed, index } = await call.command({ type: 'backupTargetSet', name, files, ...recipient });
   const after = knownObject(await call.stateAt(index), 'backuptarget', name);
   return { changed, index, ...noteFields(targetSecretsNotes(before, after)) };
@@ -92,14 +98,14 @@ function listBackupSchedules(call: Call<'listBackupSchedules'>): Promise<RouteRe
 /** `PUT /v1/backup-schedules/:name` */
 async function addBackupSchedule(call: Call<'addBackupSchedule'>): Promise<RouteResult<'addBackupSchedule'>> {
   const { name } = call.params;
-  checkZone(call.body.timeZone);
+  checkTimeZone(call.body.timeZone);
   const target = oneTarget(await call.stateFor('linearizable'), call.body.target).name;
   return await putSchedule(call, { type: 'backupScheduleAdd', name, settings: { ...call.body, target } });
 }
 
 /** `POST /v1/backup-schedules/:name/settings` */
 async function setBackupSchedule(call: Call<'setBackupSchedule'>): Promise<RouteResult<'setBackupSchedule'>> {
-  checkZone(call.body.timeZone ?? 'UTC');
+  checkTimeZone(call.body.timeZone ?? 'UTC');
   return await putSchedule(call, { type: 'backupScheduleSet', ...call.params, changes: call.body });
 }
 
@@ -107,11 +113,12 @@ async function setBackupSchedule(call: Call<'setBackupSchedule'>): Promise<Route
  * Throws `N3X_INVALID` for an unknown time zone. The state machine cannot check this, because the known zones differ
  * between builds.
  */
-export function checkZone(timeZone: string): void {
+export function checkTimeZone(timeZone: string): void {
   const problem = timeZoneProblem(timeZone);
   if (problem !== undefined) throw new N3xError('N3X_INVALID', problem);
 }
 
+/** Proposes a command that adds or changes a schedule, and answers with that schedule and notes on it. */
 async function putSchedule(
   call: Pick<Call, 'command' | 'stateAt' | 'stateNow'>,
   command: BackupCommand<'backupScheduleAdd' | 'backupScheduleSet'>,

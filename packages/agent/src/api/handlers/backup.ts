@@ -1,4 +1,4 @@
-/** Streams the cluster's state at one index. */
+/** The handler that streams a cluster backup: the cluster's whole state at one log index. */
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { BACKUP_MEDIA_TYPE } from '@n3x/core/api/backup-file';
@@ -8,11 +8,12 @@ import type { Call } from '../calls/call.ts';
 /** `GET /v1/cluster/backup` */
 export async function getBackup(call: Call<'getBackup'>): Promise<void> {
   const { backend, reply } = call;
-  // A stale read uses the plain state here, because this host's own observations without a leader are not part of the
-  // state.
+  // For a stale read, `stateFor` would add what this host has observed without a leader. That is not part of the
+  // replicated state, so use `stateNow`.
   const state = call.query.consistency === 'stale' ? call.stateNow() : await call.stateFor('linearizable');
   const { header, frames } = stateFile(state, backend.local());
   reply.raw.writeHead(200, { 'content-type': BACKUP_MEDIA_TYPE, 'cache-control': 'no-store' });
   await pipeline(Readable.from(frames, { objectMode: false, highWaterMark: 1 }), reply.raw);
+  // Record the backup for `doctor`, unless the client has said that it will not keep it.
   if (!call.query.temporary) await backend.diagnosis.backedUp(header.clusterId);
 }

@@ -1,4 +1,4 @@
-/** Warnings, and the channels that send them. */
+/** Handlers for warnings, and for the channels that send them. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { whyCannotSend } from '../../drivers/notify/readiness.ts';

@@ -1,4 +1,4 @@
-/** Clones and renames of VMs. */
+/** Handlers that clone and rename VMs. */
 
 import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -9,7 +9,8 @@ import { snapshotIdOf } from './snapshots.ts';
 
 type Answer = RouteResult<'cloneVm'>;
 
-async function answer(
+/** Proposes a clone or a rename, and answers with the VM under its new name and the command's notes. */
+async function proposeAndAnswer(
   call: Call<'cloneVm'> | Call<'renameVm'>,
   command: VmCommand<'vmClone' | 'vmRename'>,
 ): Promise<Answer> {
@@ -22,7 +23,7 @@ async function answer(
 async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
   const { name } = call.params;
   const { to, snapshot, host, start, quiesce, interfaces } = call.body;
-  return await answer(call, {
+  return await proposeAndAnswer(call, {
     type: 'vmClone',
     name,
     to,
@@ -38,7 +39,7 @@ async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
 /** `POST /v1/vms/:name/rename` */
 function renameVm(call: Call<'renameVm'>): Promise<Answer> {
   const { to, force } = call.body;
-  return answer(call, { type: 'vmRename', ...call.params, to, ...(force && { force }), ...condition(call) });
+  return proposeAndAnswer(call, { type: 'vmRename', ...call.params, to, ...(force && { force }), ...condition(call) });
 }
 
 /** Handlers for clones and renames, by operation id. */

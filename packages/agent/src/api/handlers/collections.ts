@@ -1,11 +1,11 @@
-/** Collections: plans, applies and exports. */
+/** Handlers that plan and apply a collection, and that export objects as declarations. */
 import { randomUUID } from 'node:crypto';
 import { contentNeeds, itemNeeds, projectOfObject } from '@n3x/core/access/needs';
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { addNotes } from '@n3x/core/collection/consequences';
-import { described, exportGaps, settingsOf } from '@n3x/core/collection/described';
+import { exportGaps, presentDeclaration, settingsOf } from '@n3x/core/collection/described';
 import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/collection/plan';
 import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
 import { stepsOf } from '@n3x/core/machine/collection/commands';
@@ -13,7 +13,7 @@ import { declarables, findDeclarable, referenceText } from '@n3x/core/machine/co
 import { inForce } from '@n3x/core/machine/in-force';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isFirstKind } from '@n3x/core/model/collection/collection';
+import { isOriginalKind } from '@n3x/core/model/collection/collection';
 import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { USER_NETWORKING } from '@n3x/core/model/user/role';
@@ -23,24 +23,30 @@ import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
 import { knownProject } from '../calls/unknown-object.ts';
 import { withRepository } from './backup-lookup.ts';
-import { checkZone, recipientOf } from './backup-settings.ts';
+import { checkTimeZone, recipientOf } from './backup-settings.ts';
 import { DeviceCheck } from './device-check.ts';
-import { refuseLargePackets } from './networks.ts';
+import { assertMtuFits } from './networks.ts';
 import { checkVmRequest } from './vm-request.ts';
 import { replicaNotes } from './volumes.ts';
 
 type PlanCall = Call<'planCollection'> | Call<'applyCollection'>;
 
+/** Computes one plan at a time, in short slices, so that a large plan does not block the event loop. */
 const inSlices = slicedQueue();
 
-/** What {@link checkEarly} has found, by the `referenceText` of each object. */
+/** What {@link checkObject} has found, by the `referenceText` of each object. */
 interface Findings {
+  /** The errors of the objects that failed a check. */
   readonly refusals: Map<string, ErrorBody>;
+  /** The notes on the objects that passed. */
   readonly doubts: Map<string, Note[]>;
 }
 
-/** Runs the checks that the route for a single object of this kind runs before its command. Returns their notes. */
-async function checkEarly(
+/**
+ * Checks one declared object as its own route would before proposing a command. Throws if it is refused, and otherwise
+ * returns the notes on it.
+ */
+async function checkObject(
   call: PlanCall,
   state: ClusterState,
   declared: Declaration,
@@ -49,26 +55,28 @@ async function checkEarly(
   if (declared.kind === 'vm') return await checkVmRequest(call, declared, devices);
   if (declared.kind === 'vmset') return await checkVmRequest(call, { ...declared, spec: declared.template }, devices);
   const before = findDeclarable(state, declared);
-  if (declared.kind === 'backupschedule') checkZone(declared.timeZone);
+  if (declared.kind === 'backupschedule') checkTimeZone(declared.timeZone);
+  // The remaining checks are only for new objects.
   if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);
   if (declared.kind === 'backuptarget' && call.caller.allows({ action: 'backuptarget.add', name: declared.name }))
     return await checkRepositoryPlace({ name: declared.name, settings: declared }, call.backend.local().name);
   if (declared.kind === 'network' && call.caller.allows({ action: 'network.create', name: declared.name })) {
-    await refuseLargePackets(call, declared);
+    await assertMtuFits(call, declared);
   }
   return [];
 }
 
 async function checkAll(call: PlanCall, state: ClusterState): Promise<Findings> {
   const findings: Findings = { refusals: new Map(), doubts: new Map() };
-  const mapped = call.body.objects.flatMap((one) =>
+  // The devices whose mappings this request changes. No host knows the new mappings yet, so none is asked about them.
+  const remappedDevices = call.body.objects.flatMap((one) =>
     one.kind === 'device' && !same(one.mappings, state.table('device').get(one.name)?.mappings) ? one.name : [],
   );
-  const devices = new DeviceCheck(call, mapped);
+  const devices = new DeviceCheck(call, remappedDevices);
   for (const declared of call.body.objects) {
     try {
-      findings.doubts.set(referenceText(declared), await checkEarly(call, state, declared, devices));
+      findings.doubts.set(referenceText(declared), await checkObject(call, state, declared, devices));
     } catch (error) {
       if (!(error instanceof N3xError)) throw error;
       findings.refusals.set(referenceText(declared), error.toBody());
@@ -85,6 +93,7 @@ function requireReading(call: PlanCall): void {
   }
 }
 
+/** Computes the plan. Throws if it has a step that the caller may not even plan. */
 async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['refusals']): Promise<Plan> {
   const { caller, params } = call;
   const steps = makePlan(state, params.name, call.body, {
@@ -95,11 +104,11 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['
   const plan = await inSlices(steps, call.signal);
   if (caller.seesAllVms) return plan;
   // The result of a step can reveal volumes, networks and quotas outside the caller's projects.
-  const needs = [
+  const permissions = [
     ...plan.command.items.flatMap((item) => (item.kind === 'project' ? itemNeeds(state, params.name, item) : [])),
     ...stepsOf(plan.command).flatMap((step) => contentNeeds(state, 'vm.plan', step)),
   ];
-  for (const need of needs) if (need.action !== USER_NETWORKING) caller.require(need);
+  for (const need of permissions) if (need.action !== USER_NETWORKING) caller.require(need);
   return plan;
 }
 
@@ -123,13 +132,14 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   requireReading(call);
   const { refusals } = await checkAll(call, await call.stateFor('linearizable'));
   const state = call.stateNow();
-  // A retry would get a different plan, because its first attempt has changed the state. So propose an empty command
-  // with the same request id, which returns the first result.
+  // The state knows this request id, so this is a retry. It would get a different plan, because its first attempt has
+  // changed the state. So propose an empty command with the same request id, which returns the first result.
   if (call.dryRun === undefined && state.request(call.options().requestId) !== undefined) {
     const request = requestDigest(name, call.body);
     return await call.change({ type: 'collectionApply', name, request, base: 0, items: [] });
   }
   const { view, command, writes } = await planFor(call, state, refusals);
+  // If the request names the plan that the user has reviewed, that plan must still be the current one.
   if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
   const refused = view.objects.find(({ action }) => action === 'refuse');
   if (refused !== undefined) {
@@ -140,11 +150,13 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
     if (call.dryRun === undefined) await call.caller.record();
     return { changed: false, index: view.index };
   }
+  // Open or create the repository of each new backup target before proposing the command.
   for (const step of stepsOf(command)) {
     if (step.type !== 'backupTargetAdd' || call.dryRun !== undefined) continue;
     // restic runs as root, so check the caller's rights first.
     call.caller.permit(command);
     await withRepository(call, step, (restic) => restic.openOrCreate());
+    // From command format 7, the step also carries the public key for the secrets in that repository.
     if (inForce(state, 7)) step.draft = { recipient: await recipientOf(call, step) };
   }
   return await call.change(command);
@@ -153,23 +165,27 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
 /** `GET /v1/export` */
 async function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'exportObjects'>> {
   const { project } = call.query;
-  const covers = (kind: SubjectKind, name: string): boolean =>
+  const isExported = (kind: SubjectKind, name: string): boolean =>
     (project === undefined || projectOfObject(call.stateNow(), kind, name) === project) && call.caller.sees(kind, name);
   const all = await call.list(call.query, (state) => {
     if (project !== undefined) knownProject(state, project);
-    return declarables(state)
-      .filter(({ kind, name }) => covers(kind, name))
-      .filter(({ kind }) => isFirstKind(kind) || inForce(state, 6))
-      .map((object) => ({
-        collection: object.collection?.name ?? null,
-        object: described(object),
-        ...(object.kind === 'vm' && inForce(state, 6) && { settings: settingsOf(object) }),
-      }));
+    return (
+      declarables(state)
+        .filter(({ kind, name }) => isExported(kind, name))
+        // Before command format 6, files can declare only networks, projects, VMs and sets.
+        .filter(({ kind }) => isOriginalKind(kind) || inForce(state, 6))
+        .map((object) => ({
+          collection: object.collection?.name ?? null,
+          object: presentDeclaration(object),
+          ...(object.kind === 'vm' && inForce(state, 6) && { settings: settingsOf(object) }),
+        }))
+    );
   });
+  // An n3xctl of command format 5 knows only those four kinds, so all others go into `more`.
   const { items = [], more = [] } = Object.groupBy(all.items, ({ object }) =>
-    isFirstKind(object.kind) ? 'items' : 'more',
+    isOriginalKind(object.kind) ? 'items' : 'more',
   );
-  return { ...all, items, more, notes: exportGaps(call.stateNow(), covers) };
+  return { ...all, items, more, notes: exportGaps(call.stateNow(), isExported) };
 }
 
 /** Handlers for collections, by operation id. */

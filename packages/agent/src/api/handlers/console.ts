@@ -8,18 +8,21 @@ import { N3xError } from '@n3x/core/base/errors';
 import { requireScreen } from '@n3x/core/model/vm/screen';
 import type { GuestUpgrade } from './upgrade.ts';
 
-/** Maximum number of names in the header. */
+/** Maximum number of names in the response header that lists a console's other users. */
 const NAMES_MAX = 8;
 
-/** The open consoles and screens of this host's VMs. The stream budgets limit its size. */
-const attached = new Set<{ readonly subject: string; readonly principal: string }>();
+/**
+ * One entry for each open connection to a console or screen of this host's VMs. `subject` is `console UID` or `screen
+ * UID`. The API's limits on open streams bound its size.
+ */
+const connections = new Set<{ readonly subject: string; readonly principal: string }>();
 
 /** Registers a user of a console until `output` closes. Returns the header that names its other users. */
 function registerUser(subject: string, principal: string, output: Readable): Record<string, string> {
-  const others = new Set([...attached].filter((one) => one.subject === subject).map((one) => one.principal));
-  const own = { subject, principal };
-  if (!output.destroyed) attached.add(own);
-  output.once('close', () => attached.delete(own));
+  const others = new Set([...connections].filter((one) => one.subject === subject).map((one) => one.principal));
+  const connection = { subject, principal };
+  if (!output.destroyed) connections.add(connection);
+  output.once('close', () => connections.delete(connection));
   return others.size === 0 ? {} : { [CONSOLE_OTHERS_HEADER]: [...others].slice(0, NAMES_MAX).join(', ') };
 }
 

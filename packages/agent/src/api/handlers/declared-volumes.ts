@@ -1,4 +1,7 @@
-/** Turns the images and shares of a guest's own configuration into volumes, and back. */
+/**
+ * Turns the disk images and shared folders that a guest's own NixOS configuration declares into volumes (adoption), and
+ * back (release). Each such image or folder is called a place, and the volumes are called declared volumes.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -20,14 +23,18 @@ const POLL_MS = 100;
 
 const measuredSchema = z.array(z.object({ path: z.string(), mib: z.int() }));
 
-async function propose(call: Call<'adoptVolumes'>, places: z.infer<typeof measuredSchema>) {
+/** Proposes the adoption of `places`, and answers with the changed VM. */
+async function proposeAdoption(call: Call<'adoptVolumes'>, places: z.infer<typeof measuredSchema>) {
   const { name } = call.params;
   const { paths: _, ...choices } = call.body;
   const answer = await changedVm(call, name, await call.command({ type: 'vmAdoptVolumes', name, places, ...choices }));
   return { ...answer, ...noteFields(adoptionNotes(knownVm(call.stateNow(), name))) };
 }
 
-/** `POST /v1/vms/:name/adopt-volumes`. The VM's host measures the data. For a confined agent, this host then proposes. */
+/**
+ * `POST /v1/vms/:name/adopt-volumes`. The VM's host measures the data and proposes the command. A confined agent may
+ * not propose it, so it returns the sizes in its refusal, and the host that forwarded the request proposes instead.
+ */
 export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteResult<'adoptVolumes'>> {
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
@@ -35,7 +42,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   const host = state.host(vm.assignment?.hostId);
   // There is nothing to measure. Propose without places, so that the state machine gives the answer.
   if (host?.reachable !== true || vm.dataPlaces === undefined || vm.volumeTransfer !== undefined)
-    return await propose(call, []);
+    return await proposeAdoption(call, []);
   const places = placesToAdopt(vm, call.body.paths);
   if (typeof places === 'string') throw new N3xError('N3X_REFUSED', adoptionRefusalText(name, places));
   if (host.id !== call.backend.local().hostId) {
@@ -43,12 +50,12 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
       return (await forwardTo(call, host)) as RouteResult<'adoptVolumes'>;
     } catch (error) {
       if (!isAgentRefusal(error)) throw error;
-      return await propose(call, readInput(measuredSchema, error.details?.['measured']));
+      return await proposeAdoption(call, readInput(measuredSchema, error.details?.['measured']));
     }
   }
   const measured = await call.backend.adoption.measure(name, places);
   try {
-    return await propose(call, measured);
+    return await proposeAdoption(call, measured);
   } catch (error) {
     if (!isAgentRefusal(error)) throw error;
     throw new N3xError(error.code, error.message, { details: { ...error.details, measured } });
@@ -62,13 +69,15 @@ function isUnsettled({ volumeTransfer, power, status, generation }: Vm): boolean
 }
 
 /**
- * The first half of a release: resolves once the VM has no declared volumes, and its guest runs again if it should.
+ * The first half of `vm release`, which ends the cluster's management of a VM: moves the data of its declared volumes
+ * back to the VM's directory. Resolves once that is done, and the guest runs again if it should.
  */
 export async function giveVolumesBack(call: Call<'releaseVm'>, vm: Vm): Promise<void> {
   const { name } = vm;
   if (vm.deleting || declaredVolumes(vm).length === 0) return;
   const command = { type: 'vmRelease', name, ...condition(call) } as const;
-  // The request's own id is for the second half. Repeating this command changes nothing.
+  // Use a new request id, because the caller's id is needed for the release that follows. Repeating this command
+  // changes nothing.
   const { index } = await call.backend.command(command, { ...call.options(command), requestId: randomUUID() });
   // The other half of the time is for the release itself.
   const deadline = performance.now() + call.timeoutMs / 2;

@@ -1,4 +1,7 @@
-/** Devices and shared folders. */
+/**
+ * Handlers for devices: PCI hardware, USB devices and shared folders. A mapping says which of these a device's name
+ * means on one host.
+ */
 import { type DeviceView, hostDevicesSchema } from '@n3x/core/api/device-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -11,7 +14,7 @@ import { deviceView } from '../../views/device-view.ts';
 import type { Call } from '../calls/call.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
 import { problemHere } from './device-check.ts';
-import { answerOf, forwardTo, remoteHost } from './on-host.ts';
+import { askNamedHost, forwardTo, remoteHost } from './on-host.ts';
 
 const loadInventory = () => import('../../drivers/devices/inventory.ts');
 
@@ -19,7 +22,7 @@ const loadInventory = () => import('../../drivers/devices/inventory.ts');
  * Returns the caller's view of a device; undefined if it is hidden. A role in a project shows only the devices that are
  * granted to that project, and hides their grants to other projects.
  */
-function seenBy(caller: Caller, state: ClusterState, device: Device): DeviceView | undefined {
+function visibleView(caller: Caller, state: ClusterState, device: Device): DeviceView | undefined {
   if (caller.sees('device', device.name)) return deviceView(state, device);
   const projects = device.projects.filter((project) => caller.seesIn('device', project));
   return projects.length === 0 ? undefined : deviceView(state, { ...device, projects, collection: undefined });
@@ -28,7 +31,7 @@ function seenBy(caller: Caller, state: ClusterState, device: Device): DeviceView
 /** `GET /v1/devices` */
 function listDevices(call: Call<'listDevices'>): Promise<RouteResult<'listDevices'>> {
   return call.list(call.query, (state) =>
-    [...state.table('device').all()].flatMap((one) => seenBy(call.caller, state, one) ?? []),
+    [...state.table('device').all()].flatMap((one) => visibleView(call.caller, state, one) ?? []),
   );
 }
 
@@ -36,7 +39,7 @@ function listDevices(call: Call<'listDevices'>): Promise<RouteResult<'listDevice
 async function getDevice(call: Call<'getDevice'>): Promise<RouteResult<'getDevice'>> {
   const state = await call.stateFor(call.query.consistency);
   const device = state.table('device').get(call.params.name);
-  const view = device && seenBy(call.caller, state, device);
+  const view = device && visibleView(call.caller, state, device);
   if (view === undefined) throw unknownObject(state, 'device', call.params.name, call.caller);
   return call.query.check === 'true' ? { ...view, problem: await problemHere(call, view.name) } : view;
 }
@@ -44,12 +47,15 @@ async function getDevice(call: Call<'getDevice'>): Promise<RouteResult<'getDevic
 /** `GET /v1/hosts/:name/devices` */
 async function listHostDevices(call: Call<'listHostDevices'>): Promise<RouteResult<'listHostDevices'>> {
   const { name } = call.params;
-  if (name !== call.backend.local().name) return await answerOf(call, name, hostDevicesSchema);
+  if (name !== call.backend.local().name) return await askNamedHost(call, name, hostDevicesSchema);
   const { Inventory, mappingsOf } = await loadInventory();
   return await (await Inventory.read(call.backend.deviceHost())).view(mappingsOf(call.stateNow(), name));
 }
 
-/** Looks up on this host what a request names. */
+/**
+ * Finds the hardware or folder that a request names on this host, and returns its mapping. Throws `N3X_REFUSED` if it
+ * is missing or cannot be used.
+ */
 async function mappingFor(call: Call<'mapDevice'>): Promise<Mapping> {
   const { name, host } = call.params;
   const { Inventory, mappingsOf } = await loadInventory();

@@ -1,10 +1,13 @@
-/** Checks of a host, and its part of a support bundle. Neither waits for a quorum. */
+/**
+ * Handlers for `n3xctl doctor`, which checks a host, and for a host's part of a support bundle (an archive of logs and
+ * reports). Neither waits for a quorum.
+ */
 import { type Examination, examinationSchema } from '@n3x/core/api/doctor-routes';
 import { type SupportPart, supportPartSchema } from '@n3x/core/api/support-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import type { Call } from '../calls/call.ts';
-import { answerOf } from './on-host.ts';
+import { askNamedHost } from './on-host.ts';
 
 function vmFilter({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
   return (vm) => caller.sees('vm', vm);
@@ -19,6 +22,7 @@ function examineLocal(call: Call<'examineLocal'>): Promise<Examination> {
 function examineJoin(call: Call<'examineJoin'>): Promise<Examination> {
   const parsed = parseToken(call.body.token);
   if (!parsed.ok) throw new N3xError('N3X_TOKEN_INVALID', parsed.message);
+  // `superseded` means that the cluster was recovered without this host, which may therefore join again.
   const { initialised, superseded, name } = call.backend.local();
   if (initialised && superseded !== true) {
     throw new N3xError(
@@ -34,18 +38,19 @@ function examineHost(call: Call<'examineHost'>): Promise<Examination> {
   const { backend, params } = call;
   return params.name === backend.local().name
     ? backend.diagnosis.examine(vmFilter(call))
-    : answerOf(call, params.name, examinationSchema);
+    : askNamedHost(call, params.name, examinationSchema);
 }
 
 /** `GET /v1/support` */
 async function getSupportPart(call: Call<'getSupportPart'>): Promise<SupportPart> {
   const { backend, caller, query } = call;
-  // Root needs a bundle most when the disk is full. Everybody else gets one only with a line in the audit log.
+  // A bundle is only given out once the request is in the audit log. The exception is root on the local socket, who
+  // needs a bundle most when the disk is full.
   await caller.record().catch((error: unknown) => {
     if (!caller.isSocket) throw error;
   });
   if (query.host !== undefined && query.host !== backend.local().name)
-    return await answerOf(call, query.host, supportPartSchema);
+    return await askNamedHost(call, query.host, supportPartSchema);
   return await backend.diagnosis.collect(vmFilter(call), query.logs.split(','));
 }
 

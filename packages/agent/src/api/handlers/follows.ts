@@ -1,10 +1,10 @@
-/** Follows: branches that the cluster follows. */
+/** Handlers for follows. A follow keeps hosts and collections at the newest commit of a Git branch. */
 import { randomBytes } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { followDetail, followView } from '../../views/follow-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { checkZone } from './backup-settings.ts';
+import { checkTimeZone } from './backup-settings.ts';
 import { checkSigners } from './signers.ts';
 
 /** `GET /v1/follows` */
@@ -24,7 +24,7 @@ async function getFollow(call: Call<'getFollow'>): Promise<RouteResult<'getFollo
 }
 
 function checkSettings({ body: { window, signers } }: Call<'createFollow'> | Call<'setFollow'>): void {
-  if (window) checkZone(window.timeZone);
+  if (window) checkTimeZone(window.timeZone);
   if (signers) checkSigners(signers);
 }
 

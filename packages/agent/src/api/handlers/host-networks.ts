@@ -6,7 +6,7 @@ import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { contains, FAMILIES, parseRange } from '@n3x/core/model/network/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network/network';
 import { MTU_RANGE } from '@n3x/core/model/network/network-limits';
-import { commandsText, otherCardCommand, sameNetworkAdvice } from '@n3x/core/model/vm/ways-around';
+import { commandsText, moveCardCommand, recreateNetworkAdvice } from '@n3x/core/model/vm/ways-around';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -16,14 +16,14 @@ import { forwardTo, remoteHost } from './on-host.ts';
  * Describes the problem of a path between two hosts on which the largest packet that arrives has `bytes`. Empty if that
  * equals the network's MTU.
  */
-function problemOf(bytes: number, { name, mtu, carrier }: HostNetwork): string {
+function pathProblem(bytes: number, { name, mtu, carrier }: HostNetwork): string {
   if (bytes === mtu) return '';
   if (bytes === 0 && carrier.kind === 'vlan') {
     return `no packet arrives: let the switch carry VLAN ${carrier.id} with tags to the trunks of both hosts`;
   }
   if (bytes === 0) return 'no packet arrives: allow UDP port 7421 on both hosts, and see the log of n3xd there';
-  const smaller = bytes < MTU_RANGE[0] ? '' : `, or ${sameNetworkAdvice(name, `--mtu ${bytes}`)}`;
-  return `only packets of up to ${bytes} bytes arrive, and VMs send up to ${mtu}: allow larger ones between these hosts${smaller}`;
+  const mtuAdvice = bytes < MTU_RANGE[0] ? '' : `, or ${recreateNetworkAdvice(name, `--mtu ${bytes}`)}`;
+  return `only packets of up to ${bytes} bytes arrive, and VMs send up to ${mtu}: allow larger ones between these hosts${mtuAdvice}`;
 }
 
 /**
@@ -36,17 +36,17 @@ function neighbourFindings(
 ): Pick<NetworkCheck, 'problems' | 'notes'> {
   // `--exclude` replaces the whole list, so the suggested command repeats the existing entries.
   const excluded = FAMILIES.flatMap((family) => spec[family]?.exclude ?? []);
-  const exclude = (more: string) =>
+  const excludeCommand = (more: string) =>
     `\`n3xctl network set ${name} --exclude ${[...excluded, more].join(' --exclude ')}\``;
   const problems = duplicates.map(({ address, mac, vm }) => {
-    const has = `machine ${mac} also has the address ${address}`;
+    const conflict = `machine ${mac} also has the address ${address}`;
     if (vm !== undefined)
-      return `${has} of VM ${vm}: change that machine, or give the VM a free address with ${commandsText(otherCardCommand(vm, name, `${name},address=ADDRESS`))}, and run ${exclude(address)}`;
+      return `${conflict} of VM ${vm}: change that machine, or give the VM a free address with ${commandsText(moveCardCommand(vm, name, `${name},address=ADDRESS`))}, and run ${excludeCommand(address)}`;
     if (address === nameServer?.ipv4)
-      return `${has} of the name server, so VMs do not reach that machine: ${sameNetworkAdvice(name, `--exclude ${address}`)}`;
+      return `${conflict} of the name server, so VMs do not reach that machine: ${recreateNetworkAdvice(name, `--exclude ${address}`)}`;
     if (address === spec.ipv4?.gateway)
-      return `${has} of the gateway: if that is your router, ${sameNetworkAdvice(name, `--gateway ${address}`)}`;
-    return `${has} of this host: run ${exclude(address)}, so that the host takes another address`;
+      return `${conflict} of the gateway: if that is your router, ${recreateNetworkAdvice(name, `--gateway ${address}`)}`;
+    return `${conflict} of this host: run ${excludeCommand(address)}, so that the host takes another address`;
   });
   if (silentRouter !== undefined) {
     problems.push(
@@ -60,7 +60,7 @@ function neighbourFindings(
     const text = `DHCP server ${server} offers ${address}`;
     if (subnet && offered && contains(subnet, offered) && !isExcluded(spec, address)) {
       problems.push(
-        `${text}, which n3x may give to a VM: exclude the range of that server with ${exclude('FIRST-LAST')}`,
+        `${text}, which n3x may give to a VM: exclude the range of that server with ${excludeCommand('FIRST-LAST')}`,
       );
     } else notes.push(`${text}, which n3x gives to no VM`);
   }
@@ -78,46 +78,57 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
     const message = `n3x does not connect the VMs of network ${wanted}, which was created without --vxlan, --vlan or --bridge`;
     throw new N3xError('N3X_REFUSED', message);
   }
-  const nothing = { host: name, items: [], problems: [], notes: [] };
+  const emptyResult = { host: name, items: [], problems: [], notes: [] };
+  // `networks` are this host's VXLAN and VLAN networks. `lans` are those on an existing bridge, where the LAN's own
+  // DHCP server gives out addresses.
   const { networks, lans } = hostNetworks(state, state.hostByName(name)?.id);
   const { bridge } = network.spec.link;
   if (bridge !== undefined) {
     const lan = lans?.find((one) => one.name === wanted);
     if (lan === undefined)
-      return { ...nothing, notes: [`it has no bridge ${bridge}, so it runs no VMs of this network`] };
+      return { ...emptyResult, notes: [`it has no bridge ${bridge}, so it runs no VMs of this network`] };
     const { vlan, trunk } = lan;
-    const way = vlan === undefined ? `${bridge} leads` : `your switch carries VLAN ${vlan} with tags from ${bridge}`;
+    const linkText =
+      vlan === undefined ? `${bridge} leads` : `your switch carries VLAN ${vlan} with tags from ${bridge}`;
     // A guest on a trunk, such as a router, sets its own addresses, so a missing DHCP lease means nothing there.
     const notes = (trunk === undefined ? lan.guests : [])
       .filter(({ vm, addresses }) => addresses.length === 0 && state.vm(vm)?.status.pid !== undefined)
       .map(
-        ({ mac }) => `no DHCP server has answered the guest ${mac}: check that it asks, and that ${way} to your router`,
+        ({ mac }) =>
+          `no DHCP server has answered the guest ${mac}: check that it asks, and that ${linkText} to your router`,
       );
-    return { ...nothing, notes, problems: [call.backend.networks.problemOf(wanted)].filter(Boolean) };
+    return { ...emptyResult, notes, problems: [call.backend.networks.problemOf(wanted)].filter(Boolean) };
   }
-  const here = networks.find((one) => one.name === wanted);
-  if (here === undefined) return { ...nothing, notes: ['it has no trunk, so it runs no VMs of this network'] };
+  const hostNetwork = networks.find((one) => one.name === wanted);
+  if (hostNetwork === undefined)
+    return { ...emptyResult, notes: ['it has no trunk, so it runs no VMs of this network'] };
   const probes = call.backend.networks;
-  const own = probes.problemOf(wanted);
-  if (own !== '') return { ...nothing, problems: [own] };
-  if (here.own.length === 0 && network.hosts !== undefined) {
-    return { ...nothing, problems: ['the network has no free address for it: exclude fewer, or use a larger subnet'] };
+  const localProblem = probes.problemOf(wanted);
+  if (localProblem !== '') return { ...emptyResult, problems: [localProblem] };
+  // The network gives hosts addresses, but this host has got none.
+  if (hostNetwork.own.length === 0 && network.hosts !== undefined) {
+    return {
+      ...emptyResult,
+      problems: ['the network has no free address for it: exclude fewer, or use a larger subnet'],
+    };
   }
-  const check = async (to: string, id: number): Promise<NetworkCheck['items'][number]> => {
-    const has = network.hosts?.find((host) => host.id === id);
-    const [address] = FAMILIES.flatMap((family) => has?.[family] ?? []);
+  // Measures the largest packet that reaches the host named `to`.
+  const checkPathTo = async (to: string, id: number): Promise<NetworkCheck['items'][number]> => {
+    const hostAddresses = network.hosts?.find((host) => host.id === id);
+    const [address] = FAMILIES.flatMap((family) => hostAddresses?.[family] ?? []);
     if (address === undefined) return { to, bytes: 0, problem: 'it has no address on the network yet' };
-    const bytes = await probes.largestPacket(address, here.mtu, call.signal);
-    return { to, bytes, problem: problemOf(bytes, here) };
+    const bytes = await probes.largestPacket(address, hostNetwork.mtu, call.signal);
+    return { to, bytes, problem: pathProblem(bytes, hostNetwork) };
   };
-  const isVlan = here.carrier.kind === 'vlan';
+  const isVlan = hostNetwork.carrier.kind === 'vlan';
+  // A VLAN reaches only the hosts that have a trunk.
   const others = [...state.hosts()].filter(
     (host) => host.name !== name && (!isVlan || host.facts?.trunk !== undefined),
   );
   const [items, neighbours] = await Promise.all([
-    Promise.all(others.map((host) => check(host.name, host.id))),
+    Promise.all(others.map((host) => checkPathTo(host.name, host.id))),
     // A VXLAN has only hosts and their guests.
-    isVlan ? probes.neighbours(here, call.signal) : { duplicates: [], offers: [] },
+    isVlan ? probes.neighbours(hostNetwork, call.signal) : { duplicates: [], offers: [] },
   ]);
   return { host: name, items, ...neighbourFindings(network, neighbours) };
 }

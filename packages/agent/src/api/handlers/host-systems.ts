@@ -1,4 +1,7 @@
-/** The NixOS systems of hosts: generations, differences, drift. Only the host itself can answer these requests. */
+/**
+ * Handlers for a host's NixOS system: its generations (installed versions), their differences, and its drift from what
+ * it should run. Only the host itself can answer these requests.
+ */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driftOf, lastFlake } from '../../views/drift.ts';
@@ -33,7 +36,7 @@ async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult
   const { name } = call.params;
   const other = await remoteHost(call, name);
   const flake = call.query.flake ?? lastFlake(call.stateNow(), name);
-  const what = comparisonOf(call, flake);
+  const comparison = comparisonOf(call, flake);
   if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'compareSystems'>;
   const {
     from,
@@ -43,7 +46,7 @@ async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult
     systemd,
     units,
     packages,
-  } = await call.backend.systems.compare(what, call.signal);
+  } = await call.backend.systems.compare(comparison, call.signal);
   return {
     host: name,
     from,

@@ -1,4 +1,4 @@
-/** Hosts, and the event history of the cluster. */
+/** Handlers for hosts, and for the event history of the cluster. */
 
 import { projectOfObject } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -7,7 +7,7 @@ import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { noteFields } from '@n3x/core/model/note';
 import { departureNotes } from '@n3x/core/notes/host';
-import { exposure } from '../../views/secret-view.ts';
+import { exposedSecretsField } from '../../views/secret-view.ts';
 import { hostData } from '../../views/snapshot-view.ts';
 import { hostView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
@@ -18,7 +18,7 @@ import { knownHost, unknownObject } from '../calls/unknown-object.ts';
 /** `GET /v1/hosts` */
 function listHosts(call: Call<'listHosts'>): Promise<RouteResult<'listHosts'>> {
   return call.list(call.query, (state) => {
-    // The state does not say who was the leader.
+    // The state does not record who was the leader, so a query about the past shows none (id 0).
     const leaderId = isPast(call.query) ? 0 : call.backend.local().leaderId;
     return [...state.hosts()].map((host) => hostView(state, host, leaderId));
   });
@@ -44,31 +44,39 @@ async function setHost(call: Call<'setHost'>): Promise<RouteResult<'setHost'>> {
   });
 }
 
-/** Time in ms between two checks whether a host has left, and time reserved for the answer. */
+/** Time in ms between two checks whether a host has left. */
 const POLL_MS = 50;
+/** Part of the request's time limit, in ms, that is reserved for sending the answer. */
 const ANSWER_MS = 250;
 
-/** Longest wait in ms for a compromised host to be gone. The answer must arrive, because the caller may have no key left. */
-const GONE_MS = 3_000;
+/**
+ * Maximum wait in ms for a compromised host to leave. It is short so that the answer arrives in time: the removal may
+ * have revoked the caller's key, and then it cannot ask again.
+ */
+const COMPROMISED_WAIT_MS = 3_000;
 
+/**
+ * Removes a host that an attacker may control, which also revokes keys and join tokens. Answers with what was revoked.
+ */
 async function removeCompromised(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
   const { name } = call.params;
   if (name === call.backend.local().name) {
     throw new N3xError('N3X_REFUSED', `this request went to host ${name} itself: run it on another server`);
   }
-  const deadline = performance.now() + Math.min(GONE_MS, call.timeoutMs / 2);
+  const deadline = performance.now() + Math.min(COMPROMISED_WAIT_MS, call.timeoutMs / 2);
   const {
     changed,
     index,
     values = {},
   } = await call.command({ type: 'hostRemove', name, force: true, compromised: true });
-  const count = (what: string): number => Number(values[what] ?? 0);
-  const isLeaving = (): boolean => call.stateNow().host(count('hostId')) !== undefined;
+  const numberValue = (what: string): number => Number(values[what] ?? 0);
+  const isLeaving = (): boolean => call.stateNow().host(numberValue('hostId')) !== undefined;
   while (isLeaving() && performance.now() < deadline) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  // The value `named` lists revoked keys, one on each line: `ID TYPE PRINCIPAL`.
   const lines = String(values['named'] ?? '').matchAll(/^(\S+) (\S+) (.+)$/gm);
   const named = [...lines].map(([, id = '', type = '', principal = '']) => ({ id, type, principal }));
-  const revoked = { keys: count('keys'), tokens: count('tokens'), named };
-  return { changed, index, vms: count('vms'), revoked, leaving: isLeaving() };
+  const revoked = { keys: numberValue('keys'), tokens: numberValue('tokens'), named };
+  return { changed, index, vms: numberValue('vms'), revoked, leaving: isLeaving() };
 }
 
 /** `POST /v1/hosts/:name/rekey` */
@@ -87,7 +95,7 @@ async function resyncHost(call: Call<'resyncHost'>): Promise<RouteResult<'resync
 async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'removeHost'>> {
   const notes = noteFields(departureNotes(call.stateNow(), call.params.name));
   if (call.query.compromised)
-    return { ...(await removeCompromised(call)), ...exposure(call.stateNow(), call.params.name), ...notes };
+    return { ...(await removeCompromised(call)), ...exposedSecretsField(call.stateNow(), call.params.name), ...notes };
   const { name } = call.params;
   if (name === call.backend.local().name) {
     throw new N3xError('N3X_REFUSED', `a host cannot remove itself: use \`n3xctl cluster leave\` on ${name}`);
@@ -102,7 +110,7 @@ async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'remove
     }
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
-  return { changed, index, vms: Number(values?.['vms'] ?? 0), ...exposure(call.stateNow(), name), ...notes };
+  return { changed, index, vms: Number(values?.['vms'] ?? 0), ...exposedSecretsField(call.stateNow(), name), ...notes };
 }
 
 /** `GET /v1/events`: the newest `limit` matching events, oldest first. */
@@ -110,14 +118,16 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
   const { consistency, kind, name, limit, project } = call.query;
   const state = await call.stateFor(consistency);
   const items: ClusterEvent[] = [];
-  const births = new ProjectBirths();
-  for (const event of state.events()) births.note(event);
+  // Only a cluster-wide role may see the events of an earlier project with the same name, so note when each project was
+  // created.
+  const projectCreations = new ProjectBirths();
+  for (const event of state.events()) projectCreations.note(event);
   for (const event of state.events()) {
     if (kind !== undefined && event.about.kind !== kind) continue;
     if (name !== undefined && event.about.name !== name) continue;
-    const its = projectOfObject(state, event.about.kind, event.about.name);
-    if (project !== undefined && its !== project) continue;
-    if (births.shows(call.caller, event.about.kind, its, event.index)) items.push(event);
+    const eventProject = projectOfObject(state, event.about.kind, event.about.name);
+    if (project !== undefined && eventProject !== project) continue;
+    if (projectCreations.shows(call.caller, event.about.kind, eventProject, event.index)) items.push(event);
   }
   // A deleted project may still have events.
   if (project !== undefined && items.length === 0 && findProject(state, project) === undefined)

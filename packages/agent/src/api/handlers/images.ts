@@ -36,12 +36,13 @@ async function getImage(call: Call<'getImage'>): Promise<RouteResult<'getImage'>
  * Returns the id of the host that should make an image; undefined if the leader may choose. It prefers the host that
  * got the request, because an upload is fastest there.
  */
-function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): number | undefined {
+function chooseImageHost({ body, backend }: Call<'createImage'>, state: ClusterState): number | undefined {
   const { host, pool, source } = body;
   if (host !== undefined) return knownHost(state, host).id;
   if (source.type === 'vm') return undefined;
   if (source.type !== 'upload' && pool === undefined) return undefined;
   const local = knownHost(state, backend.local().name);
+  // Take the first reachable host that has a pool with enough space. If a pool was named, it must be that one.
   const fitting = [local, ...state.hosts()].find((one) => {
     const found = one.reachable ? poolFor(state, one, {}, pool) : undefined;
     return found !== undefined && found === (pool ?? found);
@@ -61,11 +62,12 @@ async function createImage(call: Call<'createImage'>): Promise<RouteResult<'crea
   const request = { ...asked, source: await withSnapshotId(call, asked.source) };
   if (request.source.type === 'catalogue') checkCatalogue(request.source.entry);
   const before = await call.stateFor('linearizable');
-  // A retry through a different host would choose a different maker, and so send a different command. So a retry reuses
-  // the first result.
+  // A retry through a different host would choose a different host for the image, and so send a different command. So a
+  // retry reuses the first result.
   const earlier = before.request(call.options().requestId)?.result;
+  // An image's id contains the log index of the command that created it.
   const isRetry = earlier?.ok === true && before.table('image').get(name)?.id === `i${earlier.index}-0`;
-  const on = makerOf(call, before);
+  const on = chooseImageHost(call, before);
   const command = { type: 'imageCreate', name, request, ...(on && { on }), ...(pool && { pool }) } as const;
   const { changed, index } = isRetry ? earlier : await call.command(command);
   const state = await call.stateAt(index);
@@ -95,6 +97,7 @@ export const UPLOAD: HostUpgrade = {
     }
     return {
       place: isHere ? { type: 'here', hostId: host.id } : { type: 'there', hostId: host.id, hostName: host.name },
+      /** Messages append this to the host's name. */
       role: ', which receives the image',
       open: async () => ({ input: backend.uploads.attach(id), output: new PassThrough() }),
     };

@@ -1,9 +1,9 @@
-/** Invitations, logins, and keys of machines. */
+/** Handlers for API keys: invitations, logins, and machine keys (the keys of programs). */
 
 import { findPrincipal, type Principal } from '@n3x/core/access/decide';
-import { pageUrl } from '@n3x/core/access/page-address';
+import { webUiUrl } from '@n3x/core/access/page-address';
 import type { RouteResult } from '@n3x/core/api/routes';
-import type { Reach, Whoami } from '@n3x/core/api/user-schemas';
+import type { ClusterContact, Whoami } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { UserCommand } from '@n3x/core/machine/user/commands';
@@ -18,13 +18,13 @@ import { grantNotes } from './users.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'command' | 'stateNow' | 'stateAt'>;
 
-const NOBODY_LISTENS = 'no server has the remote API turned on: set api.listen in the configuration of one';
+const NO_REMOTE_API = 'no server has the remote API turned on: set api.listen in the configuration of one';
 
 /**
  * Returns how clients reach the cluster: the API endpoints of the servers that they may give their keys to. Agents and
- * leaving hosts are left out.
+ * leaving hosts are left out. This host comes first, then the reachable ones.
  */
-function reachOf(call: AnyCall): Reach {
+function clusterAccess(call: AnyCall): ClusterContact {
   const state = call.stateNow();
   const { hostId } = call.backend.local();
   const servers = [...state.hosts()]
@@ -35,10 +35,14 @@ function reachOf(call: AnyCall): Reach {
   const endpoints = servers.flatMap(({ name, facts }) =>
     facts?.api === undefined ? [] : [{ host: name, ...facts.api }],
   );
-  return { id: state.cluster.id, name: state.cluster.name, endpoints, pageUrl: pageUrl(state, servers) };
+  return { id: state.cluster.id, name: state.cluster.name, endpoints, pageUrl: webUiUrl(state, servers) };
 }
 
-function describe(call: AnyCall, principal: Principal | undefined): Whoami {
+/**
+ * Describes the caller for `whoami`. `principal` is undefined on the local socket, which has the role admin, or viewer
+ * on a confined agent.
+ */
+function describeCaller(call: AnyCall, principal: Principal | undefined): Whoami {
   const state = call.stateNow();
   const key = state.table('key').get(principal?.key);
   const role = isConfined(state, call.backend.local().hostId) ? 'viewer' : 'admin';
@@ -47,12 +51,12 @@ function describe(call: AnyCall, principal: Principal | undefined): Whoami {
     via: call.caller.arrival.via,
     key: key === undefined ? null : keyView(state, key, Date.now()),
     grants: principal === undefined ? [{ role }] : [...(principal.holders[0]?.grants ?? [])],
-    cluster: reachOf(call),
+    cluster: clusterAccess(call),
   };
 }
 
 /** The id of the key that came with the request. */
-function bearer({ caller }: AnyCall): string {
+function callerKeyId({ caller }: AnyCall): string {
   const key = caller.principal()?.key;
   if (key !== undefined) return key;
   throw new N3xError('N3X_INVALID', 'this request has no key: callers on a socket do not log in or out');
@@ -64,7 +68,8 @@ function ownedBy(caller: Caller): (key: Key) => boolean {
   return ({ id, user }) => principal !== undefined && (id === principal.key || user === principal.name);
 }
 
-async function create(
+/** Proposes a command that creates an invitation or a key, and answers with that key. */
+async function issueKey(
   call: AnyCall,
   command: UserCommand<'userInvite' | 'keyInvite' | 'keyCreate'>,
 ): Promise<RouteResult<'createKey'>> {
@@ -72,52 +77,52 @@ async function create(
   const state = await call.stateAt(index);
   const key = state.table('key').get(keyIdOf(command.secretHash));
   if (key === undefined) throw new N3xError('N3X_CONFLICT', 'the key was created, and has been revoked since');
-  const cluster = reachOf(call);
-  const ofGrant = command.type === 'keyInvite' ? [] : grantNotes(command.name, command.grant);
-  const notes = [...ofGrant, ...(cluster.endpoints.length > 0 ? [] : [NOBODY_LISTENS])];
+  const cluster = clusterAccess(call);
+  const notesOnGrant = command.type === 'keyInvite' ? [] : grantNotes(command.name, command.grant);
+  const notes = [...notesOnGrant, ...(cluster.endpoints.length > 0 ? [] : [NO_REMOTE_API])];
   return { key: keyView(state, key, Date.now()), cluster, notes, changed, index };
 }
 
 /** `GET /v1/whoami` */
 function whoami(call: Call<'whoami'>): RouteResult<'whoami'> {
-  return describe(call, call.caller.principal());
+  return describeCaller(call, call.caller.principal());
 }
 
 /** `POST /v1/users/:name/invite` */
 async function inviteUser(call: Call<'inviteUser'>): Promise<RouteResult<'inviteUser'>> {
   await call.stateFor('linearizable');
-  if (reachOf(call).endpoints.length === 0) {
-    const message = `nobody could use the invitation, because ${NOBODY_LISTENS}. Or use ssh: \`n3xctl context create NAME ssh://root@HOST\``;
+  if (clusterAccess(call).endpoints.length === 0) {
+    const message = `nobody could use the invitation, because ${NO_REMOTE_API}. Or use ssh: \`n3xctl context create NAME ssh://root@HOST\``;
     throw new N3xError('N3X_REFUSED', message);
   }
   const { name } = call.params;
   const { grant } = call.body;
   const user = call.stateNow().table('user').get(name);
-  const others = grant && user?.grants.map(grantText).filter((one) => one !== grantText(grant));
+  const otherGrants = grant && user?.grants.map(grantText).filter((one) => one !== grantText(grant));
   const notes = [
     ...(user === undefined ? [`user ${name} was created`] : []),
-    ...(others?.length ? [`this login also gets the other roles of ${name}: ${others.join(', ')}`] : []),
+    ...(otherGrants?.length ? [`this login also gets the other roles of ${name}: ${otherGrants.join(', ')}`] : []),
   ];
-  const answer = await create(call, { type: 'userInvite', name, ...call.body });
+  const answer = await issueKey(call, { type: 'userInvite', name, ...call.body });
   return { ...answer, notes: [...answer.notes, ...notes] };
 }
 
 /** `POST /v1/invitations` */
 function inviteSelf(call: Call<'inviteSelf'>): Promise<RouteResult<'inviteSelf'>> {
-  return create(call, { type: 'keyInvite', ...call.body });
+  return issueKey(call, { type: 'keyInvite', ...call.body });
 }
 
 /** `POST /v1/login` */
 async function login(call: Call<'login'>): Promise<RouteResult<'login'>> {
-  const { index } = await call.command({ type: 'keyLogin', invitation: bearer(call), ...call.body });
+  const { index } = await call.command({ type: 'keyLogin', invitation: callerKeyId(call), ...call.body });
   const principal = findPrincipal(await call.stateAt(index), { key: keyIdOf(call.body.secretHash) }, Date.now());
   if (principal === undefined) throw unauthenticated();
-  return describe(call, principal);
+  return describeCaller(call, principal);
 }
 
 /** `POST /v1/logout` */
 function logout(call: Call<'logout'>): Promise<RouteResult<'logout'>> {
-  return call.change({ type: 'keyRevoke', id: bearer(call) });
+  return call.change({ type: 'keyRevoke', id: callerKeyId(call) });
 }
 
 /** `GET /v1/keys` */
@@ -133,7 +138,7 @@ async function listKeys(call: Call<'listKeys'>): Promise<RouteResult<'listKeys'>
 
 /** `POST /v1/keys` */
 async function createKey(call: Call<'createKey'>): Promise<RouteResult<'createKey'>> {
-  const answer = await create(call, { type: 'keyCreate', ...call.body });
+  const answer = await issueKey(call, { type: 'keyCreate', ...call.body });
   const asked = call.body.name;
   const { name } = answer.key;
   if (name === asked) return answer;
@@ -141,8 +146,11 @@ async function createKey(call: Call<'createKey'>): Promise<RouteResult<'createKe
   return { ...answer, notes: [...answer.notes, note] };
 }
 
-/** The key that a caller means, among the keys that it may revoke. Throws `N3X_CONFLICT` if several have the name. */
-function meantKey(state: ClusterState, caller: Caller, name: string): Key | undefined {
+/**
+ * Finds a key by its id, or by its name among the machine keys that the caller may revoke. Throws `N3X_CONFLICT` if
+ * several have the name.
+ */
+function findKeyToRevoke(state: ClusterState, caller: Caller, name: string): Key | undefined {
   const byId = state.table('key').get(name);
   if (byId !== undefined) return byId;
   const isOwn = ownedBy(caller);
@@ -155,7 +163,7 @@ function meantKey(state: ClusterState, caller: Caller, name: string): Key | unde
 }
 
 /** Requires the right to revoke the keys of others. The refusal does not tell whether such a key exists. */
-function requireOthers(caller: Caller, name: string): void {
+function requireRevokingOthers(caller: Caller, name: string): void {
   try {
     caller.require({ action: 'user.set' });
   } catch (error) {
@@ -169,10 +177,10 @@ function requireOthers(caller: Caller, name: string): void {
 async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKey'>> {
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
-  const key = meantKey(state, call.caller, name);
-  if (key === undefined || !ownedBy(call.caller)(key)) requireOthers(call.caller, name);
-  // Naming the project puts the line into that project's audit log. It is optional, because a former member may still
-  // revoke their own key.
+  const key = findKeyToRevoke(state, call.caller, name);
+  if (key === undefined || !ownedBy(call.caller)(key)) requireRevokingOthers(call.caller, name);
+  // Requiring the right in the key's project puts the request into that project's audit log. The right is not
+  // mandatory, because a former member may still revoke their own key.
   const inProject = { action: 'key.revoke', name, project: key?.grant?.project };
   if (call.caller.allows(inProject)) call.caller.require(inProject);
   // An id is accepted even if its key is gone, so that a repeated request gets its first answer.

@@ -1,4 +1,7 @@
-/** Locks: their holders, and claims on them. */
+/**
+ * Handlers for locks. A claim is a client's request for a lock: it either waits in the queue or holds the lock. Its
+ * ticket is the log index at which it was made. Once it holds the lock, it also has a fencing token.
+ */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -28,7 +31,7 @@ async function getLock(call: Call<'getLock'>): Promise<RouteResult<'getLock'>> {
 
 /** `POST /v1/locks/:name/acquire` */
 async function acquireLock(call: Call<'acquireLock'>): Promise<RouteResult<'acquireLock'>> {
-  const cameAtMs = performance.now();
+  const startMs = performance.now();
   const { name } = call.params;
   const { holder, reason, ttlMs, slots, wait } = call.body;
   const base = { type: 'lockAcquire', name, holder, reason, ttlMs, wait } as const;
@@ -39,7 +42,7 @@ async function acquireLock(call: Call<'acquireLock'>): Promise<RouteResult<'acqu
   if (ticket === result.index) return claimAnswer(call, state, ticket, result.index);
   // Wait at most a third of the claim's time to live, so that a client that repeats the request can fail twice before
   // it loses its place.
-  const endMs = cameAtMs + Math.max(0, Math.min(ttlMs / 3, call.timeoutMs - ANSWER_MARGIN_MS));
+  const endMs = startMs + Math.max(0, Math.min(ttlMs / 3, call.timeoutMs - ANSWER_MARGIN_MS));
   await untilDecided(call, name, ticket, endMs - performance.now());
   return claimAnswer(call, call.stateNow(), ticket, result.index);
 }
@@ -70,6 +73,7 @@ async function breakLock(call: Call<'breakLock'>): Promise<RouteResult<'breakLoc
   return { holder: String(values?.['holder']), token: Number(values?.['token']), changed, index };
 }
 
+/** Proposes a command in which a holder identifies itself by its fencing token. */
 function tokenCommand(
   call: Call<'renewLock'> | Call<'releaseLock'>,
   type: 'lockRenew' | 'lockRelease',
@@ -83,14 +87,14 @@ function claimOf(state: ClusterState | null, name: string, ticket: number): Lock
   return lock?.holders.find((one) => one.ticket === ticket) ?? lock?.waiters.find((one) => one.ticket === ticket);
 }
 
-/** Waits until the claim has been decided, its client disconnects, or time is up. */
+/** Waits until the claim gets the lock or ends, its client disconnects, or time is up. */
 async function untilDecided(call: Call<'acquireLock'>, name: string, ticket: number, waitMs: number): Promise<void> {
   const { backend, signal } = call;
-  const waits = (): boolean => {
+  const isWaiting = (): boolean => {
     const claim = claimOf(backend.state(), name, ticket);
     return claim !== undefined && !('token' in claim);
   };
-  if (!waits()) return;
+  if (!isWaiting()) return;
   await new Promise<void>((resolve) => {
     const end = (): void => {
       clearTimeout(timer);
@@ -101,7 +105,7 @@ async function untilDecided(call: Call<'acquireLock'>, name: string, ticket: num
     const timer = setTimeout(end, Math.max(0, waitMs));
     const unsubscribe = backend.subscribe({
       changed: (changes) => {
-        if (changes.some((change) => change.kind === 'lock' && change.name === name) && !waits()) end();
+        if (changes.some((change) => change.kind === 'lock' && change.name === name) && !isWaiting()) end();
       },
       // The state was replaced, or n3xd is stopping.
       reset: end,

@@ -1,4 +1,4 @@
-/** Creating, joining and leaving a cluster, and join tokens. */
+/** Handlers that create, join, restore and leave a cluster, change its settings, and manage join tokens. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -21,9 +21,9 @@ async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'join
   const { token, abandon } = call.body;
   const { clusterId, hostId } = await call.backend.join(token, { ...limits, abandon });
   await call.caller.record();
-  const known = call.backend.state()?.cluster;
+  const cluster = call.backend.state()?.cluster;
   // A host that has just joined may still wait for its first snapshot, which contains the cluster's name.
-  if (known === undefined) {
+  if (cluster === undefined) {
     try {
       await call.backend.readBarrier(limits);
     } catch (cause) {
@@ -45,23 +45,25 @@ async function restoreCluster(call: Call<'restoreCluster'>): Promise<RouteResult
 
 /** `POST /v1/cluster/leave` */
 async function leaveCluster(call: Call<'leaveCluster'>): Promise<RouteResult<'leaveCluster'>> {
-  // A host that has joined but has no state yet may also leave. This is the way out of a join that hangs.
+  // `stateNow` throws if this host has no state. Skip that check when a host that has joined leaves by itself: it may
+  // have no state yet, and leaving is the way out of a join that hangs.
   if (!call.backend.local().initialised || call.body.host !== undefined) call.stateNow();
   const state = call.backend.state();
   const notes = state === null ? [] : departureNotes(state, call.body.host ?? call.backend.local().name);
-  const left = await call.suggesting(call.backend.leave(call.body.host, call.options()));
-  // A host can forget its cluster without any command.
+  const result = await call.withNameSuggestion(call.backend.leave(call.body.host, call.options()));
+  // A host can forget its cluster without proposing a command, so write the request to the audit log here.
   if (!call.backend.local().initialised) await call.caller.record();
-  return { ...left, ...noteFields(notes) };
+  return { ...result, ...noteFields(notes) };
 }
 
 /**
  * Throws `N3X_REFUSED` if the cluster cannot use `address` as its virtual IP: the leader would cut off another machine
  * that has it, or could not take it.
  */
-async function refuseAddress(call: Call<'setCluster'>, address: string): Promise<void> {
+async function assertAddressUsable(call: Call<'setCluster'>, address: string): Promise<void> {
   const state = await call.stateFor('linearizable');
   if (address === state.cluster?.settings.address) return;
+  // A host's addresses are multiaddrs, which start like `/ip4/10.0.0.1/`.
   const host = [...state.hosts()].find(({ addresses }) => addresses.some((one) => one.split('/')[2] === address));
   const why =
     host === undefined
@@ -76,7 +78,7 @@ async function refuseAddress(call: Call<'setCluster'>, address: string): Promise
 
 /** `POST /v1/cluster/settings` */
 async function setCluster(call: Call<'setCluster'>): Promise<RouteResult<'setCluster'>> {
-  if (call.body.address) await refuseAddress(call, call.body.address);
+  if (call.body.address) await assertAddressUsable(call, call.body.address);
   return await call.change({ type: 'clusterSet', settings: call.body });
 }
 
@@ -90,6 +92,7 @@ function listTokens(call: Call<'listTokens'>): Promise<RouteResult<'listTokens'>
 
 /** `POST /v1/tokens` */
 async function createToken(call: Call<'createToken'>): Promise<RouteResult<'createToken'>> {
+  // Throws if this host has no cluster state.
   call.stateNow();
   const { role, ttlSeconds } = call.body;
   return await call.backend.createToken(role === undefined ? { ttlSeconds } : { role, ttlSeconds }, call.options());

@@ -1,4 +1,4 @@
-/** The metrics of a host, as far as the caller may see them. */
+/** The handler for a host's metrics. It leaves out those that the caller may not see. */
 import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';

@@ -54,30 +54,33 @@ async function getDrain(call: Call<'getDrain'>): Promise<RouteResult<'getDrain'>
   };
 }
 
-/** The host that is to take a VM: the one that the user named, else the best. */
+/**
+ * Returns the target fields of a move command: the host that the user named, else the best one. They are empty for a
+ * stopped VM that fits nowhere, which may leave without a target. Throws `N3X_REFUSED` if the VM cannot move alone.
+ */
 function targetOf(
   state: ClusterState,
   vm: Vm,
   name: string | undefined,
-  by: number,
+  decidingHostId: number,
 ): Pick<Extract<Command, { type: 'vmMove' }>, 'targetId' | 'weighing'> {
   if (name !== undefined) {
     const host = knownHost(state, name);
     return { targetId: host.id };
   }
-  const goal = relocate(state, vm, 'migrate');
-  switch (goal.type) {
+  const relocation = relocate(state, vm, 'migrate');
+  switch (relocation.type) {
     case 'to':
-      return { targetId: goal.host.id, weighing: goal.weigh(by) };
+      return { targetId: relocation.host.id, weighing: relocation.weigh(decidingHostId) };
     case 'release':
       return {};
     case 'together': {
-      const others = goal.vms.slice(1).map((one) => one.name);
-      const why = `can only move together with ${others.join(', ')} (near ${goal.labels.join(', ')})`;
+      const others = relocation.vms.slice(1).map((one) => one.name);
+      const why = `can only move together with ${others.join(', ')} (near ${relocation.labels.join(', ')})`;
       throw refused(vm, `${why}: \`n3xctl vm migrate ${vm.name} --together\` moves them all`);
     }
     case 'stuck':
-      throw refused(vm, goal.message);
+      throw refused(vm, relocation.message);
   }
 }
 
@@ -86,24 +89,27 @@ function refused({ name }: Vm, text: string): N3xError {
 }
 
 /** Returns the command that moves a VM together with the VMs that it must be near; undefined when it can move alone. */
-function companyMove(
+function groupMoveCommand(
   state: ClusterState,
   vm: Vm,
   host: string | undefined,
-  by: number,
+  decidingHostId: number,
 ): Extract<Command, { type: 'vmMoveTogether' }> | undefined {
-  const others = [...state.hosts()].filter(({ id, name }) => id !== vm.assignment?.hostId && name === (host ?? name));
+  // The candidates are all hosts but the VM's own, or only the named one.
+  const candidates = [...state.hosts()].filter(
+    ({ id, name }) => id !== vm.assignment?.hostId && name === (host ?? name),
+  );
   if (host !== undefined && state.hostByName(host) === undefined) throw unknownObject(state, 'host', host);
-  const goal = relocateTogether(state, vm, 'migrate', others);
-  if (goal === undefined) return undefined;
-  if (goal.type === 'stuck') throw refused(vm, goal.message);
-  if (goal.type !== 'together') return undefined;
-  const weighings = goal.weigh(by);
-  const moves = goal.vms.map(({ name, uid, assignment }, at) => {
+  const relocation = relocateTogether(state, vm, 'migrate', candidates);
+  if (relocation === undefined) return undefined;
+  if (relocation.type === 'stuck') throw refused(vm, relocation.message);
+  if (relocation.type !== 'together') return undefined;
+  const weighings = relocation.weigh(decidingHostId);
+  const moves = relocation.vms.map(({ name, uid, assignment }, at) => {
     const weighing = weighings[at];
     return { name, uid, epoch: assignment?.epoch ?? 0, ...(weighing === undefined ? {} : { weighing }) };
   });
-  return { type: 'vmMoveTogether', cause: 'migrate', targetId: goal.host.id, moves };
+  return { type: 'vmMoveTogether', cause: 'migrate', targetId: relocation.host.id, moves };
 }
 
 /** `POST /v1/vms/:name/migrate`: this handler chooses the best host, and the state machine makes the final check. */
@@ -111,6 +117,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
   const { name } = call.params;
   const { ifModifiedIndex } = call.query;
   const before = await call.stateFor('linearizable');
+  // A VM without a host counts as being on the host that has its data.
   const vm = atItsData(before, knownVm(before, name));
   if (vm.assignment === null) {
     const message = dataHostIds(vm).some((id) => before.host(id) !== undefined)
@@ -119,15 +126,16 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
   const { host, together, ...wishes } = call.body;
-  const by = call.backend.local().hostId ?? 0;
-  const company = together ? companyMove(before, vm, host, by) : undefined;
-  if (company !== undefined && ifModifiedIndex !== undefined && ifModifiedIndex !== vm.modifiedIndex) {
+  const decidingHostId = call.backend.local().hostId ?? 0;
+  const groupMove = together ? groupMoveCommand(before, vm, host, decidingHostId) : undefined;
+  // The command for a group has no `ifModifiedIndex`, so check that here.
+  if (groupMove !== undefined && ifModifiedIndex !== undefined && ifModifiedIndex !== vm.modifiedIndex) {
     const message = `VM ${name} has changed: it is at index ${vm.modifiedIndex}, the request was made for ${ifModifiedIndex}. Read it again`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name, modifiedIndex: vm.modifiedIndex } });
   }
   const { changed, index } = await call.command(
-    company
-      ? { ...company, ...wishes }
+    groupMove
+      ? { ...groupMove, ...wishes }
       : {
           ...wishes,
           type: 'vmMove',
@@ -135,13 +143,13 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
           uid: vm.uid,
           epoch: vm.assignment.epoch,
           cause: 'migrate',
-          ...targetOf(before, vm, host, by),
+          ...targetOf(before, vm, host, decidingHostId),
           ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
         },
   );
   const state = await call.stateAt(index);
   const after = knownVm(state, name);
-  const others = company?.moves.slice(1).map((move) => move.name) ?? [];
+  const others = groupMove?.moves.slice(1).map((move) => move.name) ?? [];
   const moving = [name, ...others].flatMap((one) => state.vm(one) ?? []);
   const notes = moving.flatMap((one) => relocationNotes(state, one, moveTargetId(one)));
   return { vm: vmView(state, after), changed, index, together: others, ...noteFields(notes) };

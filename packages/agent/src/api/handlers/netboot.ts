@@ -1,4 +1,7 @@
-/** New machines: their discovery, and their installs. A boot server does the work with Nix. */
+/**
+ * Handlers that discover machines that boot from the network, and install them as hosts. A boot server does the work
+ * with Nix. A discovered machine has a peer id (its identity on the network), and shows a short code on its screen.
+ */
 
 import { type Discovered, discoveredSchema } from '@n3x/core/api/netboot-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -23,16 +26,18 @@ import { openTunnel } from './vm-streams.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'request'>;
 
-/** Time limit in ms for the list of another boot server. */
-const LIST_MS = 5_000;
+/** Time limit in ms for getting another boot server's list of machines. */
+const LIST_LIMIT_MS = 5_000;
 
 async function machinesOn({ backend, request }: AnyCall, { id, name }: Host): Promise<Discovered[]> {
-  const tunnel = await openTunnel(backend, { type: 'there', hostId: id, hostName: name }, LIST_MS, '');
+  const tunnel = await openTunnel(backend, { type: 'there', hostId: id, hostName: name }, LIST_LIMIT_MS, '');
   try {
-    const answer = firstAnswer(tunnel, request, LIST_MS, '', '/v1/discovery?consistency=stale', 'GET').then(documentOf);
+    const answer = firstAnswer(tunnel, request, LIST_LIMIT_MS, '', '/v1/discovery?consistency=stale', 'GET').then(
+      documentOf,
+    );
     return z
       .object({ machines: z.array(discoveredSchema) })
-      .parse(await withDeadline(answer, LIST_MS, name, () => undefined)).machines;
+      .parse(await withDeadline(answer, LIST_LIMIT_MS, name, () => undefined)).machines;
   } finally {
     tunnel.destroy();
   }
@@ -48,13 +53,13 @@ async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machin
   const others = bootServers(state).filter(
     ({ id, reachable }) => !isForwarded && reachable && id !== call.backend.local().hostId,
   );
-  const theirs = others.map((host) =>
+  const remoteLists = others.map((host) =>
     machinesOn(call, host).catch(() => {
       silent.push(host.id);
       return [];
     }),
   );
-  const all = [...(await Promise.all(theirs)).flat(), ...(call.backend.netboot?.machines() ?? [])];
+  const all = [...(await Promise.all(remoteLists)).flat(), ...(call.backend.netboot?.machines() ?? [])];
   const nonMembers = all.filter(({ peerId }) => state.hostByPeer(peerId) === undefined);
   return { machines: [...new Map(nonMembers.map((one) => [one.peerId, one])).values()], silent };
 }
@@ -64,12 +69,15 @@ async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machin
  * characters. Throws `N3X_NOT_FOUND` for none or several.
  */
 function findMachine(machines: readonly Discovered[], text: string): Discovered {
-  const plain = (word: string) => word.toUpperCase().replace(/[-:]/g, '').replace(/[IL]/g, '1').replaceAll('O', '0');
+  const normalise = (word: string) =>
+    word.toUpperCase().replace(/[-:]/g, '').replace(/[IL]/g, '1').replaceAll('O', '0');
   const found = machines.filter(
-    (one) => one.peerId === text || [one.code, ...one.macs].map(plain).includes(plain(text)),
+    (one) => one.peerId === text || [one.code, ...one.macs].map(normalise).includes(normalise(text)),
   );
   const [only, second] = found;
   if (only !== undefined && second === undefined) return only;
+  // The error lists the matches, or all machines if none matches. If the first two matches share a code, it lists their
+  // peer ids instead.
   const names = (only ? found : machines).map(
     ({ code, peerId, address }) => `${second?.code === only?.code && only ? peerId : code} at ${address}`,
   );
@@ -97,6 +105,7 @@ function serverFor(state: ClusterState, name: string): Host {
   );
 }
 
+/** Returns the flake that the request names, or else that of an earlier discovery. Throws if there is neither. */
 function flakeFor(state: ClusterState, named: string | undefined): string {
   const flake = named ?? installersOf(state)[0]?.discovery?.flake;
   if (flake === undefined)
@@ -169,6 +178,7 @@ async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'
   const self = call.backend.local().name;
   const { name } = call.params;
   const { body } = call;
+  // Throws early if netboot is not possible, or no boot server is reachable.
   serverFor(state, self);
   const machine = findMachine((await allMachines(call, state)).machines, body.machine);
   const server = serverFor(state, machine.server);

@@ -1,11 +1,14 @@
-/** Handlers for networks, link profiles and traffic shaping. */
+/**
+ * Handlers for networks, link profiles and traffic shaping. A link profile describes a slow or lossy link, which
+ * shaping imitates.
+ */
 
 import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { underlayOf } from '@n3x/core/host/networks/host-networks';
 import type { Command } from '@n3x/core/machine/command';
-import { unmatchedEnd } from '@n3x/core/machine/network/rules';
+import { unmatchedSelector } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInParams, SHAPES } from '@n3x/core/model/host/link-profile';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
@@ -26,6 +29,7 @@ function listNetworks(call: Call<'listNetworks'>): Promise<RouteResult<'listNetw
   );
 }
 
+/** Lists the VMs that have current or former addresses on a network, up to `NETWORK_LIST_MAX`. */
 function usersOf(state: ClusterState, name: string): RouteResult<'getNetwork'>['users'] {
   const users: RouteResult<'getNetwork'>['users'] = [];
   for (const vm of state.vms()) {
@@ -37,7 +41,14 @@ function usersOf(state: ClusterState, name: string): RouteResult<'getNetwork'>['
   return users;
 }
 
-function releasedOf(state: ClusterState, { name, freed }: Network): RouteResult<'getNetwork'>['releasedAddresses'] {
+/**
+ * Lists the released addresses of a network, oldest first. Releases are numbered, and those up to number `freed` are
+ * past their hold.
+ */
+function releasedAddressesOf(
+  state: ClusterState,
+  { name, freed }: Network,
+): RouteResult<'getNetwork'>['releasedAddresses'] {
   const all = FAMILIES.flatMap((family) => [...state.addresses.oldestFirst(name, family)]);
   return all
     .sort((a, b) => a.sequence - b.sequence)
@@ -49,21 +60,22 @@ function releasedOf(state: ClusterState, { name, freed }: Network): RouteResult<
 async function getNetwork(call: Call<'getNetwork'>): Promise<RouteResult<'getNetwork'>> {
   const state = await call.stateFor(call.query.consistency);
   const network = knownObject(state, 'network', call.params.name);
+  // The positions of the rules whose `from` or `to` matches no VM.
   const unmatchedRules = network.spec.rules?.flatMap((rule, at) =>
-    unmatchedEnd(state, network.name, rule) ? [at] : [],
+    unmatchedSelector(state, network.name, rule) ? [at] : [],
   );
   return {
     ...networkView(state, network),
     ...(unmatchedRules === undefined ? {} : { unmatchedRules }),
     users: usersOf(state, network.name),
-    releasedAddresses: releasedOf(state, network),
+    releasedAddresses: releasedAddressesOf(state, network),
   };
 }
 
 /**
  * Throws `N3X_REFUSED` if the MTU of a new VXLAN network, with the VXLAN's overhead, exceeds that of this host's link.
  */
-export async function refuseLargePackets(
+export async function assertMtuFits(
   call: Pick<Call, 'stateNow' | 'backend'>,
   { name, spec }: Call<'createNetwork'>['body'],
 ): Promise<void> {
@@ -72,23 +84,23 @@ export async function refuseLargePackets(
   const address = host && underlayOf(host);
   const link = address === undefined ? undefined : await call.backend.networks.linkWith(address);
   if (link === undefined) return;
-  const extra = VXLAN_BYTES[address?.includes(':') ? 'ipv6' : 'ipv4'];
-  if (spec.link.mtu + extra <= link.mtu) return;
-  const message = `network ${name} cannot have packets of ${spec.link.mtu} bytes: ${link.name} of host ${host?.name} carries ${link.mtu}, and the VXLAN takes ${extra}. Use --mtu ${link.mtu - extra}, or raise the MTU of the hosts`;
+  const overheadBytes = VXLAN_BYTES[address?.includes(':') ? 'ipv6' : 'ipv4'];
+  if (spec.link.mtu + overheadBytes <= link.mtu) return;
+  const message = `network ${name} cannot have packets of ${spec.link.mtu} bytes: ${link.name} of host ${host?.name} carries ${link.mtu}, and the VXLAN takes ${overheadBytes}. Use --mtu ${link.mtu - overheadBytes}, or raise the MTU of the hosts`;
   throw new N3xError('N3X_REFUSED', message, { details: { kind: 'network', name } });
 }
 
 /** `POST /v1/networks` */
 async function createNetwork(call: Call<'createNetwork'>): Promise<RouteResult<'createNetwork'>> {
   const { name, spec } = call.body;
-  await refuseLargePackets(call, call.body);
-  return await change(call, name, { type: 'networkCreate', name, spec });
+  await assertMtuFits(call, call.body);
+  return await changeNetwork(call, name, { type: 'networkCreate', name, spec });
 }
 
 /** `POST /v1/networks/:name/settings` */
 async function setNetwork(call: Call<'setNetwork'>): Promise<RouteResult<'setNetwork'>> {
   const { name } = call.params;
-  return await change(call, name, { type: 'networkSet', name, changes: call.body });
+  return await changeNetwork(call, name, { type: 'networkSet', name, changes: call.body });
 }
 
 /** `DELETE /v1/networks/:name` */
@@ -128,7 +140,8 @@ function shapeHost(call: Call<'shapeHost'>): Promise<RouteResult<'shapeHost'>> {
   return call.change({ type: 'hostShape', name: call.params.name, ...call.body });
 }
 
-async function change(
+/** Proposes a command, and answers with the network after it. */
+async function changeNetwork(
   call: Call<'createNetwork'> | Call<'setNetwork'>,
   name: string,
   command: Command,

@@ -31,7 +31,7 @@ export async function forwardTo(call: AnyCall, host: Host): Promise<unknown> {
  * Forwards the request to the named host, and validates its answer with `schema`. The answer's `host` is overwritten,
  * so that no host can answer under a false name. It needs no quorum.
  */
-export async function answerOf<T>(
+export async function askNamedHost<T>(
   call: AnyCall & Pick<Call, 'stateNow'>,
   name: string,
   schema: z.ZodType<T>,

@@ -1,4 +1,4 @@
-/** Placement of VMs: explanations, plans, and placement by hand. */
+/** Handlers that explain where a VM is or would be placed, and that place one by hand. */
 
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -8,7 +8,7 @@ import { noteFields } from '@n3x/core/model/note';
 import { newVmNotes } from '@n3x/core/notes/new-vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
-import { vmData } from '../../views/snapshot-view.ts';
+import { vmDataSafety } from '../../views/snapshot-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
@@ -17,12 +17,13 @@ import { checkVmRequest } from './vm-request.ts';
 type View = RouteResult<'explainVm'>;
 type Explained = ReturnType<typeof explainPlacement> & Partial<Pick<DecisionExplanation, 'decision'>>;
 
-/** A copy in the form of the schema that shares nothing with the state. */
-function shown(explanation: Explained, asOf: View['asOf'], index: number, stale: boolean): View {
+/** Converts an explanation into the API's answer. The answer shares no array with the state. */
+function explanationView(explanation: Explained, asOf: View['asOf'], index: number, stale: boolean): View {
   const { displaces, hosts, decision, ...rest } = explanation;
-  const opinions = hosts.map(({ rules, parts, ...host }) => ({ ...host, rules: [...rules], parts: [...parts] }));
-  const facts = decision === undefined || decision === null ? null : { ...decision, excluded: [...decision.excluded] };
-  return { ...rest, asOf, displaces: [...displaces], hosts: opinions, decision: facts, index, stale };
+  const hostViews = hosts.map(({ rules, parts, ...host }) => ({ ...host, rules: [...rules], parts: [...parts] }));
+  const decisionView =
+    decision === undefined || decision === null ? null : { ...decision, excluded: [...decision.excluded] };
+  return { ...rest, asOf, displaces: [...displaces], hosts: hostViews, decision: decisionView, index, stale };
 }
 
 /** `GET /v1/vms/:name/placement` */
@@ -31,7 +32,7 @@ async function explainVm(call: Call<'explainVm'>): Promise<View> {
   const state = await call.stateFor(consistency);
   const vm = knownVm(state, call.params.name);
   const explanation = asOf === 'decision' ? explainDecision(state, vm) : explainPlacement(state, vm);
-  return { ...shown(explanation, asOf, state.index, consistency === 'stale'), ...vmData(state, vm) };
+  return { ...explanationView(explanation, asOf, state.index, consistency === 'stale'), ...vmDataSafety(state, vm) };
 }
 
 /** `POST /v1/vms/plan` */
@@ -39,12 +40,12 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
   const state = await call.stateFor('linearizable');
   const { name, spec, power } = call.body;
   for (const need of specNeeds(state, name, spec)) call.caller.require(need);
-  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power });
+  const requestNotes = await checkVmRequest(call, { kind: 'vm', name, spec, power });
   const at = { index: state.index, atMs: Date.now() };
   const draft = draftVm(state, state.cluster, { name, uid: 'plan', spec, power }, at);
   if (draft.type !== 'refused') {
-    const notes = [...newVmNotes(state, name, spec), ...doubts];
-    return { ...shown(explainPlacement(state, draft.vm), 'now', state.index, false), ...noteFields(notes) };
+    const notes = [...newVmNotes(state, name, spec), ...requestNotes];
+    return { ...explanationView(explainPlacement(state, draft.vm), 'now', state.index, false), ...noteFields(notes) };
   }
   const { verdict } = draft;
   if (verdict.ok) throw new N3xError('N3X_INTERNAL', `VM ${name} was refused without a reason`);

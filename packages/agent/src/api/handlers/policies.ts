@@ -1,4 +1,4 @@
-/** Roles and policies, and questions about what they allow. */
+/** Handlers for roles and policies, and for the question whether a principal may do an action. */
 
 import { ACTIONS, roleAllows } from '@n3x/core/access/actions';
 import { cedarSchema, rolePolicies } from '@n3x/core/access/cedar-text';
@@ -17,6 +17,7 @@ import { checkPolicy } from '../../access/policy-check.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject, unknownObject } from '../calls/unknown-object.ts';
 
+/** Looks up a principal by name: a user, or `key:NAME` for a machine key. Throws if it does not exist. */
 function identityOf(state: ClusterState, name: string): Identity {
   if (!name.startsWith('key:')) {
     if (state.table('user').get(name) === undefined) throw unknownObject(state, 'user', name);
@@ -27,22 +28,26 @@ function identityOf(state: ClusterState, name: string): Identity {
   return { key: key.id };
 }
 
-/** The need that a real request for this action would have. */
-function askedNeed({ query: { action, project, name }, caller }: Call<'can'>): Need {
-  const known = ACTIONS.get(action);
-  if (known === undefined) {
+/**
+ * Returns the permission that a real request for the queried action would need. Throws `N3X_INVALID` for an unknown
+ * action.
+ */
+function queriedPermission({ query: { action, project, name }, caller }: Call<'can'>): Need {
+  const actionInfo = ACTIONS.get(action);
+  if (actionInfo === undefined) {
     const near = nearest(action, ACTIONS.keys());
     const hint = near === undefined ? '`n3xctl role show admin` lists all' : `did you mean ${near}?`;
     throw new N3xError('N3X_INVALID', `${action} is not an action: ${hint}`);
   }
-  if (!known.inProject) return { action, name };
-  const kind = known.resource === 'volume' || known.resource === 'snapshot' ? known.resource : undefined;
+  if (!actionInfo.inProject) return { action, name };
+  // The name of a volume or snapshot does not tell its project, so it must be looked up.
+  const kind = actionInfo.resource === 'volume' || actionInfo.resource === 'snapshot' ? actionInfo.resource : undefined;
   const referred = kind && name !== undefined ? caller.referredNeed(action, { kind, ref: name, project }) : undefined;
   if (referred !== undefined) return referred;
   return {
     action,
     name,
-    project: (name === undefined ? undefined : projectOfObject(null, known.resource, name)) ?? project,
+    project: (name === undefined ? undefined : projectOfObject(null, actionInfo.resource, name)) ?? project,
   };
 }
 
@@ -50,19 +55,22 @@ function askedNeed({ query: { action, project, name }, caller }: Call<'can'>): N
 async function can(call: Call<'can'>): Promise<RouteResult<'can'>> {
   const { caller, query } = call;
   const state = await call.stateFor('linearizable');
-  const need = askedNeed(call);
+  const need = queriedPermission(call);
   const name = query.principal ?? caller.name;
   if (name !== caller.name) caller.require({ action: 'user.list', project: need.project });
   if (name === SOCKET_PRINCIPAL)
     return { allowed: true, message: 'the socket of a server may do everything', policies: [] };
   const principal = findPrincipal(state, identityOf(state, name), Date.now());
   if (principal === undefined) return { allowed: false, message: `${name} is disabled or has expired`, policies: [] };
+  // Assume that another principal would connect through the remote API (TLS).
   const via = name === caller.name ? caller.arrival.via : 'tls';
   const decision = caller.decisionFor(principal, need, { via, ip: query.ip ?? caller.arrival.ip });
   const policies = [...decision.policies];
-  const by = policies.map((one) => (one.startsWith('role:') ? one.replace(':', ' ') : `policy ${one}`)).join(', ');
+  const allowedBy = policies
+    .map((one) => (one.startsWith('role:') ? one.replace(':', ' ') : `policy ${one}`))
+    .join(', ');
   const message = decision.allowed
-    ? `${name} may do ${needText(need)}: ${by} allows it`
+    ? `${name} may do ${needText(need)}: ${allowedBy} allows it`
     : forbidden(principal, need, decision).message;
   return { allowed: decision.allowed, message, policies };
 }

@@ -1,4 +1,7 @@
-/** The power methods of hosts. The code that uses them loads at its first request. */
+/**
+ * Handlers for power methods: how a host is switched on and off, by Wake-on-LAN, or by IPMI through its BMC (management
+ * controller). The code that does the switching is loaded at its first request.
+ */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Call } from '../calls/call.ts';
@@ -18,15 +21,17 @@ function deletePowerMethod(call: Call<'deletePowerMethod'>): Promise<RouteResult
   return call.change({ type: 'hostPowerMethod', name: call.params.name, method: null });
 }
 
-const load = () => import('./power-switch.ts');
+const loadPowerSwitch = () => import('./power-switch.ts');
 
 /** Handlers for power methods and their use, by operation id. */
 export const POWER_METHOD_HANDLERS = {
   setPowerMethod,
   deletePowerMethod,
-  getPowerSwitch: async (call: Call<'getPowerSwitch'>) => (await load()).readPower(call),
-  switchHostOn: async (call: Call<'switchHostOn'>) => (await load()).switchPower(call, { order: 'on', ...call.body }),
+  getPowerSwitch: async (call: Call<'getPowerSwitch'>) => (await loadPowerSwitch()).readPower(call),
+  switchHostOn: async (call: Call<'switchHostOn'>) =>
+    (await loadPowerSwitch()).switchPower(call, { order: 'on', ...call.body }),
   switchHostOff: async (call: Call<'switchHostOff'>) =>
-    (await load()).switchPower(call, { order: 'off', ...call.body }),
-  cycleHost: async (call: Call<'cycleHost'>) => (await load()).switchPower(call, { order: 'cycle', ...call.body }),
+    (await loadPowerSwitch()).switchPower(call, { order: 'off', ...call.body }),
+  cycleHost: async (call: Call<'cycleHost'>) =>
+    (await loadPowerSwitch()).switchPower(call, { order: 'cycle', ...call.body }),
 };

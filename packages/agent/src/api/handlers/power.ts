@@ -1,4 +1,4 @@
-/** Reboots and shutdowns of hosts, and a host that runs alone. */
+/** Handlers that reboot and power off hosts, and that let a host run its VMs without a quorum (`run-alone`). */
 import { requireLoneHost } from '@n3x/core/api/alone-refusal';
 import { hostPowerSchema, powerAnswerSchema } from '@n3x/core/api/power-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -9,24 +9,25 @@ import { LOCK_SLOTS_MAX } from '@n3x/core/model/lock/lock';
 import type { PowerAction } from '../../drivers/host/host-shutdown.ts';
 import type { Call } from '../calls/call.ts';
 import { knownHost } from '../calls/unknown-object.ts';
-import { answerOf } from './on-host.ts';
+import { askNamedHost } from './on-host.ts';
 
 const REBOOT_LOCK = 'n3x-reboot';
-/** Time in ms that a host gets to announce its shutdown after an order. */
-const ANNOUNCED_MS = 5_000;
+/** Time in ms within which a host that was ordered to reboot announces its shutdown to the cluster. */
+const ANNOUNCE_WITHIN_MS = 5_000;
 
 /**
  * Claims the reboot lock for a voter that is about to go down. It then counts as away for `ttlMs`, so that the quorum
  * check of a second order sees it. After that, it counts as away only if it has announced its shutdown or is
  * unreachable. Returns the reason if the claim is refused.
  */
-export async function claimTurn(
+export async function claimRebootLock(
   call: Pick<Call, 'backend' | 'command'>,
   { id, name, membership }: Host,
   reason: string,
   ttlMs: number,
 ): Promise<string | undefined> {
   const { backend } = call;
+  // No claim is needed for a host that does not vote, or if it is this host and cannot shut itself down.
   if (membership !== 'voter' || (id === backend.local().hostId && backend.power.problem !== undefined))
     return undefined;
   const claim = { name: REBOOT_LOCK, holder: name, hostId: id, reason, ttlMs };
@@ -45,7 +46,8 @@ async function getHostPower(call: Call<'getHostPower'>): Promise<RouteResult<'ge
   const state = call.stateNow();
   const host = knownHost(state, params.name);
   const obstacle = rebootObstacle(state, host) ?? null;
-  if (host.id !== backend.local().hostId) return { ...(await answerOf(call, host.name, hostPowerSchema)), obstacle };
+  if (host.id !== backend.local().hostId)
+    return { ...(await askNamedHost(call, host.name, hostPowerSchema)), obstacle };
   return { host: host.name, bootId: await backend.power.bootId(), problem: backend.power.problem ?? null, obstacle };
 }
 
@@ -60,9 +62,9 @@ async function orderShutdown(
   const { backend, params, body } = call;
   const { id, name } = knownHost(call.stateNow(), params.name);
   await call.caller.record();
-  if (id !== backend.local().hostId) return await answerOf(call, name, powerAnswerSchema);
-  const hasBooted = body.bootId !== undefined && body.bootId !== (await backend.power.bootId());
-  return { host: name, changed: !hasBooted && (await backend.power.order(action, name)) };
+  if (id !== backend.local().hostId) return await askNamedHost(call, name, powerAnswerSchema);
+  const hasRebooted = body.bootId !== undefined && body.bootId !== (await backend.power.bootId());
+  return { host: name, changed: !hasRebooted && (await backend.power.order(action, name)) };
 }
 
 /**
@@ -74,7 +76,8 @@ async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'reboot
   if (!call.body.force && call.caller.arrival.isForwarded !== true) {
     const state = await call.stateFor('linearizable');
     const host = knownHost(state, name);
-    const obstacle = rebootObstacle(state, host) ?? (await claimTurn(call, host, 'host reboot', ANNOUNCED_MS));
+    const obstacle =
+      rebootObstacle(state, host) ?? (await claimRebootLock(call, host, 'host reboot', ANNOUNCE_WITHIN_MS));
     if (obstacle !== undefined) {
       throw new N3xError('N3X_REFUSED', `${obstacle}; try again later, or add --force`, { details: { name } });
     }

@@ -1,4 +1,4 @@
-/** Projects: their quotas and usage. */
+/** Handlers for projects, with their quotas and usage. */
 
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -16,9 +16,9 @@ import { knownProject } from '../calls/unknown-object.ts';
 /** All projects by name. Includes `default` even if it has no record. */
 function allProjects(state: ClusterState): ProjectView[] {
   const projects = [...state.table('project').all()];
-  const untouched = findProject(state, DEFAULT_PROJECT);
+  const defaultProject = findProject(state, DEFAULT_PROJECT);
   const isListed = projects.some(({ name }) => name === DEFAULT_PROJECT);
-  if (!isListed && untouched !== undefined) projects.push(untouched);
+  if (!isListed && defaultProject !== undefined) projects.push(defaultProject);
   return projects.sort((a, b) => (a.name < b.name ? -1 : 1)).map((project) => projectView(state, project));
 }
 
@@ -34,8 +34,8 @@ async function getProject(call: Call<'getProject'>): Promise<RouteResult<'getPro
   return projectView(state, project);
 }
 
-/** Answers with the project after the command. Another change may already have followed. */
-async function change(
+/** Proposes a command, and answers with the project after it. Another change may already have followed. */
+async function changeProject(
   call: Call<'createProject'> | Call<'setProject'>,
   name: string,
   command: Command,
@@ -51,14 +51,14 @@ async function change(
 async function createProject(call: Call<'createProject'>): Promise<RouteResult<'createProject'>> {
   const { name, quotas, strategy } = call.body;
   const asked = { type: 'projectCreate', name, quotas, ...(strategy === undefined ? {} : { strategy }) } as const;
-  return await change(call, name, asked);
+  return await changeProject(call, name, asked);
 }
 
 /** `POST /v1/projects/:name/settings` */
 async function setProject(call: Call<'setProject'>): Promise<RouteResult<'setProject'>> {
   const { name } = call.params;
   const { quotas = {}, strategy, approve, withdraw } = call.body;
-  return await change(call, name, {
+  return await changeProject(call, name, {
     type: 'projectSet',
     name,
     quotas,

@@ -1,4 +1,7 @@
-/** Changes to VMs in place, and their earlier versions. */
+/**
+ * Handlers that update a VM in place, roll it back, and list its history. A VM's `revision` describes its current
+ * build, and its `revisions` are the earlier builds that are kept.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { RevisionView } from '@n3x/core/api/revision-routes';
@@ -21,8 +24,8 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   const { spec, rebuild, when, ifGeneration } = call.body;
   const before = (await stateBefore(call)).vm(name);
   if (rebuild && before !== undefined) refuseSameBuild(before, spec);
-  // Like a stopped VM, an unknown one needs no host. The command refuses it.
-  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power: before?.power ?? 'stopped' });
+  // Check an unknown VM as if it were stopped, which needs no host. The command then refuses it.
+  const requestNotes = await checkVmRequest(call, { kind: 'vm', name, spec, power: before?.power ?? 'stopped' });
   const { changed, index } = await call.command({
     type: 'vmUpdate',
     name,
@@ -34,7 +37,7 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   });
   return {
     ...(await changedVm(call, call.params.name, { changed, index })),
-    ...((changed || before?.pending) && updateReport(call, before, rebuild && changed, doubts)),
+    ...((changed || before?.pending) && updateReport(call, before, rebuild && changed, requestNotes)),
   };
 }
 
@@ -45,7 +48,8 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
 function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
   if (spec.source.kind !== 'flake' || !isInStore(spec.source.ref) || !isDeepStrictEqual(spec, next)) return;
   if (status.built?.runner !== status.currentRunner) return;
-  // A rebuild also finds the places with data that an earlier n3xd has not recorded.
+  // Allow it if an older n3xd has not recorded where the VM's own Nix code keeps data (`places`), because a rebuild
+  // finds that out.
   if (status.evaluated !== undefined && status.evaluated.places === undefined) return;
   if (status.phase === 'failed' && status.reason !== 'NotAdopted') return;
   const [note] = fixedFlakeNotes(name, spec);
@@ -55,6 +59,7 @@ function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
 /** `POST /v1/vms/:name/rollback` */
 async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollbackVm'>> {
   const vm = call.backend.state()?.vm(call.params.name);
+  // If the request names no generation, go back to the last different build that became ready.
   const to = call.body.to ?? (vm && earlierBuild({ ...vm, revisions: rollbackChoices(call.stateNow(), vm) }));
   const { changed, index } = await call.command({
     type: 'vmRollback',
@@ -66,7 +71,7 @@ async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollba
   return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), vm)) };
 }
 
-/** What tells the builds of a VM apart. */
+/** The fields of a VM that identify its current and its earlier builds. */
 interface Builds {
   readonly revision?: { readonly runner?: string | undefined } | undefined;
   readonly revisions?:
@@ -75,14 +80,14 @@ interface Builds {
 }
 
 /**
- * Returns the generation of the last build that became ready and differs from the present build. That skips the present
- * runner, which after a failed update is itself a return to an earlier build. Undefined while a new build has not
- * proved itself: then the last build counts.
+ * Returns the generation of the last build that became ready and has a different runner from the current build. After a
+ * failed update the current runner is already an earlier one, and must be skipped. Undefined if there is no such build,
+ * or if the current build has not proved itself yet: a rollback then goes to the last build.
  */
 export function earlierBuild({ revision, revisions = [] }: Builds): number | undefined {
-  const present = revision?.runner;
-  if (present === undefined) return undefined;
-  return revisions.findLast(({ outcome, runner }) => outcome === 'ready' && runner !== present)?.generation;
+  const currentRunner = revision?.runner;
+  if (currentRunner === undefined) return undefined;
+  return revisions.findLast(({ outcome, runner }) => outcome === 'ready' && runner !== currentRunner)?.generation;
 }
 
 /** Every kept build of a VM, oldest first. The last one is the requested one. */
@@ -93,10 +98,11 @@ export function historyOf(vm: Vm): RevisionView[] {
   }));
   const { revision, status } = vm;
   const template = vm.memberOf === undefined ? {} : { template: vm.memberOf.template };
+  // A pending build has no runner to show. Otherwise, if the revision names none, use the one that the host reports.
   const runner =
     revision?.runner ?? (revision?.state === 'pending' ? undefined : (status.bootedRunner ?? status.currentRunner));
   const wasReady = status.phase === 'running' || status.phase === 'unhealthy';
-  const now: RevisionView = {
+  const latest: RevisionView = {
     generation: revision?.generation ?? 1,
     atMs: revision?.atMs ?? vm.createdAtMs,
     current: true,
@@ -107,7 +113,7 @@ export function historyOf(vm: Vm): RevisionView[] {
     ...template,
     spec: vm.spec,
   };
-  return [...past, now];
+  return [...past, latest];
 }
 
 /** `GET /v1/vms/:name/history` */

@@ -1,4 +1,4 @@
-/** Rollouts: taking hosts to new NixOS configurations. */
+/** Handlers for rollouts, which take hosts to new NixOS configurations. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
@@ -38,7 +38,8 @@ async function createRollout(call: Call<'createRollout'>): Promise<RouteResult<'
   return { rollout: detail(call, await call.stateAt(index), String(values?.['name'])), changed, index };
 }
 
-async function set(
+/** Proposes an action on a rollout, and answers with the rollout. `back` makes an abort also roll the hosts back. */
+async function applyAction(
   call: SetCall,
   action: SetCommand['action'],
   more: Pick<SetCommand, 'back'> = {},
@@ -54,11 +55,11 @@ export const ROLLOUT_HANDLERS = {
   createRollout,
   getRollout,
   /** `POST /v1/rollouts/:name/start` */
-  startRollout: (call: Call<'startRollout'>) => set(call, 'start'),
+  startRollout: (call: Call<'startRollout'>) => applyAction(call, 'start'),
   /** `POST /v1/rollouts/:name/pause` */
-  pauseRollout: (call: Call<'pauseRollout'>) => set(call, 'pause'),
+  pauseRollout: (call: Call<'pauseRollout'>) => applyAction(call, 'pause'),
   /** `POST /v1/rollouts/:name/resume` */
-  resumeRollout: (call: Call<'resumeRollout'>) => set(call, 'resume'),
+  resumeRollout: (call: Call<'resumeRollout'>) => applyAction(call, 'resume'),
   /** `POST /v1/rollouts/:name/abort` */
-  abortRollout: (call: Call<'abortRollout'>) => set(call, 'abort', call.body.rollback ? { back: true } : {}),
+  abortRollout: (call: Call<'abortRollout'>) => applyAction(call, 'abort', call.body.rollback ? { back: true } : {}),
 };

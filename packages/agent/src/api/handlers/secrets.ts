@@ -11,7 +11,7 @@ import {
   isLocked,
   isRecoverable,
   missingReaders,
-  servers,
+  secretServers,
   targetReaders,
 } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
@@ -27,8 +27,8 @@ import { secretView } from '../../views/secret-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject, knownProject } from '../calls/unknown-object.ts';
 
-/** Time limit in ms for wraps that an answer waits for, and the time between two polls. */
-const WRAPS_MS = 5_000;
+/** Time limit in ms for which an answer waits for new wraps to appear in the state. */
+const WRAP_WAIT_MS = 5_000;
 const POLL_MS = 50;
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
@@ -39,7 +39,7 @@ type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'sig
  */
 export async function serverKeyring(call: AnyCall): Promise<Keyring> {
   const { hostId, name } = call.backend.local();
-  const all = servers(call.stateNow());
+  const all = secretServers(call.stateNow());
   if (all.some(({ id }) => id === hostId)) return await call.backend.keyring();
   const example = all.find(({ reachable }) => reachable) ?? all[0];
   const message = `only servers handle the values of secrets, and host ${name} is not a server: run this on ${example?.name ?? 'a server'}`;
@@ -50,7 +50,7 @@ export async function serverKeyring(call: AnyCall): Promise<Keyring> {
  * Requires `secret.deliver` if hosts get the secret as a file. Returns the secret's `changedIndex`, or 0 if it does not
  * exist. The state machine refuses the command if the secret has changed since.
  */
-function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
+function authoriseChange({ caller }: AnyCall, secret: Secret | undefined): number {
   if (secret === undefined) return 0;
   const { name, hosts, changedIndex } = secret;
   const need = { action: 'secret.deliver', name, project: projectOf(name), because: 'Hosts get this secret as a file' };
@@ -58,11 +58,12 @@ function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
   return changedIndex;
 }
 
-/** Polls until `open` returns an empty list or the time is up. Returns the items that are left. */
-async function pollUntilEmpty<T>(call: AnyCall, open: (state: ClusterState) => T[]): Promise<T[]> {
-  const deadline = performance.now() + Math.min(WRAPS_MS, call.timeoutMs / 3);
-  while (open(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted) await sleep(POLL_MS);
-  return open(call.stateNow());
+/** Polls until the callback returns an empty list or the time is up. Returns the items that are left. */
+async function pollUntilEmpty<T>(call: AnyCall, pending: (state: ClusterState) => T[]): Promise<T[]> {
+  const deadline = performance.now() + Math.min(WRAP_WAIT_MS, call.timeoutMs / 3);
+  while (pending(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted)
+    await sleep(POLL_MS);
+  return pending(call.stateNow());
 }
 
 /** Whether the secret has this value; undefined when this host cannot read it. */
@@ -77,8 +78,10 @@ async function hasValue(keyring: Keyring, secret: Secret | undefined, value: Buf
   }
 }
 
+/** Decodes the secret's value in a request. Throws `N3X_INVALID` if its encoding or size is wrong. */
 function checkedValue({ params: { name }, body: { value, encoding } }: Call<'setSecret'>): Buffer {
   const bytes = Buffer.from(value, encoding);
+  // `Buffer.from` does not report invalid input, so encode the bytes again and compare.
   const isExact = bytes.toString(encoding) === (encoding === 'base64' ? value.replace(/\s/g, '') : value);
   const problem = isExact ? sizeProblem(name, bytes.length) : `the value for secret ${name} is not valid ${encoding}`;
   if (problem !== undefined) throw new N3xError('N3X_INVALID', problem);
@@ -90,12 +93,12 @@ function checkedValue({ params: { name }, body: { value, encoding } }: Call<'set
  * waits for the servers to be able to read it.
  */
 async function lossRiskNotes(call: AnyCall, name: string): Promise<Note[]> {
-  const late = await pollUntilEmpty(call, (state) => {
+  const serversWithoutAccess = await pollUntilEmpty(call, (state) => {
     const secret = state.table('secret').get(name);
-    return servers(state).filter((host) => host.reachable && secret !== undefined && !canOpen(host, secret));
+    return secretServers(state).filter((host) => host.reachable && secret !== undefined && !canOpen(host, secret));
   });
   const notes: Note[] =
-    late.length === 0
+    serversWithoutAccess.length === 0
       ? []
       : [
           {
@@ -122,14 +125,17 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
   const value = checkedValue(call);
   await call.stateFor('linearizable');
   const keyring = await serverKeyring(call);
+  // Wait until the cluster knows this host's seal key.
   await keyring.announce(call);
   const state = call.stateNow();
   const seenIndex = state.index;
-  const known = state.table('secret').get(name);
-  const baseIndex = checkedBase(call, known);
-  const isSame = await hasValue(keyring, known, value);
-  const { sealed, dataKey } = seal(state.cluster.id, name, (known?.version ?? 0) + 1, value);
-  const readers = missingReaders(state, { name, hosts: known?.hosts ?? [], wraps: [] }, secretUses(state));
+  const existing = state.table('secret').get(name);
+  const baseIndex = authoriseChange(call, existing);
+  const isSame = await hasValue(keyring, existing, value);
+  const { sealed, dataKey } = seal(state.cluster.id, name, (existing?.version ?? 0) + 1, value);
+  const readers = missingReaders(state, { name, hosts: existing?.hosts ?? [], wraps: [] }, secretUses(state));
+  // If the value is unchanged, the command carries no new one. `baseIndex` makes it fail if the secret has changed
+  // since.
   const draft =
     isSame === true ? { baseIndex } : { baseIndex, value: { sealed, wraps: await keyring.wrapFor(dataKey, readers) } };
   const { changed, index, values } = await call.command({
@@ -140,15 +146,16 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     ...(follow === undefined ? {} : { follow }),
   });
   const version = Number(values?.['version']);
-  // The result may come from an earlier request with this id. The log cannot tell whether that had the same value.
+  // The result may belong to an earlier request with this id: then its index is old, or it stored another ciphertext
+  // than ours. The log cannot tell whether that request had the same value, so compare the values here.
   const now = (await call.stateAt(index)).table('secret').get(name);
-  const isEarlier = index <= seenIndex || (now?.valueIndex === index && now.sealed.data !== sealed.data);
-  if (isEarlier && (await hasValue(keyring, now, value)) === false) {
+  const isRepeatedId = index <= seenIndex || (now?.valueIndex === index && now.sealed.data !== sealed.data);
+  if (isRepeatedId && (await hasValue(keyring, now, value)) === false) {
     const message = `this request id was already used for version ${version} of secret ${name}, and the secret now has a different value: nothing was done. Use a new id for each change`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
-  const ofTargets = known === undefined || isSame === true ? [] : changedKeyNotes(state, known);
-  const notes = [...ofTargets, ...(await lossRiskNotes(call, name))];
+  const backupTargetNotes = existing === undefined || isSame === true ? [] : changedKeyNotes(state, existing);
+  const notes = [...backupTargetNotes, ...(await lossRiskNotes(call, name))];
   return { changed, index, version, restarts: Number(values?.['restarts']), ...noteLists(notes) };
 }
 
@@ -183,7 +190,7 @@ async function deleteSecret(call: Call<'deleteSecret'>): Promise<RouteResult<'de
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
   const secret = state.table('secret').get(name);
-  const baseIndex = checkedBase(call, secret);
+  const baseIndex = authoriseChange(call, secret);
   const notes = secret === undefined ? [] : withdrawnFileNotes(state, secret, []);
   return { ...(await call.change({ type: 'secretDelete', name, draft: { baseIndex } })), ...noteFields(notes) };
 }
@@ -196,7 +203,7 @@ async function deliverSecret(call: Call<'deliverSecret'>): Promise<RouteResult<'
   return { ...(await call.change({ type: 'secretDeliver', ...call.params, ...call.body })), ...noteFields(notes) };
 }
 
-/** `POST /v1/recovery-key/draw` */
+/** `POST /v1/recovery-key/draw`: generates a new key and returns it, without storing it. */
 async function drawRecoveryKey(call: Call<'drawRecoveryKey'>): Promise<RouteResult<'drawRecoveryKey'>> {
   await serverKeyring(call);
   call.reply.header('cache-control', 'no-store');
@@ -205,6 +212,7 @@ async function drawRecoveryKey(call: Call<'drawRecoveryKey'>): Promise<RouteResu
 
 /** `PUT /v1/recovery-key`. It waits for the wraps, because a backup usually follows. */
 async function setRecoveryKey(call: Call<'setRecoveryKey'>): Promise<RouteResult<'setRecoveryKey'>> {
+  // Encrypt a dummy data key, to test whether the recipient is a valid public key.
   if ((await wrap(new Uint8Array(32), call.body.recipient)) === undefined) {
     throw new N3xError(
       'N3X_INVALID',
@@ -220,10 +228,13 @@ async function setRecoveryKey(call: Call<'setRecoveryKey'>): Promise<RouteResult
   return { changed, index, notes: length === 0 ? [] : [note] };
 }
 
-/** `POST /v1/recovery-key/unlock` */
+/**
+ * `POST /v1/recovery-key/unlock`. A secret is locked if no server can open it. This opens such secrets with the
+ * recovery key, and wraps them for their readers again.
+ */
 async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'unlockSecrets'>> {
-  const lockedIn = (state: ClusterState) => [...state.table('secret').all()].filter((one) => isLocked(state, one));
-  const before = lockedIn(await call.stateFor('linearizable'));
+  const lockedSecrets = (state: ClusterState) => [...state.table('secret').all()].filter((one) => isLocked(state, one));
+  const before = lockedSecrets(await call.stateFor('linearizable'));
   const keyring = await serverKeyring(call);
   if (before.length === 0) return { unlocked: [], locked: [] };
   const keys = await parseKeys(call.body.identity);
@@ -243,7 +254,7 @@ async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'
     call,
     keys,
   );
-  const locked = lockedIn(call.stateNow()).map(({ name }) => name);
+  const locked = lockedSecrets(call.stateNow()).map(({ name }) => name);
   const unlocked = before.map(({ name }) => name).filter((name) => !locked.includes(name));
   if (unlocked.length > 0) return { unlocked, locked };
   throw new N3xError(

@@ -1,4 +1,4 @@
-/** The answering host, and the cluster as a whole. */
+/** Handlers that describe the answering host (version, health, status) and the cluster as a whole. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { clusterStatus } from '../../views/views.ts';
@@ -34,7 +34,7 @@ async function getCluster(call: Call<'getCluster'>): Promise<RouteResult<'getClu
   return { ...clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale'), warnings };
 }
 
-/** `GET /v1/history` */
+/** `GET /v1/history`: the oldest and the newest moment for which this host can show the state. */
 function getHistory(call: Call<'getHistory'>): RouteResult<'getHistory'> {
   const { index } = call.stateNow();
   return { oldest: call.backend.timeline().oldest, newest: { index, atMs: Date.now() } };

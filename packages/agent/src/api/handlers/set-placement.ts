@@ -1,9 +1,9 @@
-/** Placement of the VMs in sets, existing or planned. */
+/** Handlers that explain where the VMs of a set are placed, or would be placed if the set were created. */
 
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { setQuotaExcess } from '@n3x/core/machine/project/quota';
+import { vmSetQuotaExcess } from '@n3x/core/machine/project/quota';
 import { setProgress } from '@n3x/core/machine/set/progress';
 import { templateRefusal } from '@n3x/core/machine/set/set';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -20,7 +20,7 @@ import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainSet'>;
 
-function shown(members: readonly MemberPlacement[]): View['members'] {
+function memberViews(members: readonly MemberPlacement[]): View['members'] {
   return members.map(({ displaces, ...member }) => ({ ...member, displaces: [...displaces] }));
 }
 
@@ -30,9 +30,10 @@ async function explainSet(call: Call<'explainSet'>): Promise<View> {
   const { name } = call.params;
   const state = await call.stateFor(consistency);
   const set = knownObject(state, 'vmset', name);
+  // `places` are the wanted members, and `excess` those that exist but are no longer wanted.
   const { places, excess } = setProgress(state, set);
   const vms = [...places, ...excess].flatMap(({ vm }) => vm ?? []);
-  const members = shown(placeTogether(state, vms, call.backend.local().hostId ?? 0));
+  const members = memberViews(placeTogether(state, vms, call.backend.local().hostId ?? 0));
   return { name, replicas: set.replicas, members, index: state.index, stale: consistency === 'stale' };
 }
 
@@ -40,9 +41,9 @@ type Body = Call<'planSet'>['body'];
 
 /** The members of a set that does not exist yet. Throws the same errors as its creation. */
 function draftMembers(state: ClusterState, cluster: Cluster, { name, template, replicas, power }: Body): Vm[] {
-  const shared = templateRefusal(state, name, template);
-  if (shared?.ok === false)
-    throw new N3xError(shared.error.code, shared.error.message, { details: { ...shared.error.details } });
+  const refusal = templateRefusal(state, name, template);
+  if (refusal?.ok === false)
+    throw new N3xError(refusal.error.code, refusal.error.message, { details: { ...refusal.error.details } });
   const at = { index: state.index, atMs: Date.now() };
   return Array.from({ length: replicas }, (_, ordinal): Vm => {
     const spec = memberSpec(name, template);
@@ -64,7 +65,7 @@ function draftMembers(state: ClusterState, cluster: Cluster, { name, template, r
 async function planSet(call: Call<'planSet'>): Promise<View> {
   const { body } = call;
   const { name, replicas, template } = body;
-  const doubts = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
+  const requestNotes = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
   const state = await call.stateFor('linearizable');
   if (state.table('vmset').get(name) !== undefined || state.vm(name) !== undefined) {
     const what = state.vm(name) === undefined ? 'set' : 'VM';
@@ -73,22 +74,22 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
   }
   for (const need of specNeeds(state, name, template)) call.caller.require(need);
   const vms = draftMembers(state, state.cluster, body);
-  const over = setQuotaExcess(state, name, template, replicas);
-  const allowedCount = over?.allowed ?? replicas;
-  const members = shown(placeTogether(state, vms.slice(0, allowedCount), call.backend.local().hostId ?? 0));
-  const rest = vms.slice(allowedCount).map((vm) => ({
+  const quotaExcess = vmSetQuotaExcess(state, name, template, replicas);
+  const allowedCount = quotaExcess?.allowed ?? replicas;
+  const members = memberViews(placeTogether(state, vms.slice(0, allowedCount), call.backend.local().hostId ?? 0));
+  const overQuota = vms.slice(allowedCount).map((vm) => ({
     name: vm.name,
     host: null,
     choice: null,
     displaces: [],
-    summary: over?.message ?? '',
+    summary: quotaExcess?.message ?? '',
   }));
   const notes = noteFields([
     ...newVmNotes(state, name, template),
     ...newMemberNotes(state, { name, template, replicas }),
-    ...doubts,
+    ...requestNotes,
   ]);
-  return { name, replicas, members: [...members, ...rest], ...notes, index: state.index, stale: false };
+  return { name, replicas, members: [...members, ...overQuota], ...notes, index: state.index, stale: false };
 }
 
 /** Handlers for the placement of sets, by operation id. */

@@ -1,11 +1,11 @@
-/** Sets of VMs. */
+/** Handlers for sets: several VMs from one template. */
 
 import { randomUUID } from 'node:crypto';
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Command } from '@n3x/core/machine/command';
 import { noteFields } from '@n3x/core/model/note';
 import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
-import { repeatedOf } from '@n3x/core/notes/once';
+import { notesToRepeat } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';
 import { emptyMemberNotes } from '@n3x/core/notes/successors';
 import { rollbackNotes, specOf } from '@n3x/core/notes/vm-change';
@@ -18,7 +18,8 @@ import { checkVmRequest } from './vm-request.ts';
 type RunCall = Call<'startSet'> | Call<'stopSet'> | Call<'restartSet'>;
 type ChangeCall = RunCall | Call<'scaleSet'> | Call<'updateSet'> | Call<'rollbackSet'>;
 
-async function change(
+/** Proposes a command, and answers with the set after it. */
+async function changeSet(
   call: ChangeCall | Call<'createSet'>,
   name: string,
   command: Command,
@@ -29,7 +30,7 @@ async function change(
   return { set: setView(state, set), changed, index };
 }
 
-function condition({ body: { ifGeneration } }: ChangeCall): { ifGeneration?: number } {
+function generationCondition({ body: { ifGeneration } }: ChangeCall): { ifGeneration?: number } {
   return ifGeneration === undefined ? {} : { ifGeneration };
 }
 
@@ -52,14 +53,15 @@ async function getSet(call: Call<'getSet'>): Promise<RouteResult<'getSet'>> {
 /** `POST /v1/sets` */
 async function createSet(call: Call<'createSet'>): Promise<RouteResult<'createSet'>> {
   const { power, ...asked } = call.body;
-  const doubts = await checkVmRequest(call, { kind: 'vmset', name: asked.name, spec: asked.template });
+  const requestNotes = await checkVmRequest(call, { kind: 'vmset', name: asked.name, spec: asked.template });
   const stopped = power === 'stopped' ? { power } : {};
-  const answer = await change(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
+  const answer = await changeSet(call, asked.name, { type: 'vmSetCreate', uid: randomUUID(), ...asked, ...stopped });
   const state = call.stateNow();
+  // If nothing has changed, the request is a repetition, which gets only the warnings again.
   const notes = answer.changed
     ? [...newVmNotes(state, asked.name, asked.template), ...newMemberNotes(state, asked)]
-    : repeatedOf(specNotes(state, asked.template));
-  return { ...answer, ...noteFields([...notes, ...doubts]) };
+    : notesToRepeat(specNotes(state, asked.template));
+  return { ...answer, ...noteFields([...notes, ...requestNotes]) };
 }
 
 /** `DELETE /v1/sets/:name` */
@@ -71,24 +73,24 @@ function deleteSet(call: Call<'deleteSet'>): Promise<RouteResult<'deleteSet'>> {
   });
 }
 
-function run(call: RunCall, action: 'start' | 'stop' | 'restart'): Promise<RouteResult<'startSet'>> {
+function changePower(call: RunCall, action: 'start' | 'stop' | 'restart'): Promise<RouteResult<'startSet'>> {
   const { name } = call.params;
-  return change(call, name, { type: 'vmSetRun', name, action, ...condition(call) });
+  return changeSet(call, name, { type: 'vmSetRun', name, action, ...generationCondition(call) });
 }
 
 /** `POST /v1/sets/:name/start` */
 function startSet(call: Call<'startSet'>): Promise<RouteResult<'startSet'>> {
-  return run(call, 'start');
+  return changePower(call, 'start');
 }
 
 /** `POST /v1/sets/:name/stop` */
 function stopSet(call: Call<'stopSet'>): Promise<RouteResult<'stopSet'>> {
-  return run(call, 'stop');
+  return changePower(call, 'stop');
 }
 
 /** `POST /v1/sets/:name/restart` */
 function restartSet(call: Call<'restartSet'>): Promise<RouteResult<'restartSet'>> {
-  return run(call, 'restart');
+  return changePower(call, 'restart');
 }
 
 /** `POST /v1/sets/:name/scale` */
@@ -96,7 +98,7 @@ async function scaleSet(call: Call<'scaleSet'>): Promise<RouteResult<'scaleSet'>
   const { name } = call.params;
   const { replicas } = call.body;
   const set = call.stateNow().table('vmset').get(name);
-  const answer = await change(call, name, { type: 'vmSetScale', name, replicas, ...condition(call) });
+  const answer = await changeSet(call, name, { type: 'vmSetScale', name, replicas, ...generationCondition(call) });
   const notes = set ? emptyMemberNotes(call.stateNow(), { name, replicas, template: specOf(set) }, set.replicas) : [];
   return { ...answer, ...noteFields(notes) };
 }
@@ -106,17 +108,17 @@ async function updateSet(call: Call<'updateSet'>): Promise<RouteResult<'updateSe
   const { name } = call.params;
   const { template, rebuild, maxUnavailable, onFailure } = call.body;
   const before = (await stateBefore(call)).table('vmset').get(name);
-  const doubts = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
-  const answer = await change(call, name, {
+  const requestNotes = await checkVmRequest(call, { kind: 'vmset', name, spec: template });
+  const answer = await changeSet(call, name, {
     type: 'vmSetUpdate',
     name,
     template,
     rebuild,
-    ...condition(call),
+    ...generationCondition(call),
     ...(maxUnavailable === undefined ? {} : { maxUnavailable }),
     ...(onFailure === undefined ? {} : { onFailure }),
   });
-  return { ...answer, ...(answer.changed && updateReport(call, before, rebuild, doubts)) };
+  return { ...answer, ...(answer.changed && updateReport(call, before, rebuild, requestNotes)) };
 }
 
 /** `POST /v1/sets/:name/rollback` */
@@ -124,10 +126,10 @@ async function rollbackSet(call: Call<'rollbackSet'>): Promise<RouteResult<'roll
   const { name } = call.params;
   const { to } = call.body;
   const before = call.stateNow().table('vmset').get(name);
-  const answer = await change(call, name, {
+  const answer = await changeSet(call, name, {
     type: 'vmSetRollback',
     name,
-    ...condition(call),
+    ...generationCondition(call),
     ...(to === undefined ? {} : { to }),
   });
   return { ...answer, ...noteFields(rollbackNotes(call.stateNow(), before)) };

@@ -1,6 +1,6 @@
 /** Checks an `allowed_signers` file (ssh-keygen(1)). ssh-keygen would skip a wrong line, and every commit would be refused. */
 import { N3xError } from '@n3x/core/base/errors';
-import { isWhole } from '@n3x/core/model/user/damaged-keys';
+import { isCompleteKey } from '@n3x/core/model/user/damaged-keys';
 import { parseSshKey } from '@n3x/core/model/user/ssh-key';
 
 const OPTION = '(?:cert-authority|(?:namespaces|valid-after|valid-before)="[^"]*")';
@@ -9,7 +9,7 @@ const ENTRY = new RegExp(`^(?:"[^"]+"|[^\\s"]+)\\s+(?:${OPTION}(?:,${OPTION})*\\
 
 function isEntry(line: string): boolean {
   const key = parseSshKey(ENTRY.exec(line)?.[1] ?? '');
-  return key !== undefined && isWhole(key);
+  return key !== undefined && isCompleteKey(key);
 }
 
 /**

@@ -1,4 +1,7 @@
-/** Snapshots: listing, taking, deleting and restoring them, and failover by hand. */
+/**
+ * Handlers that list, take, delete and restore snapshots, and that fail a VM over to a replica by hand. A `ref` is a
+ * snapshot's id (such as `s12`) or its name.
+ */
 
 import { snapshotNeed, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
@@ -8,7 +11,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
-import { restoresWhole } from '@n3x/core/machine/snapshot/restore';
+import { canRestoreWholeVm } from '@n3x/core/machine/snapshot/restore';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { noteFields } from '@n3x/core/model/note';
@@ -18,7 +21,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
 import { laterVolumeNotes, rolledBackFor, stopNotes } from '@n3x/core/notes/restore';
-import { restoredHardwareNotes, rollbackNotes } from '@n3x/core/notes/vm-change';
+import { restoredSettingsNotes, rollbackNotes } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
 import { vmView } from '../../views/views.ts';
@@ -26,24 +29,27 @@ import type { Call } from '../calls/call.ts';
 import { knownProject, knownVm } from '../calls/unknown-object.ts';
 import { changedVolume, findVolume, uidOf } from './volumes.ts';
 
-type Among = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;
+type SnapshotFilter = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;
 
 const isId = (ref: string): boolean => /^s\d{1,16}$/.test(ref);
 
 /** The caller's snapshots of a volume, a VM or a project, the oldest first. */
-function snapshotsAmong(state: ClusterState, caller: Caller, { volume, vm, project }: Among): Snapshot[] {
-  const named = volume === undefined ? undefined : findVolume(state, volume, caller).volume;
-  const found = [...(named === undefined ? state.table('snapshot').all() : snapshotsOf(state, named))].filter((one) => {
-    const isMeant = (vm ?? one.vm) === one.vm && (project === undefined || project === projectOf(one.vm));
-    return isMeant && caller.seesIn('snapshot', projectOf(one.vm));
-  });
+function visibleSnapshots(state: ClusterState, caller: Caller, { volume, vm, project }: SnapshotFilter): Snapshot[] {
+  const ofVolume = volume === undefined ? undefined : findVolume(state, volume, caller).volume;
+  const found = [...(ofVolume === undefined ? state.table('snapshot').all() : snapshotsOf(state, ofVolume))].filter(
+    (one) => {
+      const matches = (vm ?? one.vm) === one.vm && (project === undefined || project === projectOf(one.vm));
+      return matches && caller.seesIn('snapshot', projectOf(one.vm));
+    },
+  );
+  // These calls throw if the VM or project does not exist. A deleted VM may still have snapshots.
   if (found.length === 0 && vm !== undefined && caller.sees('vm', vm)) knownVm(state, vm);
   if (project !== undefined) knownProject(state, project);
   return found.sort((a, b) => snapshotIndex(a.id) - snapshotIndex(b.id));
 }
 
 /** The snapshot with this id or name. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when several have the name. */
-function pick(snapshots: readonly Snapshot[], ref: string, { volume, vm }: Among): Snapshot {
+function pickSnapshot(snapshots: readonly Snapshot[], ref: string, { volume, vm }: SnapshotFilter): Snapshot {
   const byId = snapshots.find(({ id }) => id === ref);
   const named = snapshots.filter(({ name }) => name === ref);
   const [only, ...others] = byId === undefined ? named : [byId];
@@ -61,9 +67,9 @@ function pick(snapshots: readonly Snapshot[], ref: string, { volume, vm }: Among
         snapshots.map(({ name }) => name),
       );
   const list = `n3xctl snapshot list ${volume ?? vm ?? ''}`.trimEnd();
-  const of = volume === undefined ? (vm === undefined ? '' : ` of VM ${vm}`) : ` of volume ${volume}`;
+  const ownerText = volume === undefined ? (vm === undefined ? '' : ` of VM ${vm}`) : ` of volume ${volume}`;
   const hint = near === undefined ? `\`${list}\` shows those that do` : `did you mean ${near}?`;
-  throw new N3xError('N3X_NOT_FOUND', `snapshot ${ref}${of} does not exist: ${hint}`);
+  throw new N3xError('N3X_NOT_FOUND', `snapshot ${ref}${ownerText} does not exist: ${hint}`);
 }
 
 /** The id of a snapshot of a VM. An id is not looked up, so that a repeated request gets the same answer. */
@@ -72,14 +78,14 @@ export async function snapshotIdOf(call: Pick<Call, 'stateFor' | 'caller'>, vm: 
 }
 
 /** The caller's snapshot with this id or name. Throws `N3X_NOT_FOUND` or `N3X_CONFLICT`. */
-export function findSnapshot(state: ClusterState, caller: Caller, ref: string, among: Among): Snapshot {
-  return pick(snapshotsAmong(state, caller, among), ref, among);
+export function findSnapshot(state: ClusterState, caller: Caller, ref: string, filter: SnapshotFilter): Snapshot {
+  return pickSnapshot(visibleSnapshots(state, caller, filter), ref, filter);
 }
 
 /** `GET /v1/snapshots` */
 function listSnapshots(call: Call<'listSnapshots'>): Promise<RouteResult<'listSnapshots'>> {
   return call.list(call.query, (state) =>
-    snapshotsAmong(state, call.caller, call.query).map((one) => snapshotView(state, one)),
+    visibleSnapshots(state, call.caller, call.query).map((one) => snapshotView(state, one)),
   );
 }
 
@@ -100,11 +106,15 @@ async function deleteSnapshot(call: Call<'deleteSnapshot'>): Promise<RouteResult
 
 type CreateCall = Call<'snapshotVolume'> | Call<'snapshotVm'>;
 
-function asked({ body: { name, quiesce } }: CreateCall): { as?: string; quiesce?: true } {
+/**
+ * Returns the command's optional fields: the snapshot's name (`as`), and whether to freeze the guest's file systems
+ * (`quiesce`).
+ */
+function snapshotOptions({ body: { name, quiesce } }: CreateCall): { as?: string; quiesce?: true } {
   return { ...(name === undefined ? {} : { as: name }), ...(quiesce ? { quiesce } : {}) };
 }
 
-async function take(call: CreateCall, command: Command): Promise<RouteResult<'snapshotVm'>> {
+async function takeSnapshot(call: CreateCall, command: Command): Promise<RouteResult<'snapshotVm'>> {
   const { changed, index, values } = await call.command(command);
   const state = await call.stateAt(index);
   const id = String(values?.['id']);
@@ -116,13 +126,17 @@ async function take(call: CreateCall, command: Command): Promise<RouteResult<'sn
 
 /** `POST /v1/volumes/:ref/snapshots` */
 async function snapshotVolume(call: Call<'snapshotVolume'>): Promise<RouteResult<'snapshotVolume'>> {
-  return await take(call, { type: 'volumeSnapshot', uid: await uidOf(call, call.params.ref), ...asked(call) });
+  return await takeSnapshot(call, {
+    type: 'volumeSnapshot',
+    uid: await uidOf(call, call.params.ref),
+    ...snapshotOptions(call),
+  });
 }
 
 /** `POST /v1/vms/:name/snapshots` */
 async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapshotVm'>> {
   const { name } = call.params;
-  const answer = await take(call, { type: 'vmSnapshot', name, ...asked(call) });
+  const answer = await takeSnapshot(call, { type: 'vmSnapshot', name, ...snapshotOptions(call) });
   return { ...answer, ...noteFields(snapshotGapNotes(knownVm(call.stateNow(), name))) };
 }
 
@@ -132,7 +146,8 @@ async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapsh
  * how to stop it.
  */
 function restartOf(state: ClusterState, vm: Vm | undefined, isAsked = false): { restart?: true } {
-  // A retry must repeat the command of its first attempt.
+  // A VM that is stopping for a restore counts as running, because a retry must repeat the command of its first
+  // attempt.
   const runs = vm?.power === 'running' || vm?.stoppedForRestore !== undefined;
   return isAsked && runs && inForce(state, 8) ? { restart: true } : {};
 }
@@ -146,10 +161,12 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
   const snapshot = isId(body.snapshot)
     ? body.snapshot
     : findSnapshot(before, caller, body.snapshot, { volume: params.ref }).id;
+  // With `as`, the snapshot becomes a new volume of that name, and replaces nothing.
   const as = body.as === undefined ? {} : { as: body.as };
   const restart = restartOf(before, volumeOf(before, uid)?.vm, body.restart && body.as === undefined);
   const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as, ...restart });
   const state = await call.stateAt(result.index);
+  // The value `shutdownNotes` names a VM that must shut down first. Then nothing has been replaced yet.
   const stopping = state.vm(String(result.values?.['stops']));
   if (result.values?.['stops'] !== undefined && stopping !== undefined)
     return { ...changedVolume(state, uid, result), replaced: [], stopping: vmView(state, stopping) };
@@ -157,10 +174,10 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
   return { ...changedVolume(state, String(result.values?.['uid']), result), replaced };
 }
 
-/** The newest snapshot that a user took of all volumes that the VM had then. */
-function newestOfAll(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm): Snapshot {
+/** The newest finished snapshot that a user took of all volumes that the VM had then. Throws if there is none. */
+function newestFullSnapshot(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm): Snapshot {
   const found = snapshots.findLast(
-    (one) => one.purpose === 'user' && one.moment !== undefined && restoresWhole(state, one, vm),
+    (one) => one.purpose === 'user' && one.moment !== undefined && canRestoreWholeVm(state, one, vm),
   );
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
@@ -179,8 +196,8 @@ async function replaceVolumes(
   const { changed, index, values } = await call.command(command);
   const state = await call.stateAt(index);
   const replaced = replacedViews(state, ({ uid }) => vmVolumes(vm).some((old) => old.uid === uid));
-  const shown = snapshotView(state, state.table('snapshot').get(snapshot.id) ?? snapshot);
-  return { answer: { vm: vmView(state, knownVm(state, vm.name)), snapshot: shown, replaced, changed, index }, values };
+  const view = snapshotView(state, state.table('snapshot').get(snapshot.id) ?? snapshot);
+  return { answer: { vm: vmView(state, knownVm(state, vm.name)), snapshot: view, replaced, changed, index }, values };
 }
 
 /** `POST /v1/vms/:name/restore` */
@@ -189,35 +206,38 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const { snapshot: ref, withBuild } = call.body;
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
-  const own = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
-  const snapshot = ref === undefined ? newestOfAll(state, own, vm) : pick(own, ref, { vm: name });
+  const vmSnapshots = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
+  const snapshot =
+    ref === undefined ? newestFullSnapshot(state, vmSnapshots, vm) : pickSnapshot(vmSnapshots, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
   const { answer } = await replaceVolumes(call, vm, snapshot, {
     ...command,
     ...restartOf(state, vm, call.body.restart),
   });
-  const stops = stopNotes(call.stateNow().vm(name));
-  const coming = stops.length > 0 && withBuild ? rolledBackFor(state, vm, snapshot) : undefined;
+  const shutdownNotes = stopNotes(call.stateNow().vm(name));
+  // With `withBuild`, a VM that is still shutting down gets the snapshot's build later. The notes must describe it as
+  // it will be.
+  const futureVm = shutdownNotes.length > 0 && withBuild ? rolledBackFor(state, vm, snapshot) : undefined;
   const notes = [
-    ...stops,
-    ...restoredHardwareNotes(vm, coming ?? call.stateNow().vm(name)),
-    ...rollbackNotes(call.stateNow(), vm, coming),
+    ...shutdownNotes,
+    ...restoredSettingsNotes(vm, futureVm ?? call.stateNow().vm(name)),
+    ...rollbackNotes(call.stateNow(), vm, futureVm),
     ...laterVolumeNotes(vm, snapshot),
     ...snapshotGapNotes(vm),
   ];
   return { ...answer, ...noteFields(notes) };
 }
 
-function noReplica({ name, volumes, replication }: Vm): N3xError {
+function noReplicaError({ name, volumes, replication }: Vm): N3xError {
   const [first] = volumes ?? [];
-  const wayOut =
+  const advice =
     replication === undefined
       ? `While its host is up, \`n3xctl volume set ${first?.uid} replicate=5m\` makes replicas`
       : `\`n3xctl vm show ${name}\` says why`;
   const why =
     first === undefined
       ? `it has no volumes, so it needs no replica. \`n3xctl vm migrate ${name}\` moves it, and --failover restart does that when its host is lost`
-      : `no other host has a replica of all its volumes. ${wayOut}`;
+      : `no other host has a replica of all its volumes. ${advice}`;
   return new N3xError('N3X_REFUSED', `VM ${name} cannot fail over: ${why}`, { details: { name } });
 }
 
@@ -228,8 +248,8 @@ async function failoverVm(call: Call<'failoverVm'>): Promise<RouteResult<'failov
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
   const snapshot =
-    id === undefined ? newestReplica(state, vm)?.snapshot : pick(snapshotsOfVm(state, vm), id, { vm: name });
-  if (snapshot === undefined) throw noReplica(vm);
+    id === undefined ? newestReplica(state, vm)?.snapshot : pickSnapshot(snapshotsOfVm(state, vm), id, { vm: name });
+  if (snapshot === undefined) throw noReplicaError(vm);
   const { answer, values } = await replaceVolumes(call, vm, snapshot, {
     type: 'vmUseReplica',
     name,

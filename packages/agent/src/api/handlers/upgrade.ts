@@ -20,7 +20,7 @@ import { upgradeThrough } from '../calls/forward.ts';
 import { type ErrorAnswer, errorAnswer, rawErrorAnswer, readInput } from '../calls/problems.ts';
 import { errorFor, knownVm } from '../calls/unknown-object.ts';
 import { whenVmLeaves } from '../calls/vm-leaving.ts';
-import { cutLater, openTunnel, placeOf, type VmPlace } from './vm-streams.ts';
+import { type AnsweringHost, answeringHostOf, cutAfterVmLeaves, openTunnel } from './vm-streams.ts';
 
 /** Time in ms for a refused client to read its answer. */
 const LINGER_MS = 1_000;
@@ -55,10 +55,10 @@ export interface GuestUpgrade {
   ): Promise<GuestStreams>;
 }
 
-/** Where a connection leads. */
+/** The host at which a connection ends, and how to open it there. */
 interface Target {
-  readonly place: VmPlace;
-  /** What that host is needed for, in errors. */
+  readonly place: AnsweringHost;
+  /** A clause that errors append to that host's name, such as ", which receives the image". */
   readonly role?: string;
   /** Calls `onLeft` when the object leaves that host. Returns a function that stops watching. */
   whenLeft?(onLeft: () => void): () => void;
@@ -79,7 +79,7 @@ function targetOf(kind: Upgrade, backend: ApiBackend, state: ClusterState, name:
   if ('locate' in kind) return kind.locate(backend, state, name, isForwarded);
   const vm = knownVm(state, name);
   kind.check?.(vm);
-  const place = placeOf(state, vm, backend.local().hostId, isForwarded);
+  const place = answeringHostOf(state, vm, backend.local().hostId, isForwarded);
   return {
     place,
     whenLeft: (onLeft) => whenVmLeaves(backend, vm, place.hostId, onLeft),
@@ -122,20 +122,20 @@ export async function answerUpgrade(
   socket: Duplex,
   head: Buffer,
 ): Promise<void> {
-  const gone = new AbortController();
-  socket.once('close', () => gone.abort());
+  const disconnected = new AbortController();
+  socket.once('close', () => disconnected.abort());
   // An error ends the connection, and 'close' reports that.
   socket.on('error', () => socket.destroy());
   try {
     await context.enter(request, ROUTES[kind.operation]);
-    const opened = await openUpgrade(context.backend, kind, request, gone.signal, () => socket.destroy());
+    const opened = await openUpgrade(context.backend, kind, request, disconnected.signal, () => socket.destroy());
     const { protocol } = ROUTES[kind.operation].answer;
     const headers = Object.entries(opened.headers ?? {}).map(([key, value]) => `${key}: ${value}\r\n`);
     socket.write(
       `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${protocol}\r\n${headers.join('')}\r\n`,
     );
     if (head.length > 0) opened.input?.write(head);
-    join(socket, opened.output, opened.input, kind.halfOpen);
+    pipeBothWays(socket, opened.output, opened.input, kind.halfOpen);
   } catch (error) {
     refuse(socket, failureOf(context, request, error, kind.operation));
   }
@@ -176,7 +176,8 @@ export async function openUpgrade(
   const caller = callerOf(request);
   caller.admit(access, { params: { name }, query: undefined, body: undefined });
   caller.guard(request.socket, onDenied);
-  // Its object may have been created a moment ago, through another host.
+  // The object of a host upgrade (an image) may have been created a moment ago through another host, so catch up with
+  // the leader first.
   if ('locate' in kind) await backend.readBarrier({ timeoutMs, signal });
   const state = backend.state();
   if (state?.cluster === undefined) {
@@ -186,19 +187,19 @@ export async function openUpgrade(
   const { place, role } = target;
   await caller.record();
   if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
-  const left = new AbortController();
-  const stop = target.whenLeft?.(() => left.abort());
-  signal.addEventListener('abort', () => stop?.(), { once: true });
+  const objectLeft = new AbortController();
+  const stopWatching = target.whenLeft?.(() => objectLeft.abort());
+  signal.addEventListener('abort', () => stopWatching?.(), { once: true });
   let opened: GuestStreams;
   if (place.type === 'there') {
     const tunnel = await openTunnel(backend, place, timeoutMs, role);
-    cutLater(tunnel, left.signal);
+    cutAfterVmLeaves(tunnel, objectLeft.signal);
     // The client's bytes go into the tunnel only after the other host has stopped reading it as HTTP.
     const headers = await upgradeThrough(tunnel, request, answer.protocol, timeoutMs, place.hostName, role);
     opened = { output: tunnel, input: tunnel, headers };
   } else {
     const query = new URLSearchParams(request.url?.split('?')[1]);
-    const opening = target.open(query, AbortSignal.any([signal, left.signal]), caller.name);
+    const opening = target.open(query, AbortSignal.any([signal, objectLeft.signal]), caller.name);
     opened = await withDeadline(opening, timeoutMs, `opening ${kind.what}`, (late) => {
       late.output.destroy();
       late.input?.destroy();
@@ -211,7 +212,7 @@ export async function openUpgrade(
  * Carries bytes in both directions until one side ends, then ends the other. With `halfOpen`, the end of the client's
  * data is passed on and the other direction continues. Without `input`, incoming data is dropped.
  */
-function join(socket: Duplex, output: Readable, input: Writable | null, halfOpen: boolean): void {
+function pipeBothWays(socket: Duplex, output: Readable, input: Writable | null, halfOpen: boolean): void {
   const endAll = (): void => {
     // Output from before the end still reaches the client, but further input is ignored.
     socket.unpipe().resume().end();

@@ -1,12 +1,15 @@
-/** The past usage of hosts, pools and VMs. It needs no quorum. */
+/**
+ * Handlers for the past usage of hosts, pools and VMs. Each host keeps the samples that it has taken in archive files,
+ * so a VM's history may be spread over several hosts. No quorum is needed.
+ */
 
 import { ROUTES } from '@n3x/core/api/routes';
 import type { HostUsageHistory, Series, VmUsageHistory } from '@n3x/core/api/usage-history-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { Archive } from '@n3x/core/history/archive';
-import { keeperOf, mayHoldOlder } from '@n3x/core/history/keeper';
-import { joined, seriesOf } from '@n3x/core/history/points';
+import { historyHostOf, mayHoldOlderHistory } from '@n3x/core/history/keeper';
+import { mergedSeries, seriesOf } from '@n3x/core/history/points';
 import type { Host } from '@n3x/core/model/host/host';
 import { HOST_METRICS, POOL_METRICS, VM_METRICS } from '@n3x/core/model/usage-history';
 import { type Vm, vmResources } from '@n3x/core/model/vm/vm';
@@ -18,17 +21,18 @@ import { knownHost, unknownObject } from '../calls/unknown-object.ts';
 import { ask } from './usage.ts';
 
 /** Time limit in ms for another host's part of a VM's history. */
-const PART_MS = 4_000;
-/** Hosts that are asked at a time. */
-const ASKED_MAX = 32;
+const ASK_LIMIT_MS = 4_000;
+/** Maximum number of hosts that are asked at the same time. */
+const PARALLEL_MAX = 32;
 const PROBLEMS_MAX = 8;
 
+/** The samples of one host, and the problems in reading them. */
 type Part = Series & { readonly problems: readonly string[] };
 
-const limited = (problems: readonly string[]): string[] =>
+const capProblems = (problems: readonly string[]): string[] =>
   [...new Set(problems)].slice(0, PROBLEMS_MAX).map((problem) => problem.slice(0, 512));
 
-/** One archive of this host. */
+/** Reads the queried time span from one archive file of this host. */
 async function readHere(
   { backend, query }: Call<'getHostUsageHistory'> | Call<'getVmUsageHistory'>,
   file: string,
@@ -55,7 +59,7 @@ async function getHostUsageHistory(call: Call<'getHostUsageHistory'>): Promise<H
     name,
     ...own,
     pools: pools.map(({ problems: _, ...pool }) => pool),
-    problems: limited([own, ...pools].flatMap(({ problems }) => problems)),
+    problems: capProblems([own, ...pools].flatMap(({ problems }) => problems)),
   };
 }
 
@@ -81,34 +85,37 @@ async function partOf(call: Call<'getVmUsageHistory'>, host: Host, vm: Vm, endMs
  */
 async function gather(call: Call<'getVmUsageHistory'>, vm: Vm): Promise<Part> {
   const state = call.stateNow();
-  const keeper = state.host(keeperOf(vm));
+  const keeper = state.host(historyHostOf(vm));
   const hosts = [...state.hosts()];
   const here = call.backend.local().hostId;
   const asked = keeper === undefined ? hosts.filter(({ id, reachable }) => reachable || id === here) : [keeper];
-  const endMs = performance.now() + Math.min(PART_MS, call.timeoutMs / 2);
-  const slots = new Slots(ASKED_MAX);
+  const endMs = performance.now() + Math.min(ASK_LIMIT_MS, call.timeoutMs / 2);
+  const slots = new Slots(PARALLEL_MAX);
   const answers = await Promise.all(
     asked.map(async (host) => ({ host, part: await slots.run(() => partOf(call, host, vm, endMs)) })),
   );
   const parts = answers.flatMap(({ part }) => (part instanceof N3xError ? [] : [part]));
-  // The keeper's clock decides the span, because it has stamped the samples.
-  const frame = (keeper && parts[0]) ?? seriesOf(new Archive().view(call.query.seconds, Date.now()), VM_METRICS);
-  const series = joined(frame, parts);
-  const known = {
+  // This series fixes the time span and step into which all parts are merged. It is the keeper's if possible, because
+  // its clock has stamped the samples, and otherwise an empty one.
+  const timeAxis = (keeper && parts[0]) ?? seriesOf(new Archive().view(call.query.seconds, Date.now()), VM_METRICS);
+  const series = mergedSeries(timeAxis, parts);
+  const covered = {
     fromMs: series.points[0]?.atMs ?? 0,
     firstMs: series.points.find(({ samples }) => samples > 0)?.atMs,
     stepMs: series.stepSeconds * 1000,
   };
-  const lost = hosts.filter((host) => !asked.includes(host) && mayHoldOlder(host, vm, known)).map(({ name }) => name);
-  // A member of a project learns only of the host of its VM.
+  const unaskedHosts = hosts
+    .filter((host) => !asked.includes(host) && mayHoldOlderHistory(host, vm, covered))
+    .map(({ name }) => name);
+  // A caller who may not see hosts is told only the name of the keeper.
   const seesHosts = call.caller.seesIn('host', undefined);
   const problems = answers.flatMap(({ host, part }) => {
-    const isNamed = seesHosts || host === keeper;
-    if (!(part instanceof N3xError)) return isNamed ? part.problems : [];
-    return isNamed ? `no history from ${host.name}: ${part.message}` : 'a host that may have history does not answer';
+    const mayName = seesHosts || host === keeper;
+    if (!(part instanceof N3xError)) return mayName ? part.problems : [];
+    return mayName ? `no history from ${host.name}: ${part.message}` : 'a host that may have history does not answer';
   });
-  if (lost.length > 0)
-    problems.push(`older history may be on an unreachable host${seesHosts ? `: ${firstFew(lost, 4)}` : ''}`);
+  if (unaskedHosts.length > 0)
+    problems.push(`older history may be on an unreachable host${seesHosts ? `: ${firstFew(unaskedHosts, 4)}` : ''}`);
   return { ...series, problems };
 }
 
@@ -122,7 +129,7 @@ async function getVmUsageHistory(call: Call<'getVmUsageHistory'>): Promise<VmUsa
     call.caller.arrival.isForwarded === true
       ? await readHere(call, vmFile(vm.uid), VM_METRICS)
       : await gather(call, vm);
-  return { name, vcpu, memoryMib, ...series, problems: limited(problems) };
+  return { name, vcpu, memoryMib, ...series, problems: capProblems(problems) };
 }
 
 /** The handlers by operation id. */

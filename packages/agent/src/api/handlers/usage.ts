@@ -11,7 +11,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
 import { withDeadline } from '../../base/waiting.ts';
 import { guestText } from '../../drivers/guest-agent/commands.ts';
-import { REPORT_MS } from '../../drivers/guest-agent/report.ts';
+import { REPORT_TIMEOUT_MS } from '../../drivers/guest-agent/report.ts';
 import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
@@ -22,7 +22,7 @@ import { openTunnel } from './vm-streams.ts';
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;
 
 /** Time limit in ms for reaching the host of a guest. It is short, because `vm show` waits for it. */
-const HOST_MS = 1500;
+const CONNECT_LIMIT_MS = 1500;
 
 const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.local().hostId;
 
@@ -77,24 +77,24 @@ function visibleOn(call: AnyCall, host: Host, project?: string): Vm[] {
 
 /** Keeps only the items of a host's answer that name that host and one of `vms`, at most one per VM. */
 function trustedItems(items: readonly VmUsage[], host: Host, vms: readonly Vm[]): VmUsage[] {
-  const open = new Set(vms.map(({ name }) => name));
-  return items.filter((item) => item.host === host.name && open.delete(item.name));
+  const unseen = new Set(vms.map(({ name }) => name));
+  return items.filter((item) => item.host === host.name && unseen.delete(item.name));
 }
 
 /** One host's part of the cluster's usage. */
 async function partOf(call: Call<'getUsage'>, host: Host, vms: readonly Vm[], limitMs: number): Promise<Usage> {
   if (isHere(call, host)) {
-    const asksPools = call.query.pools === true && call.caller.seesIn('host', undefined);
+    const includesPools = call.query.pools === true && call.caller.seesIn('host', undefined);
     const [own, pools] = await Promise.all([
       measure(call, host, vms),
-      asksPools ? call.backend.poolUsage() : undefined,
+      includesPools ? call.backend.poolUsage() : undefined,
     ]);
     return { items: own.items, hosts: [pools === undefined ? own.host : { ...own.host, pools }], unanswered: [] };
   }
   const { items, hosts, unanswered } = await ask(call, host, ROUTES.getUsage.answer.schema, limitMs);
   if (unanswered[0] !== undefined) throw new N3xError('N3X_DRIVER', unanswered[0].message);
-  const itself = hosts.filter(({ name }) => name === host.name).slice(0, 1);
-  return { items: trustedItems(items, host, vms), hosts: itself, unanswered };
+  const ownEntry = hosts.filter(({ name }) => name === host.name).slice(0, 1);
+  return { items: trustedItems(items, host, vms), hosts: ownEntry, unanswered };
 }
 
 /** `GET /v1/usage`. A host that gets it from another host answers only for itself. */
@@ -105,6 +105,8 @@ async function getUsage(call: Call<'getUsage'>): Promise<Usage> {
   if (project !== undefined) knownProject(state, project);
   if (seesHosts && only !== undefined && state.hostByName(only) === undefined) throw unknownObject(state, 'host', only);
   const limitMs = Math.min(waitMs, call.timeoutMs);
+  // A forwarded request covers only this host, any other one the named host or all. A caller who may not see hosts gets
+  // only those with VMs that it may see.
   const asked = [...state.hosts()]
     .filter((host) =>
       call.caller.arrival.isForwarded === true ? isHere(call, host) : host.name === (only ?? host.name),
@@ -160,7 +162,13 @@ async function getVmGuest(call: Call<'getVmGuest'>): Promise<RouteResult<'getVmG
   if (host === undefined) return { guest: null };
   if (isHere(call, host)) return { guest: await call.backend.askGuest(vm) };
   try {
-    return await ask(call, host, ROUTES.getVmGuest.answer.schema, REPORT_MS + HOST_MS, HOST_MS);
+    return await ask(
+      call,
+      host,
+      ROUTES.getVmGuest.answer.schema,
+      REPORT_TIMEOUT_MS + CONNECT_LIMIT_MS,
+      CONNECT_LIMIT_MS,
+    );
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
     return { guest: { problem: { code: 'NotAsked', message: guestText(`not asked: ${error.message}`) } } };

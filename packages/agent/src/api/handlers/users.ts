@@ -1,4 +1,4 @@
-/** Users and their grants. */
+/** Handlers for users and their grants. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { UserCommand } from '@n3x/core/machine/user/commands';
 import { covers, type Grant, grantText } from '@n3x/core/model/user/role';
@@ -20,7 +20,8 @@ function userView(caller: Caller, user: User): User {
   return { ...user, grants: user.grants.filter(({ project }) => caller.seesIn('user', project)) };
 }
 
-async function change(
+/** Proposes a command, and answers with the user after it. */
+async function changeUser(
   call: Pick<Call, 'command' | 'stateAt' | 'caller'>,
   command: UserCommand<'userCreate' | 'userSet' | 'userGrant' | 'userRevoke'>,
 ): Promise<RouteResult<'setUser'>> {
@@ -48,12 +49,12 @@ async function getUser(call: Call<'getUser'>): Promise<RouteResult<'getUser'>> {
 
 /** `POST /v1/users` */
 async function createUser(call: Call<'createUser'>): Promise<RouteResult<'createUser'>> {
-  return await change(call, { type: 'userCreate', name: call.body.name });
+  return await changeUser(call, { type: 'userCreate', name: call.body.name });
 }
 
 /** `POST /v1/users/:name/settings` */
 async function setUser(call: Call<'setUser'>): Promise<RouteResult<'setUser'>> {
-  return await change(call, { type: 'userSet', name: call.params.name, disabled: call.body.disabled });
+  return await changeUser(call, { type: 'userSet', name: call.params.name, disabled: call.body.disabled });
 }
 
 /** `DELETE /v1/users/:name` */
@@ -64,15 +65,19 @@ function deleteUser(call: Call<'deleteUser'>): Promise<RouteResult<'deleteUser'>
 /** `POST /v1/users/:name/grant` */
 async function grantRole(call: Call<'grantRole'>): Promise<RouteResult<'grantRole'>> {
   const { name } = call.params;
-  return { ...(await change(call, { type: 'userGrant', name, grant: call.body })), notes: grantNotes(name, call.body) };
+  return {
+    ...(await changeUser(call, { type: 'userGrant', name, grant: call.body })),
+    notes: grantNotes(name, call.body),
+  };
 }
 
 /** `POST /v1/users/:name/revoke` */
 async function revokeRole(call: Call<'revokeRole'>): Promise<RouteResult<'revokeRole'>> {
   const { name } = call.params;
-  const answer = await change(call, { type: 'userRevoke', name, grant: call.body });
-  const left = answer.user.grants.filter((one) => covers([one], call.body));
-  return { ...answer, notes: left.map((one) => `${name} keeps these rights as ${grantText(one)}`) };
+  const answer = await changeUser(call, { type: 'userRevoke', name, grant: call.body });
+  // The remaining grants that still include the rights of the revoked one.
+  const covering = answer.user.grants.filter((one) => covers([one], call.body));
+  return { ...answer, notes: covering.map((one) => `${name} keeps these rights as ${grantText(one)}`) };
 }
 
 /** Handlers for users, by operation id. */

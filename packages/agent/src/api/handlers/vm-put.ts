@@ -8,7 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { notesOn } from '@n3x/core/notes/notes';
-import { repeatedOf } from '@n3x/core/notes/once';
+import { notesToRepeat } from '@n3x/core/notes/once';
 import { specNotes } from '@n3x/core/notes/spec';
 import type { Caller } from '../../access/caller.ts';
 import { vmView } from '../../views/views.ts';
@@ -17,7 +17,10 @@ import type { Call } from '../calls/call.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 import { checkVmRequest } from './vm-request.ts';
 
-/** The permission to check first. A caller without any gets the same refusal whether or not the VM exists. */
+/**
+ * Returns the permission that admits a `PUT`: that for creating if the VM does not exist and the caller may create it,
+ * else that for updating. So a caller with neither gets the same refusal whether or not the VM exists.
+ */
 export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): Access {
   const creates =
     backend.state()?.vm(name) === undefined && caller.allows({ action: 'vm.create', name, project: projectOf(name) });
@@ -30,14 +33,15 @@ function commandFor(call: Call<'putVm'>, state: ClusterState) {
   const { spec, power } = call.body;
   const create = { type: 'vmCreate', name, uid: randomUUID(), spec, power: power ?? 'running' } as const;
   const update = { type: 'vmUpdate', name, spec, rebuild: false } as const;
-  const both = power === undefined ? update : { ...update, power };
+  const updateWithPower = power === undefined ? update : { ...update, power };
   // A retry must repeat the command of its first attempt, which has changed the state since.
-  const first = state.request(call.options().requestId);
-  const repeated = first && [create, update, both].find((one) => digestOf(one) === first.digest);
+  const firstAttempt = state.request(call.options().requestId);
+  const repeated =
+    firstAttempt && [create, update, updateWithPower].find((one) => digestOf(one) === firstAttempt.digest);
   if (repeated !== undefined) return repeated;
   const vm = state.vm(name);
   if (vm === undefined) return create;
-  return vm.power === power ? update : both;
+  return vm.power === power ? update : updateWithPower;
 }
 
 /** `PUT /v1/vms/:name` */
@@ -57,8 +61,8 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
   if (!creates && 'power' in command) {
     caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
   }
-  const present = before.vm(name);
-  const doubts = await checkVmRequest(call, { ...body, kind: 'vm', name });
+  const existing = before.vm(name);
+  const requestNotes = await checkVmRequest(call, { ...body, kind: 'vm', name });
   const { changed, index } = await call.command(command);
   const state = await call.stateAt(index);
   const vm = knownVm(state, name);
@@ -67,6 +71,8 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
     changed,
     created: creates && changed,
     index,
-    ...noteFields(changed ? [...notesOn(state, present, vm), ...doubts] : repeatedOf(specNotes(state, vm.spec))),
+    ...noteFields(
+      changed ? [...notesOn(state, existing, vm), ...requestNotes] : notesToRepeat(specNotes(state, vm.spec)),
+    ),
   };
 }

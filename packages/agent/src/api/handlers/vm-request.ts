@@ -1,6 +1,6 @@
 /**
- * Validates a requested VM or set beyond its schema and the state machine. Those two also apply to existing log
- * entries, so new rules go here. A spec may keep a problem that its stored spec already has.
+ * Validates a requested VM or set beyond its schema and the state machine. Those two also judge old log entries, so
+ * they cannot become stricter, and new rules go here. A problem that the stored spec already has is tolerated.
  */
 
 import { parseKey } from '@n3x/core/api/key-text';
@@ -24,7 +24,7 @@ import { invalid } from '../calls/problems.ts';
 import { DeviceCheck } from './device-check.ts';
 
 /** A VM or a set as a request wants it. */
-interface Wanted {
+interface VmRequest {
   readonly kind: 'vm' | 'vmset';
   readonly name: string;
   readonly spec: VmSpec;
@@ -37,7 +37,7 @@ interface Wanted {
  */
 export async function checkVmRequest(
   call: Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateNow' | 'signal'>,
-  { kind, name, spec, power }: Wanted,
+  { kind, name, spec, power }: VmRequest,
   devices = new DeviceCheck(call),
 ): Promise<Note[]> {
   const stored = call.backend.state()?.table(kind).get(name);
@@ -52,8 +52,9 @@ export async function checkVmRequest(
   // A stopped VM may wait for a better host.
   if (kind === 'vm' && before === undefined && power !== 'stopped') checkMaxLoss(call.stateNow(), name, spec);
   await devices.require(name, spec, before);
-  const taken = before === undefined ? volumeSpecs(spec).flatMap(({ from }) => from ?? []) : [];
-  return [...notes, ...taken.flatMap((uid) => takenVolumeNotes(call.stateNow(), name, spec, uid))];
+  // The existing volumes that a new VM takes over.
+  const reusedVolumes = before === undefined ? volumeSpecs(spec).flatMap(({ from }) => from ?? []) : [];
+  return [...notes, ...reusedVolumes.flatMap((uid) => takenVolumeNotes(call.stateNow(), name, spec, uid))];
 }
 
 /** Throws `N3X_INVALID` for a spec that no host can run, unless the spec `before` it has the same problem. */
@@ -66,17 +67,18 @@ export function checkSpec(spec: VmSpec, before: VmSpec | undefined): void {
 function issuesOf(spec: VmSpec): Issue[] {
   const issues: Issue[] = findImpossible(spec).map((message) => ({ path: '', steps: [], message }));
   for (const [path, ref] of flakeRefs(spec)) {
-    const wrong = refuseFlakeRef(ref);
+    const wrong = flakeRefProblem(ref);
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
   if (spec.readiness.type === 'console') {
-    const wrong = refusePattern(spec.readiness.pattern);
+    const wrong = patternProblem(spec.readiness.pattern);
     const path = 'spec.readiness.pattern';
     if (wrong !== null) issues.push({ path, steps: [path], message: wrong });
   }
   return issues;
 }
 
+/** Throws `N3X_REFUSED` if the spec's `--max-loss` needs replicas, and no host could make them. */
 function checkMaxLoss(state: ClusterState, name: string, spec: VmSpec): void {
   const obstacle = replicaObstacle(state, spec);
   if (obstacle?.everywhere !== true) return;
@@ -99,7 +101,7 @@ function keysInModules({ source }: VmSpec): Issue[] {
  * Why a cluster cannot use a flake reference, or null. A relative path would mean a different place on each host, and
  * never the one that the user meant.
  */
-function refuseFlakeRef(ref: string): string | null {
+function flakeRefProblem(ref: string): string | null {
   const path = /^(?:path:|git\+file:|file:)?(.*)$/.exec(ref)?.[1] ?? ref;
   const hasScheme = path !== ref;
   if (hasScheme && /%(?![0-9a-f]{2})/i.test(path)) return `write %25 for the % in ${withoutSecrets(ref)}`;
@@ -108,7 +110,7 @@ function refuseFlakeRef(ref: string): string | null {
   return `the relative path ${ref} is useless on other hosts: use an absolute path that exists on every host, or a URL like github:owner/repo`;
 }
 
-function refusePattern(pattern: string): string | null {
+function patternProblem(pattern: string): string | null {
   try {
     new RegExp(pattern, 'u');
     return null;

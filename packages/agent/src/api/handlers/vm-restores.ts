@@ -1,4 +1,7 @@
-/** Requests that create a VM from a backup or a file, and the export that makes such a file. */
+/**
+ * Handlers that create a VM from a backup or a file, and the export that makes such a file. The manifest in each
+ * describes the VM and its volumes. A backup test restores a temporary VM, to see whether it boots.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { PassThrough } from 'node:stream';
@@ -11,12 +14,12 @@ import { ARCHIVE_MEDIA_TYPE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import {
+  planOvercommitNotes,
   planRestore,
   type RestoreChoices,
   type RestorePlan,
   restoredSpec,
   testSpec,
-  thinNotes,
 } from '@n3x/core/machine/backup/draft';
 import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
 import { inPlaceHost, inPlaceNotes } from '@n3x/core/machine/backup/in-place-plan';
@@ -26,7 +29,7 @@ import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
 import { inForce } from '@n3x/core/machine/in-force';
 import { allVolumes, isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
-import type { Stored } from '@n3x/core/model/backup/stored-backup';
+import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { SET_LABEL } from '@n3x/core/model/set/vm-set';
 import { formatRetention } from '@n3x/core/model/snapshot/retention';
@@ -39,7 +42,7 @@ import { copyNotes } from '@n3x/core/notes/successors';
 import { parseManifest } from '../../backups/archive.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
-import { findJob, gapsOf, startJob, storedAs } from './backup-jobs.ts';
+import { backupReference, findJob, missingDataNotes, startJob } from './backup-jobs.ts';
 import { findBackup, oneTarget, withRepository } from './backup-lookup.ts';
 import { refuseSecondHop } from './on-host.ts';
 import type { GuestUpgrade } from './upgrade.ts';
@@ -48,21 +51,24 @@ import { openTunnel } from './vm-streams.ts';
 
 type RestoreCall = Call<'restoreBackup'> | Call<'testBackup'> | Call<'importVm'>;
 
-/** In ms: the longest wait for a host that is just starting, and the time between two polls. */
+/** Maximum wait in ms for a host that is just starting. */
 const SETTLE_MS = 20_000;
 const POLL_MS = 250;
 
-/** Plans a restore. Throws `N3X_REFUSED`. */
+/**
+ * Plans a restore. If the obstacle should end within seconds (`isBrief`), it waits and tries again. Throws
+ * `N3X_REFUSED`, or `N3X_CONFLICT` if the name is taken.
+ */
 async function planFor(
   call: RestoreCall,
   wanted: VmSpec,
   choices: RestoreChoices,
-  isOwnBackup: boolean,
+  keepsName: boolean,
 ): Promise<RestorePlan> {
   const endMs = performance.now() + Math.min(SETTLE_MS, call.timeoutMs / 3);
   for (;;) {
     const state = call.stateNow();
-    if (state.vm(choices.name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(choices.name, isOwnBackup));
+    if (state.vm(choices.name) !== undefined) throw new N3xError('N3X_CONFLICT', takenText(choices.name, keepsName));
     const plan = planRestore(state, wanted, choices, Date.now());
     if (plan.ok) return plan;
     if (plan.isBrief !== true || performance.now() > endMs) throw new N3xError('N3X_REFUSED', plan.message);
@@ -70,7 +76,7 @@ async function planFor(
   }
 }
 
-function setNotes({ labels }: VmSpec): string[] {
+function formerSetNotes({ labels }: VmSpec): string[] {
   const set = labels[SET_LABEL];
   if (set === undefined) return [];
   return [
@@ -79,10 +85,10 @@ function setNotes({ labels }: VmSpec): string[] {
 }
 
 /**
- * Returns the commands that restore each volume's settings for replicas, snapshots and backups. A restore leaves them
- * out, because replicas and scheduled snapshots take space and need their own rights.
+ * Returns notes with the commands that restore each volume's settings for replicas, snapshots and backups. A restore
+ * leaves those settings out, because replicas and scheduled snapshots take space and need their own rights.
  */
-function protectionNotes(vm: string, { protections = [], excluded }: Manifest): string[] {
+function volumeSettingNotes(vm: string, { protections = [], excluded }: Manifest): string[] {
   return protections.flatMap(({ volume, replicateSeconds, replicas, snapshotSeconds, retention, backup }) => {
     const settings = [
       replicateSeconds !== undefined && `replicate=${replicateSeconds === 0 ? 'off' : `${replicateSeconds}s`}`,
@@ -102,7 +108,7 @@ function protectionNotes(vm: string, { protections = [], excluded }: Manifest): 
  * Returns true if the restored VM gets its protection against deletion back, false if there is nothing to restore, or
  * else a note on how to protect it. A copy gets no protection.
  */
-function protectionOf(call: RestoreCall, manifest: Manifest, name: string, after: string): boolean | string {
+function deletionProtection(call: RestoreCall, manifest: Manifest, name: string, after: string): boolean | string {
   const state = call.stateNow();
   if (manifest.protected !== true || after === 'test' || state.vm(manifest.name) !== undefined) return false;
   const isAllowed = call.caller.allows({ action: 'vm.protect', name, project: projectOf(name) });
@@ -110,8 +116,11 @@ function protectionOf(call: RestoreCall, manifest: Manifest, name: string, after
   return `${manifest.name} was protected against deletion. To protect it again, run \`n3xctl vm protect ${name}\``;
 }
 
-/** Checks all that the new VM needs, and only then creates it with its job. */
-async function create(
+/**
+ * Checks all that the new VM needs, and only then creates it with its job. `of` is the backup, and is absent for an
+ * import. `after` says what follows the restore: the VM starts, stays stopped, or is tested.
+ */
+async function createRestoredVm(
   call: RestoreCall,
   manifest: Manifest,
   wanted: VmSpec,
@@ -127,9 +136,10 @@ async function create(
   if (job?.creates !== undefined) {
     return { job: findJob(call, state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
-  // A backup's spec was accepted before, so its problems are tolerated. An imported file may come from anywhere, and is
-  // checked in full.
+  // A backup's spec was accepted before, so pass it as its own predecessor, which tolerates its problems. An imported
+  // file may come from anywhere, and is checked in full.
   checkSpec(wanted, of && wanted);
+  // The volumes that the guest's own NixOS configuration declares.
   const { declared } = manifest;
   if (of === undefined && declared?.some(({ fsType }) => fsType === 'share')) {
     const because = 'The host would mount a file system from this file';
@@ -146,7 +156,7 @@ async function create(
   // The rights are those for creating the VM as it will be.
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
   const machine = restoredMachine(manifest, host);
-  const protect = protectionOf(call, manifest, name, after);
+  const protect = deletionProtection(call, manifest, name, after);
   const command = {
     ...restoreCommand(manifest, plan, { name, uid: randomUUID(), after, of }),
     ...(protect === true && { protect }),
@@ -155,16 +165,16 @@ async function create(
   const notes = [
     ...leftOut.map(({ message }) => message),
     ...(machine?.notes ?? []),
-    ...(after === 'test' ? [] : thinNotes(state, plan)),
+    ...(after === 'test' ? [] : planOvercommitNotes(state, plan)),
     ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
     ...restoredGapNotes(manifest, of === undefined ? 'export' : 'backup').map(({ message }) => message),
     ...emptyVolumeNotes(manifest).map(({ message }) => message),
     ...(typeof protect === 'string' ? [protect] : []),
-    ...setNotes(wanted),
+    ...formerSetNotes(wanted),
     ...(after === 'test' || !call.caller.sees('vm', manifest.name)
       ? []
       : copyNotes(state, manifest.name, name, spec, host.id).map(({ message }) => message)),
-    ...(after === 'test' ? [] : protectionNotes(name, manifest)),
+    ...(after === 'test' ? [] : volumeSettingNotes(name, manifest)),
     // n3x itself pins the VM of a test to its host, so a note that drains skip it would only confuse.
     ...specNotes(state, spec)
       .filter(({ code }) => after !== 'test' || code !== 'DrainsSkip')
@@ -173,9 +183,10 @@ async function create(
   return await startJob(call, command, notes);
 }
 
+/** Reads a backup's manifest from its repository. */
 async function manifestOf(
   call: RestoreCall | Call<'getBackupManifest'>,
-  { target, id, vm }: Stored,
+  { target, id, vm }: StoredBackup,
 ): Promise<Manifest> {
   const text = await withRepository(call, oneTarget(call.stateNow(), target), (restic) =>
     restic.file(id, MANIFEST_FILE),
@@ -192,7 +203,7 @@ async function getBackupManifest(call: Call<'getBackupManifest'>): Promise<Route
 
 async function restoreInPlace(
   call: Call<'restoreBackup'>,
-  backup: Stored,
+  backup: StoredBackup,
   manifest: Manifest,
 ): Promise<RouteResult<'restoreBackup'>> {
   const { name, atMs, volumes } = manifest;
@@ -211,7 +222,7 @@ async function restoreInPlace(
     type: 'backupRestoreInPlace',
     name,
     on: host.id,
-    of: storedAs(backup),
+    of: backupReference(backup),
     atMs,
     volumes,
     start,
@@ -232,8 +243,8 @@ async function restoreBackup(call: Call<'restoreBackup'>): Promise<RouteResult<'
   const manifest = await manifestOf(call, backup);
   if (inPlace) return await restoreInPlace(call, backup, manifest);
   const choices = { name: as ?? backup.vm, host, pool, strict };
-  const rest = { of: storedAs(backup), after: start ? 'start' : 'stay', schedules: backup.schedules } as const;
-  return await create(call, manifest, restoredSpec(manifest, choices), choices, rest);
+  const rest = { of: backupReference(backup), after: start ? 'start' : 'stay', schedules: backup.schedules } as const;
+  return await createRestoredVm(call, manifest, restoredSpec(manifest, choices), choices, rest);
 }
 
 /** `POST /v1/backups/test` */
@@ -247,14 +258,22 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
     const message = `VM ${backup.vm} is built from your own flake, so n3x cannot boot it without a network: restore it with --as`;
     throw new N3xError('N3X_REFUSED', message);
   }
-  return await create(call, manifest, spec, { ...choices, mustStart: true }, { of: storedAs(backup), after: 'test' });
+  return await createRestoredVm(
+    call,
+    manifest,
+    spec,
+    { ...choices, mustStart: true },
+    { of: backupReference(backup), after: 'test' },
+  );
 }
 
 /** `POST /v1/vms/:name/import` */
 function importVm(call: Call<'importVm'>): Promise<RouteResult<'importVm'>> {
   const { manifest, host, pool, start, strict } = call.body;
   const choices = { ...call.params, host, pool, strict };
-  return create(call, manifest, restoredSpec(manifest, choices), choices, { after: start ? 'start' : 'stay' });
+  return createRestoredVm(call, manifest, restoredSpec(manifest, choices), choices, {
+    after: start ? 'start' : 'stay',
+  });
 }
 
 /** `GET /v1/vms/:name/import` */
@@ -275,7 +294,7 @@ export const IMPORT: GuestUpgrade = {
 /** `POST /v1/vms/:name/export` */
 async function exportVm(call: Call<'exportVm'>): Promise<RouteResult<'exportVm'>> {
   const { quiesce } = call.body;
-  const gaps = gapsOf(await call.stateFor('linearizable'), call.params.name, 'export');
+  const gaps = missingDataNotes(await call.stateFor('linearizable'), call.params.name, 'export');
   return await startJob(call, { type: 'backupExport', ...call.params, ...(quiesce && { quiesce }) }, gaps);
 }
 

@@ -17,7 +17,7 @@ import { unknownObject } from '../calls/unknown-object.ts';
 import { LEFT_LINGER_MS, whenVmLeaves } from '../calls/vm-leaving.ts';
 
 /** The host that must answer a request for a VM. */
-export type VmPlace =
+export type AnsweringHost =
   | { readonly type: 'here'; readonly hostId: number }
   | { readonly type: 'there'; readonly hostId: number; readonly hostName: string };
 
@@ -25,7 +25,12 @@ export type VmPlace =
  * Finds the host that answers for a VM. Throws `N3X_NOT_FOUND` while the VM has no host. Throws `N3X_CONFLICT` when
  * another host forwarded the request and the VM has moved since, because a request is never forwarded twice.
  */
-export function placeOf(state: ClusterState, vm: Vm, localId: number | null, forwarded: boolean): VmPlace {
+export function answeringHostOf(
+  state: ClusterState,
+  vm: Vm,
+  localId: number | null,
+  forwarded: boolean,
+): AnsweringHost {
   if (vm.assignment === null) {
     const why = vm.status.message === '' ? '' : ` (${vm.status.message})`;
     throw new N3xError('N3X_NOT_FOUND', `VM ${vm.name} has no log or console yet, because it has no host${why}`, {
@@ -44,12 +49,12 @@ export function placeOf(state: ClusterState, vm: Vm, localId: number | null, for
 }
 
 /**
- * Opens a stream to another host's API server. `role` says in errors what the host is needed for. Rejects with
- * `N3X_UNREACHABLE` or `N3X_TIMEOUT`.
+ * Opens a stream to another host's API server. `role` is a clause that errors append to the host's name, to say what it
+ * is needed for. Rejects with `N3X_UNREACHABLE` or `N3X_TIMEOUT`.
  */
 export async function openTunnel(
   backend: ApiBackend,
-  place: VmPlace & { type: 'there' },
+  place: AnsweringHost & { type: 'there' },
   timeoutMs: number,
   role = ', which runs the VM',
 ): Promise<Duplex> {
@@ -71,19 +76,19 @@ export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
   const state = call.stateNow();
   const vm = state.vm(params.name) ?? (await call.stateFor('linearizable')).vm(params.name);
   if (vm === undefined) throw unknownObject(state, 'vm', params.name);
-  const place = placeOf(state, vm, backend.local().hostId, request.raw.headers[FORWARDED_HEADER] !== undefined);
-  const left = new AbortController();
+  const place = answeringHostOf(state, vm, backend.local().hostId, request.raw.headers[FORWARDED_HEADER] !== undefined);
+  const vmLeft = new AbortController();
   // A followed log ends when the VM leaves its host, because that host logs nothing more for it.
-  const stop = query.follow ? whenVmLeaves(backend, vm, place.hostId, () => left.abort()) : () => undefined;
+  const stopWatching = query.follow ? whenVmLeaves(backend, vm, place.hostId, () => vmLeft.abort()) : () => undefined;
   try {
-    if (place.type === 'here') await sendLog(call, vm.name, left.signal);
+    if (place.type === 'here') await sendLog(call, vm.name, vmLeft.signal);
     else {
       const tunnel = await openTunnel(backend, place, timeoutMs);
-      cutLater(tunnel, left.signal);
+      cutAfterVmLeaves(tunnel, vmLeft.signal);
       await forwardRequest(tunnel, request, reply, timeoutMs, place.hostName);
     }
   } finally {
-    stop();
+    stopWatching();
   }
 }
 
@@ -91,7 +96,7 @@ export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
  * Destroys `tunnel` shortly after `left` signals that the VM has left its host. That host may be lost, and then never
  * ends the stream itself.
  */
-export function cutLater(tunnel: Duplex, left: AbortSignal): void {
+export function cutAfterVmLeaves(tunnel: Duplex, left: AbortSignal): void {
   const cut = (): void => {
     const timer = setTimeout(() => tunnel.destroy(), LEFT_LINGER_MS);
     tunnel.once('close', () => clearTimeout(timer));

@@ -9,13 +9,13 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
-import { newVmNotes, whyNeverLive } from '@n3x/core/notes/new-vm';
-import { repeatedOf } from '@n3x/core/notes/once';
+import { liveMigrationObstacle, newVmNotes } from '@n3x/core/notes/new-vm';
+import { notesToRepeat } from '@n3x/core/notes/once';
 import { pendingNotes } from '@n3x/core/notes/pending';
 import { specNotes } from '@n3x/core/notes/spec';
 import { deletionNotes } from '@n3x/core/notes/successors';
 import { liveTargets } from '../../views/live-targets.ts';
-import { vmData } from '../../views/snapshot-view.ts';
+import { vmDataSafety } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
 import { copiesFields } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
@@ -34,8 +34,8 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
     return [...vms].filter(({ name }) => call.caller.sees('vm', name));
   };
   if (view === 'brief') return call.list(call.query, (state) => visibleVms(state).map((vm) => vmBrief(state, vm)));
-  // A query for a past state omits these fields: measured against the current time, every copy of a VM's data would
-  // look overdue.
+  // These fields describe the VM's replicas and backups. A query for a past state omits them: measured against the
+  // current time, every copy would look overdue.
   const copies = (state: ClusterState, vm: Vm) => (isPast(call.query) ? {} : copiesFields(state, vm, Date.now()));
   return call.list(call.query, (state) =>
     visibleVms(state).map((vm) => Object.assign(vmView(state, vm), copies(state, vm))),
@@ -46,19 +46,25 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
 async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
   const state = await call.stateFor(call.query.consistency);
   const vm = knownVm(state, call.params.name);
-  return { ...vmView(state, vm), ...vmData(state, vm), ...liveTargets(state, vm) };
+  return { ...vmView(state, vm), ...vmDataSafety(state, vm), ...liveTargets(state, vm) };
 }
 
 /** `POST /v1/vms` */
 async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>> {
   const { name, spec, power } = call.body;
-  const doubts = await checkVmRequest(call, { kind: 'vm', name, spec, power });
-  const done = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
-  const answer = await changedVm(call, name, done);
+  const requestNotes = await checkVmRequest(call, { kind: 'vm', name, spec, power });
+  const result = await call.command({ type: 'vmCreate', name, uid: randomUUID(), spec, power });
+  const answer = await changedVm(call, name, result);
   const state = call.stateNow();
-  if (!done.changed) return { ...answer, ...noteFields(repeatedOf(specNotes(state, spec))) };
-  const neverLive = whyNeverLive(state, spec);
-  return { ...answer, ...noteFields([...newVmNotes(state, name, spec), ...doubts]), ...(neverLive && { neverLive }) };
+  // A repeated request gets only the warnings again.
+  if (!result.changed) return { ...answer, ...noteFields(notesToRepeat(specNotes(state, spec))) };
+  // The reason why this VM can never migrate live, if there is one.
+  const neverLive = liveMigrationObstacle(state, spec);
+  return {
+    ...answer,
+    ...noteFields([...newVmNotes(state, name, spec), ...requestNotes]),
+    ...(neverLive && { neverLive }),
+  };
 }
 
 /** `DELETE /v1/vms/:name` */

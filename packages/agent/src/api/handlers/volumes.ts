@@ -2,7 +2,7 @@
 
 import { allVolumes, visibleVolumes, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteResult } from '@n3x/core/api/routes';
-import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
+import { ambiguousText, isVolumeUid, volumesMatching } from '@n3x/core/api/volume-ref';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
 import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
@@ -12,7 +12,7 @@ import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { diskSerial, lateVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
+import { diskSerial, hotPluggedVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
 import { tooSmall } from '@n3x/core/model/volume/volume';
 import { exclusionNotes } from '@n3x/core/notes/backup-gaps';
 import { poolMoveNotes } from '@n3x/core/notes/pool-move';
@@ -21,26 +21,31 @@ import { resolvedNotes, takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { growthNote } from '@n3x/core/notes/vm-change';
 import type { Caller } from '../../access/caller.ts';
 import { poolViews } from '../../views/views.ts';
-import { type Owned, volumeView } from '../../views/volume-view.ts';
+import { type VolumeWithVm, volumeView } from '../../views/volume-view.ts';
 import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 
-/** The caller's volume with the reference `ref`. Throws `N3X_NOT_FOUND`, or `N3X_CONFLICT` when it is ambiguous. */
-export function findVolume(state: ClusterState, ref: string, caller: Caller): Owned {
+/**
+ * Finds the volume with this uid or name among those that the caller may see, together with its VM. Throws
+ * `N3X_NOT_FOUND`, or `N3X_CONFLICT` when the name is ambiguous.
+ */
+export function findVolume(state: ClusterState, ref: string, caller: Caller): VolumeWithVm {
   if (isVolumeUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return byUid;
-  const named = visibleVolumes(state, (kind, project) => caller.seesIn(kind, project));
-  const found = volumesCalled(ref, named);
+  const visible = visibleVolumes(state, (kind, project) => caller.seesIn(kind, project));
+  const found = volumesMatching(ref, visible);
   const [only] = found;
   if (only === undefined) {
-    // `ref` may be a VM, or a VM with a mistyped volume.
-    const owner = named.some(({ vm }) => vm === ref) ? ref : ref.replace(/\.[^.]*$/, '');
-    const ofVm = named.filter(({ vm }) => vm === owner).map(({ name }) => `${owner}/${name}`);
+    // For the hint, guess which VM was meant: `ref` may be a VM's name, or a VM's name followed by a mistyped volume.
+    const owner = visible.some(({ vm }) => vm === ref) ? ref : ref.replace(/\.[^.]*$/, '');
+    const ownerVolumes = visible.filter(({ vm }) => vm === owner).map(({ name }) => `${owner}/${name}`);
     const hint =
-      ofVm.length === 0 ? '`n3xctl volume list` shows those that do' : `the VM ${owner} has ${ofVm.join(', ')}`;
+      ownerVolumes.length === 0
+        ? '`n3xctl volume list` shows those that do'
+        : `the VM ${owner} has ${ownerVolumes.join(', ')}`;
     const message = `volume ${ref} does not exist: ${hint}`;
     throw new N3xError('N3X_NOT_FOUND', message, { details: { kind: 'volume', name: ref } });
   }
@@ -160,7 +165,7 @@ async function cancelVolumeMove(call: Call<'cancelVolumeMove'>): Promise<RouteRe
   return changedVolume(await call.stateAt(result.index), uid, result);
 }
 
-/** `POST /v1/volumes/:ref/peer` */
+/** `POST /v1/volumes/:ref/peer`: moves the second image of a DRBD volume to another host. */
 async function replaceVolumePeer(call: Call<'replaceVolumePeer'>): Promise<RouteResult<'replaceVolumePeer'>> {
   const uid = await uidOf(call, call.params.ref);
   const result = await call.command({ type: 'volumeReplacePeer', uid, ...call.body });
@@ -173,7 +178,8 @@ async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVo
   const result = await call.command({ type: 'volumeGrow', uid, sizeMib: call.body.sizeMib });
   const answer = changedVolume(await call.stateAt(result.index), uid, result);
   const { volume, changed } = answer;
-  // The host grows the file system of a share.
+  // The note tells how to grow the file system in the guest. A shared folder needs none, because the host grows its
+  // file system.
   if (!changed || !volume?.vm || volume.fsType === 'share') return { ...answer, ...noteFields([]) };
   return { ...answer, ...noteFields([growthNote(volume.fsType, volume.declared !== undefined)]) };
 }
@@ -224,12 +230,12 @@ async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'cr
   const state = await call.stateAt(result.index);
   const vm = knownVm(state, name);
   const uid = vmVolumes(vm).find((one) => one.name === call.body.name)?.uid;
-  const ended = endedSince(state, before);
-  const isLate = lateVolumes(vm, vm.status.bootedRunner).includes(uid ?? '');
+  const lostProtectionNotes = endedSince(state, before);
+  const isHotplugged = hotPluggedVolumes(vm, vm.status.bootedRunner).includes(uid ?? '');
   return {
     ...changedVolume(state, uid, result),
-    ...(isLate && { notes: hotplugNotes(vm, call.body.name) }),
-    ...(ended.length > 0 && { ended: noteFields(ended) }),
+    ...(isHotplugged && { notes: hotplugNotes(vm, call.body.name) }),
+    ...(lostProtectionNotes.length > 0 && { ended: noteFields(lostProtectionNotes) }),
   };
 }
 
@@ -277,14 +283,18 @@ async function recreateVolumes(call: Call<'recreateVolumes'>): Promise<RouteResu
   return { ...(await changedVm(call, name, result)), ...noteFields(endedSince(call.stateNow(), before)) };
 }
 
-/** `POST /v1/vms/:name/resolve-volumes` */
+/**
+ * `POST /v1/vms/:name/resolve-volumes`: after a recovery, chooses between the volumes that the guest has used and those
+ * in the VM's record.
+ */
 async function resolveVolumes(call: Call<'resolveVolumes'>): Promise<RouteResult<'resolveVolumes'>> {
   const { name } = call.params;
   const before = call.stateNow().vm(name);
   const result = await call.command({ type: 'vmResolveVolumes', name, ...call.body, ...condition(call) });
   const answer = await changedVm(call, name, result);
-  const kept = String(result.values?.['kept'] ?? '');
-  const notes = resolvedNotes(before ?? answer.vm, answer.vm, kept);
+  // The uids of the volumes that were not chosen, separated by commas.
+  const unchosenUids = String(result.values?.['kept'] ?? '');
+  const notes = resolvedNotes(before ?? answer.vm, answer.vm, unchosenUids);
   return { ...answer, ...noteFields([...notes, ...endedSince(call.stateNow(), before)]) };
 }
 

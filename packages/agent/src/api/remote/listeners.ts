@@ -1,6 +1,9 @@
 /**
  * Keeps the listening ports and the TLS certificate of the remote API in line with the host's configuration, role and
- * addresses (its `Situation`). Only hosts that listen load this file.
+ * addresses (its `HostSituation`). Only hosts that listen load this file.
+ *
+ * The certificate is either self-made from the host's own keys, or `issued` by a CA. A pin is the hash of a public key,
+ * by which clients recognise the host.
  */
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -14,7 +17,7 @@ import { isCertifiable } from '../../config/remote-keys.ts';
 import { Proxies } from '../../http/client-address.ts';
 import { type Credentials, issuedCredentials, ownCredentials } from '../../http/credentials.ts';
 import { keepCertificate } from '../../http/kept-certificate.ts';
-import { clusterUrlOf, ownNames, ownUrls, type Situation } from '../../http/own-names.ts';
+import { clusterUrlOf, type HostSituation, ownNames, ownUrls } from '../../http/own-names.ts';
 import { openTlsKeys, rotateTlsKeys, type TlsKeys } from '../../http/tls-keys.ts';
 import { type UNAUTHENTICATED_LIMITS, UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import type { ApiServer } from '../server.ts';
@@ -24,16 +27,20 @@ import { type ListenerContext, TlsListener } from './tls-listener.ts';
 export interface RemoteHost extends Pick<ApiServer, 'accept'> {
   readonly dataDir: string;
   readonly journal: Pick<JournalPort, 'log'>;
+  /** Limits for connections that have not sent a valid key yet. */
   readonly unauthenticated?: typeof UNAUTHENTICATED_LIMITS;
-  situation(): Situation;
+  situation(): HostSituation;
 }
 
 function certifies(issued: X509Certificate, name: string): boolean {
   return isCertifiable(name) && (isIP(name) === 0 ? issued.checkHost(name) : issued.checkIP(name)) !== undefined;
 }
 
-/** The names that clients will accept with a certificate. The host's own names are preferred. */
-function certifiedNames(issued: X509Certificate, situation: Situation): string[] {
+/**
+ * Returns the host's own names that a certificate is valid for. If none of them has a dot, apart from 127.0.0.1, the
+ * DNS names that the certificate lists are put before them.
+ */
+function certifiedNames(issued: X509Certificate, situation: HostSituation): string[] {
   const own = ownNames(situation).filter((name) => certifies(issued, name));
   const listed = (issued.subjectAltName ?? '').split(', ').map((entry) => entry.replace(/^DNS:/, '').toLowerCase());
   return own.some((name) => name.includes('.') && name !== '127.0.0.1')
@@ -45,15 +52,18 @@ function certifiedNames(issued: X509Certificate, situation: Situation): string[]
 export class Listeners {
   readonly #host: RemoteHost;
   readonly #context: ListenerContext;
-  /** By the configured address and port. */
-  readonly #open = new Map<string, { readonly host: string; readonly port: number; readonly listener: TlsListener }>();
+  /** The open ports. The key is the configured `ADDRESS PORT`, and the value has the port that was really bound. */
+  readonly #listeners = new Map<
+    string,
+    { readonly host: string; readonly port: number; readonly listener: TlsListener }
+  >();
   #proxies = new Proxies([]);
   #keys: TlsKeys | undefined;
   #credentials: Credentials | undefined;
   /** The last credentials that were compared with the certificate on disk. */
-  #kept: Credentials | undefined;
+  #storedCredentials: Credentials | undefined;
   /** The problems of the last round. The journal gets each only once. */
-  #logged: readonly string[] = [];
+  #loggedProblems: readonly string[] = [];
 
   constructor(host: RemoteHost) {
     this.#host = host;
@@ -88,14 +98,16 @@ export class Listeners {
       problems.push('api.listen: this host is an agent, and only servers listen');
     this.#proxies = new Proxies(config.trustedProxies);
     this.close(wanted);
-    if (wanted.length > 0) await this.#renew(situation, problems);
+    if (wanted.length > 0) await this.#updateCredentials(situation, problems);
     else this.#credentials = undefined;
-    for (const place of wanted) await this.#serve(place).catch((error: unknown) => problems.push(describeError(error)));
-    if (role === 'none') for (const { listener } of this.#open.values()) listener.cut();
-    for (const message of problems.filter((one) => !this.#logged.includes(one))) {
+    for (const address of wanted)
+      await this.#serve(address).catch((error: unknown) => problems.push(describeError(error)));
+    // A host that belongs to no cluster keeps its ports, but ends all connections.
+    if (role === 'none') for (const { listener } of this.#listeners.values()) listener.cut();
+    for (const message of problems.filter((one) => !this.#loggedProblems.includes(one))) {
       this.#host.journal.log('error', 'remote.problem', { message });
     }
-    this.#logged = problems;
+    this.#loggedProblems = problems;
     return this.#endpoint(situation);
   }
 
@@ -107,10 +119,10 @@ export class Listeners {
 
   /** Closes all ports except `kept`, and ends their connections. */
   close(kept: RemoteConfig['listen'] = []): void {
-    for (const [place, { host, port, listener }] of this.#open) {
-      if (kept.some((one) => `${one.host} ${one.port}` === place)) continue;
+    for (const [key, { host, port, listener }] of this.#listeners) {
+      if (kept.some((one) => `${one.host} ${one.port}` === key)) continue;
       listener.close();
-      this.#open.delete(place);
+      this.#listeners.delete(key);
       this.#host.journal.log('info', 'remote.closed', { address: host, port });
     }
   }
@@ -120,7 +132,7 @@ export class Listeners {
    * The former certificate stays if the new one is unusable, because a renewal replaces the two files one after the
    * other.
    */
-  async #renew(situation: Situation, problems: string[]): Promise<void> {
+  async #updateCredentials(situation: HostSituation, problems: string[]): Promise<void> {
     const { files } = situation.config;
     try {
       if (files === null) {
@@ -128,9 +140,9 @@ export class Listeners {
         this.#credentials = ownCredentials(this.#keys, ownNames(situation), this.#credentials);
         // Store the certificate only once the host is a server. A host that is starting does not know the cluster's
         // address yet.
-        if (situation.role === 'server' && this.#credentials !== this.#kept) {
-          this.#kept = await keepCertificate(this.#host.dataDir, this.#credentials);
-          this.#credentials = this.#kept;
+        if (situation.role === 'server' && this.#credentials !== this.#storedCredentials) {
+          this.#storedCredentials = await keepCertificate(this.#host.dataDir, this.#credentials);
+          this.#credentials = this.#storedCredentials;
         }
       } else this.#credentials = await issuedCredentials(files, this.#credentials);
     } catch (error) {
@@ -146,25 +158,26 @@ export class Listeners {
   /** Opens the port, or gives the current certificate to its listener if it is already open. */
   async #serve({ host, port }: RemoteConfig['listen'][number]): Promise<void> {
     if (this.#credentials === undefined) return;
-    const open = this.#open.get(`${host} ${port}`);
+    const open = this.#listeners.get(`${host} ${port}`);
     if (open !== undefined) return open.listener.show(this.#credentials);
     const listener = new TlsListener(this.#context, this.#credentials);
     const bound = await listener.listen(host, port);
-    this.#open.set(`${host} ${port}`, { host, port: bound, listener });
+    this.#listeners.set(`${host} ${port}`, { host, port: bound, listener });
     this.#host.journal.log('info', 'remote.listening', { address: host, port: bound, pin: this.#credentials.pins[0] });
   }
 
   /** Returns the URLs, pins and certificates with which clients reach this host. Undefined while no port is open. */
-  #endpoint(situation: Situation): Endpoint | undefined {
-    if (this.#credentials === undefined || this.#open.size === 0) return undefined;
+  #endpoint(situation: HostSituation): Endpoint | undefined {
+    if (this.#credentials === undefined || this.#listeners.size === 0) return undefined;
     const { pins, certificates, issued } = this.#credentials;
     const urls = ownUrls(
       situation,
-      [...this.#open.values()],
+      [...this.#listeners.values()],
       issued === undefined ? [] : certifiedNames(issued, situation),
     );
-    const isNamed = issued === undefined || certifies(issued, situation.clusterAddress ?? '');
-    const clusterUrl = isNamed ? clusterUrlOf(situation, [...this.#open.values()]) : undefined;
+    // Offer the URL of the cluster's virtual IP only if the certificate is valid for it.
+    const coversClusterAddress = issued === undefined || certifies(issued, situation.clusterAddress ?? '');
+    const clusterUrl = coversClusterAddress ? clusterUrlOf(situation, [...this.#listeners.values()]) : undefined;
     return { urls, ...(clusterUrl && { clusterUrl }), pins: situation.config.pinned ? pins : [], certificates };
   }
 }

@@ -8,7 +8,7 @@ import { pinOf, serverCertificate } from '@n3x/serve/certificate';
 import { plainAddress } from '@n3x/serve/plain-address';
 import t from 'tap';
 import { readConfig } from '../../config/load.ts';
-import { partyOf } from '../../http/client-address.ts';
+import { clientKeyOf } from '../../http/client-address.ts';
 import { ownUrls } from '../../http/own-names.ts';
 import { keyText, openTlsKeys, TLS_KEYS_FILE } from '../../http/tls-keys.ts';
 import { situationOf } from './remote-api.ts';
@@ -119,7 +119,7 @@ t.test('only a trusted proxy names the client', async (t) => {
   t.equal(await seen('192.0.2.66, unknown'), '127.0.0.1');
   t.same(lab.remote.facts.api, { urls: ['https://a.example.org'], pins: [], certificates: lab.ca });
   t.same(['fe80::1%eth0', '::ffff:c000:207', '::192.0.2.7'].map(plainAddress), ['fe80::1', '192.0.2.7', '::c000:207']);
-  t.equal(new Set(['2001:db8::1', '2001:db8::1:2:3:4', '2001:db8:0:1::'].map(partyOf)).size, 2);
+  t.equal(new Set(['2001:db8::1', '2001:db8::1:2:3:4', '2001:db8:0:1::'].map(clientKeyOf)).size, 2);
 });
 
 t.test('the URLs of a wildcard are the addresses of its family, without that of the cluster', async (t) => {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostFacts } from '@n3x/core/model/host/host';
 import type { AgentConfig } from '../../config/config.ts';
-import { ownNames, type Situation } from '../../http/own-names.ts';
+import { type HostSituation, ownNames } from '../../http/own-names.ts';
 import type { Listeners, RemoteHost } from './listeners.ts';
 
 /** Time in ms between two polls of the host's role, addresses and certificate files. */
@@ -17,10 +17,10 @@ export function situationOf(
   { name, remote, settings }: AgentConfig,
   addresses: readonly string[],
   view: { readonly state: ClusterState; readonly hostId: number } | undefined,
-): Situation {
-  const known = view?.state.host(view.hostId)?.settings.role;
-  const roleUnlessAgent = known === undefined ? 'none' : 'server';
-  const role = settings.role === 'agent' || known === 'agent' ? 'agent' : roleUnlessAgent;
+): HostSituation {
+  const roleInCluster = view?.state.host(view.hostId)?.settings.role;
+  const roleUnlessAgent = roleInCluster === undefined ? 'none' : 'server';
+  const role = settings.role === 'agent' || roleInCluster === 'agent' ? 'agent' : roleUnlessAgent;
   return { config: remote, name, addresses, role, clusterAddress: view?.state.cluster?.settings.address };
 }
 
@@ -33,7 +33,7 @@ export class RemoteApi {
   #listeners: Listeners | undefined;
   #facts: RemoteFacts = {};
   #timer: NodeJS.Timeout | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
   /** `onChange` is called when {@link facts} has changed. */
@@ -96,8 +96,8 @@ export class RemoteApi {
 
   /** Runs `work` after all earlier work has settled. */
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work, work);
-    this.#last = result;
+    const result = this.#queueTail.then(work, work);
+    this.#queueTail = result;
     return result;
   }
 }

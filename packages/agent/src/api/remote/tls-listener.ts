@@ -36,7 +36,10 @@ function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): str
 export class TlsListener {
   readonly #context: ListenerContext;
   readonly #server: Server;
-  /** The open connections. `proven` stops counting a connection as unauthenticated. */
+  /**
+   * The open connections, by {@link connectionKey}. `proven` is called once a connection has sent a valid key, and
+   * stops counting it as unauthenticated.
+   */
   readonly #open = new Map<string, { readonly socket: Socket; readonly peer: string; readonly proven: () => void }>();
   #credentials: Credentials;
 
@@ -105,12 +108,12 @@ export class TlsListener {
   }
 
   #onSecureConnection(socket: TLSSocket): void {
-    const known = this.#open.get(connectionKey(socket));
-    if (known === undefined) {
+    const connection = this.#open.get(connectionKey(socket));
+    if (connection === undefined) {
       socket.destroy();
       return;
     }
-    const { peer, proven } = known;
+    const { peer, proven } = connection;
     // One direction of a tunnel to a guest may end before the other.
     socket.allowHalfOpen = true;
     this.#context.accept(socket, { via: 'tls', proven, addressOf: (request) => this.#context.clientOf(peer, request) });

@@ -25,7 +25,7 @@ export class UserDataCheck {
   readonly #limitMs: number;
   readonly #slots = new Slots(1);
   #worker: Worker | undefined;
-  #idle: NodeJS.Timeout | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
 
   /** Only tests pass arguments. */
   constructor(program = PROGRAM, limitMs = LIMIT_MS) {
@@ -49,16 +49,16 @@ export class UserDataCheck {
   }
 
   async #checkInWorker(text: string): Promise<Flaw | undefined> {
-    clearTimeout(this.#idle);
+    clearTimeout(this.#idleTimer);
     const worker = this.#worker ?? this.#start();
     worker.postMessage(text);
     try {
       const [flaw] = await withDeadline(once(worker, 'message'), this.#limitMs, 'reading it', () => undefined);
       worker.unref();
-      this.#idle = setTimeout(() => this.#end(worker), IDLE_MS).unref();
+      this.#idleTimer = setTimeout(() => this.#stopWorker(worker), IDLE_MS).unref();
       return flaw;
     } catch (error) {
-      this.#end(worker);
+      this.#stopWorker(worker);
       throw error;
     }
   }
@@ -66,12 +66,12 @@ export class UserDataCheck {
   #start(): Worker {
     const worker = new Worker(this.#program, { execArgv: [], resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB } });
     // An error between two texts must not end n3xd.
-    worker.on('error', () => this.#end(worker));
+    worker.on('error', () => this.#stopWorker(worker));
     this.#worker = worker;
     return worker;
   }
 
-  #end(worker: Worker): void {
+  #stopWorker(worker: Worker): void {
     if (this.#worker === worker) this.#worker = undefined;
     void worker.terminate();
   }

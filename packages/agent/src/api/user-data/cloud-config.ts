@@ -26,12 +26,12 @@ export interface Flaw {
 
 type LocatedFlaw = Flaw & { readonly offset: number };
 
-const TAB = 'use spaces in place of the tab';
+const TAB_HINT = 'use spaces in place of the tab';
 /** PyYAML refuses a text with one of these anywhere. */
 const UNPRINTABLE = /[^\P{Cc}\t\n]|[\ufffe\uffff]/u;
 
-/** Errors that PyYAML has too. */
-const FATAL: ReadonlySet<string> = new Set([
+/** Error codes of the `yaml` package for texts that PyYAML rejects too. */
+const FATAL_CODES: ReadonlySet<string> = new Set([
   'BAD_DQ_ESCAPE',
   'BAD_INDENT',
   'BAD_SCALAR_START',
@@ -53,13 +53,18 @@ function mayBeLenient(text: string): boolean {
   // PyYAML also ends an anchor at a colon, and accepts the header of a block scalar on a line by itself.
   if (/\s&\w+:|^ *[|>][-+]?$/m.test(text)) return true;
   const tokens = [...new Lexer().lex(text)];
-  const last = new Map([...']}"\''].map((mark) => [mark, tokens.findLastIndex((one) => one.includes(mark))]));
+  // For each closing bracket and quote, the position of the last token that contains it.
+  const lastTokenWith = new Map([...']}"\''].map((mark) => [mark, tokens.findLastIndex((one) => one.includes(mark))]));
+  // Look for a bracket that this lexer ended early but that is closed later, a comment directly after a quote, bracket
+  // or comma, or an unfinished quote that is closed later.
   return tokens.some((token, at) => {
-    const follows = (mark: string) => (last.get(mark) ?? -1) > at;
+    const appearsLater = (mark: string) => (lastTokenWith.get(mark) ?? -1) > at;
     const first = token.charAt(0);
-    if (token === CST.FLOW_END) return follows(']') || follows('}');
+    if (token === CST.FLOW_END) return appearsLater(']') || appearsLater('}');
     if (first === '#') return /["'[\]{},]$/.test(tokens[at - 1] ?? '');
-    return (first === '"' || first === "'") && !/^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')$/s.test(token) && follows(first);
+    return (
+      (first === '"' || first === "'") && !/^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*')$/s.test(token) && appearsLater(first)
+    );
   });
 }
 
@@ -69,35 +74,38 @@ function certainFlaw(offset: number, text: string): LocatedFlaw {
 
 function syntaxFlaw(text: string, { errors: [error] }: Document): LocatedFlaw | undefined {
   if (error === undefined) return undefined;
-  const own: Readonly<Record<string, string>> = {
-    TAB_AS_INDENT: TAB,
+  const clearerMessages: Readonly<Record<string, string>> = {
+    TAB_AS_INDENT: TAB_HINT,
     MULTIPLE_DOCS: 'a second document begins here: remove the line with ---',
     RESOURCE_EXHAUSTION: 'it is nested too deeply',
   };
   return {
-    isCertain: FATAL.has(error.code) && !mayBeLenient(text),
+    isCertain: FATAL_CODES.has(error.code) && !mayBeLenient(text),
     offset: error.pos[0],
-    text: `invalid YAML: ${own[error.code] ?? error.message.slice(0, 200)}`,
+    text: `invalid YAML: ${clearerMessages[error.code] ?? error.message.slice(0, 200)}`,
   };
 }
 
 /** Finds the first tab that PyYAML rejects. It accepts tabs only in quotes, comments and block scalars. */
 function tabFlaw(text: string): LocatedFlaw | undefined {
-  const marks: readonly string[] = [CST.DOCUMENT, CST.FLOW_END, CST.SCALAR];
+  // The lexer emits these as markers. They are not in the text, so they do not count for the offset.
+  const markerTokens: readonly string[] = [CST.DOCUMENT, CST.FLOW_END, CST.SCALAR];
   let offset = 0;
   let previous = '';
-  let awaitsBlock = false;
+  let afterBlockHeader = false;
   for (const token of new Lexer().lex(text)) {
+    // The token after a `SCALAR` marker is the content of a plain or block scalar.
     const isContent = previous === CST.SCALAR;
-    const takesTabs = isContent ? awaitsBlock : /^["'#]/.test(token);
-    if (!takesTabs && token.includes('\t')) return certainFlaw(offset + token.indexOf('\t'), TAB);
-    awaitsBlock = !isContent && (awaitsBlock || /^[|>]/.test(token));
-    if (!marks.includes(token)) offset += token.length;
+    const allowsTabs = isContent ? afterBlockHeader : /^["'#]/.test(token);
+    if (!allowsTabs && token.includes('\t')) return certainFlaw(offset + token.indexOf('\t'), TAB_HINT);
+    afterBlockHeader = !isContent && (afterBlockHeader || /^[|>]/.test(token));
+    if (!markerTokens.includes(token)) offset += token.length;
     previous = token;
   }
   return undefined;
 }
 
+/** Returns the first flaw in the keys of a map: a key that is a list or map, is empty, or appears twice. */
 function keyFlaw({ items }: YAMLMap): LocatedFlaw | undefined {
   const seen = new Set<unknown>();
   for (const { key } of items) {
@@ -130,6 +138,7 @@ function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets
   }
   if (/^!./.test(node.tag ?? '')) return certainFlaw(offset, 'put text that begins with ! in quotes');
   if (isMap(node)) return keyFlaw(node);
+  // The text of an unquoted scalar without a tag, else empty.
   const plain = isScalar(node) && node.type === 'PLAIN' && node.tag === undefined ? (node.source ?? '') : '';
   if (plain === '=' && !isKey) return certainFlaw(offset, 'put a single = in quotes');
   if (isInBrackets && plain.startsWith(':'))
@@ -148,6 +157,7 @@ function commandFlaw(document: Document): LocatedFlaw | undefined {
   return map && { isCertain: false, offset: map.range?.[0] ?? 0, text: 'put a command with a colon in quotes' };
 }
 
+/** Finds a flaw in a document whose syntax is valid. A certain flaw is preferred to an earlier uncertain one. */
 function contentFlaw(document: Document, root: 'map' | 'list'): LocatedFlaw | undefined {
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === null)) return undefined;
@@ -171,9 +181,9 @@ function contentFlaw(document: Document, root: 'map' | 'list'): LocatedFlaw | un
  * Returns the first flaw of a YAML document, with its line number. `root` says whether the top level must be a map or a
  * list.
  */
-export function cloudConfigFlaw(written: string, root: 'map' | 'list'): Flaw | undefined {
-  // YAML 1.1 has more line breaks.
-  const text = written.replace(/\r\n?|[\u0085\u2028\u2029]/g, '\n');
+export function cloudConfigFlaw(source: string, root: 'map' | 'list'): Flaw | undefined {
+  // Normalise the line breaks. YAML 1.1 also counts NEL and the Unicode line and paragraph separators.
+  const text = source.replace(/\r\n?|[\u0085\u2028\u2029]/g, '\n');
   const unprintable = text.search(UNPRINTABLE);
   const document = parseDocument(text, { version: '1.1', uniqueKeys: false, prettyErrors: false });
   const flaw =

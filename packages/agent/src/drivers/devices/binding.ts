@@ -19,28 +19,30 @@ import type { DeviceHost } from './host-needs.ts';
 
 /** The driver that hands a PCI function to a process. */
 export const VFIO = 'vfio-pci';
-const STEP_MS = 30_000;
+const STEP_TIMEOUT_MS = 30_000;
 
 /**
  * The devices with a step that has not returned. A process that waits in a kernel driver cannot be killed, so no second
  * one is started.
  */
-const busy = new Set<string>();
+const busyDevices = new Set<string>();
 
 /** Runs one step as a child process. Returns its failure, if any, and rejects if it hangs. */
-async function attempt(
+async function runStep(
   { exec, name }: DeviceHost,
   device: string,
   what: string,
   argv: readonly [string, ...string[]],
 ): Promise<DriverFailure | undefined> {
   const failure = (why: string) => new DriverFailure('DeviceUnusable', `${name} cannot ${what}: ${why}`, true);
-  const hangs = failure(`a driver hangs; end the programs that use the device, or reboot ${name}`);
-  if (busy.has(device)) throw hangs;
-  busy.add(device);
-  const work = exec(argv, { env: toolEnvironment(), timeoutMs: STEP_MS }).finally(() => busy.delete(device));
-  const result = await withDeadline(work, STEP_MS + 1000, what, () => undefined).catch(() => undefined);
-  if (result === undefined || result.timedOut) throw hangs;
+  const hangFailure = failure(`a driver hangs; end the programs that use the device, or reboot ${name}`);
+  if (busyDevices.has(device)) throw hangFailure;
+  busyDevices.add(device);
+  const work = exec(argv, { env: toolEnvironment(), timeoutMs: STEP_TIMEOUT_MS }).finally(() =>
+    busyDevices.delete(device),
+  );
+  const result = await withDeadline(work, STEP_TIMEOUT_MS + 1000, what, () => undefined).catch(() => undefined);
+  if (result === undefined || result.timedOut) throw hangFailure;
   return result.code === 0 ? undefined : failure(`${result.spawnError ?? result.stderr.trim()}; see dmesg there`);
 }
 
@@ -49,19 +51,22 @@ async function attempt(
  * n3xd.
  */
 function write(host: DeviceHost, device: string, file: string, text: string): Promise<DriverFailure | undefined> {
-  return attempt(host, device, `write "${text}" to ${file}`, ['/bin/sh', '-c', 'echo "$1" >"$2"', 'sh', text, file]);
+  return runStep(host, device, `write "${text}" to ${file}`, ['/bin/sh', '-c', 'echo "$1" >"$2"', 'sh', text, file]);
 }
 
 function throwIfFailed(failure: DriverFailure | undefined): void {
   if (failure !== undefined) throw failure;
 }
 
-/** Gives a PCI function to VFIO, and loads its modules if necessary. */
+/**
+ * Gives a PCI function to VFIO, and loads its modules if necessary. With `hasUnits`, modprobe runs in its own systemd
+ * unit, because the sandbox of n3xd forbids loading modules.
+ */
 export async function bindVfio(host: DeviceHost, { address, path }: Hardware, hasUnits: boolean): Promise<void> {
   if (!(await exists(join(host.root, 'sys/bus/pci/drivers', VFIO)))) {
     const argv = [(await onPath('modprobe')) ?? 'modprobe', '-a', VFIO, 'vfio_iommu_type1'] as const;
     throwIfFailed(
-      await attempt(host, path, `load the module ${VFIO}`, hasUnits ? [...IN_UNIT, '--wait', ...argv] : argv),
+      await runStep(host, path, `load the module ${VFIO}`, hasUnits ? [...IN_UNIT, '--wait', ...argv] : argv),
     );
   }
   throwIfFailed(await bindPci(host, address, VFIO, VFIO));
@@ -80,9 +85,9 @@ export async function bindPci(
   const path = join(host.root, 'sys/bus/pci/devices', address);
   if (!(await exists(path))) return undefined;
   throwIfFailed(await write(host, path, join(path, 'driver_override'), override));
-  const now = await linkTargetName(path, 'driver');
-  if (now === driver) return undefined;
-  if (now !== null) throwIfFailed(await write(host, path, join(path, 'driver/unbind'), address));
+  const currentDriver = await linkTargetName(path, 'driver');
+  if (currentDriver === driver) return undefined;
+  if (currentDriver !== null) throwIfFailed(await write(host, path, join(path, 'driver/unbind'), address));
   if (driver === null) return undefined;
   return await write(host, path, join(host.root, `sys/bus/pci/drivers/${driver}/bind`), address);
 }
@@ -98,7 +103,7 @@ export async function probeUsb(host: DeviceHost, { path }: Hardware): Promise<vo
 /**
  * Whether a process has this device node open. The node of an unplugged device shows as deleted, so it does not match.
  */
-export async function hasOpen(pid: number, node: string): Promise<boolean> {
+export async function hasNodeOpen(pid: number, node: string): Promise<boolean> {
   for (const fd of await namesIn(`/proc/${pid}/fd`)) {
     if ((await unlessGone(readlink(`/proc/${pid}/fd/${fd}`))) === node) return true;
   }
@@ -106,15 +111,15 @@ export async function hasOpen(pid: number, node: string): Promise<boolean> {
 }
 
 /**
- * Replaces the USB device at position `at` of a running QEMU. Returns false if QEMU is still starting, and so opens the
- * node itself, or if it has the node open already.
+ * Replaces one USB device of a running QEMU, given by its position among the VM's USB devices. Returns false if QEMU is
+ * still starting, and so opens the node itself, or if it has the node open already.
  */
-export async function plugUsb(pid: number, at: number, node: string): Promise<boolean> {
+export async function plugUsb(pid: number, position: number, node: string): Promise<boolean> {
   const socket = await controlSocket(pid);
   if (socket === undefined || !(await exists(socket.path))) return false;
   using qmp = await Qmp.open(socket);
-  if (await hasOpen(pid, node)) return false;
-  const { id, properties } = usbDevice(at, node);
+  if (await hasNodeOpen(pid, node)) return false;
+  const { id, properties } = usbDevice(position, node);
   await qmp.execute('device_del', { id }).catch((error: unknown) => {
     // An earlier attempt may have removed the device.
     if (!(error instanceof CommandRefused && error.errorClass === 'DeviceNotFound')) throw error;

@@ -21,7 +21,7 @@ import { withDeadline } from '../../base/waiting.ts';
 import { type Hardware, linkTargetName, readAttribute, readPci, readUsb } from '../host/hardware.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import { readRunner } from '../microvm/runner.ts';
-import { bindPci, bindVfio, hasOpen, plugUsb, probeUsb, VFIO } from './binding.ts';
+import { bindPci, bindVfio, hasNodeOpen, plugUsb, probeUsb, VFIO } from './binding.ts';
 import { type DeviceHost, whyNeeded } from './host-needs.ts';
 import { Inventory, matches } from './inventory.ts';
 import { type ShareHost, startShare, stopShare, watchShare } from './shares.ts';
@@ -33,8 +33,9 @@ const RETRY_MS = 10_000;
 
 const loanSchema = z.object({
   bootId: z.string(),
+  /** The hardware or folder that each of the VM's devices means on this host. */
   mappings: z.array(mappingSchema),
-  /** The PCI functions, with their drivers from before the loan. */
+  /** The PCI functions, with their driver and their sysfs `driver_override` from before the loan. */
   functions: z.array(z.object({ address: z.string(), driver: z.string().nullable(), override: z.string() })),
 });
 type Loan = z.infer<typeof loanSchema>;
@@ -50,15 +51,16 @@ export interface LenderOptions extends DeviceHost, ShareHost {
   readonly signal: AbortSignal;
 }
 
-/** One start of a VM. */
+/** A VM that is about to start, and the devices that it needs. */
 export interface Borrower {
   readonly name: string;
   readonly devices: readonly NamedMapping[];
   readonly memoryMib: number;
+  /** Whether each PCI device gets its own PCIe root port. Only q35 machines have such ports. */
   readonly hasPorts: boolean;
 }
 
-type Checked = readonly { readonly mapping: NamedMapping; readonly hardware: readonly Hardware[] }[];
+type CheckedDevices = readonly { readonly mapping: NamedMapping; readonly hardware: readonly Hardware[] }[];
 
 function inUse(what: string, vm: string): DriverFailure {
   return new DriverFailure('Collision', `${what} is in use by ${vm} on this host: stop that VM`, true);
@@ -70,8 +72,9 @@ export class DeviceLender {
   /** Serialises work by VM. The empty key serialises the check for conflicting loans. */
   readonly #queue = new KeyedQueue();
   readonly #failures = new Map<string, { readonly error: string; readonly atMs: number }>();
-  readonly #lacks = new Map<string, string>();
-  /** By VM and position: whether the daemon of a share runs. */
+  /** By VM: the description of a device that it has lost. */
+  readonly #lostDevices = new Map<string, string>();
+  /** By VM, for each of its shared folders in order: a check of whether its virtiofsd still runs. */
   readonly #shares = new Map<string, (() => Promise<boolean>)[]>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -82,13 +85,13 @@ export class DeviceLender {
 
   /** Describes in one line which device a running VM has lost, as of the last poll. */
   lacks(vm: string): string | undefined {
-    return this.#lacks.get(vm);
+    return this.#lostDevices.get(vm);
   }
 
-  #noteLack(vm: string, lack: string | undefined): void {
-    if (lack === this.#lacks.get(vm)) return;
-    if (lack === undefined) this.#lacks.delete(vm);
-    else this.#lacks.set(vm, lack);
+  #setLostDevice(vm: string, lack: string | undefined): void {
+    if (lack === this.#lostDevices.get(vm)) return;
+    if (lack === undefined) this.#lostDevices.delete(vm);
+    else this.#lostDevices.set(vm, lack);
     this.#host.onChange();
   }
 
@@ -96,21 +99,21 @@ export class DeviceLender {
    * Gives a device node to `uid`, by default the VMs' user. The group stays, because udev may have set it for a service
    * of the host.
    */
-  async #own(node: string, uid = this.#host.layout.owner?.uid ?? 0): Promise<void> {
+  async #chownNode(node: string, uid = this.#host.layout.owner?.uid ?? 0): Promise<void> {
     if (this.#host.layout.owner !== undefined) await lchown(node, uid, -1);
   }
 
-  #file(vm: string): string {
+  #loanPath(vm: string): string {
     return join(this.#host.directory, `${vm}.json`);
   }
 
-  async #borrowers(): Promise<string[]> {
+  async #vmsWithLoans(): Promise<string[]> {
     return (await namesIn(this.#host.directory)).flatMap((file) => /^(.+)\.json$/.exec(file)?.[1] ?? []);
   }
 
   /** Reads a VM's loan. A loan from an earlier boot is ignored, because a reboot ends all loans. */
-  async #loan(vm: string): Promise<Loan | undefined> {
-    const loan = await readJsonFile(this.#file(vm), loanSchema);
+  async #readLoan(vm: string): Promise<Loan | undefined> {
+    const loan = await readJsonFile(this.#loanPath(vm), loanSchema);
     return loan?.bootId === (await readBootId()) ? loan : undefined;
   }
 
@@ -122,7 +125,7 @@ export class DeviceLender {
         if (vm.devices.length > 0) await this.#prepare(vm, await this.#reserve(vm));
         await start();
       } catch (error) {
-        await this.#tend(vm.name);
+        await this.#reconcile(vm.name);
         throw error;
       } finally {
         this.#schedulePoll();
@@ -130,19 +133,19 @@ export class DeviceLender {
     });
   }
 
-  /** Refuses a runner whose own `pci-setup` would take a function from another VM. */
+  /** Refuses a runner whose own `pci-setup` script would take a PCI function that is lent to another VM. */
   async refuseLent(name: string, runner: string): Promise<void> {
     const { pciDevices } = await readRunner(runner);
-    for (const vm of pciDevices.length === 0 ? [] : await this.#borrowers()) {
-      const lent = (await this.#loan(vm))?.functions.find(({ address }) => pciDevices.includes(address));
+    for (const vm of pciDevices.length === 0 ? [] : await this.#vmsWithLoans()) {
+      const lent = (await this.#readLoan(vm))?.functions.find(({ address }) => pciDevices.includes(address));
       if (lent !== undefined && vm !== name) throw inUse(lent.address, vm);
     }
   }
 
   /** Checks the devices, and writes the loan. */
-  async #reserve({ name, devices, memoryMib }: Borrower): Promise<Checked> {
+  async #reserve({ name, devices, memoryMib }: Borrower): Promise<CheckedDevices> {
     const inventory = await Inventory.read(this.#host);
-    const checked: Checked[number][] = [];
+    const checked: CheckedDevices[number][] = [];
     for (const mapping of devices) {
       const hardware = await inventory.check(mapping).catch((error: unknown) => {
         throw new DriverFailure('DeviceUnusable', `device ${mapping.name}: ${describeError(error)}`, true, error);
@@ -165,7 +168,7 @@ export class DeviceLender {
       }
       const loan: Loan = { bootId: await readBootId(), mappings: devices.map(({ name: _, ...one }) => one), functions };
       await mkdir(this.#host.directory, { recursive: true, mode: 0o700 });
-      await writeFileAtomically(this.#file(name), JSON.stringify(loan), 0o600);
+      await writeFileAtomically(this.#loanPath(name), JSON.stringify(loan), 0o600);
     });
     return checked;
   }
@@ -177,13 +180,14 @@ export class DeviceLender {
   async #refuseHeld(name: string, inventory: Inventory, wanted: readonly Hardware[]): Promise<void> {
     const { layout } = this.#host;
     if (wanted.length === 0) return;
-    for (const vm of new Set([...(await this.#borrowers()), ...(await layout.names())])) {
+    for (const vm of new Set([...(await this.#vmsWithLoans()), ...(await layout.names())])) {
       if (vm === name) continue;
-      const loan = await this.#loan(vm);
+      const loan = await this.#readLoan(vm);
       const booted = await layout.readLink(vm, 'booted');
-      const own = booted === undefined ? [] : (await readRunner(booted)).pciDevices;
+      // The PCI devices that the other VM's own flake declares.
+      const flakeDevices = booted === undefined ? [] : (await readRunner(booted)).pciDevices;
       const held = wanted.find(
-        (one) => own.includes(one.address) || loan?.mappings.some((its) => inventory.touches(its, one)),
+        (one) => flakeDevices.includes(one.address) || loan?.mappings.some((its) => inventory.touches(its, one)),
       );
       if (held !== undefined) throw inUse(held.address, vm);
     }
@@ -205,7 +209,10 @@ export class DeviceLender {
     );
   }
 
-  async #prepare({ name, hasPorts }: Borrower, checked: Checked): Promise<void> {
+  /**
+   * Starts the shares, binds PCI functions to VFIO, gives the nodes to the VMs' user, and writes the VM's device file.
+   */
+  async #prepare({ name, hasPorts }: Borrower, checked: CheckedDevices): Promise<void> {
     const host = this.#host;
     const pci: PreparedDevices['pci'][number][] = [];
     const usb: string[] = [];
@@ -222,57 +229,60 @@ export class DeviceLender {
     // Wait for udev, so that it does not change the owner of a new node after n3xd has set it. A host without udev has
     // nothing to wait for.
     if (pci.length > 0) await host.exec(['udevadm', 'settle', '--timeout=5'], { timeoutMs: RETRY_MS });
-    for (const { node } of checked.flatMap(({ hardware }) => hardware)) await this.#own(node);
+    for (const { node } of checked.flatMap(({ hardware }) => hardware)) await this.#chownNode(node);
     await host.layout.writeFile(name, DEVICES_FILE, deviceConfig({ pci, usb, shares, hasPorts }));
   }
 
+  /** Ends a VM's loan: stops its shares, returns its hardware to the host's drivers, and deletes the record. */
   async #takeBack(vm: string): Promise<void> {
     const host = this.#host;
-    const loan = await this.#loan(vm);
+    const loan = await this.#readLoan(vm);
     this.#shares.delete(vm);
-    this.#noteLack(vm, undefined);
+    this.#setLostDevice(vm, undefined);
     if (loan !== undefined) {
       const { mappings, functions } = loan;
       for (const at of mappings.filter(({ type }) => type === 'folder').keys()) await stopShare(host.layout, vm, at);
       // Intel graphics stay with VFIO until a reboot, because the host's driver may fault on that GPU after a guest has
       // used it.
-      const staying = mappings.flatMap((one) => (one.type === 'pci' ? one.functions : [])).find(isIntelGraphics);
+      const intelGpu = mappings.flatMap((one) => (one.type === 'pci' ? one.functions : [])).find(isIntelGraphics);
       for (const { address, driver, override } of functions) {
-        if (address === staying?.address) continue;
+        if (address === intelGpu?.address) continue;
         // Many drivers refuse a GPU that a guest has used. The next guest can still have it.
         const refusal = await bindPci(host, address, driver, override);
         if (refusal !== undefined) host.journal.log('warn', 'devices.failed', { vm, error: refusal.message });
       }
       for (const one of [...(await readPci(host.root)), ...(await readUsb(host.root))]) {
         if (!mappings.some((its) => matches(its, one))) continue;
-        await unlessMissing(this.#own(one.node, 0));
+        await unlessMissing(this.#chownNode(one.node, 0));
         if (one.type === 'usb') await probeUsb(host, one);
       }
       host.journal.log('info', 'devices.takenBack', { vm });
     }
-    await rm(this.#file(vm), { force: true });
+    await rm(this.#loanPath(vm), { force: true });
   }
 
   /**
    * Takes the devices of a VM back if its process has ended. Otherwise it replugs USB devices, and notes lost ones.
    * Never rejects: a failure is logged and tried again.
    */
-  tend(vm: string): Promise<void> {
-    return this.#queue.run(vm, () => this.#tend(vm));
+  reconcile(vm: string): Promise<void> {
+    return this.#queue.run(vm, () => this.#reconcile(vm));
   }
 
-  async #tend(vm: string): Promise<void> {
+  async #reconcile(vm: string): Promise<void> {
     const { layout, journal } = this.#host;
     try {
-      const loan = await this.#loan(vm);
+      const loan = await this.#readLoan(vm);
+      // A VM is `managed` by n3x, with a record of its current run, or `foreign`, so that its processes must be
+      // searched.
       const claim = await layout.claim(vm);
       const run = claim.kind === 'managed' ? claim.marker.run : null;
-      const mayRun =
+      const mayBeRunning =
         claim.kind === 'foreign' ? (await findForeignProcesses(layout.directory(vm))).length > 0 : run !== null;
-      if (loan === undefined || !mayRun) await this.#takeBack(vm);
+      if (loan === undefined || !mayBeRunning) await this.#takeBack(vm);
       else if (run?.pid != null && !run.stopping) {
         const unplugged = await this.#replug(vm, run.pid, loan);
-        this.#noteLack(vm, (await this.#lost(vm, loan)) ?? unplugged);
+        this.#setLostDevice(vm, (await this.#findLostDevice(vm, loan)) ?? unplugged);
       }
       this.#failures.delete(vm);
     } catch (cause) {
@@ -283,15 +293,15 @@ export class DeviceLender {
   }
 
   /** Describes a share or PCI device that the VM has lost, and that only a restart brings back. */
-  async #lost(vm: string, { mappings, functions }: Loan): Promise<string | undefined> {
+  async #findLostDevice(vm: string, { mappings, functions }: Loan): Promise<string | undefined> {
     const { layout, root, name } = this.#host;
     const restart = `run \`n3xctl vm restart ${vm}\``;
     const shares = this.#shares.get(vm) ?? [];
     this.#shares.set(vm, shares);
     for (const [at, mapping] of mappings.filter(({ type }) => type === 'folder').entries()) {
-      const runs = shares[at] ?? (await watchShare(layout, vm, at));
-      shares[at] = runs;
-      if (!(await runs())) return `virtiofsd for its ${mappingText(mapping)} has ended: ${restart}`;
+      const isShareRunning = shares[at] ?? (await watchShare(layout, vm, at));
+      shares[at] = isShareRunning;
+      if (!(await isShareRunning())) return `virtiofsd for its ${mappingText(mapping)} has ended: ${restart}`;
     }
     for (const { address } of functions) {
       if ((await linkTargetName(root, 'sys/bus/pci/devices', address, 'driver')) !== VFIO)
@@ -308,15 +318,16 @@ export class DeviceLender {
     const host = this.#host;
     const wanted = mappings.filter(({ type }) => type === 'usb');
     const all = wanted.length === 0 ? [] : await readUsb(host.root);
+    // Gives QEMU the device of one mapping, unless it has it open. Returns why that is impossible, if it is.
     const plug = async (at: number, mapping: Mapping): Promise<string | undefined> => {
       const candidates = all.filter((one) => matches(mapping, one));
-      for (const { node } of candidates) if (await hasOpen(pid, node)) return undefined;
-      const [found, twin] = candidates;
+      for (const { node } of candidates) if (await hasNodeOpen(pid, node)) return undefined;
+      const [found, duplicate] = candidates;
       if (found === undefined) return `is gone: plug it into ${host.name} again`;
-      if (twin !== undefined) return `is in ${host.name} more than once: unplug the other`;
+      if (duplicate !== undefined) return `is in ${host.name} more than once: unplug the other`;
       const needed = await whyNeeded(host, found);
       if (needed !== undefined) return `${needed}: release that on ${host.name}`;
-      await this.#own(found.node);
+      await this.#chownNode(found.node);
       if (await withDeadline(plugUsb(pid, at, found.node), RETRY_MS, 'the answer of QEMU', () => undefined))
         host.journal.log('info', 'devices.replugged', { vm, port: found.address });
       return undefined;
@@ -332,18 +343,21 @@ export class DeviceLender {
   #schedulePoll(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      this.#inspect().catch((error) => {
+      this.#poll().catch((error) => {
         this.#host.journal.log('warn', 'devices.failed', { error: describeError(error) });
         this.#schedulePoll();
       });
     }, POLL_MS).unref();
   }
 
-  async #inspect(): Promise<void> {
+  /**
+   * Checks each VM with a loan, unless it is busy or has failed recently. The polls go on only while there are loans.
+   */
+  async #poll(): Promise<void> {
     if (this.#host.signal.aborted) return;
-    for (const vm of await this.#borrowers()) {
+    for (const vm of await this.#vmsWithLoans()) {
       const isDue = performance.now() >= (this.#failures.get(vm)?.atMs ?? -RETRY_MS) + RETRY_MS;
-      if (isDue && !this.#queue.keys().has(vm)) void this.tend(vm);
+      if (isDue && !this.#queue.keys().has(vm)) void this.reconcile(vm);
       this.#schedulePoll();
     }
   }

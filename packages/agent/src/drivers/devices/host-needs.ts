@@ -9,12 +9,14 @@ import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { hasCode, namesIn } from '../../base/files.ts';
 import { entriesOf, type Hardware, linkTargetName } from '../host/hardware.ts';
 
+/** What the code for devices needs to know of its host. */
 export interface DeviceHost {
   readonly name: string;
   /** The directory with `sys` and `dev`. Tests use their own. */
   readonly root: string;
+  /** The directories within which folders may be shared with VMs. */
   readonly shareRoots: readonly string[];
-  /** The links that its configuration names. */
+  /** The network interfaces that the host's configuration names. Null for a setting that names none. */
   readonly links: readonly (string | null)[];
   readonly exec: Exec;
 }
@@ -32,8 +34,9 @@ async function usesDisk({ root }: DeviceHost, name: string): Promise<boolean> {
   }
 }
 
+/** Whether the host uses a network interface: it is configured, carries another interface, or has a global address. */
 async function usesLink({ links, exec }: DeviceHost, name: string, path: string): Promise<boolean> {
-  // A bridge, a bond or a VLAN is above it.
+  // An `upper_*` entry means that a bridge, a bond or a VLAN is built on this interface.
   if (links.includes(name) || (await namesIn(path)).some((one) => one.startsWith('upper_'))) return true;
   const { code, stdout } = await exec(['ip', '-o', 'address', 'show', 'dev', name, 'scope', 'global'], {
     env: toolEnvironment(),
@@ -46,9 +49,11 @@ async function usesLink({ links, exec }: DeviceHost, name: string, path: string)
  * Returns why the host needs this hardware, as a phrase to follow its address. Undefined if the host does not need it.
  */
 export async function whyNeeded(host: DeviceHost, hardware: Hardware): Promise<string | undefined> {
+  // PCI class 06 is a bridge.
   if (hardware.type === 'pci' && hardware.class.startsWith('06')) return 'is part of the chipset';
   // If its driver were unbound, the virtual functions would disappear from the host and from other VMs.
   if ((await linkTargetName(hardware.path, 'virtfn0')) !== null) return 'serves virtual functions (SR-IOV)';
+  // The entries of a sysfs directory that belong to this hardware.
   const attached = async (directory: string) =>
     (await entriesOf(join(host.root, directory))).filter(([, path]) => isWithin(path, hardware.path));
   for (const [name] of await attached('sys/block')) {

@@ -17,7 +17,7 @@ import { realFolder } from './real-folder.ts';
 import { findVirtiofsd } from './shares.ts';
 
 /** Time limit in ms for a poll of a folder, whose disk or server may hang. */
-const FOLDER_MS = 5_000;
+const FOLDER_TIMEOUT_MS = 5_000;
 
 function refuse(message: string): never {
   throw new DriverFailure('DeviceUnusable', message, true);
@@ -45,12 +45,12 @@ export function matches(mapping: Mapping, { type, address, id, serial }: Hardwar
 /** The hardware of a host at one moment. */
 export class Inventory {
   readonly #host: DeviceHost;
-  readonly #all: readonly Hardware[];
+  readonly #hardware: readonly Hardware[];
   readonly #listHint: string;
 
   private constructor(host: DeviceHost, all: readonly Hardware[]) {
     this.#host = host;
-    this.#all = all;
+    this.#hardware = all;
     this.#listHint = `see \`n3xctl host devices ${host.name}\``;
   }
 
@@ -59,14 +59,14 @@ export class Inventory {
   }
 
   /** Returns the given hardware, followed by all other hardware in its IOMMU groups. */
-  #withGroups(some: readonly Hardware[]): Hardware[] {
-    const isBeside = (one: Hardware) => one.group !== null && some.some(({ group }) => group === one.group);
-    return [...some, ...this.#all.filter((one) => !some.includes(one) && isBeside(one))];
+  #withIommuGroups(some: readonly Hardware[]): Hardware[] {
+    const sharesGroup = (one: Hardware) => one.group !== null && some.some(({ group }) => group === one.group);
+    return [...some, ...this.#hardware.filter((one) => !some.includes(one) && sharesGroup(one))];
   }
 
   /** Returns why no VM may have this hardware, or null if one may. */
   async #refusal(hardware: Hardware): Promise<string | null> {
-    for (const one of this.#withGroups([hardware])) {
+    for (const one of this.#withIommuGroups([hardware])) {
       const why = await whyNeeded(this.#host, one);
       if (why !== undefined) return one === hardware ? why : `shares its IOMMU group with ${one.address}, which ${why}`;
     }
@@ -89,7 +89,7 @@ export class Inventory {
         `${what} is outside the folders that ${name} shares (${shareRoots.join(', ') || 'none'}): add it to shares.roots in the configuration of ${name}`,
       );
     };
-    return await withDeadline(inspect(), FOLDER_MS, `checking the folder ${path} of ${name}`, () => undefined);
+    return await withDeadline(inspect(), FOLDER_TIMEOUT_MS, `checking the folder ${path} of ${name}`, () => undefined);
   }
 
   /**
@@ -107,15 +107,16 @@ export class Inventory {
       refuse(`${path} on ${name} is not an option ROM: name a file that begins with the bytes 55 aa`);
   }
 
+  /** Refuses a PCI mapping if other hardware is now at its addresses, or if its IOMMU group has gained a function. */
   #refuseChanged(mapping: NamedMapping & { readonly type: 'pci' }, found: readonly Hardware[]): void {
     const { name } = this.#host;
-    const again = `${this.#listHint}, and map it again with \`n3xctl device create ${mapping.name} --replace\``;
+    const remapHint = `${this.#listHint}, and map it again with \`n3xctl device create ${mapping.name} --replace\``;
     for (const { address, id } of mapping.functions) {
       const now = found.find((one) => one.address === address);
-      if (now?.id !== id) refuse(`${name} has ${now?.id ?? 'nothing'} at ${address} instead of ${id}: ${again}`);
+      if (now?.id !== id) refuse(`${name} has ${now?.id ?? 'nothing'} at ${address} instead of ${id}: ${remapHint}`);
     }
-    const [added] = this.#withGroups(found).slice(found.length);
-    if (added !== undefined) refuse(`its IOMMU group on ${name} also has ${added.address}: ${again}`);
+    const [added] = this.#withIommuGroups(found).slice(found.length);
+    if (added !== undefined) refuse(`its IOMMU group on ${name} also has ${added.address}: ${remapHint}`);
   }
 
   /**
@@ -132,20 +133,20 @@ export class Inventory {
       return [];
     }
     if (mapping.type === 'pci' && mapping.rom !== undefined) await this.#checkRom(mapping.rom);
-    const found = this.#all.filter((one) => matches(mapping, one));
+    const found = this.#hardware.filter((one) => matches(mapping, one));
     if (mapping.type === 'pci') this.#refuseChanged(mapping, found);
     else if (found.length === 0) refuse(`${name} has no ${mappingText(mapping)}: plug it in, or ${this.#listHint}`);
     else if (found.length > 1) refuse(`${name} has ${mappingText(mapping)} more than once: map it by its port`);
-    // A refusal begins with the function that the user has named.
+    // Check first the function that the user has named, so that a refusal begins with it.
     const isNamed = ({ address }: Hardware) =>
       Number(mapping.type === 'pci' && address === mapping.functions[0]?.address);
     for (const one of found.toSorted((a, b) => isNamed(b) - isNamed(a))) {
       const why = await this.#refusal(one);
       const needsIommu = one.type === 'pci' && one.group === null;
-      const wayOut = needsIommu
+      const advice = needsIommu
         ? 'PCI devices need VT-d or AMD-Vi in the firmware, and on Intel intel_iommu=on'
         : `choose another device, ${this.#listHint}`;
-      if (why !== null) refuse(`${one.address} of ${name} ${why}: ${wayOut}`);
+      if (why !== null) refuse(`${one.address} of ${name} ${why}: ${advice}`);
       const other = others.find((its) => this.touches(its, one));
       if (other !== undefined)
         refuse(`${one.address} of ${name} overlaps the device ${other.name}: use that device, or delete it first`);
@@ -155,7 +156,9 @@ export class Inventory {
 
   /** Whether a mapping has this hardware, its controller, or something that is plugged into it. */
   touches(mapping: Mapping, { path }: Hardware): boolean {
-    return this.#all.some((one) => matches(mapping, one) && (isWithin(one.path, path) || isWithin(path, one.path)));
+    return this.#hardware.some(
+      (one) => matches(mapping, one) && (isWithin(one.path, path) || isWithin(path, one.path)),
+    );
   }
 
   /** Builds the mapping for a request. The result still needs {@link check}. */
@@ -163,11 +166,13 @@ export class Inventory {
     const host = this.#host.name;
     if (folder !== undefined) return { type: 'folder', host, path: await this.#folder(folder) };
     if (pci !== undefined) {
-      const whole = /^\w{4}:/.test(pci) ? pci : `0000:${pci}`;
-      const functions = this.#withGroups(this.#all.filter(({ address }) => address.startsWith(whole)));
-      if (functions.length === 0) refuse(`${host} has no PCI device ${whole}: ${this.#listHint}`);
+      const fullAddress = /^\w{4}:/.test(pci) ? pci : `0000:${pci}`;
+      const functions = this.#withIommuGroups(this.#hardware.filter(({ address }) => address.startsWith(fullAddress)));
+      if (functions.length === 0) refuse(`${host} has no PCI device ${fullAddress}: ${this.#listHint}`);
       if (functions.length > FUNCTIONS_MAX)
-        refuse(`the IOMMU group of ${whole} has more than ${FUNCTIONS_MAX} functions: try another slot of ${host}`);
+        refuse(
+          `the IOMMU group of ${fullAddress} has more than ${FUNCTIONS_MAX} functions: try another slot of ${host}`,
+        );
       return {
         type: 'pci',
         host,
@@ -175,7 +180,8 @@ export class Inventory {
         ...(rom && { rom }),
       };
     }
-    const found = this.#all.filter(
+    // `usb` is either a vendor and product id, or a port.
+    const found = this.#hardware.filter(
       (one) => one.type === 'usb' && (one.id === usb || one.address === usb) && one.serial === (serial ?? one.serial),
     );
     const [first, second] = found;
@@ -188,11 +194,12 @@ export class Inventory {
         `${host} has ${usb} at the ports ${found.map(({ address }) => address).join(' and ')}: name the port with --usb, or a unique --serial`,
       );
     }
+    // Recognise the device by its serial number, unless it has none or the user has named its port.
     const key = first.serial === null || first.address === usb ? { port: first.address } : { serial: first.serial };
     return { type: 'usb', host, id: first.id, ...key };
   }
 
-  /** The mappings with which no VM could start. */
+  /** Returns the mappings with which no VM could start, each with the reason. */
   async problems(mappings: readonly NamedMapping[]): Promise<HostDevices['problems']> {
     const problems = mappings.map((one) =>
       this.check(one).then(
@@ -206,7 +213,7 @@ export class Inventory {
   /** Builds the list of the host's hardware that users see. */
   async view(mappings: readonly NamedMapping[]): Promise<HostDevices> {
     const items: HostDevices['items'] = [];
-    for (const one of this.#all) {
+    for (const one of this.#hardware) {
       const { class: _class, path: _path, node: _node, ...shown } = one;
       items.push({
         ...shown,

@@ -1,13 +1,13 @@
 import fs from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { separateDisk } from '../../base/disk.ts';
+import { registerDisk } from '../../base/disk.ts';
 import { realFolder } from './real-folder.ts';
 
 t.test('looks at dead folders take few threads, and leave the other folders of a root alone', async (t) => {
   const top = await fs.realpath(t.testdir({ srv: { sound: {} } }));
   const root = join(top, 'srv');
-  separateDisk(root);
+  registerDisk(root);
   const server = Promise.withResolvers<void>();
   const { realpath } = fs;
   let hanging = 0;

@@ -13,9 +13,9 @@ const lookups = new Map<string, Promise<string | undefined>>();
  * Limits the lookups outside all roots, which `disk.ts` does not limit. If a root is a link, its folders have such
  * paths.
  */
-const OUTSIDE = new Slots(2);
+const OUTSIDE_ROOTS_SLOTS = new Slots(2);
 
-async function inspect(path: string): Promise<string | undefined> {
+async function resolveFolder(path: string): Promise<string | undefined> {
   const real = await unlessMissing(realpath(path), 'ENOTDIR', 'ELOOP');
   // Use `path` here, because `real` may lie outside the root, and would then escape its limit.
   return real !== undefined && (await stat(path)).isDirectory() ? real : undefined;
@@ -26,7 +26,10 @@ async function inspect(path: string): Promise<string | undefined> {
  * each path.
  */
 export function realFolder(path: string, roots: readonly string[]): Promise<string | undefined> {
-  const start = () => (roots.some((root) => isWithin(path, root)) ? inspect(path) : OUTSIDE.run(() => inspect(path)));
+  const start = () =>
+    roots.some((root) => isWithin(path, root))
+      ? resolveFolder(path)
+      : OUTSIDE_ROOTS_SLOTS.run(() => resolveFolder(path));
   const running = lookups.get(path) ?? start().finally(() => lookups.delete(path));
   lookups.set(path, running);
   return running;

@@ -14,10 +14,10 @@ import { onPath } from '../host/qemu.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { stopVirtiofs } from '../microvm/virtiofs.ts';
 
-const START_MS = 30_000;
+const START_TIMEOUT_MS = 30_000;
 const POLL_MS = 50;
 
-/** Where the daemons run. */
+/** The host on which the virtiofsd processes run. */
 export interface ShareHost {
   readonly name: string;
   readonly layout: Layout;
@@ -37,32 +37,35 @@ export async function findVirtiofsd(host: string): Promise<string> {
 }
 
 /**
- * Returns the id that marks the daemon of a share, and names its socket. The virtiofsd that comes with QEMU needs a
- * socket name that is unique on the machine.
+ * Returns the id that marks the virtiofsd of a share in its environment, and names its socket. The virtiofsd that comes
+ * with QEMU needs a socket name that is unique on the machine.
  */
-function markOf(layout: Layout, vm: string, at: number): string {
-  return `share-${createHash('sha256').update(layout.directory(vm)).digest('hex').slice(0, 12)}-${at}`;
+function shareId(layout: Layout, vm: string, position: number): string {
+  return `share-${createHash('sha256').update(layout.directory(vm)).digest('hex').slice(0, 12)}-${position}`;
 }
 
 /** The options for this version of virtiofsd. A guest must not make device nodes on its host. */
 async function optionsOf(exec: Exec, program: string, folder: string): Promise<string[]> {
-  const { stdout } = await exec([program, '--print-capabilities'], { timeoutMs: START_MS });
+  const { stdout } = await exec([program, '--print-capabilities'], { timeoutMs: START_TIMEOUT_MS });
   if (!stdout.includes('"separate-options"')) return ['-o', `source=${folder},modcaps=-mknod,announce_submounts`];
-  // Without handles, it keeps each file open that the guest has seen, and fails at a million.
+  // Without file handles, virtiofsd keeps each file open that the guest has seen, and fails at a million.
   return [`--shared-dir=${folder}`, '--modcaps=-mknod', '--announce-submounts', '--inode-file-handles=prefer'];
 }
 
-/** Starts the daemon for the share at a position. Returns its socket, relative to the VM's directory. */
+/**
+ * Starts virtiofsd for one of a VM's shared folders, given by its position among them. Returns its socket, relative to
+ * the VM's directory.
+ */
 export async function startShare(
   { name, layout, exec, hasUnits }: ShareHost,
   vm: string,
-  at: number,
+  position: number,
   folder: string,
 ): Promise<string> {
-  const mark = markOf(layout, vm, at);
+  const mark = shareId(layout, vm, position);
   const cwd = layout.directory(vm);
   const socket = `${mark}.sock`;
-  const log = layout.path(vm, `virtiofsd-${at}.log`);
+  const log = layout.path(vm, `virtiofsd-${position}.log`);
   const path = layout.path(vm, socket);
   for (const old of [path, log]) await discard(old);
   // virtiofsd writes this file as root, and would follow a link.
@@ -84,7 +87,7 @@ export async function startShare(
       `--setenv=${HELPER_ID_VARIABLE}=${mark}`,
       ...properties.map((one) => `--property=${one}`),
     ];
-    const { code, stderr, spawnError } = await exec([...IN_UNIT, ...flags, ...argv], { timeoutMs: START_MS });
+    const { code, stderr, spawnError } = await exec([...IN_UNIT, ...flags, ...argv], { timeoutMs: START_TIMEOUT_MS });
     if (code !== 0) throw fail(spawnError ?? stderr.trim());
   } else {
     await using input = await open('/dev/null');
@@ -95,7 +98,7 @@ export async function startShare(
       stdio: [input.fd, output.fd, output.fd],
     });
   }
-  for (const deadline = performance.now() + START_MS; !(await layout.has(vm, socket)); ) {
+  for (const deadline = performance.now() + START_TIMEOUT_MS; !(await layout.has(vm, socket)); ) {
     if (performance.now() >= deadline) throw fail(`see ${hasUnits ? 'journalctl -t virtiofsd' : log} on ${name}`);
     await pause(POLL_MS, new AbortController().signal);
   }
@@ -103,13 +106,13 @@ export async function startShare(
   return socket;
 }
 
-/** Searches for the daemon of a share once. Returns a cheap check of whether it still runs. */
-export async function watchShare(layout: Layout, vm: string, at: number): Promise<() => Promise<boolean>> {
-  const found = await findMarkedProcess(markOf(layout, vm, at), HELPER_ID_VARIABLE);
+/** Searches for the virtiofsd of a share once. Returns a cheap check of whether it still runs. */
+export async function watchShare(layout: Layout, vm: string, position: number): Promise<() => Promise<boolean>> {
+  const found = await findMarkedProcess(shareId(layout, vm, position), HELPER_ID_VARIABLE);
   return async () => found !== undefined && (await readProcess(found.pid))?.startTicks === found.startTicks;
 }
 
-/** Ends the daemon of a share. It is still running only if QEMU has never connected. */
-export function stopShare(layout: Layout, vm: string, at: number): Promise<void> {
-  return stopVirtiofs(markOf(layout, vm, at));
+/** Ends the virtiofsd of a share. It is still running only if QEMU has never connected. */
+export function stopShare(layout: Layout, vm: string, position: number): Promise<void> {
+  return stopVirtiofs(shareId(layout, vm, position));
 }

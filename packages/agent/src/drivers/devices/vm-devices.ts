@@ -1,4 +1,7 @@
-/** The devices of VMs, as the microVM driver sees them. A host that lends none never loads the code for it. */
+/**
+ * The microVM driver's access to `DeviceLender`, which lends devices to VMs and keeps a record (a loan) for each VM. A
+ * host that lends none never loads the lender's code.
+ */
 import type { NamedMapping } from '@n3x/core/model/device/device';
 import { chipsetOf } from '@n3x/core/model/host/qemu';
 import { bootOf } from '@n3x/core/model/vm/vm';
@@ -21,9 +24,10 @@ export function deviceHostOf(
 /** The devices of the VMs of one host. */
 export class VmDevices {
   readonly #options: LenderOptions;
+  /** Resolves once the lender is loaded, if an earlier n3xd has left loans. */
   readonly #resumed: Promise<unknown>;
   #lender: Promise<DeviceLender> | undefined;
-  #loaded: DeviceLender | undefined;
+  #loadedLender: DeviceLender | undefined;
 
   /** Takes over the loans of an earlier n3xd. */
   constructor(options: LenderOptions) {
@@ -35,8 +39,8 @@ export class VmDevices {
 
   #load(): Promise<DeviceLender> {
     this.#lender ??= import('./device-lender.ts').then(({ DeviceLender }) => {
-      this.#loaded = new DeviceLender(this.#options);
-      return this.#loaded;
+      this.#loadedLender = new DeviceLender(this.#options);
+      return this.#loadedLender;
     });
     return this.#lender;
   }
@@ -49,23 +53,25 @@ export class VmDevices {
     start: () => Promise<void>,
   ): Promise<void> {
     await this.#resumed;
+    // A VM without devices does not load the lender, but uses one that is loaded already.
     const lender = await (devices.length === 0 ? this.#lender : this.#load());
     if (lender === undefined) return await start();
     await lender.refuseLent(name, runner);
     const boot = bootOf(spec.source);
+    // Only q35 machines have PCIe root ports.
     const hasPorts = boot !== undefined && chipsetOf(boot.machine) === 'q35';
     await lender.lend({ name, devices, memoryMib: spec.memoryMib, hasPorts }, start);
   }
 
   /** Returns the observed VM with `lacks` set if it has lost a device. */
-  explained(vm: ObservedVm): ObservedVm {
-    const lacks = this.#loaded?.lacks(vm.name);
+  withLostDevice(vm: ObservedVm): ObservedVm {
+    const lacks = this.#loadedLender?.lacks(vm.name);
     return lacks === undefined ? vm : { ...vm, lacks };
   }
 
   /** Takes back the devices of a VM that was stopped. */
   async stopped(name: string): Promise<void> {
     await this.#resumed;
-    await (await this.#lender)?.tend(name);
+    await (await this.#lender)?.reconcile(name);
   }
 }

@@ -1,10 +1,15 @@
 /**
  * Manages the directory that one n3xd shares with the processes of its fencing watchdog and with its fenced VMs. It is
  * below `/run`, where no full or hanging disk interferes. `watchdog.sh` describes its content, which includes lists of
- * what to freeze, kill or spare. The gate (`gate.sh`) lets a fenced VM start only before the deadline.
+ * what to freeze, kill or spare. The watchdog "fires" when its deadline passes: it then acts on these lists. The gate
+ * (`gate.sh`) lets a fenced VM start only before the deadline. Each membership (the host's time in one cluster) has its
+ * own directory.
+ *
+ * A `deadline` without `Ms` is in hundredths of a second on the boot clock, as in the scripts.
  *
  * The directory may be removed while n3xd runs, as systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists
- * and writes them again, and the fencing watchdog has a second place for each list.
+ * and writes them again. The watchdog also reads a second copy, from the VMs' state directories and their units'
+ * drop-ins.
  */
 
 import { createHash } from 'node:crypto';
@@ -37,20 +42,24 @@ export const RUNTIME_UNITS = '/run/systemd/system';
  * The files that list the processes which the fencing watchdog has killed: the current one, and the one from the firing
  * before.
  */
-const ENDED = ['ended', 'ended.1'] as const;
+const KILLED_FILES = ['ended', 'ended.1'] as const;
 
 /** Environment variable that marks the processes of a fenced VM. It survives `fork` and `exec`. */
 export const FENCE_VARIABLE = 'N3X_FENCE';
 
-/** Instructions to the fencing watchdog about a VM's process, in the VM's state directory. */
+/**
+ * The file in a VM's state directory that tells the fencing watchdog which processes to kill or spare. Its name is an
+ * old word for the watchdog.
+ */
 const WATCHDOG_FILE = 'switch';
+/** The subdirectories with the lists: units to kill, processes to kill, processes to spare, and VMs to freeze. */
 const LISTS = ['units', 'processes', 'spared', 'freezes'] as const;
 /** Where the watchdog notes the processes that it has frozen: in its directory, and as a link next to the VM. */
 const FROZEN = 'frozen';
 const FROZEN_LINK = 'switch-froze';
 
 /** Time limit in ms for a thaw. */
-const THAW_MS = 10_000;
+const THAW_TIMEOUT_MS = 10_000;
 
 const WATCHDOG = inlineScript(new URL('watchdog.sh', import.meta.url));
 const THAW = inlineScript(new URL('thaw.sh', import.meta.url));
@@ -63,7 +72,7 @@ export interface ListedProcess {
   readonly startTicks: string;
 }
 
-/** The run of a VM. `id` is in the environment of its processes, or empty. */
+/** One run of a VM, from its start to its end. `id` is in the environment of its processes, or empty. */
 export interface FreezableRun extends ListedProcess {
   readonly id: string;
   /** Time in ms for which it may keep running after the deadline. */
@@ -77,7 +86,7 @@ export interface LateFreeze {
 }
 
 /** Other places that a fencing watchdog reads. */
-interface Places {
+interface OtherDirectories {
   /** Directory of the microVMs. */
   readonly state: string;
   /** Directory of the drop-ins for their units. */
@@ -89,15 +98,15 @@ export class FenceDirectory {
   readonly path: string;
   /** Identifies the fencing watchdog of one n3xd and one membership on this machine. */
   readonly id: string;
-  readonly #places: Places;
+  readonly #otherDirectories: OtherDirectories;
   /** Content of the lists, by path below this directory. */
   readonly #listed = new Map<string, string>();
   #firings = 0;
 
-  private constructor(path: string, id: string, places: Places) {
+  private constructor(path: string, id: string, places: OtherDirectories) {
     this.path = path;
     this.id = id;
-    this.#places = places;
+    this.#otherDirectories = places;
   }
 
   /**
@@ -111,16 +120,17 @@ export class FenceDirectory {
     units = RUNTIME_UNITS,
     membership?: string,
   ): Promise<FenceDirectory> {
-    const real = (await unlessMissing(realpath(stateDir))) ?? stateDir;
-    const host = createHash('sha256').update(real).digest('hex').slice(0, 16);
-    const id = membership === undefined ? host : `${membership}_${host}`;
-    return await FenceDirectory.#make(join(runtimeDir, `fence-${id}`), id, { state: real, units });
+    const realStateDir = (await unlessMissing(realpath(stateDir))) ?? stateDir;
+    const stateDirHash = createHash('sha256').update(realStateDir).digest('hex').slice(0, 16);
+    const id = membership === undefined ? stateDirHash : `${membership}_${stateDirHash}`;
+    return await FenceDirectory.#openAt(join(runtimeDir, `fence-${id}`), id, { state: realStateDir, units });
   }
 
-  static async #make(path: string, id: string, places: Places): Promise<FenceDirectory> {
+  static async #openAt(path: string, id: string, places: OtherDirectories): Promise<FenceDirectory> {
     const directory = new FenceDirectory(path, id, places);
+    // The entry `boot` has the id of the boot in which the directory was created.
     if ((await directory.read('boot')) !== (await bootId())) await rm(path, { recursive: true, force: true });
-    await directory.#makeEmpty();
+    await directory.#createSkeleton();
     for (const list of LISTS) {
       for (const entry of await readdir(join(path, list))) {
         const text = entry.endsWith('.tmp') ? undefined : await directory.read(join(list, entry));
@@ -131,20 +141,20 @@ export class FenceDirectory {
   }
 
   /**
-   * Opens the directories of other memberships for the same VMs. That creates their missing parts, so `except` must have
-   * the ids of all that may be deleted meanwhile.
+   * Opens the directories of other memberships for the same VMs, apart from those with an id in `except`. Opening
+   * creates missing parts again, so `except` must name every directory that may be deleted meanwhile.
    */
   async others(except: ReadonlySet<string>): Promise<FenceDirectory[]> {
     const ids = (await this.#otherIds()).filter((id) => !except.has(id));
-    return await Promise.all(ids.map((id) => FenceDirectory.#make(this.#pathOf(id), id, this.#places)));
+    return await Promise.all(ids.map((id) => FenceDirectory.#openAt(this.#pathOf(id), id, this.#otherDirectories)));
   }
 
   async #otherIds(): Promise<string[]> {
-    const host = this.id.slice(this.id.indexOf('_') + 1);
+    const stateDirHash = this.id.slice(this.id.indexOf('_') + 1);
     return ((await unlessMissing(readdir(dirname(this.path)))) ?? [])
       .filter((entry) => entry.startsWith('fence-') && entry !== basename(this.path))
       .map((entry) => entry.slice('fence-'.length))
-      .filter((id) => id === host || id.endsWith(`_${host}`));
+      .filter((id) => id === stateDirHash || id.endsWith(`_${stateDirHash}`));
   }
 
   #pathOf(id: string): string {
@@ -155,12 +165,12 @@ export class FenceDirectory {
    * Whether this fencing watchdog, or the one of an earlier membership, killed the process with this pid and a start
    * time that `isSame` accepts.
    */
-  async hasEnded(pid: number, isSame: (startTicks: string) => boolean): Promise<boolean> {
+  async hasKilledProcess(pid: number, isSame: (startTicks: string) => boolean): Promise<boolean> {
     const paths = [this.path, ...(await this.#otherIds()).map((id) => this.#pathOf(id))];
     for (const path of paths) {
-      for (const line of await endedIn(path)) {
-        const [ended, startTicks = ''] = line.split(' ');
-        if (ended === String(pid) && isSame(startTicks)) return true;
+      for (const line of await readKilledLines(path)) {
+        const [killedPid, startTicks = ''] = line.split(' ');
+        if (killedPid === String(pid) && isSame(startTicks)) return true;
       }
     }
     return false;
@@ -175,56 +185,57 @@ export class FenceDirectory {
    * Whether the fencing watchdog has fired since {@link firings} was read, or is about to. If so, a fenced start in
    * between has failed.
    */
-  async wentOffSince(firings: number): Promise<boolean> {
+  async hasFiredSince(firings: number): Promise<boolean> {
     if (this.#firings !== firings || (await this.has('fired'))) return true;
     return bootMs() >= ((await this.deadlineMs()) ?? 0);
   }
 
-  /** Copies the records of an earlier membership's fencing watchdog before that is removed. */
-  async inheritEnded(former: FenceDirectory): Promise<void> {
-    const lines = await endedIn(former.path);
+  /** Copies the list of killed processes from an earlier membership's directory, before that is removed. */
+  async inheritKilledList(former: FenceDirectory): Promise<void> {
+    const lines = await readKilledLines(former.path);
     if (lines.length === 0) return;
     if (!(await exists(this.path))) await this.restore();
-    await appendFile(join(this.path, ENDED[0]), `${lines.join('\n')}\n`);
+    await appendFile(join(this.path, KILLED_FILES[0]), `${lines.join('\n')}\n`);
   }
 
   /**
    * Counts a finished firing, and renames the list of killed processes. That list is kept until the next one replaces
    * it, by which time n3xd has read it. Returns whether the watchdog killed anything.
    */
-  async putEndedAside(): Promise<boolean> {
-    const [last, before] = ENDED;
+  async rotateKilledList(): Promise<boolean> {
+    const [last, before] = KILLED_FILES;
     this.#firings += 1;
     const hasKilled = await this.has(last);
     if (hasKilled) await rename(join(this.path, last), join(this.path, before));
     return hasKilled;
   }
 
-  async #makeEmpty(): Promise<void> {
+  async #createSkeleton(): Promise<void> {
     for (const list of [...LISTS, FROZEN]) await mkdir(join(this.path, list), { recursive: true });
     // The gate of a unit runs as the unit's user.
     await chmod(this.path, 0o755);
     await this.#replace('boot', await bootId());
   }
 
-  /** Restores the removed parts. */
+  /** Writes again whatever was removed of the directory and its lists. */
   async restore(): Promise<void> {
-    const there = new Set<string>();
+    const existingEntries = new Set<string>();
     try {
-      for (const list of LISTS) for (const entry of await readdir(join(this.path, list))) there.add(join(list, entry));
+      for (const list of LISTS)
+        for (const entry of await readdir(join(this.path, list))) existingEntries.add(join(list, entry));
     } catch (error) {
       if (!isMissing(error)) throw error;
-      await this.#makeEmpty();
+      await this.#createSkeleton();
     }
-    if (!(await this.has('boot'))) await this.#makeEmpty();
-    for (const [entry, text] of this.#listed) if (!there.has(entry)) await this.#replace(entry, text);
+    if (!(await this.has('boot'))) await this.#createSkeleton();
+    for (const [entry, text] of this.#listed) if (!existingEntries.has(entry)) await this.#replace(entry, text);
   }
 
   /** Creates a separate directory next to this one, for a test of the watchdog. */
   async trial(): Promise<FenceDirectory> {
     const path = `${this.path}-trial`;
     await rm(path, { recursive: true, force: true });
-    return await FenceDirectory.#make(path, `trial-${this.id}`, { state: path, units: path });
+    return await FenceDirectory.#openAt(path, `trial-${this.id}`, { state: path, units: path });
   }
 
   /** The environment variable that a process of a fenced VM must have from its start. */
@@ -237,17 +248,19 @@ export class FenceDirectory {
     return [...WATCHDOG, ...this.#watchdogArguments(deadline)];
   }
 
-  /** The same script with its arguments, as input for the shell of a service. `number` is the service's number. */
-  watchdogInput(deadline: number, number: number): string {
-    const words = [...this.#watchdogArguments(deadline), String(number)];
+  /**
+   * The same script with its arguments, as input for the shell of a systemd service. The number identifies the service.
+   * A later service has a higher one.
+   */
+  watchdogInput(deadline: number, serviceNumber: number): string {
+    const words = [...this.#watchdogArguments(deadline), String(serviceNumber)];
     const quoted = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
-    // The braces make the shell read everything before it runs anything, so that no program reads a part as its own
-    // input.
+    // Element 2 of the command is the script's text.
     return `set -- ${quoted.join(' ')}\n{\n${WATCHDOG[2]}\nexit\n}\n`;
   }
 
   #watchdogArguments(deadline: number): readonly string[] {
-    const { state, units } = this.#places;
+    const { state, units } = this.#otherDirectories;
     return [this.path, String(deadline), `${FENCE_VARIABLE}=${this.id}`, state, units, FREEZER, SYSTEM_CALLS];
   }
 
@@ -292,7 +305,7 @@ export class FenceDirectory {
     await rm(join(this.path, entry), { force: true });
   }
 
-  /** Names of the watchdogs that have begun to kill, or are about to decide. */
+  /** Names (pids or service numbers) of the watchdogs that have begun to kill, or are about to decide. */
   async firing(): Promise<string[]> {
     const entries = (await unlessMissing(readdir(this.path))) ?? [];
     return entries.filter((entry) => entry.startsWith('firing.')).map((entry) => entry.slice('firing.'.length));
@@ -309,14 +322,14 @@ export class FenceDirectory {
   }
 
   async unlistUnit(unit: string): Promise<void> {
-    await this.keepFreezing(unit.replace(/^microvm@|\.service$/g, ''), undefined);
+    await this.setFreezableRun(unit.replace(/^microvm@|\.service$/g, ''), undefined);
     await this.#unlist('units', unit);
   }
 
   /** Registers the running process of `name`, which was started without {@link FENCE_VARIABLE} in its environment. */
   async listProcess(name: string, process: ListedProcess): Promise<void> {
     await this.#list('processes', name, `${process.pid} ${process.startTicks}`);
-    await this.#note(name, 'kill', [process]);
+    await this.#writeInstructions(name, 'kill', [process]);
   }
 
   /** Whether this very process is registered for `name`. */
@@ -326,17 +339,18 @@ export class FenceDirectory {
 
   async unlistProcess(name: string): Promise<void> {
     await this.#unlist('processes', name);
-    await discard(this.#noteOf(name));
-    await this.keepFreezing(name, undefined);
+    await discard(this.#instructionsPath(name));
+    await this.setFreezableRun(name, undefined);
   }
 
   /**
-   * Makes the fencing watchdog spare the process groups of `name` that these processes lead, whatever mark they carry.
+   * Makes the fencing watchdog spare the process groups that these processes of the VM `name` lead, even if they have
+   * {@link FENCE_VARIABLE} in their environment.
    */
   async spare(name: string, processes: readonly ListedProcess[]): Promise<void> {
     for (const { pid, startTicks } of processes) await this.#list('spared', String(pid), startTicks);
-    await this.#note(name, 'spare', processes);
-    await this.keepFreezing(name, undefined);
+    await this.#writeInstructions(name, 'spare', processes);
+    await this.setFreezableRun(name, undefined);
     await this.#unlist('processes', name);
   }
 
@@ -348,7 +362,7 @@ export class FenceDirectory {
    * Makes the watchdog freeze this run of a fenced VM. If `run` is undefined, the watchdog goes back to killing the
    * VM's processes.
    */
-  async keepFreezing(name: string, run: FreezableRun | undefined): Promise<void> {
+  async setFreezableRun(name: string, run: FreezableRun | undefined): Promise<void> {
     const before = this.#listed.get(join('freezes', name));
     const text =
       run === undefined
@@ -376,9 +390,9 @@ export class FenceDirectory {
   }
 
   /** Consumes the late freezes recorded since the last call, and returns the one with the longest delay. */
-  async takeLatest(): Promise<LateFreeze | undefined> {
-    const taken = rename(join(this.path, 'late'), join(this.path, 'late.1'));
-    if ((await unlessMissing(taken.then(() => true))) === undefined) return undefined;
+  async takeWorstLateFreeze(): Promise<LateFreeze | undefined> {
+    const renaming = rename(join(this.path, 'late'), join(this.path, 'late.1'));
+    if ((await unlessMissing(renaming.then(() => true))) === undefined) return undefined;
     const lines = ((await this.read('late.1')) ?? '').split('\n').map((line) => line.split(' '));
     const all = lines.flatMap(([vm = '', time]) => (time === undefined ? [] : { vm, lateMs: Number(time) * 10 }));
     return all.sort((a, b) => b.lateMs - a.lateMs)[0];
@@ -391,7 +405,7 @@ export class FenceDirectory {
   async endFreezing(): Promise<boolean> {
     const names = [...this.freezable()].map(([name]) => name);
     if (names.length > 0) await this.remove('fired');
-    for (const name of names) await this.keepFreezing(name, undefined);
+    for (const name of names) await this.setFreezableRun(name, undefined);
     return names.length > 0;
   }
 
@@ -405,7 +419,9 @@ export class FenceDirectory {
   /** Whether it was the watchdog that stopped this process of a VM, and not a user. */
   async hasFrozen(name: string, pid: number): Promise<boolean> {
     if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
-    return (await unlessMissing(readlink(join(this.#places.state, name, FROZEN_LINK)), 'EINVAL')) === String(pid);
+    return (
+      (await unlessMissing(readlink(join(this.#otherDirectories.state, name, FROZEN_LINK)), 'EINVAL')) === String(pid)
+    );
   }
 
   /**
@@ -416,22 +432,23 @@ export class FenceDirectory {
   async thaw(name: string, { id, pid }: Pick<FreezableRun, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
     // The script also removes the notes of this freeze. If n3xd removed them later, they might be those of the next
     // freeze.
-    const notes = [join(this.path, FROZEN, name), join(this.#places.state, name, FROZEN_LINK)];
-    // Their disk may hang, so this does not wait for their removal.
+    const notes = [join(this.path, FROZEN, name), join(this.#otherDirectories.state, name, FROZEN_LINK)];
+    // The script prints a line once the VM continues, and only then removes the notes. Their disk may hang, so wait
+    // only for that line.
     const continued = Promise.withResolvers<true>();
     const ended = exec(this.gated([...THAW, String(hundredths(untilMs)), ...notes, String(pid), id]), {
-      timeoutMs: THAW_MS,
+      timeoutMs: THAW_TIMEOUT_MS,
       env: childEnvironment(this.environment),
       onOutput: (_chunk, stream) => stream === 'stdout' && continued.resolve(true),
     });
     const result = await Promise.race([continued.promise, ended]);
     if (result === true) return true;
-    if (result.timedOut) throw new Error(`the search for its processes did not end within ${THAW_MS / 1000} s`);
+    if (result.timedOut) throw new Error(`the search for its processes did not end within ${THAW_TIMEOUT_MS / 1000} s`);
     if (result.code === 2) throw new Error('grep could not search for its processes');
     return false;
   }
 
-  /** Whether a unit, or a process of `name`, was registered since this directory was opened. */
+  /** Whether one of the lists has this entry: a unit's name, a VM's name, or a spared pid. */
   knows(list: 'units' | 'processes' | 'spared', entry: string): boolean {
     return this.#listed.has(join(list, entry));
   }
@@ -448,19 +465,19 @@ export class FenceDirectory {
   }
 
   /**
-   * Writes instructions about processes to their second place, next to the VM. They include the boot id, so that a
-   * reboot invalidates them.
+   * Writes the second copy of what to kill or spare, into the VM's state directory. Each line has the boot id, so that
+   * a reboot invalidates it.
    */
-  async #note(name: string, what: 'kill' | 'spare', processes: readonly ListedProcess[]): Promise<void> {
+  async #writeInstructions(name: string, what: 'kill' | 'spare', processes: readonly ListedProcess[]): Promise<void> {
     const boot = await bootId();
-    // Without an id, it applies to every fencing watchdog, as before memberships had their own.
-    const whose = this.id.includes('_') ? ` ${this.id}` : '';
-    const lines = processes.map(({ pid, startTicks }) => `${what} ${pid} ${startTicks} ${boot}${whose}\n`);
-    await replaceFile(this.#noteOf(name), 0o644, (file) => file.writeFile(lines.join('')));
+    // A line without an id applies to every fencing watchdog. That is the form for a membership without a name.
+    const watchdogIdSuffix = this.id.includes('_') ? ` ${this.id}` : '';
+    const lines = processes.map(({ pid, startTicks }) => `${what} ${pid} ${startTicks} ${boot}${watchdogIdSuffix}\n`);
+    await replaceFile(this.#instructionsPath(name), 0o644, (file) => file.writeFile(lines.join('')));
   }
 
-  #noteOf(name: string): string {
-    return join(this.#places.state, name, WATCHDOG_FILE);
+  #instructionsPath(name: string): string {
+    return join(this.#otherDirectories.state, name, WATCHDOG_FILE);
   }
 
   /** The current deadline, in ms of the boot clock. Undefined when it does not exist. */
@@ -494,10 +511,10 @@ function unitText(process: ListedProcess | undefined): string {
 }
 
 /** Lines with pid and start time of the killed processes. */
-async function endedIn(path: string): Promise<string[]> {
+async function readKilledLines(path: string): Promise<string[]> {
   const lines: string[] = [];
   // Read the files in order, the newer one first, because it may be renamed meanwhile.
-  for (const file of ENDED) {
+  for (const file of KILLED_FILES) {
     try {
       lines.push(...(await readFile(join(path, file), 'utf8')).split('\n'));
     } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * The loop's port to the fencing watchdog of this host. It executes the loop's orders to arm the watchdog one at a
- * time, and answers each.
+ * The loop's port to the fencing watchdog of this host. It executes the loop's orders to arm the watchdog (to set its
+ * deadline) one at a time, and answers each. The watchdog "fires" when the deadline passes: it freezes or kills the
+ * fenced VMs.
  */
 import { describeError } from '@n3x/core/base/errors';
 import { type FenceOutcome, type FencePort, NO_DEADLINE_MS } from '@n3x/core/ports/fence';
@@ -12,13 +13,14 @@ import type { FencingWatchdog } from './watchdog.ts';
 
 /** Maximum number of waiting orders. Each takes a limited time, so more mean that the host is in trouble. */
 const WAITING_LIMIT = 16;
-const MESSAGE_LENGTH = 256;
+const MAX_MESSAGE_LENGTH = 256;
 /** Time in ms after an unchanged deadline until a check whether the watchdog fired, since killing takes a moment. */
 const FIRED_CHECK_MS = 1_000;
 
 /** Options of a host's fencing watchdog. */
 export interface HostFenceOptions {
   readonly directory: FenceDirectory;
+  /** The watchdog itself: a plain process or a systemd service. */
   readonly mechanism: FencingWatchdog;
   /** Whether the kernel's watchdog backs the mechanism up. */
   readonly usesKernel?: boolean;
@@ -37,12 +39,12 @@ export class HostFence implements FencePort {
   readonly #options: HostFenceOptions;
   readonly #kernel: KernelWatchdog;
   #waiting = 0;
-  #last: Promise<void> = Promise.resolve();
+  #queueTail: Promise<void> = Promise.resolve();
   #closed = false;
   #isEnforcing = false;
   /** The last deadline for which a watchdog has fired, or was started again. */
-  #servedMs: number | undefined;
-  #firedCheck: NodeJS.Timeout | undefined;
+  #handledDeadlineMs: number | undefined;
+  #firedCheckTimer: NodeJS.Timeout | undefined;
 
   constructor(options: HostFenceOptions) {
     this.#options = options;
@@ -52,7 +54,7 @@ export class HostFence implements FencePort {
   arm(deadlineMs: number): void {
     const full = this.#waiting >= WAITING_LIMIT;
     this.#waiting += 1;
-    this.#last = this.#last.then(async () => {
+    this.#queueTail = this.#queueTail.then(async () => {
       const outcome: FenceOutcome = full
         ? { ok: false, message: 'earlier requests to arm the fencing watchdog are still pending' }
         : await this.#arm(deadlineMs);
@@ -61,6 +63,10 @@ export class HostFence implements FencePort {
     });
   }
 
+  /**
+   * If the deadline has passed, freezes the overdue VMs without the watchdog, and restarts a watchdog that has died.
+   * Returns at once.
+   */
   enforce(): void {
     if (this.#isEnforcing || this.#closed) return;
     this.#isEnforcing = true;
@@ -77,10 +83,10 @@ export class HostFence implements FencePort {
     await freezeOverdue(directory, deadlineMs);
     await this.#reportLate();
     if (this.#waiting === 0 && (await this.#kernel.isAbandoned())) await this.#replaceResetter();
-    if (this.#waiting > 0 || this.#servedMs === deadlineMs || (await mechanism.isCounting())) return;
-    this.#servedMs = deadlineMs;
+    if (this.#waiting > 0 || this.#handledDeadlineMs === deadlineMs || (await mechanism.isCounting())) return;
+    this.#handledDeadlineMs = deadlineMs;
     // Restart a dead watchdog, because only a watchdog kills what cannot be frozen.
-    this.#last = this.#last
+    this.#queueTail = this.#queueTail
       .then(async () => {
         const isDead = !(await directory.has('fired')) && (await directory.deadlineMs()) === deadlineMs;
         if (isDead && !this.#closed) await this.#arm(deadlineMs);
@@ -88,15 +94,18 @@ export class HostFence implements FencePort {
       .catch((error) => this.#options.onTrouble(error));
   }
 
-  /** Replaces the lost process that keeps the kernel's watchdog set. This queues behind the orders. */
+  /**
+   * Replaces a lost resetter: the process that keeps the timer of the kernel's watchdog set. This queues behind the
+   * orders.
+   */
   async #replaceResetter(): Promise<void> {
-    this.#last = this.#last
+    this.#queueTail = this.#queueTail
       .then(async () => {
         const deadlineMs = await this.#options.directory.deadlineMs();
         if (deadlineMs !== undefined && !this.#closed) await this.#armKernel(deadlineMs);
       })
       .catch((error) => this.#options.onTrouble(error));
-    await this.#last;
+    await this.#queueTail;
   }
 
   async #armKernel(deadlineMs: number): Promise<void> {
@@ -104,7 +113,7 @@ export class HostFence implements FencePort {
   }
 
   async #reportLate(): Promise<void> {
-    const late = await this.#options.directory.takeLatest();
+    const late = await this.#options.directory.takeWorstLateFreeze();
     if (late !== undefined) this.#options.onLate(late);
   }
 
@@ -114,40 +123,40 @@ export class HostFence implements FencePort {
    */
   async close(fencedRun: boolean): Promise<void> {
     this.#closed = true;
-    clearTimeout(this.#firedCheck);
-    await this.#last;
+    clearTimeout(this.#firedCheckTimer);
+    await this.#queueTail;
     if (fencedRun) return;
     await this.#kernel.disarm();
     await this.#options.mechanism.disarm();
     await this.#options.directory.delete();
   }
 
-  /**
-   * Reports that the watchdog fired, once for each time. This also covers a daemon that hung or has armed nothing since.
-   */
+  /** Reports each firing of the watchdog once, also one that happened while n3xd hung or was not running. */
   async #reportFired(): Promise<void> {
     const { directory } = this.#options;
     await this.#reportLate();
     const fired = await directory.read('fired');
     if (fired === undefined) return;
-    this.#servedMs = Number(fired) * 10;
-    const hasKilled = await directory.putEndedAside();
+    this.#handledDeadlineMs = Number(fired) * 10;
+    const hasKilled = await directory.rotateKilledList();
     const hasFrozen = await directory.takeFreezes();
     await directory.remove('fired');
     this.#options.onFired(Number(fired) * 10, hasKilled || hasFrozen);
   }
 
   #scheduleFiredCheck(deadlineMs: number): void {
-    clearTimeout(this.#firedCheck);
+    clearTimeout(this.#firedCheckTimer);
     if (this.#closed || deadlineMs === NO_DEADLINE_MS) return;
-    this.#firedCheck = setTimeout(
+    this.#firedCheckTimer = setTimeout(
       () => {
         // Queue behind the orders. If this read fails, the next one catches up.
-        this.#last = this.#last.then(() => this.#reportFired()).catch((error) => this.#options.onTrouble(error));
+        this.#queueTail = this.#queueTail
+          .then(() => this.#reportFired())
+          .catch((error) => this.#options.onTrouble(error));
       },
       Math.max(0, deadlineMs - bootMs()) + FIRED_CHECK_MS,
     );
-    this.#firedCheck.unref();
+    this.#firedCheckTimer.unref();
   }
 
   async #arm(deadlineMs: number): Promise<FenceOutcome> {
@@ -161,7 +170,7 @@ export class HostFence implements FencePort {
       return { ok: true };
     } catch (error) {
       const message = `cannot arm the fencing watchdog: ${describeError(error)}`;
-      return { ok: false, message: message.slice(0, MESSAGE_LENGTH) };
+      return { ok: false, message: message.slice(0, MAX_MESSAGE_LENGTH) };
     }
   }
 }

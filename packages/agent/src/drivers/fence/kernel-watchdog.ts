@@ -20,15 +20,16 @@ import { type FencingWatchdog, hundredths } from './watchdog.ts';
 import { isAwake } from './watchdog-process.ts';
 
 const DEVICES = '/sys/class/watchdog';
-/** Time limits in ms until a new resetter has set the timer, and until one has obeyed SIGTERM. */
-const ANSWER_MS = 5_000;
-const END_MS = 1_000;
+/** Time limits in ms: for a new resetter to set the timer, and for an old one to exit after a signal. */
+const START_TIMEOUT_MS = 5_000;
+const EXIT_TIMEOUT_MS = 1_000;
 const POLL_MS = 20;
-const TAKEN = 'if that is systemd, set its WatchdogDevice to a hardware watchdog';
-const NEVER = new AbortController().signal;
+const DEVICE_TAKEN_HINT = 'if that is systemd, set its WatchdogDevice to a hardware watchdog';
+const NEVER_ABORTED = new AbortController().signal;
 
-/** Starts the resetter like the freezer in `watchdog.sh`. */
-const START = 'PATH=$PATH:/run/current-system/sw/bin:/usr/bin:/bin MALLOC_TOP_PAD_=1048576 LC_ALL=C exec perl -e "$@"';
+/** The shell line that starts the resetter, in the same way as `watchdog.sh` starts `freezer.pl`. */
+const START_COMMAND =
+  'PATH=$PATH:/run/current-system/sw/bin:/usr/bin:/bin MALLOC_TOP_PAD_=1048576 LC_ALL=C exec perl -e "$@"';
 
 /** Returns the device of softdog. Rejects with a message for users if it cannot be used. */
 async function findSoftdog(): Promise<string> {
@@ -48,11 +49,11 @@ export async function checkSoftdog(directory: FenceDirectory): Promise<string> {
   const device = await findSoftdog();
   const state = `${DEVICES}/${basename(device)}/state`;
   // A resetter that is just starting has not written its file yet.
-  const limitMs = performance.now() + ANSWER_MS;
+  const limitMs = performance.now() + START_TIMEOUT_MS;
   while ((await readIfThere(state))?.trim() === 'active' && !(await directory.has('resetter'))) {
     if (performance.now() >= limitMs)
-      throw new Error(`fence.kernel_watchdog needs ${device}, which another program has: ${TAKEN}`);
-    await pause(POLL_MS, NEVER);
+      throw new Error(`fence.kernel_watchdog needs ${device}, which another program has: ${DEVICE_TAKEN_HINT}`);
+    await pause(POLL_MS, NEVER_ABORTED);
   }
   return device;
 }
@@ -75,9 +76,9 @@ export class KernelWatchdog {
    */
   async arm(deadlineMs: number): Promise<void> {
     if (deadlineMs === NO_DEADLINE_MS) return await this.disarm();
-    // A resetter reads only later deadlines, and may end at its last one.
-    const willRead = deadlineMs >= this.#deadlineMs && bootMs() < this.#deadlineMs;
-    if (!willRead || (await this.#state()) !== 'awake') await this.#replace(deadlineMs);
+    // A running resetter accepts only later deadlines, and may exit once its last deadline has passed.
+    const canExtend = deadlineMs >= this.#deadlineMs && bootMs() < this.#deadlineMs;
+    if (!canExtend || (await this.#state()) !== 'awake') await this.#replace(deadlineMs);
     this.#deadlineMs = deadlineMs;
   }
 
@@ -89,9 +90,11 @@ export class KernelWatchdog {
   /** Stops the timer, also that of an earlier n3xd. */
   async disarm(): Promise<void> {
     this.#deadlineMs = Number.NEGATIVE_INFINITY;
-    const holder = await this.#holder();
+    const holder = await this.#deviceHolder();
     if (holder === undefined) return;
-    await end(holder);
+    await endResetter(holder);
+    // A resetter that exits cleanly removes its file. This one was killed, so stop the timer here, by writing the
+    // kernel's "magic close" character.
     if (!(await this.#directory.has('resetter'))) return;
     await using device = await open(await findSoftdog(), constants.O_WRONLY);
     await device.write('V');
@@ -104,36 +107,39 @@ export class KernelWatchdog {
     return [...text.matchAll(/(\d+) (\d+)/g)].map(([, pid, startTicks = '']) => ({ pid: Number(pid), startTicks }));
   }
 
-  async #holder(): Promise<ListedProcess | undefined> {
+  async #deviceHolder(): Promise<ListedProcess | undefined> {
     return (await this.#processes())[0];
   }
 
+  /** `devNull`: no resetter is recorded. `awake`: all its processes run. `lost`: one of them is dead or stopped. */
   async #state(): Promise<'none' | 'awake' | 'lost'> {
     const awake = await Promise.all((await this.#processes()).map(isAwake));
     if (awake.length === 0) return 'none';
     return awake.includes(false) ? 'lost' : 'awake';
   }
 
+  /** Starts a new resetter, ends the former one, and waits until the new one has the device. */
   async #replace(deadlineMs: number): Promise<void> {
     const device = await findSoftdog();
-    const former = await this.#holder();
+    const former = await this.#deviceHolder();
     await this.#directory.remove('resetter-failed');
     await this.#start(device, deadlineMs);
-    if (former !== undefined) await end(former);
-    const limitMs = performance.now() + ANSWER_MS;
+    if (former !== undefined) await endResetter(former);
+    const limitMs = performance.now() + START_TIMEOUT_MS;
     for (;;) {
-      const holder = await this.#holder();
+      const holder = await this.#deviceHolder();
       if (holder !== undefined && holder.pid !== former?.pid) return;
-      // It ends at once if it finds nothing to wait for.
+      // A resetter exits at once if the deadline has passed and no guest executes.
       if (holder === undefined && bootMs() >= deadlineMs) return;
       const failure = await this.#directory.read('resetter-failed');
       if (failure) throw new Error(`fence.kernel_watchdog cannot use ${device}: ${failure}`);
       if (performance.now() >= limitMs) throw new Error(`the timer of ${device} was not set: is perl installed?`);
-      await pause(POLL_MS, NEVER);
+      await pause(POLL_MS, NEVER_ABORTED);
     }
   }
 
   async #start(device: string, deadlineMs: number): Promise<void> {
+    // How long a guest may execute past its time, in hundredths of a second. The reset follows within two more seconds.
     const allowance = (RESET_SECONDS - 2) * 100;
     const words = [
       RESETTER,
@@ -144,7 +150,7 @@ export class KernelWatchdog {
       allowance,
     ];
     const quoted = words.map((word) => `'${String(word).replaceAll("'", "'\\''")}'`);
-    const script = `set -- ${quoted.join(' ')}\n${START}\n`;
+    const script = `set -- ${quoted.join(' ')}\n${START_COMMAND}\n`;
     if (this.#kind === 'systemd') {
       const unit = `n3x-resetter-${Math.floor(bootMs())}`;
       return await startService(exec, {
@@ -154,22 +160,22 @@ export class KernelWatchdog {
         script,
       });
     }
-    await using none = await open('/dev/null', 'r+');
+    await using devNull = await open('/dev/null', 'r+');
     await execDetached(['/bin/sh', '-c', script], {
       cwd: '/',
       env: childEnvironment(),
-      stdio: [none.fd, none.fd, none.fd],
+      stdio: [devNull.fd, devNull.fd, devNull.fd],
     });
   }
 }
 
 /** Ends a resetter. Only one that obeys SIGTERM stops the timer. */
-async function end({ pid, startTicks }: ListedProcess): Promise<void> {
-  const runs = async () => (await readProcess(pid))?.startTicks === startTicks;
+async function endResetter({ pid, startTicks }: ListedProcess): Promise<void> {
+  const isRunning = async () => (await readProcess(pid))?.startTicks === startTicks;
   for (const signals of [['SIGTERM', 'SIGCONT'], ['SIGKILL']] as const) {
-    if (!(await runs())) return;
+    if (!(await isRunning())) return;
     for (const signal of signals) signalGroup(pid, signal);
-    const limitMs = performance.now() + END_MS;
-    while ((await runs()) && performance.now() < limitMs) await pause(POLL_MS, NEVER);
+    const limitMs = performance.now() + EXIT_TIMEOUT_MS;
+    while ((await isRunning()) && performance.now() < limitMs) await pause(POLL_MS, NEVER_ABORTED);
   }
 }

@@ -13,8 +13,8 @@ const HEAD_START_MS = 100;
 /** SIGSTOP in the masks of proc_pid_status(5). */
 const STOP_BIT = 1n << 18n;
 
-/** Whether no thread of a process has stopped, and none is about to. */
-async function executes(pid: number): Promise<boolean> {
+/** Whether a process still executes: it is not exiting, no thread has stopped, and none has a SIGSTOP pending. */
+async function isExecuting(pid: number): Promise<boolean> {
   let hasMemory = false;
   for (const thread of (await unlessGone(readdir(`/proc/${pid}/task`))) ?? []) {
     const status = (await unlessGone(readFile(`/proc/${pid}/task/${thread}/status`, 'utf8'))) ?? '';
@@ -33,14 +33,15 @@ async function executes(pid: number): Promise<boolean> {
 async function isSafeToFreeze({ pid, startTicks }: FreezableRun): Promise<boolean> {
   const stat = (await unlessGone(readFile(`/proc/${pid}/stat`, 'utf8'))) ?? '';
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  // The fields after the command's name in proc_pid_stat(5): 19 is the start time, 3 the session, and 4 the terminal.
   return fields[19] === startTicks && fields[3] === String(pid) && fields[4] === '0';
 }
 
-/** Freezes each listed VM that still executes after its time. */
+/** Freezes each listed VM that still executes after the deadline plus its grace time. */
 export async function freezeOverdue(directory: FenceDirectory, deadlineMs: number): Promise<void> {
   for (const [name, run] of directory.freezable()) {
     const dueMs = deadlineMs + run.graceMs;
-    if (bootMs() < dueMs + HEAD_START_MS || !(await isSafeToFreeze(run)) || !(await executes(run.pid))) continue;
+    if (bootMs() < dueMs + HEAD_START_MS || !(await isSafeToFreeze(run)) || !(await isExecuting(run.pid))) continue;
     // A lease may have come meanwhile.
     if ((await directory.deadlineMs()) !== deadlineMs) return;
     signalGroup(run.pid, 'SIGSTOP');

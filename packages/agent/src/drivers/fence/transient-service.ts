@@ -29,7 +29,7 @@ export async function startService(exec: Exec, { unit, description, argv, script
     'StandardInput=data',
     `StandardInputData=${Buffer.from(script).toString('base64')}`,
   ];
-  const made = await exec(
+  const started = await exec(
     [
       ...(['systemd-run', '--quiet', '--collect', '--no-ask-password'] as const),
       `--unit=${unit}`,
@@ -40,7 +40,7 @@ export async function startService(exec: Exec, { unit, description, argv, script
     ],
     { timeoutMs: CALL_TIMEOUT_MS },
   );
-  if (made.code !== 0) throw new Error(`systemd-run: ${whatWentWrong(made)}`);
+  if (started.code !== 0) throw new Error(`systemd-run: ${whatWentWrong(started)}`);
 }
 
 function whatWentWrong(result: RunResult): string {

@@ -11,15 +11,16 @@ import { checkSoftdog } from './kernel-watchdog.ts';
 import type { FencingWatchdog } from './watchdog.ts';
 
 /**
- * The test's first deadline, in ms. It is long enough to verify the arming, and short enough that a leftover watchdog
- * soon ends if the daemon is killed.
+ * The test's first deadline, in ms from now. It is long enough to verify the arming, and short enough that a leftover
+ * watchdog soon ends if the daemon is killed.
  */
-const FAR_MS = 60_000;
-const NEAR_MS = 300;
+const FAR_DEADLINE_MS = 60_000;
+/** The second deadline, in ms from now, at which the watchdog must fire. */
+const NEAR_DEADLINE_MS = 300;
 /** Time in ms that the test has to fire after its deadline. */
-const PATIENCE_MS = 10_000;
+const FIRE_TIMEOUT_MS = 10_000;
 const POLL_MS = 20;
-const MESSAGE_LENGTH = 256;
+const MAX_MESSAGE_LENGTH = 256;
 
 /** The result, for the cluster. */
 export interface FenceTrial {
@@ -27,22 +28,25 @@ export interface FenceTrial {
   readonly message: string;
 }
 
-/** Sets a distant deadline, then a near one, and waits until the watchdog has fired and killed a marked process. */
+/**
+ * Sets a distant deadline, then a near one, and waits until the watchdog has fired and killed a test process. With
+ * `usesKernel`, it also checks that the kernel's watchdog is available.
+ */
 export async function tryFence(
   directory: FenceDirectory,
-  make: (directory: FenceDirectory) => FencingWatchdog,
+  createWatchdog: (directory: FenceDirectory) => FencingWatchdog,
   usesKernel = false,
 ): Promise<FenceTrial> {
   try {
-    // Trying the kernel's watchdog would reset the host.
+    // Only check the device. Letting the kernel's watchdog fire would reset the host.
     const backing = usesKernel ? `, backed by the kernel's watchdog ${await checkSoftdog(directory)}` : '';
     const trial = await directory.trial();
-    const mechanism = make(trial);
+    const mechanism = createWatchdog(trial);
     try {
-      await mechanism.arm(bootMs() + FAR_MS);
+      await mechanism.arm(bootMs() + FAR_DEADLINE_MS);
       const victim = await startVictim(trial);
       try {
-        await mechanism.arm(bootMs() + NEAR_MS);
+        await mechanism.arm(bootMs() + NEAR_DEADLINE_MS);
         await waitUntilFired(trial, victim);
       } finally {
         signalGroup(victim, 'SIGKILL');
@@ -53,23 +57,24 @@ export async function tryFence(
       await trial.delete();
     }
   } catch (error) {
-    return { works: false, message: describeError(error).slice(0, MESSAGE_LENGTH) };
+    return { works: false, message: describeError(error).slice(0, MAX_MESSAGE_LENGTH) };
   }
 }
 
+/** Starts a process that looks like a fenced VM to the test's watchdog. Returns its pid. */
 async function startVictim(trial: FenceDirectory): Promise<number | undefined> {
-  await using none = await open('/dev/null', 'r+');
+  await using devNull = await open('/dev/null', 'r+');
   const child = await execDetached(trial.gated(['sleep', '60']), {
-    // If n3xd and the watchdog are both killed now, this is the only sign of whose process it is.
+    // If n3xd and the watchdog are both killed now, only the working directory shows whose process this is.
     cwd: trial.path,
     env: childEnvironment(trial.environment),
-    stdio: [none.fd, none.fd, none.fd],
+    stdio: [devNull.fd, devNull.fd, devNull.fd],
   });
   return child.pid;
 }
 
 async function waitUntilFired(trial: FenceDirectory, victim: number | undefined): Promise<void> {
-  const end = performance.now() + NEAR_MS + PATIENCE_MS;
+  const end = performance.now() + NEAR_DEADLINE_MS + FIRE_TIMEOUT_MS;
   const never = new AbortController().signal;
   for (;;) {
     const fired = await trial.has('fired');
@@ -77,7 +82,7 @@ async function waitUntilFired(trial: FenceDirectory, victim: number | undefined)
     if (fired && gone) return;
     if (performance.now() >= end) {
       throw new Error(
-        fired ? 'it fired but did not kill the test process' : `it did not fire within ${PATIENCE_MS / 1000} s`,
+        fired ? 'it fired but did not kill the test process' : `it did not fire within ${FIRE_TIMEOUT_MS / 1000} s`,
       );
     }
     await pause(POLL_MS, never);

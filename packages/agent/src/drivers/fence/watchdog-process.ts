@@ -15,9 +15,9 @@ import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
 import { type FencingWatchdog, hundredths } from './watchdog.ts';
 
 /** Time limit in ms for a new watchdog to report that it is counting down. */
-const ANSWER_MS = 5_000;
+const START_TIMEOUT_MS = 5_000;
 /** Time limit in ms for a firing watchdog to kill everything. */
-const FIRING_MS = 10_000;
+const FIRING_TIMEOUT_MS = 10_000;
 const POLL_MS = 10;
 
 /** The watchdog process of a fence directory. */
@@ -25,6 +25,7 @@ export class WatchdogProcess implements FencingWatchdog {
   readonly kind = 'direct';
   readonly #directory: FenceDirectory;
   #process: ListedProcess | null = null;
+  /** The deadline of the running process, in hundredths of a second on the boot clock. */
   #deadline = 0;
 
   constructor(directory: FenceDirectory) {
@@ -43,7 +44,8 @@ export class WatchdogProcess implements FencingWatchdog {
       }
     }
     await this.#waitForFiring();
-    // While the file `watchdog` is absent, every running watchdog keeps counting.
+    // The file `watchdog` has the pid of the current watchdog. While it is absent, every running watchdog keeps
+    // counting.
     await this.#directory.remove('watchdog');
     await this.#directory.bringForward(deadline);
     const started = await this.#start(deadline);
@@ -77,10 +79,10 @@ export class WatchdogProcess implements FencingWatchdog {
   /** Whether the watchdog has accepted the deadline that was just written, and has not fired on the old one. */
   async #hasAcceptedDeadline(): Promise<boolean> {
     const { pid } = this.#process ?? { pid: 0 };
-    const end = performance.now() + FIRING_MS;
+    const end = performance.now() + FIRING_TIMEOUT_MS;
     while (await this.#directory.has(`firing.${pid}`)) {
       if (this.#process === null || !(await isAwake(this.#process)) || performance.now() >= end) return false;
-      await pause(POLL_MS, NEVER);
+      await pause(POLL_MS, NEVER_ABORTED);
     }
     // The watchdog writes `fired` before it removes its `firing.` file and exits. So a live process may still have
     // fired.
@@ -93,13 +95,13 @@ export class WatchdogProcess implements FencingWatchdog {
    * later.
    */
   async #waitForFiring(): Promise<void> {
-    const end = performance.now() + FIRING_MS;
+    const end = performance.now() + FIRING_TIMEOUT_MS;
     for (const name of await this.#directory.firing()) {
       while ((await this.#directory.has(`firing.${name}`)) && (await readProcess(Number(name))) !== undefined) {
         if (performance.now() >= end) {
           throw new Error(`watchdog process ${name} is still killing VMs after the last deadline`);
         }
-        await pause(POLL_MS, NEVER);
+        await pause(POLL_MS, NEVER_ABORTED);
       }
       await this.#directory.remove(`firing.${name}`);
     }
@@ -107,17 +109,17 @@ export class WatchdogProcess implements FencingWatchdog {
 
   /** Starts a watchdog process, and waits until it prints `counting`. */
   async #start(deadline: number): Promise<ListedProcess> {
-    const answer = join(this.#directory.path, 'answer');
+    const outputPath = join(this.#directory.path, 'answer');
     await this.#directory.remove('answer');
     await using input = await open('/dev/null', fsConstants.O_RDONLY);
-    await using output = await open(answer, 'w', 0o644);
+    await using output = await open(outputPath, 'w', 0o644);
     const child = await execDetached(this.#directory.watchdog(deadline), {
       cwd: '/',
       env: childEnvironment(),
       stdio: [input.fd, output.fd, output.fd],
     });
     const pid = child.pid ?? 0;
-    const end = performance.now() + ANSWER_MS;
+    const end = performance.now() + START_TIMEOUT_MS;
     for (;;) {
       const printed = (await this.#directory.read('answer')) ?? '';
       const stat = await readProcess(pid);
@@ -129,12 +131,12 @@ export class WatchdogProcess implements FencingWatchdog {
           `the watchdog process did not start counting${printed === '' ? '' : `: ${printed.split('\n').at(-1)}`}`,
         );
       }
-      await pause(POLL_MS, NEVER);
+      await pause(POLL_MS, NEVER_ABORTED);
     }
   }
 }
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 /** Whether a process exists and is neither stopped nor dead. */
 export async function isAwake(process: ListedProcess): Promise<boolean> {

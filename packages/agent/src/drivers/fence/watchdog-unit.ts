@@ -14,13 +14,14 @@ import { type FencingWatchdog, hundredths } from './watchdog.ts';
 import { isAwake } from './watchdog-process.ts';
 
 /** Time limit in ms for stopping the units after a deadline. */
-const FIRING_MS = 60_000;
+const FIRING_TIMEOUT_MS = 60_000;
 const POLL_MS = 20;
 
 /** The service that is currently counting down. */
-interface Counting {
+interface CountingService {
   readonly number: number;
   readonly process: ListedProcess;
+  /** In hundredths of a second on the boot clock. */
   readonly deadline: number;
 }
 
@@ -29,12 +30,12 @@ export class WatchdogUnit implements FencingWatchdog {
   readonly kind = 'systemd';
   readonly #directory: FenceDirectory;
   readonly #exec: Exec;
-  #counting: Counting | null = null;
+  #counting: CountingService | null = null;
   /**
    * Number of the last service. It is greater than the numbers of all earlier ones, including those from an earlier
    * n3xd.
    */
-  #number = 0;
+  #lastServiceNumber = 0;
 
   constructor(directory: FenceDirectory, run: Exec = exec) {
     this.#directory = directory;
@@ -49,7 +50,7 @@ export class WatchdogUnit implements FencingWatchdog {
     const started = await this.#start(deadline);
     await this.#directory.write('deadline', String(deadline));
     // Services with a lower number now exit without killing anything. The new service may already be counting.
-    await this.#directory.write('watchdog', String(this.#number));
+    await this.#directory.write('watchdog', String(this.#lastServiceNumber));
     this.#counting = started;
     // An earlier service may have decided to fire before it read the new deadline. Let it finish first.
     await this.#waitForFiring();
@@ -74,7 +75,8 @@ export class WatchdogUnit implements FencingWatchdog {
     const counting = this.#counting;
     if (counting === null || deadline < counting.deadline || !(await isAwake(counting.process))) return false;
     await this.#directory.write('deadline', String(deadline));
-    // The script creates its `firing.` file before it reads the deadline for the last time.
+    // The script creates its `firing.` file before it reads the deadline for the last time. So without that file, it
+    // will still see the new deadline.
     await this.#waitForFiring();
     if ((await this.#directory.has('fired')) || !(await isAwake(counting.process))) return false;
     if ((await this.#directory.read('watchdog')) !== String(counting.number)) return false;
@@ -83,15 +85,16 @@ export class WatchdogUnit implements FencingWatchdog {
   }
 
   /** Starts a new service. Returns null if the deadline has passed and the service has already ended. */
-  async #start(deadline: number): Promise<Counting | null> {
-    this.#number = Math.max(this.#number + 1, Math.floor(bootMs()));
-    const unit = this.#name(this.#number);
-    const script = this.#directory.watchdogInput(deadline, this.#number);
+  async #start(deadline: number): Promise<CountingService | null> {
+    this.#lastServiceNumber = Math.max(this.#lastServiceNumber + 1, Math.floor(bootMs()));
+    const unit = this.#unitName(this.#lastServiceNumber);
+    const script = this.#directory.watchdogInput(deadline, this.#lastServiceNumber);
     await startService(this.#exec, { unit, description: 'Fencing watchdog of n3xd', argv: ['/bin/sh', '-s'], script });
     const shown = await this.#run(['systemctl', 'show', '--property=MainPID', '--value', `${unit}.service`]);
     const pid = Number(shown.stdout.trim());
     const stat = pid > 1 ? await readProcess(pid) : undefined;
-    if (stat !== undefined) return { number: this.#number, process: { pid, startTicks: stat.startTicks }, deadline };
+    if (stat !== undefined)
+      return { number: this.#lastServiceNumber, process: { pid, startTicks: stat.startTicks }, deadline };
     // With a deadline in the past, it may have ended already.
     if (hundredths(bootMs()) >= deadline) return null;
     await this.#run(['systemctl', 'stop', '--no-block', `${unit}.service`]);
@@ -103,20 +106,20 @@ export class WatchdogUnit implements FencingWatchdog {
    * later.
    */
   async #waitForFiring(): Promise<void> {
-    const end = performance.now() + FIRING_MS;
+    const end = performance.now() + FIRING_TIMEOUT_MS;
     for (const name of await this.#directory.firing()) {
       while (await this.#directory.has(`firing.${name}`)) {
-        const running = await this.#run(['systemctl', 'is-active', '--quiet', `${this.#name(name)}.service`]);
+        const running = await this.#run(['systemctl', 'is-active', '--quiet', `${this.#unitName(name)}.service`]);
         // Its script was killed, or the host hung. The new service repeats its work.
         if (running.code !== 0) break;
         if (performance.now() >= end) throw new Error('units are still stopping after the last deadline');
-        await pause(POLL_MS, NEVER);
+        await pause(POLL_MS, NEVER_ABORTED);
       }
       await this.#directory.remove(`firing.${name}`);
     }
   }
 
-  #name(number: number | string): string {
+  #unitName(number: number | string): string {
     return `n3x-fence-${this.#directory.id}-${number}`;
   }
 
@@ -125,4 +128,4 @@ export class WatchdogUnit implements FencingWatchdog {
   }
 }
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;

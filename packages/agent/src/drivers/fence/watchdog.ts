@@ -2,6 +2,7 @@
 
 /** Sets a deadline that works without n3xd. */
 export interface FencingWatchdog {
+  /** Whether the watchdog runs as a systemd service, or as a process that n3xd starts directly. */
   readonly kind: 'systemd' | 'direct';
   /**
    * Sets a deadline in ms of the boot clock, and only then gives up the previous one. Resolves once the new one is

@@ -5,19 +5,19 @@ import type { GuestReport } from '@n3x/core/api/guest-routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { LineSocket } from '../qmp/line-socket.ts';
 import { CommandRefused, request } from '../qmp/request.ts';
-import { COMMANDS, type CommandName, type Given, guestText, type Result } from './commands.ts';
+import { COMMANDS, type CommandArguments, type CommandName, guestText, type Result } from './commands.ts';
 
 /** Default time in ms for one answer. */
-export const ANSWER_MS = 15_000;
+export const ANSWER_TIMEOUT_MS = 15_000;
 /** The maximum that a guest may send on one connection. */
 const BYTES_MAX = 1_048_576;
 const LINES_MAX = 1000;
 /** This byte makes the agent discard an incomplete request of an earlier client. */
 const RESET = Buffer.from([0xff]);
 
-type Code = Exclude<NonNullable<GuestReport['problem']>['code'], 'NotAsked'>;
+type FailureCode = Exclude<NonNullable<GuestReport['problem']>['code'], 'NotAsked'>;
 
-const MESSAGES: Readonly<Record<Code, string>> = {
+const MESSAGES: Readonly<Record<FailureCode, string>> = {
   NoPort: 'its runner has no port for qemu-ga',
   NoAgent: 'qemu-ga does not run in the guest: wait for its boot, or install and start qemu-guest-agent there',
   Busy: 'qemu-ga is busy with a snapshot, the keys or the clock: try again',
@@ -28,9 +28,9 @@ const MESSAGES: Readonly<Record<Code, string>> = {
 
 /** The agent cannot be used now. */
 export class AgentFailure extends Error {
-  readonly code: Code;
+  readonly code: FailureCode;
 
-  constructor(code: Code, cause?: unknown) {
+  constructor(code: FailureCode, cause?: unknown) {
     super(MESSAGES[code], { cause });
     this.code = code;
   }
@@ -49,8 +49,11 @@ export async function unlessRefused<T>(answer: Promise<T>): Promise<T | undefine
   }
 }
 
-type Call<Name extends CommandName> =
-  Given<Name> extends undefined ? [given?: undefined, timeoutMs?: number] : [given: Given<Name>, timeoutMs?: number];
+/** What follows a command's name in a call: its arguments, if it takes any, and an optional time limit. */
+type CallParameters<Name extends CommandName> =
+  CommandArguments<Name> extends undefined
+    ? [given?: undefined, timeoutMs?: number]
+    : [given: CommandArguments<Name>, timeoutMs?: number];
 
 /** A connection, for one call at a time. Calls reject with {@link AgentFailure} or `CommandRefused`. */
 export class GuestAgent {
@@ -71,13 +74,16 @@ export class GuestAgent {
    * Resynchronises with the agent, and resolves once it has answered. A frozen guest answers too, and logs nothing for
    * it.
    */
-  async greet(timeoutMs: number): Promise<void> {
+  async synchronise(timeoutMs: number): Promise<void> {
     this.lines.socket.write(RESET);
     await unlessRefused(this.execute('guest-sync', { id: 1 }, timeoutMs));
   }
 
-  async execute<Name extends CommandName>(name: Name, ...[given, timeoutMs]: Call<Name>): Promise<Result<Name>> {
-    const answer = await request(this.lines, name, timeoutMs ?? ANSWER_MS, given).catch((error: unknown) => {
+  async execute<Name extends CommandName>(
+    name: Name,
+    ...[given, timeoutMs]: CallParameters<Name>
+  ): Promise<Result<Name>> {
+    const answer = await request(this.lines, name, timeoutMs ?? ANSWER_TIMEOUT_MS, given).catch((error: unknown) => {
       if (error instanceof CommandRefused) throw error;
       throw new AgentFailure(this.#isFlooded || error instanceof SyntaxError ? 'BadAnswer' : 'NoAnswer');
     });
@@ -86,7 +92,7 @@ export class GuestAgent {
     throw new AgentFailure('BadAnswer');
   }
 
-  /** The first 64 KiB of a file. */
+  /** Reads the first 64 KiB of a file in the guest. */
   async read(path: string): Promise<string> {
     const handle = await this.execute('guest-file-open', { path });
     try {

@@ -25,14 +25,15 @@ function list<Item extends z.ZodType>(item: Item, maxItems = ITEMS_MAX) {
 
 const noArguments = takes<undefined>();
 const text = z.string().transform(guestText);
-const bytes = z.number().min(0).optional();
+const byteCount = z.number().min(0).optional();
 const base64 = z.string().transform((data) => Buffer.from(data, 'base64').toString('utf8'));
 const address = z.object({ 'ip-address': text, prefix: z.int() });
 
+/** For each command: the type of its arguments (`takes`), and the schema of its result (`returns`). */
 const TABLE = {
   'guest-sync': takes<{ id: number }>(),
   'guest-info': noArguments.returns(z.object({ version: text })),
-  /** It has no answer when it succeeds. */
+  /** The agent sends no answer when this succeeds. */
   'guest-shutdown': noArguments,
 
   'guest-fsfreeze-status': noArguments.returns(text),
@@ -57,7 +58,7 @@ const TABLE = {
     list(z.object({ name: text, 'ip-addresses': list(address, 16).optional() })),
   ),
   'guest-get-fsinfo': noArguments.returns(
-    list(z.object({ mountpoint: text, type: text, 'used-bytes': bytes, 'total-bytes': bytes })),
+    list(z.object({ mountpoint: text, type: text, 'used-bytes': byteCount, 'total-bytes': byteCount })),
   ),
   'guest-ssh-get-authorized-keys': takes<{ username: string }>().returns(z.object({ keys: list(z.string()) })),
 
@@ -81,7 +82,7 @@ const TABLE = {
 
 export type CommandName = keyof typeof TABLE;
 /** The arguments of a command. Undefined if it has none. */
-export type Given<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];
+export type CommandArguments<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];
 /** The result of a command. */
 export type Result<Name extends CommandName> = z.output<(typeof TABLE)[Name]['result']>;
 

@@ -1,14 +1,14 @@
 /**
- * The host's background work with the agents of its guests: it sets clocks and ssh keys, and gets reports and memory
- * usage. No driver action and no poll waits for a guest.
+ * The host's background work with qemu-ga in its guests: it sets clocks and ssh keys, and gets reports and memory
+ * usage. Neither an action of the VM driver nor its poll of the host's VMs waits for a guest.
  */
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
-import type { Keyed } from '@n3x/core/model/vm/guest-keys';
+import type { KeySettings } from '@n3x/core/model/vm/guest-keys';
 import type { DriverAction, ObservedKeys, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { isUnderWay } from '@n3x/core/ports/live';
+import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { withDeadline } from '../../base/waiting.ts';
 import { CommandRefused } from '../qmp/request.ts';
 import { AgentFailure } from './client.ts';
@@ -18,13 +18,13 @@ import { abortAgentWork, findOpenPort, type GuestProcess, withAgent } from './po
 import { askGuest, memoryByBalloon } from './report.ts';
 
 /** Time limit in ms for one attempt to set a guest's clock. */
-const CLOCK_MS = 15_000;
+const CLOCK_TIMEOUT_MS = 15_000;
 /** Attempts before a warning. Together they outlast the longest freeze of file systems. */
 const CLOCK_ATTEMPTS = 8;
-/** Interval in ms at which the port is checked for an agent, while ssh keys wait to be set. */
+/** Interval in ms at which the guest's virtio port is checked for an agent, while ssh keys wait to be set. */
 const PORT_POLL_MS = 15_000;
 /** Interval in ms at which a guest's memory balloon updates its statistics. */
-const BALLOON_MS = 10_000;
+const BALLOON_INTERVAL_MS = 10_000;
 /**
  * Maximum number of balloons that are read at the same time. The others keep their last value until a later request.
  */
@@ -40,9 +40,11 @@ interface Guest extends GuestProcess {
   isSettingClock?: boolean;
   /** Failed attempts in a row, over all pauses. */
   clockFailures?: number;
+  /** The outcome of the last attempt to set the ssh keys, and its error. */
   keys?: ObservedKeys;
   keysProblem?: string | undefined;
   isSettingKeys?: boolean;
+  /** The earliest time for the next check of whether an agent has opened its port. */
   portLookMs?: number;
   isPaused?: boolean;
   /** The bytes of memory in use that the guest last reported, and when it was last asked. */
@@ -52,7 +54,7 @@ interface Guest extends GuestProcess {
   report?: { generation: number | undefined; answer: Promise<GuestReport> } | undefined;
 }
 
-function codeOf(error: unknown): AgentFailure['code'] | undefined {
+function agentFailureCode(error: unknown): AgentFailure['code'] | undefined {
   return error instanceof AgentFailure ? error.code : undefined;
 }
 
@@ -61,7 +63,7 @@ function givesUpOnClock(error: unknown, attempts: number): boolean {
   // An agent also refuses while its file systems are frozen.
   if (error instanceof CommandRefused) return attempts >= CLOCK_ATTEMPTS;
   // Just after a live migration, QEMU may not have opened the port yet.
-  return codeOf(error) === 'NoPort' || (codeOf(error) === 'NoAgent' && attempts > 1);
+  return agentFailureCode(error) === 'NoPort' || (agentFailureCode(error) === 'NoAgent' && attempts > 1);
 }
 
 function isClockFailing({ clockFailures = 0 }: Guest): boolean {
@@ -85,14 +87,15 @@ export class GuestAgents {
    * Processes one poll of the host: starts the work that is due, and returns the VMs with the state of their ssh keys
    * and clocks.
    */
-  tend(vms: readonly ObservedVm[]): ObservedVm[] {
+  processPoll(vms: readonly ObservedVm[]): ObservedVm[] {
     const running = new Set(vms.map(({ process }) => process?.pid));
     for (const guest of this.#guests.values()) if (!running.has(guest.pid)) this.#forget(guest);
     return vms.map((vm) => {
       if (vm.process === undefined || vm.managed === undefined) return vm;
       const guest = this.#recordOf({ name: vm.name, pid: vm.process.pid });
       guest.uid = vm.managed.uid;
-      guest.isPaused = vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer);
+      // `runState` is set only while QEMU has paused the guest. A live migration may pause it too.
+      guest.isPaused = vm.frozen === true || vm.runState !== undefined || isMigrationUnderWay(vm.transfer);
       if (guest.isPaused) this.notePause(guest, true);
       else {
         if (guest.clock !== undefined) void this.#setClock(guest);
@@ -104,8 +107,8 @@ export class GuestAgents {
   }
 
   /**
-   * Schedules a clock correction when a pause begins or ends. The beginning counts too, because an undo guard may
-   * resume the guest without n3xd.
+   * Schedules a clock correction when a pause begins or ends. The beginning counts too, because the undo guard (a
+   * process that ends a pause if n3xd dies or hangs) may resume the guest without n3xd.
    */
   notePause(process: GuestProcess, isPaused: boolean): void {
     const guest = this.#recordOf(process);
@@ -132,7 +135,8 @@ export class GuestAgents {
     };
     setKeys(guest, uid, wanted).then(
       () => end('confirmed'),
-      (error: unknown) => (codeOf(error) === 'NoAgent' ? end('noAgent') : end('failed', describeError(error))),
+      (error: unknown) =>
+        agentFailureCode(error) === 'NoAgent' ? end('noAgent') : end('failed', describeError(error)),
     );
   }
 
@@ -140,16 +144,16 @@ export class GuestAgents {
    * Returns the guest's report about itself, or null if the VM has no process. Concurrent requests share one answer.
    * Never rejects.
    */
-  async report(vm: Keyed & { readonly name: string; readonly uid: string }): Promise<GuestReport | null> {
+  async report(vm: KeySettings & { readonly name: string; readonly uid: string }): Promise<GuestReport | null> {
     const guest = this.#guests.get(vm.name);
     if (guest?.uid !== vm.uid) return null;
-    const keys = () => ({
+    const keyStatus = () => ({
       isConfirmed: guest.keys?.state === 'confirmed' && guest.keys.generation === vm.keyChange?.generation,
       problem: guest.keys?.state === 'failed' ? guest.keysProblem : undefined,
     });
     const generation = vm.keyChange?.generation;
     if (guest.report === undefined || guest.report.generation !== generation) {
-      const answer = askGuest(guest, vm, keys).finally(() => {
+      const answer = askGuest(guest, vm, keyStatus).finally(() => {
         guest.report = undefined;
       });
       guest.report = { generation, answer };
@@ -165,7 +169,7 @@ export class GuestAgents {
     const guest = this.#guests.get(name);
     if (guest?.uid !== uid || guest.isPaused) return undefined;
     const ageMs = performance.now() - (guest.balloonAskedMs ?? Number.NEGATIVE_INFINITY);
-    if (ageMs >= BALLOON_MS && this.#balloonReads < BALLOONS_MAX) {
+    if (ageMs >= BALLOON_INTERVAL_MS && this.#balloonReads < BALLOONS_MAX) {
       const reading = this.#readBalloon(guest);
       await withDeadline(reading, BALLOON_WAIT_MS, 'reading a balloon', () => undefined).catch(() => undefined);
     }
@@ -177,6 +181,7 @@ export class GuestAgents {
     for (const guest of this.#guests.values()) this.#forget(guest);
   }
 
+  /** Returns the record of this process. A new process of the same VM gets a new record. */
   #recordOf({ name, pid }: GuestProcess): Guest {
     const known = this.#guests.get(name);
     const guest = known?.pid === pid ? known : { name, pid };
@@ -211,11 +216,12 @@ export class GuestAgents {
     this.#onChange();
   }
 
+  /** Makes one attempt to set the clock, if one is due. A failure schedules the next one with a back-off. */
   async #setClock(guest: Guest): Promise<void> {
     const { clock } = guest;
     if (clock === undefined || guest.isSettingClock || performance.now() < clock.dueMs) return;
     guest.isSettingClock = true;
-    const failure = await withAgent(guest, CLOCK_MS, setClock).catch((error: unknown) => ({ error }));
+    const failure = await withAgent(guest, CLOCK_TIMEOUT_MS, setClock).catch((error: unknown) => ({ error }));
     guest.isSettingClock = false;
     // The guest was paused again during this attempt, so start over.
     if (guest.clock !== clock) return await this.#setClock(guest);
@@ -226,7 +232,7 @@ export class GuestAgents {
       guest.clock = undefined;
       guest.clockFailures = 0;
       if (wasFailing) this.#onChange();
-    } else if (codeOf(failure.error) !== 'Paused' && !(failure.error instanceof CommandRefused)) {
+    } else if (agentFailureCode(failure.error) !== 'Paused' && !(failure.error instanceof CommandRefused)) {
       this.#countClockFailure(guest, failure.error);
     }
   }

@@ -5,14 +5,14 @@
 import { AGENT_PORT } from '@n3x/core/guest/volume-care';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { connectOwned } from '../../base/owned-socket.ts';
-import { controlSocket, flagValues, pathOf } from '../qmp/process-arguments.ts';
+import { controlSocket, flagValues, resolveProcessPath } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { AgentFailure, GuestAgent } from './client.ts';
 
 /** The names of the port: that in the flakes that n3x writes, and qemu-ga's default. */
-const PORTS = [AGENT_PORT, 'org.qemu.guest_agent.0'];
+const PORT_NAMES = [AGENT_PORT, 'org.qemu.guest_agent.0'];
 /** Time in ms for QEMU to say whether the port is open. */
-const QEMU_MS = 1000;
+const QEMU_TIMEOUT_MS = 1000;
 
 /** The process of a VM. */
 export interface GuestProcess {
@@ -35,7 +35,8 @@ interface Turn {
 
 const queue = new KeyedQueue();
 const turns = new Set<Turn>();
-const GAVE_WAY = new AgentFailure('Busy');
+/** The reason with which an interrupted turn is aborted. Its caller then queues again. */
+const INTERRUPTED = new AgentFailure('Busy');
 
 /** The value of `key` in an option of QEMU, such as `socket,id=a,path=b`. */
 function optionOf(option: string | undefined, key: string): string | undefined {
@@ -46,10 +47,10 @@ function optionOf(option: string | undefined, key: string): string | undefined {
 }
 
 /** Asks QEMU why the agent cannot answer. Returns undefined if QEMU knows no reason. */
-async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Paused' | undefined> {
+async function findObstacle(pid: number, chardev: string): Promise<'NoAgent' | 'Paused' | undefined> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
-  using qmp = await Qmp.open(socket, QEMU_MS);
+  using qmp = await Qmp.open(socket, QEMU_TIMEOUT_MS);
   const port = (await qmp.execute('query-chardev')).find(({ label }) => label === chardev);
   if (port?.['frontend-open'] === false) return 'NoAgent';
   return (await qmp.execute('query-status')).running ? undefined : 'Paused';
@@ -61,18 +62,21 @@ async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Pause
  */
 export async function findOpenPort(pid: number): Promise<string> {
   const devices = await flagValues(pid, '-device');
-  const [device] = PORTS.flatMap((name) => devices.filter((one) => optionOf(one, 'name') === name));
+  const [device] = PORT_NAMES.flatMap((name) => devices.filter((one) => optionOf(one, 'name') === name));
   const id = optionOf(device, 'chardev');
   const chardev = (await flagValues(pid, '-chardev')).find((one) => optionOf(one, 'id') === id);
   const path = optionOf(chardev, 'path');
   if (id === undefined || path === undefined) throw new AgentFailure('NoPort');
   // If QEMU is busy with another client, carry on: only a request to the agent can then show whether it answers.
-  const obstacle = await askQemu(pid, id).catch(() => undefined);
+  const obstacle = await findObstacle(pid, id).catch(() => undefined);
   if (obstacle !== undefined) throw new AgentFailure(obstacle);
-  return pathOf(pid, path);
+  return resolveProcessPath(pid, path);
 }
 
-/** Runs `work` in its turn. An abort ends the turn immediately, even during a wait. */
+/**
+ * Waits for the port, connects to the agent, and runs `work`. An abort ends the turn immediately, even during a wait.
+ * `greetMs` limits the agent's first answer.
+ */
 async function runTurn<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
   const { signal } = turn.abort;
   const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
@@ -86,7 +90,7 @@ async function runTurn<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, wo
       signal.throwIfAborted();
       signal.addEventListener('abort', () => socket.destroy());
       const agent = new GuestAgent(socket);
-      await agent.greet(greetMs);
+      await agent.synchronise(greetMs);
       turn.hasAnswer = true;
       return await work(agent);
     } finally {
@@ -110,6 +114,7 @@ export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: W
   for (;;) {
     const turn: Turn = { pid: guest.pid, givesWay: true, abort: new AbortController(), hasAnswer: false };
     const giveUp = (): void => {
+      // If the agent has answered another caller that holds the port, it is busy and not dead.
       const servesOther = [...turns].some((one) => one !== turn && one.pid === turn.pid && one.hasAnswer);
       turn.abort.abort(new AgentFailure(servesOther ? 'Busy' : 'NoAnswer'));
     };
@@ -117,7 +122,7 @@ export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: W
     try {
       return await runTurn(guest, turn, limitMs, work);
     } catch (error) {
-      if (error !== GAVE_WAY) throw error;
+      if (error !== INTERRUPTED) throw error;
     } finally {
       clearTimeout(timer);
     }
@@ -129,7 +134,7 @@ export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: W
  * `greetMs` limits the agent's first answer.
  */
 export function withAgentNow<T>(guest: GuestProcess, greetMs: number, work: Work<T>): Promise<T> {
-  for (const { pid, givesWay, abort } of turns) if (pid === guest.pid && givesWay) abort.abort(GAVE_WAY);
+  for (const { pid, givesWay, abort } of turns) if (pid === guest.pid && givesWay) abort.abort(INTERRUPTED);
   return runTurn(
     guest,
     { pid: guest.pid, givesWay: false, abort: new AbortController(), hasAnswer: false },

@@ -1,7 +1,7 @@
 /** Builds a guest's report about itself, for display: system, addresses, memory, file systems and ssh keys. */
 import { isIP } from 'node:net';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
-import { type Keyed, wantedKeys } from '@n3x/core/model/vm/guest-keys';
+import { type KeySettings, wantedKeys } from '@n3x/core/model/vm/guest-keys';
 import { bootOf } from '@n3x/core/model/vm/vm';
 import { z } from 'zod';
 import { controlSocket } from '../qmp/process-arguments.ts';
@@ -11,9 +11,9 @@ import { readClock } from './clock.ts';
 import { judgeLogin, type KeysResult, readRootKeys, shownKeys } from './keys.ts';
 import { type GuestProcess, withAgent } from './port.ts';
 
-const QEMU_MS = 500;
+const QEMU_TIMEOUT_MS = 500;
 /** Maximum age of the balloon's statistics. Older ones date from the guest's boot, or from before it hung. */
-const FRESH_SECONDS = 60;
+const MAX_STATS_AGE_SECONDS = 60;
 
 /** QEMU reports a value that the guest has not sent as -1, or 2^64 - 1. This schema rejects both. */
 const bytes = z.int().min(0);
@@ -29,10 +29,10 @@ const statsSchema = z.object({
 export async function memoryByBalloon(pid: number): Promise<GuestReport['memory']> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
-  using qmp = await Qmp.open(socket, QEMU_MS);
+  using qmp = await Qmp.open(socket, QEMU_TIMEOUT_MS);
   const answer = await qmp.execute('qom-get', { path: '/machine/peripheral/balloon', property: 'guest-stats' });
   const found = statsSchema.safeParse(answer).data;
-  if (found === undefined || Date.now() / 1000 - found['last-update'] > FRESH_SECONDS) return undefined;
+  if (found === undefined || Date.now() / 1000 - found['last-update'] > MAX_STATS_AGE_SECONDS) return undefined;
   return { totalBytes: found.stats['stat-total-memory'], freeBytes: found.stats['stat-available-memory'] };
 }
 
@@ -45,7 +45,7 @@ async function memoryByAgent(agent: GuestAgent): Promise<GuestReport['memory']> 
 }
 
 /** Time in ms that a guest has for all answers. */
-export const REPORT_MS = 4000;
+export const REPORT_TIMEOUT_MS = 4000;
 
 const LOCAL_ADDRESS = /^(?:127\.|169\.254\.|::1$|fe80:)/i;
 /** File systems of these types are always full, so the report omits them. */
@@ -72,13 +72,13 @@ async function readFileSystems(agent: GuestAgent): Promise<GuestReport['fileSyst
 
 /**
  * Collects a guest's report. Never rejects: after a failure, the report has the problem and the answers received so
- * far.
+ * far. `keys` returns the result of the last attempt to set the guest's ssh keys.
  */
-export async function askGuest(guest: GuestProcess, vm: Keyed, keys: () => KeysResult): Promise<GuestReport> {
-  const deadline = performance.now() + REPORT_MS;
-  const hasOwnSystem = bootOf(vm.spec.source) !== undefined;
+export async function askGuest(guest: GuestProcess, vm: KeySettings, keys: () => KeysResult): Promise<GuestReport> {
+  const deadline = performance.now() + REPORT_TIMEOUT_MS;
+  const isImageBased = bootOf(vm.spec.source) !== undefined;
   const report: GuestReport = { memory: await memoryByBalloon(guest.pid).catch(() => undefined) };
-  let ofRoot: string[] | undefined;
+  let rootKeys: string[] | undefined;
   await withAgent(guest, deadline - performance.now(), async (agent) => {
     report.agentVersion = (await unlessRefused(agent.execute('guest-info')))?.version;
     if ((await unlessRefused(agent.execute('guest-fsfreeze-status'))) === 'frozen') throw new AgentFailure('Busy');
@@ -91,14 +91,15 @@ export async function askGuest(guest: GuestProcess, vm: Keyed, keys: () => KeysR
     report.clockOffsetMs = clock && Math.round(clock.offsetMs);
     report.memory ??= await unlessRefused(memoryByAgent(agent));
     // These come last, because they wait for the guest's disks.
-    ofRoot = await readRootKeys(agent, !hasOwnSystem);
+    rootKeys = await readRootKeys(agent, !isImageBased);
     report.fileSystems = await unlessRefused(readFileSystems(agent));
   }).catch((error: unknown) => {
     const { code, message } = error instanceof AgentFailure ? error : new AgentFailure('NoAnswer');
     report.problem = { code, message };
   });
   const wanted = wantedKeys(vm);
-  report.rootKeys = ofRoot && shownKeys(ofRoot, wanted);
-  if (hasOwnSystem && wanted.keys.length + wanted.removed.length > 0) report.login = judgeLogin(wanted, ofRoot, keys());
+  report.rootKeys = rootKeys && shownKeys(rootKeys, wanted);
+  if (isImageBased && wanted.keys.length + wanted.removed.length > 0)
+    report.login = judgeLogin(wanted, rootKeys, keys());
   return report;
 }

@@ -20,22 +20,22 @@ import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
-export const PREFIX = 'n3x-copy-';
+export const MIRROR_PREFIX = 'n3x-copy-';
 /** Name prefix of a successor: a target that is to replace the guest's disk. */
 export const SUCCESSOR_PREFIX = 'n3x-disk-';
 /** The first major version of QEMU in which a job can safely start while its guest writes. */
-export const STARTS_SAFELY = 9;
-/** Longest pause in ms for the start of a job. */
-const START_MS = 2_000;
+export const SAFE_START_MAJOR = 9;
+/** Maximum time in ms for which a guest stays paused while its jobs start. */
+const START_TIMEOUT_MS = 2_000;
 /** Time in ms for cancelled jobs to end. */
-const END_MS = 10_000;
+const END_TIMEOUT_MS = 10_000;
 /**
  * Granularity of the copy in bytes: one sector, so that no write of a guest covers only part of a unit. For zeros
  * written to part of a unit, some versions of QEMU compute a negative length (`do_sync_target_write` in
  * block/mirror.c).
  */
 export const GRANULARITY = 512;
-/** The major version of QEMU that needs this unit for a full copy whose writes go to both files. */
+/** The major version of QEMU that needs {@link GRANULARITY} for a full copy whose writes go to both files. */
 export const NEEDS_GRANULARITY = 10;
 
 type Job = Result<'query-block-jobs'>[number];
@@ -49,7 +49,7 @@ const COPY_MODES = {
   fine: { sync: 'full', 'copy-mode': 'write-blocking', granularity: GRANULARITY },
   /** Like `fine`, but with QEMU's default granularity. See {@link NEEDS_GRANULARITY}. */
   active: { sync: 'full', 'copy-mode': 'write-blocking' },
-  /** It falls behind a guest that writes faster than it copies. */
+  /** Writes go only to the guest's disk, so the job falls behind a guest that writes faster than the job copies. */
   background: { sync: 'full' },
   /**
    * The caller copies the existing data. The job starts paused, and only records each write until {@link mirrorWrites}.
@@ -59,9 +59,13 @@ const COPY_MODES = {
 
 /** A target that is to become the guest's disk. */
 export interface Successor {
+  /** The target's node name in QEMU. */
   readonly node: string;
+  /** The copy mode of the job. */
   readonly way: keyof typeof COPY_MODES;
+  /** Whether the target is a block device, and not a file. */
   readonly isDevice: boolean;
+  /** Whether QEMU opens it with direct I/O, past the page cache. */
   readonly isDirect: boolean;
   readonly mayUseIoUring: boolean;
   /** Whether the guest sees only the first part of the image. */
@@ -78,15 +82,15 @@ export interface DiskMirror {
   readonly successor?: Successor;
 }
 
-/** The jobs of n3x. */
+/** Returns the mirror jobs that n3x has started in this QEMU. */
 export async function ownJobs(control: Qmp): Promise<Job[]> {
   const all = await control.execute('query-block-jobs');
-  return all.filter(({ device }) => device.startsWith(PREFIX));
+  return all.filter(({ device }) => device.startsWith(MIRROR_PREFIX));
 }
 
 /** Waits until all jobs of n3x have ended, and returns them. */
 async function waitForJobsToEnd(control: Qmp): Promise<Job[]> {
-  for (const deadline = performance.now() + END_MS; performance.now() < deadline; await sleep(1)) {
+  for (const deadline = performance.now() + END_TIMEOUT_MS; performance.now() < deadline; await sleep(1)) {
     const jobs = await ownJobs(control);
     if (jobs.every(({ status }) => status === 'concluded')) return jobs;
   }
@@ -94,14 +98,14 @@ async function waitForJobsToEnd(control: Qmp): Promise<Job[]> {
 }
 
 /** Whether every target has caught up with its disk. Rejects if a job has failed or ended. */
-export async function areReady(control: Qmp, count: number): Promise<boolean> {
+export async function areJobsReady(control: Qmp, count: number): Promise<boolean> {
   const jobs = await ownJobs(control);
   const ended = jobs.find(({ status }) => status === 'concluded');
   if (ended !== undefined || jobs.length !== count) throw new Error(ended?.error ?? 'somebody has cancelled its job');
   if (jobs.some((job) => job['io-status'] === 'nospace')) {
     throw Object.assign(new Error('No space left on device'), { code: 'ENOSPC' });
   }
-  // The command `cont` clears the `io-status` of a halted job, and leaves it paused.
+  // A paused job was halted by an I/O error. Its `io-status` may not show that, because the command `cont` clears it.
   if (jobs.some(({ paused }) => paused)) throw new Error('QEMU could not read or write in the pool');
   return jobs.every(({ status }) => status === 'ready' || status === 'standby');
 }
@@ -110,9 +114,9 @@ export async function areReady(control: Qmp, count: number): Promise<boolean> {
  * Maps the id of each job to its drive. The id is also the node name of the job's target, unless the target is a
  * successor.
  */
-type Drives = ReadonlyMap<string, { readonly device: string; readonly successor: Successor | undefined }>;
+type DrivesByJob = ReadonlyMap<string, { readonly device: string; readonly successor: Successor | undefined }>;
 
-async function startJobs(control: Qmp, devices: Drives): Promise<void> {
+async function startJobs(control: Qmp, devices: DrivesByJob): Promise<void> {
   for (const [id, { device, successor }] of devices) {
     await control.execute('blockdev-mirror', {
       'job-id': id,
@@ -128,25 +132,26 @@ async function startJobs(control: Qmp, devices: Drives): Promise<void> {
 }
 
 /**
- * Waits until all jobs have their bitmaps, at most `START_MS`. A job that reports a length has them. If its target
- * cannot make holes, the length comes only after that limit.
+ * Waits until all jobs have created their bitmaps, at most `START_TIMEOUT_MS`. A job that reports a length has them. If its
+ * target cannot make holes, the length comes only after that limit.
  */
 async function waitForBitmaps(control: Qmp): Promise<void> {
-  for (const deadline = performance.now() + START_MS; performance.now() < deadline; await sleep(1)) {
+  for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline; await sleep(1)) {
     if ((await ownJobs(control)).every(({ status, len }) => status !== 'running' || len > 0)) return;
   }
 }
 
+/** Opens a successor in QEMU as a raw node. */
 async function addSuccessor(control: Qmp, successor: Successor, filename: string, bytes: number): Promise<void> {
   const { node, isDevice, isDirect, mayUseIoUring, isCut } = successor;
   const add = (aio: string) => {
-    const both = { discard: 'unmap', cache: { direct: isDirect } };
-    const file = { driver: isDevice ? 'host_device' : 'file', filename, aio, ...both };
+    const sharedOptions = { discard: 'unmap', cache: { direct: isDirect } };
+    const file = { driver: isDevice ? 'host_device' : 'file', filename, aio, ...sharedOptions };
     return control.execute('blockdev-add', {
       driver: 'raw',
       'node-name': node,
       file,
-      ...both,
+      ...sharedOptions,
       ...(isCut && { size: bytes }),
     });
   };
@@ -156,7 +161,7 @@ async function addSuccessor(control: Qmp, successor: Successor, filename: string
 
 async function pauseJob(control: Qmp, id: string): Promise<void> {
   await control.execute('job-pause', { id });
-  for (const deadline = performance.now() + END_MS; performance.now() < deadline; await sleep(1)) {
+  for (const deadline = performance.now() + END_TIMEOUT_MS; performance.now() < deadline; await sleep(1)) {
     if ((await ownJobs(control)).every(({ status }) => status === 'paused' || status === 'standby')) return;
   }
   throw new Error('its job did not pause in time');
@@ -180,7 +185,7 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
       const message = `the QEMU of ${guest.name} has no drive with the volume ${name}: restart or stop the VM first`;
       throw new DriverFailure('Unsupported', message, false);
     }
-    const id = `${PREFIX}${at}`;
+    const id = `${MIRROR_PREFIX}${at}`;
     // The caller syncs the target. If QEMU did, it would do so while the guest is paused.
     const target = { driver: 'file', discard: 'unmap', 'detect-zeroes': 'unmap', cache: { 'no-flush': true } };
     await offer(disk.bytes, (filename) =>
@@ -193,7 +198,7 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     devices.set(id, { device: disk.device, successor });
   }
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  if (qemu.major >= STARTS_SAFELY) await withControl(guest, (control) => startJobs(control, devices));
+  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, devices));
   else {
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');
@@ -207,17 +212,17 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
 
 /** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
 export function mirrorsAreReady(guest: RunningGuest, count: number): Promise<boolean> {
-  return withControl(guest, (control) => areReady(control, count));
+  return withControl(guest, (control) => areJobsReady(control, count));
 }
 
 /** Ends `count` ready jobs of a paused guest. If it resolves, each target has the data that its disk has now. */
 export async function detachMirrors(control: Qmp, count: number): Promise<void> {
-  if (!(await areReady(control, count))) {
+  if (!(await areJobsReady(control, count))) {
     throw new Error((await ownJobs(control)).find(({ error }) => error)?.error ?? 'its jobs are not ready');
   }
   // For a ready job, this command completes the target, and leaves the guest on its own disk.
   for (let at = 0; at < count; at += 1) {
-    await control.execute('block-job-cancel', { device: `${PREFIX}${at}` });
+    await control.execute('block-job-cancel', { device: `${MIRROR_PREFIX}${at}` });
   }
   const jobs = await waitForJobsToEnd(control);
   const failed = jobs.find(({ error }) => error !== undefined);
@@ -238,7 +243,7 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   await withControl(guest, async (control) => {
     for (const { device: id } of await waitForJobsToEnd(control)) await control.execute('job-dismiss', { id });
     for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
-      if (name.startsWith(PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
+      if (name.startsWith(MIRROR_PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
       // QEMU refuses to delete a successor that a drive already uses.
       if (name.startsWith(SUCCESSOR_PREFIX))
         await unlessRefused(control.execute('blockdev-del', { 'node-name': name }));

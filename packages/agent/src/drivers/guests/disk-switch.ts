@@ -1,10 +1,13 @@
-/** Switches a running guest from its disk to the target of a mirror job. See disk-switch.pl. */
+/**
+ * Switches a running guest from its disk to the target of a mirror job. A separate script, disk-switch.pl, does the
+ * work on QEMU's control connection.
+ */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
-import { execSharing } from '../../base/exec.ts';
+import { execWithSocket } from '../../base/exec.ts';
 import { scriptText } from '../../base/inline-script.ts';
 import type { Qmp } from '../qmp/qmp.ts';
-import { PREFIX } from './disk-mirrors.ts';
+import { MIRROR_PREFIX } from './disk-mirrors.ts';
 
 const SCRIPT = scriptText(new URL('./disk-switch.pl', import.meta.url));
 /**
@@ -19,6 +22,7 @@ export interface DiskSwitch {
   readonly node: string;
   /** The directory of the target's image. After the switch, it is renamed to `volume`. */
   readonly copy: string;
+  /** The directory of the volume in the target's pool. */
   readonly volume: string;
   /** Whether the guest was running before, and so must be resumed. */
   readonly resumes: boolean;
@@ -34,10 +38,10 @@ export async function switchDisk(
   ending: 'job-complete' | 'job-cancel',
   { node, copy, volume, resumes }: DiskSwitch,
 ): Promise<void> {
-  const words = [ending, `${PREFIX}0`, node, copy, volume, dirname(volume), resumes ? '1' : '0'];
-  const child = await execSharing(['perl', '-e', SCRIPT, '--', ...words], control.lines.socket);
+  const scriptArguments = [ending, `${MIRROR_PREFIX}0`, node, copy, volume, dirname(volume), resumes ? '1' : '0'];
+  const child = await execWithSocket(['perl', '-e', SCRIPT, '--', ...scriptArguments], control.lines.socket);
   const ended = once(child, 'exit', { signal: AbortSignal.timeout(WAIT_MS) });
-  // n3xd must not read the answers.
+  // Close n3xd's end, so that only the script reads QEMU's answers.
   control.close();
   child.ref();
   child.stdin?.destroy();

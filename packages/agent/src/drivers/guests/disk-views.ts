@@ -2,18 +2,19 @@
  * Views of a running guest's disks as they were at one moment, and the dirty bitmaps that record all writes since then.
  * docs/internals/decisions/changed-blocks.md has the reasons.
  *
- * A view is a `blockdev-backup` job that copies nothing by itself. Before the guest overwrites a block, the job's filter saves
- * the old data in a file without a name. A `snapshot-access` node joins both, and QEMU's NBD server exports it.
- * All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
+ * A view is a `blockdev-backup` job that copies nothing by itself. Before the guest overwrites a block, the job's
+ * filter saves the old data in a file without a name. A `snapshot-access` node joins that file and the disk, and QEMU's
+ * NBD server exports it. All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
  *
- * A snapshot that must last needs no view. The same kind of job patches a clone that was made while the guest wrote.
+ * A snapshot that must last needs no view. Its image is cloned while the guest writes. A patch job, which is also a
+ * `blockdev-backup`, then copies the blocks written meanwhile into the clone.
  */
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lstat } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
-import { socketOf } from '../qmp/process-arguments.ts';
+import { processSocket } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
 import { withControl } from './guest-pause.ts';
@@ -25,9 +26,9 @@ const PREFIX = 'n3x-view-';
 /** The socket of QEMU's NBD server, in the directory of the VM. */
 const SOCKET = 'views.sock';
 /** The first major version of QEMU without a lock for each I/O thread. It can serve views safely. */
-const SERVES_SAFELY = 9;
+const SAFE_VIEWS_MAJOR = 9;
 /** Time in ms for jobs and exports to end. */
-const END_MS = 30_000;
+const END_TIMEOUT_MS = 30_000;
 /** A bitmap has a bit for each 4 KiB, and larger units where it would take more than 4 MiB. */
 const BITMAP = { unitBytes: 4_096, bitsMax: 2 ** 25 } as const;
 
@@ -47,12 +48,13 @@ export function newViewName(): string {
   return `${PREFIX}${randomBytes(6).toString('hex')}`;
 }
 
+/** The bytes that one bit of a bitmap covers, for a disk of this size. */
 function granularityOf(bytes: number): number {
   return Math.max(BITMAP.unitBytes, 2 ** Math.ceil(Math.log2(bytes / BITMAP.bitsMax)));
 }
 
 async function waitForEnd(what: string, isOver: () => Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + END_MS; !(await isOver()); await sleep(1)) {
+  for (const deadline = performance.now() + END_TIMEOUT_MS; !(await isOver()); await sleep(1)) {
     if (performance.now() > deadline) throw new Error(`${what} did not end in time`);
   }
 }
@@ -81,7 +83,8 @@ export async function rawNodeOf(control: Qmp, file: string): Promise<string | un
 
 /** Lets QEMU open the file for the old data of a view, or the clone that it must patch. It must be as large as the disk. */
 export async function addFile(control: Qmp, { name }: DiskView, filename: string): Promise<void> {
-  // Whoever keeps the file syncs it. Nobody syncs old data, so the page cache could lose it unnoticed.
+  // Prefer direct I/O. QEMU never flushes this file: whoever keeps it syncs it. Nobody syncs a view's old data, so the
+  // page cache could lose it unnoticed.
   const add = (direct: boolean) => {
     const options = { driver: 'file', discard: 'unmap', cache: { direct, 'no-flush': true } };
     return control.execute('blockdev-add', { ...options, 'node-name': `${name}-file`, filename });
@@ -95,7 +98,7 @@ export async function addFile(control: Qmp, { name }: DiskView, filename: string
  */
 export async function supportsViews(control: Qmp): Promise<boolean> {
   const { qemu } = await control.execute('query-version');
-  return qemu.major >= SERVES_SAFELY || (await control.execute('query-iothreads')).length === 0;
+  return qemu.major >= SAFE_VIEWS_MAJOR || (await control.execute('query-iothreads')).length === 0;
 }
 
 function bitmapAction({ name, node, bytes }: DiskView) {
@@ -133,11 +136,11 @@ export async function arePatched(control: Qmp, disks: readonly DiskView[]): Prom
 export async function startViews(control: Qmp, views: readonly DiskView[]): Promise<void> {
   const { qemu } = await control.execute('query-version');
   // Without this option of QEMU 10.1, a write fails if its old data cannot be saved.
-  const sparesGuest = qemu.major * 100 + qemu.minor >= 1001 && { 'on-cbw-error': 'break-snapshot' };
+  const onErrorOption = qemu.major * 100 + qemu.minor >= 1001 && { 'on-cbw-error': 'break-snapshot' };
   const actions = views.flatMap((view) => {
     const { name, node } = view;
     const job = { 'job-id': name, device: node, target: `${name}-file`, 'filter-node-name': `${name}-filter` };
-    return [{ type: 'blockdev-backup', data: { ...job, sync: 'none', ...sparesGuest } }, bitmapAction(view)];
+    return [{ type: 'blockdev-backup', data: { ...job, sync: 'none', ...onErrorOption } }, bitmapAction(view)];
   });
   await control.execute('transaction', { actions });
   for (const { name } of views) {
@@ -161,14 +164,14 @@ export async function exportViews(control: Qmp, views: readonly DiskView[]): Pro
  * Returns an id of a QEMU's current NBD server, from its socket file and without asking QEMU. After all views have
  * ended, the id differs or is undefined.
  */
-export async function serverOf(pid: number): Promise<string | undefined> {
-  const found = await unlessGone(lstat(socketOf(pid, SOCKET).path));
+export async function nbdServerId(pid: number): Promise<string | undefined> {
+  const found = await unlessGone(lstat(processSocket(pid, SOCKET).path));
   return found && `${found.ino}/${found.ctimeMs}`;
 }
 
 /** Connects to a view. */
-export function readView({ pid }: Guest, { name }: DiskView): Promise<NbdClient> {
-  return NbdClient.open(socketOf(pid, SOCKET), name);
+export function connectToView({ pid }: Guest, { name }: DiskView): Promise<NbdClient> {
+  return NbdClient.open(processSocket(pid, SOCKET), name);
 }
 
 /**
@@ -177,7 +180,7 @@ export function readView({ pid }: Guest, { name }: DiskView): Promise<NbdClient>
  */
 export async function writtenSince(guest: Guest, view: DiskView, since: string) {
   const { node, bytes } = view;
-  // QEMU exports only a bitmap that no longer changes.
+  // QEMU exports only a bitmap that no longer changes, so export a disabled copy of it.
   const name = `${view.name}-${randomBytes(3).toString('hex')}`;
   const isKnown = await withControl(guest, async (control) => {
     const nodes = await control.execute('query-named-block-nodes', { flat: true });
@@ -195,7 +198,7 @@ export async function writtenSince(guest: Guest, view: DiskView, since: string) 
   });
   if (!isKnown) return undefined;
   try {
-    await using client = await NbdClient.open(socketOf(guest.pid, SOCKET), name, name);
+    await using client = await NbdClient.open(processSocket(guest.pid, SOCKET), name, name);
     return await client.dirtyRanges(bytes);
   } finally {
     await withControl(guest, async (control) => {

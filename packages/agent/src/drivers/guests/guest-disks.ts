@@ -2,21 +2,24 @@
 
 import { realpath } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
-import { pathOf } from '../qmp/process-arguments.ts';
+import { resolveProcessPath } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { endViews } from './disk-views.ts';
 import { withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
-/** The uid in the path of a volume's image, and in that of a copy (../storage/volumes/volume-places.ts). */
-const OF_VOLUME = /\/(v\d+-\d+)(?:@\w+)?\/volume\.img$/;
-const OF_COPY = /\/\.(v\d+-\d+)(?:@\w+)?\.copy\/volume\.img$/;
+/**
+ * Patterns that capture a volume's uid from the path of its image, and from that of a copy
+ * (../storage/volumes/volume-places.ts).
+ */
+const VOLUME_PATH = /\/(v\d+-\d+)(?:@\w+)?\/volume\.img$/;
+const COPY_PATH = /\/\.(v\d+-\d+)(?:@\w+)?\.copy\/volume\.img$/;
 
 /**
  * Extracts the path from QEMU's name for a drive's file. For a drive with options, such as a size, that name is JSON
  * with all of them.
  */
-export function pathIn(file: string): string {
+export function driveFilePath(file: string): string {
   return /^json:.*"filename": *"([^"]*)"/.exec(file)?.[1] ?? file;
 }
 
@@ -25,13 +28,20 @@ export function pathIn(file: string): string {
  * opened.
  */
 export function movedVolume(file: string): string | undefined {
-  return OF_COPY.exec(pathIn(file))?.[1];
+  return COPY_PATH.exec(driveFilePath(file))?.[1];
 }
 
-/** Whether a drive has switched to a copy that is not the volume yet. Writes to it would be lost if QEMU ended. */
+/**
+ * Whether a drive has switched to a copy that has not been renamed to its volume yet. Writes to it would be lost if
+ * QEMU ended.
+ */
 export async function isOnCopy(control: Qmp): Promise<boolean> {
   for (const { inserted } of await control.execute('query-block')) {
-    if (inserted !== undefined && movedVolume(inserted.file) !== undefined && (await exists(pathIn(inserted.file))))
+    if (
+      inserted !== undefined &&
+      movedVolume(inserted.file) !== undefined &&
+      (await exists(driveFilePath(inserted.file)))
+    )
       return true;
   }
   return false;
@@ -44,11 +54,11 @@ export async function findDisk(
   image: string,
 ): Promise<{ readonly device: string; readonly file: string; readonly bytes: number } | undefined> {
   const target = await realpath(image);
-  const uid = OF_VOLUME.exec(image)?.[1];
+  const uid = VOLUME_PATH.exec(image)?.[1];
   for (const { device, inserted } of await control.execute('query-block')) {
     if (inserted === undefined) continue;
     // The runner knows the image by a link, whose name may be an earlier name of the volume.
-    const file = await realpath(pathOf(guest.pid, pathIn(inserted.file))).catch(() => undefined);
+    const file = await realpath(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
     const hasMoved = uid !== undefined && movedVolume(inserted.file) === uid;
     if (file === target || hasMoved) return { device, file: inserted.file, bytes: inserted.image['virtual-size'] };
   }
@@ -61,8 +71,8 @@ export async function announceSize(guest: RunningGuest, image: string, bytes: nu
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);
     if (disk === undefined) return;
-    // QEMU cannot resize a disk that has a view (disk-views.ts). A view may last for hours, and a guest with a full
-    // disk cannot wait. So end it, and its backup or replica starts again.
+    // QEMU cannot resize a disk that has a view (a frozen picture of it; see disk-views.ts). A view may last for hours,
+    // and a guest with a full disk cannot wait. So end the view. The backup or replica that reads it starts again.
     await endViews(control);
     await control.execute('block_resize', { device: disk.device, size: bytes });
   });

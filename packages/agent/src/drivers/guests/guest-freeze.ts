@@ -1,19 +1,20 @@
 /** Freezes the file systems of a guest through its agent. */
 import { describeError } from '@n3x/core/base/errors';
-import { ANSWER_MS, type GuestAgent } from '../guest-agent/client.ts';
+import { ANSWER_TIMEOUT_MS, type GuestAgent } from '../guest-agent/client.ts';
 import { withAgentNow } from '../guest-agent/port.ts';
 import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { startGuard } from './undo-guard.ts';
 
-/** Longest freeze in ms. The timer inside a guest that n3x configures is longer. */
+/** Longest freeze in ms. A guest that n3x configures also thaws itself, after a longer time. */
 export const FREEZE_LIMIT_MS = 50_000;
 /**
  * Time in ms for the first answer. The agent may first have to finish a command of the call that the freeze
  * interrupted.
  */
-const GREET_MS = 10_000;
+const FIRST_ANSWER_TIMEOUT_MS = 10_000;
 const THAW = 'guest-fsfreeze-thaw';
+/** The thaw request for the undo guard: a process that sends it if n3xd dies or the time limit passes. */
 const UNDO = { request: commandText(THAW, 'n3x-undo'), answer: 'n3x-undo' };
 
 /** The outcome of a freeze. */
@@ -27,7 +28,7 @@ export interface Freeze {
 async function withThawed<T>(guest: RunningGuest, work: (agent: GuestAgent) => Promise<T>): Promise<T> {
   if (guest.hypervisor !== 'qemu')
     throw new Error(`n3x reaches a guest agent only on qemu, not on ${guest.hypervisor}`);
-  return await withAgentNow(guest, GREET_MS, async (agent) => {
+  return await withAgentNow(guest, FIRST_ANSWER_TIMEOUT_MS, async (agent) => {
     if ((await agent.execute('guest-fsfreeze-status')) === 'frozen') await agent.execute(THAW);
     return await work(agent);
   });
@@ -42,32 +43,33 @@ async function freezeFor(
   work: () => Promise<void>,
   limitMs: number,
 ): Promise<Freeze> {
+  // Record the freeze on disk, so that the next n3xd can undo it.
   await guest.note('frozen', true);
   const guard = await startGuard(agent.lines, UNDO, limitMs);
   const began = performance.now();
-  const frozen = await agent
-    .execute('guest-fsfreeze-freeze', undefined, Math.min(ANSWER_MS, limitMs))
+  const frozenCount = await agent
+    .execute('guest-fsfreeze-freeze', undefined, Math.min(ANSWER_TIMEOUT_MS, limitMs))
     .catch((error: unknown) => {
       // The freeze may still happen after the timeout. The guard's thaw request then follows it.
       guard.end(false);
       throw new Error(`the guest did not freeze (${describeError(error)})`);
     });
-  let thawed: number | undefined;
+  let thawedCount: number | undefined;
   let wasInTime = false;
   try {
-    if (frozen <= 0) throw new Error('the guest has no file system that can be frozen');
+    if (frozenCount <= 0) throw new Error('the guest has no file system that can be frozen');
     await work();
     wasInTime = guard.isWaiting();
   } finally {
-    thawed = await agent.execute(THAW).catch(() => undefined);
-    guard.end(thawed !== undefined);
-    if (thawed !== undefined) await guest.note('frozen', false);
+    thawedCount = await agent.execute(THAW).catch(() => undefined);
+    guard.end(thawedCount !== undefined);
+    if (thawedCount !== undefined) await guest.note('frozen', false);
   }
   const frozenMs = performance.now() - began;
-  if (thawed === undefined) return { frozenMs, problem: 'qemu-ga did not confirm that the guest stayed frozen' };
+  if (thawedCount === undefined) return { frozenMs, problem: 'qemu-ga did not confirm that the guest stayed frozen' };
   // The agent counts the file systems that were still frozen.
-  const stayed = wasInTime && thawed >= frozen;
-  return stayed ? { frozenMs } : { frozenMs, problem: 'the guest was thawed before the snapshot was done' };
+  const stayedFrozen = wasInTime && thawedCount >= frozenCount;
+  return stayedFrozen ? { frozenMs } : { frozenMs, problem: 'the guest was thawed before the snapshot was done' };
 }
 
 /**

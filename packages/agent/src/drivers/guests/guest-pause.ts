@@ -9,7 +9,7 @@ import { DriverFailure, FileRefused } from '../../base/failure.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
-import { controlSocket, flagValues, socketOf } from '../qmp/process-arguments.ts';
+import { controlSocket, flagValues, processSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -21,10 +21,13 @@ export const PAUSE_LIMIT_MS = 30_000;
  * Time limit in ms for connecting. A runner that has just started has no socket yet, and another client may be using
  * it.
  */
-const CONNECT_MS = 20_000;
-const ANSWER_MS = 30_000;
-/** Time limit in ms for resuming a guest. After that, its undo guard tries. */
-const RESUME_MS = 10_000;
+const CONNECT_TIMEOUT_MS = 20_000;
+const ANSWER_TIMEOUT_MS = 30_000;
+/**
+ * Time limit in ms for resuming a guest. After that the undo guard tries: a process that resumes the guest if n3xd
+ * fails.
+ */
+const RESUME_TIMEOUT_MS = 10_000;
 const RETRY_MS = 200;
 
 /** A ready connection to a hypervisor. */
@@ -38,44 +41,49 @@ interface Connection {
 }
 
 /** How one hypervisor is paused. */
-interface Control<Ready extends Connection = Connection> {
+interface PauseControl<Ready extends Connection = Connection> {
   socket(pid: number): Promise<ProcessSocket | undefined>;
   /** Performs the handshake on a new connection, or closes it and rejects. */
   greet(lines: LineSocket, timeoutMs: number): Promise<Ready>;
+  /** The request with which the undo guard resumes the guest. */
   readonly undo: Undo;
 }
 
-const QEMU: Control<Required<Connection>> = {
+const QEMU: PauseControl<Required<Connection>> = {
   socket: controlSocket,
-  async greet(lines, turnMs) {
-    const qmp = await Qmp.greet(lines, ANSWER_MS, turnMs);
+  async greet(lines, greetTimeoutMs) {
+    const qmp = await Qmp.greet(lines, ANSWER_TIMEOUT_MS, greetTimeoutMs);
     return {
       lines,
       qmp,
       runs: async () => (await qmp.runState()) === 'running',
       pause: (timeoutMs) => qmp.execute('stop', undefined, timeoutMs),
       async resume() {
-        // QEMU may have stopped the guest just before n3x did. `cont` would hide that.
-        const { status } = await qmp.execute('query-status', undefined, RESUME_MS);
-        if (status === 'paused') await qmp.execute('cont', undefined, RESUME_MS);
+        // Resume only from a plain pause. QEMU may have stopped the guest for another reason just before n3x did, and
+        // `cont` would hide that.
+        const { status } = await qmp.execute('query-status', undefined, RESUME_TIMEOUT_MS);
+        if (status === 'paused') await qmp.execute('cont', undefined, RESUME_TIMEOUT_MS);
       },
     };
   },
   undo: { request: commandText('cont', 'n3x-undo'), answer: 'n3x-undo' },
 };
 
-function httpText(start: string, body = ''): string {
+function httpRequestText(start: string, body = ''): string {
   const type = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
   return `${start} HTTP/1.1\r\nHost: localhost\r\n${type}\r\n${body}`;
 }
 
-/** Builds the control of a hypervisor with an HTTP API. `flag` is the command-line option that names its socket. */
-function httpControl(flag: string, pause: string, resume: string): Control {
+/**
+ * Builds the control of a hypervisor with an HTTP API. `flag` is the command-line option that names its socket. `pause`
+ * and `resume` are whole HTTP requests.
+ */
+function httpControl(flag: string, pause: string, resume: string): PauseControl {
   const ask = async (lines: LineSocket, request: string, timeoutMs: number): Promise<void> => {
     const deadline = performance.now() + timeoutMs;
     lines.send(request);
     for (;;) {
-      // The body of an earlier answer may precede it on its line.
+      // The status line may not begin its line, because the body of an earlier answer has no line end.
       const status = /HTTP\/1\.[01] (\d{3})/.exec(await lines.line(deadline))?.[1];
       if (status?.startsWith('2')) return;
       if (status !== undefined) throw new Error(`it answered with the status ${status}`);
@@ -84,30 +92,30 @@ function httpControl(flag: string, pause: string, resume: string): Control {
   return {
     async socket(pid) {
       const [value] = await flagValues(pid, flag);
-      return value === undefined ? undefined : socketOf(pid, value.replace(/^path=/, ''));
+      return value === undefined ? undefined : processSocket(pid, value.replace(/^path=/, ''));
     },
     greet: async (lines) => ({
       lines,
       runs: () => Promise.resolve(true),
       pause: (timeoutMs) => ask(lines, pause, timeoutMs),
-      resume: () => ask(lines, resume, RESUME_MS),
+      resume: () => ask(lines, resume, RESUME_TIMEOUT_MS),
     }),
     undo: { request: resume, answer: 'HTTP/1' },
   };
 }
 
-const CONTROLS: ReadonlyMap<string, Control> = new Map<string, Control>([
+const CONTROLS: ReadonlyMap<string, PauseControl> = new Map<string, PauseControl>([
   ['qemu', QEMU],
   [
     'cloud-hypervisor',
-    httpControl('--api-socket', httpText('PUT /api/v1/vm.pause'), httpText('PUT /api/v1/vm.resume')),
+    httpControl('--api-socket', httpRequestText('PUT /api/v1/vm.pause'), httpRequestText('PUT /api/v1/vm.resume')),
   ],
   [
     'firecracker',
     httpControl(
       '--api-sock',
-      httpText('PATCH /vm', '{"state":"Paused"}'),
-      httpText('PATCH /vm', '{"state":"Resumed"}'),
+      httpRequestText('PATCH /vm', '{"state":"Paused"}'),
+      httpRequestText('PATCH /vm', '{"state":"Resumed"}'),
     ),
   ],
 ]);
@@ -117,19 +125,19 @@ export function requirePauseSupport(guest: Omit<RunningGuest, 'note'>): void {
   controlOf(guest);
 }
 
-function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): Control {
+function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): PauseControl {
   const control = CONTROLS.get(hypervisor);
   if (control !== undefined) return control;
   const message = `n3x cannot pause ${hypervisor}, so it cannot snapshot all volumes of ${name} at the same moment: stop it first, or take snapshots of single volumes`;
   throw new DriverFailure('Unsupported', message, false);
 }
 
-/** Connects to a guest's control socket, and retries for up to `CONNECT_MS`. Rejects with a `DriverFailure`. */
+/** Connects to a guest's control socket, and retries for up to `CONNECT_TIMEOUT_MS`. Rejects with a `DriverFailure`. */
 async function connect<Ready extends Connection>(
   guest: Omit<RunningGuest, 'note'>,
-  control: Control<Ready>,
+  control: PauseControl<Ready>,
 ): Promise<Ready> {
-  const deadline = performance.now() + CONNECT_MS;
+  const deadline = performance.now() + CONNECT_TIMEOUT_MS;
   for (;;) {
     try {
       const socket = await control.socket(guest.pid);
@@ -164,9 +172,9 @@ export async function withControl<T>(
 }
 
 /**
- * Runs `work` while the guest is paused, and returns the length of the pause in ms. The guest is resumed after
- * `limitMs` at the latest, even if n3xd dies. If that happens before `work` has ended, it rejects, but only after
- * `work` has ended.
+ * Runs `work` while the guest is paused, and returns the length of the pause in ms: 0 if the guest was not running
+ * anyway. The guest is resumed after `limitMs` at the latest, even if n3xd dies. If `work` takes longer than that, this
+ * waits for it and then rejects. `work` gets the control connection if the hypervisor is QEMU.
  */
 export async function whilePaused(
   guest: RunningGuest,
@@ -177,6 +185,7 @@ export async function whilePaused(
   const connection = await connect(guest, control);
   try {
     if (!(await connection.runs())) return await work(connection.qmp).then(() => 0);
+    // Record the pause on disk, so that the next n3xd can undo it.
     await guest.note('paused', true);
     const guard = await startGuard(connection.lines, control.undo, limitMs);
     const began = performance.now();

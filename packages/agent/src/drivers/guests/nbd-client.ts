@@ -6,17 +6,20 @@ import type { Socket } from 'node:net';
 import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 
 /** Time in ms without an answer after which a connection ends. A frozen guest gives none. */
-const SILENCE_MS = 120_000;
+const SILENCE_TIMEOUT_MS = 120_000;
 const REPLY_BYTES_MAX = 4 * 1_048_576;
 /**
- * No read crosses a multiple of this, which is the unit in which a view saves old data. QEMU 7.2 answers with the guest's new data
- * if a read begins in a saved unit and ends in another (`hbitmap_status` in util/hbitmap.c).
+ * No read crosses a multiple of this, which is the unit in which a view (disk-views.ts) saves old data. QEMU 7.2
+ * answers with the guest's new data if a read begins in a saved unit and ends in another (`hbitmap_status` in
+ * util/hbitmap.c).
  */
 const UNIT_BYTES = 65_536;
+/** The largest range that one block status request asks about. */
 const STATUS_BYTES_MAX = 2 ** 31;
 /** Maximum number of ranges in one list. */
 const RANGES_MAX = 1_000_000;
 
+/** The constants from here on are those of the NBD protocol. */
 const MAGIC = { option: 'IHAVEOPT', request: 0x25609513, simpleReply: 0x67446698, chunk: 0x668e33ef } as const;
 const FIXED_NEWSTYLE_WITHOUT_ZEROES = 3;
 const OPTION = { go: 7, structuredReplies: 8, setContext: 10 } as const;
@@ -40,7 +43,8 @@ function lengthPrefixed(text: string): Buffer {
   return Buffer.concat([u32(Buffer.byteLength(text)), Buffer.from(text)]);
 }
 
-function request(command: number, cookie: number, { offset, length }: Range): Buffer {
+/** Encodes a request. The server repeats `cookie` in its reply, which pairs the two. */
+function encodeRequest(command: number, cookie: number, { offset, length }: Range): Buffer {
   const bytes = Buffer.alloc(28);
   bytes.writeUInt32BE(MAGIC.request);
   bytes.writeUInt16BE(command, 6);
@@ -57,6 +61,7 @@ function joinRanges(ranges: readonly Range[], gap: number): Range[] {
   return found;
 }
 
+/** Appends a range, or extends the last one if that ends less than `gap` bytes before it. */
 function append(ranges: Range[], { offset, length }: Range, gap: number): void {
   const last = ranges.at(-1);
   if (last === undefined || offset - last.offset - last.length >= gap) ranges.push({ offset, length });
@@ -67,35 +72,36 @@ function append(ranges: Range[], { offset, length }: Range, gap: number): void {
 export class NbdClient implements AsyncDisposable {
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
-  #rest: Buffer = Buffer.alloc(0);
-  #last: Promise<unknown> = Promise.resolve();
+  #unreadBytes: Buffer = Buffer.alloc(0);
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   private constructor(socket: Socket) {
     this.#socket = socket;
     this.#chunks = socket[Symbol.asyncIterator]();
-    socket.on('timeout', () => socket.destroy(new Error(`QEMU has not answered for ${SILENCE_MS / 1000} s`)));
+    socket.on('timeout', () => socket.destroy(new Error(`QEMU has not answered for ${SILENCE_TIMEOUT_MS / 1000} s`)));
   }
 
   /** Connects to an export. With `bitmap`, the connection answers only {@link dirtyRanges}, and otherwise only {@link read}. */
   static async open(socket: ProcessSocket, name: string, bitmap?: string): Promise<NbdClient> {
     const client = new NbdClient(await connectOwned(socket));
-    await client.#inTurn(async () => {
+    await client.#runSerially(async () => {
+      // Skip the server's greeting, and answer with the client's flags.
       await client.#readBytes(18);
       client.#socket.write(u32(FIXED_NEWSTYLE_WITHOUT_ZEROES));
       if (bitmap !== undefined) {
-        await client.#option(OPTION.structuredReplies);
+        await client.#sendOption(OPTION.structuredReplies);
         const context = lengthPrefixed(`qemu:dirty-bitmap:${bitmap}`);
-        const replies = await client.#option(OPTION.setContext, lengthPrefixed(name), u32(1), context);
+        const replies = await client.#sendOption(OPTION.setContext, lengthPrefixed(name), u32(1), context);
         if (!replies.includes(OPTION_REPLY.context)) throw new Error(`QEMU does not export the bitmap ${bitmap}`);
       }
-      await client.#option(OPTION.go, lengthPrefixed(name), Buffer.alloc(2));
+      await client.#sendOption(OPTION.go, lengthPrefixed(name), Buffer.alloc(2));
     });
     return client;
   }
 
   /** Reads the ranges into `bytes`, back to back. */
   read(ranges: readonly Range[], bytes: Uint8Array): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#runSerially(async () => {
       const pendingBuffers = new Map<number, Uint8Array>();
       const requests: Buffer[] = [];
       let at = 0;
@@ -103,7 +109,7 @@ export class NbdClient implements AsyncDisposable {
         for (let done = 0; done < range.length; ) {
           const length = Math.min(UNIT_BYTES - ((range.offset + done) % UNIT_BYTES), range.length - done);
           pendingBuffers.set(requests.length, bytes.subarray(at, at + length));
-          requests.push(request(COMMAND.read, requests.length, { offset: range.offset + done, length }));
+          requests.push(encodeRequest(COMMAND.read, requests.length, { offset: range.offset + done, length }));
           at += length;
           done += length;
         }
@@ -111,13 +117,14 @@ export class NbdClient implements AsyncDisposable {
       if (at > bytes.length) throw new Error('the buffer is smaller than its ranges');
       this.#socket.write(Buffer.concat(requests));
       while (pendingBuffers.size > 0) {
+        // A reply's header has the magic number at offset 0, the error at 4, and the low half of the cookie at 12.
         const header = await this.#readBytes(16);
-        const place = pendingBuffers.get(header.readUInt32BE(12));
-        if (header.readUInt32BE(0) !== MAGIC.simpleReply || place === undefined)
+        const destination = pendingBuffers.get(header.readUInt32BE(12));
+        if (header.readUInt32BE(0) !== MAGIC.simpleReply || destination === undefined)
           throw new Error('QEMU sent an unexpected answer');
         if (header.readUInt32BE(4) !== 0) throw new Error(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
         pendingBuffers.delete(header.readUInt32BE(12));
-        await this.#fill(place);
+        await this.#readInto(destination);
       }
     });
   }
@@ -127,14 +134,15 @@ export class NbdClient implements AsyncDisposable {
    * clean bytes.
    */
   dirtyRanges(bytes: number): Promise<Range[]> {
-    return this.#inTurn(async () => {
+    return this.#runSerially(async () => {
       let ranges: Range[] = [];
       let gap = 1;
       for (let offset = 0; offset < bytes; ) {
-        const extents = await this.#status({ offset, length: Math.min(STATUS_BYTES_MAX, bytes - offset) });
+        const extents = await this.#readExtents({ offset, length: Math.min(STATUS_BYTES_MAX, bytes - offset) });
         for (let at = 0; at < extents.length && offset < bytes; at += 8) {
           const length = Math.min(extents.readUInt32BE(at), bytes - offset);
           if (length === 0) throw new Error('QEMU has sent an empty extent');
+          // The lowest bit of an extent's flags means dirty.
           if ((extents.readUInt32BE(at + 4) & 1) === 1) append(ranges, { offset, length }, gap);
           offset += length;
         }
@@ -152,8 +160,8 @@ export class NbdClient implements AsyncDisposable {
   }
 
   /** The extents at the start of a range: four bytes of length and four of flags each. There is at least one. */
-  async #status(range: Range): Promise<Buffer> {
-    this.#socket.write(request(COMMAND.blockStatus, 0, range));
+  async #readExtents(range: Range): Promise<Buffer> {
+    this.#socket.write(encodeRequest(COMMAND.blockStatus, 0, range));
     const header = await this.#readBytes(20);
     const isStatus =
       header.readUInt32BE(0) === MAGIC.chunk &&
@@ -165,7 +173,7 @@ export class NbdClient implements AsyncDisposable {
   }
 
   /** Sends an option, and returns the types of the replies before its end. */
-  async #option(option: number, ...parts: readonly Buffer[]): Promise<number[]> {
+  async #sendOption(option: number, ...parts: readonly Buffer[]): Promise<number[]> {
     const data = Buffer.concat(parts);
     this.#socket.write(Buffer.concat([Buffer.from(MAGIC.option), u32(option), u32(data.length), data]));
     const types: number[] = [];
@@ -183,28 +191,28 @@ export class NbdClient implements AsyncDisposable {
   async #readBytes(length: number): Promise<Buffer> {
     if (length > REPLY_BYTES_MAX) throw new Error('QEMU sent an answer that is too long');
     const bytes = Buffer.allocUnsafe(length);
-    await this.#fill(bytes);
+    await this.#readInto(bytes);
     return bytes;
   }
 
-  async #fill(bytes: Uint8Array): Promise<void> {
+  async #readInto(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
-      if (this.#rest.length === 0) {
+      if (this.#unreadBytes.length === 0) {
         const next = await this.#chunks.next();
         if (next.done === true) throw new Error('QEMU has closed the connection');
-        this.#rest = next.value;
+        this.#unreadBytes = next.value;
       }
-      const copied = this.#rest.copy(bytes, at);
-      this.#rest = this.#rest.subarray(copied);
+      const copied = this.#unreadBytes.copy(bytes, at);
+      this.#unreadBytes = this.#unreadBytes.subarray(copied);
       at += copied;
     }
   }
 
   /** Runs `work` after all earlier calls have ended, with a timeout for silence. A failure closes the connection. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #runSerially<T>(work: () => Promise<T>): Promise<T> {
     const run = async (): Promise<T> => {
       if (this.#socket.destroyed) throw new Error('the connection to QEMU has ended');
-      this.#socket.setTimeout(SILENCE_MS);
+      this.#socket.setTimeout(SILENCE_TIMEOUT_MS);
       try {
         return await work();
       } catch (error) {
@@ -214,8 +222,8 @@ export class NbdClient implements AsyncDisposable {
         this.#socket.setTimeout(0);
       }
     };
-    const result = this.#last.then(run, run);
-    this.#last = result;
+    const result = this.#queueTail.then(run, run);
+    this.#queueTail = result;
     return result;
   }
 }

@@ -6,7 +6,7 @@
 
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { isUnderWay } from '@n3x/core/ports/live';
+import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { DriverFailure } from '../../base/failure.ts';
 import { discard } from '../../base/guarded-files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
@@ -23,7 +23,7 @@ interface Inspector {
 }
 
 /** What n3xd may have done to a guest and must undo. */
-export type Held = 'paused' | 'frozen' | 'copying';
+export type GuestNote = 'paused' | 'frozen' | 'copying';
 
 /** A guest whose process runs. */
 export interface RunningGuest {
@@ -31,9 +31,10 @@ export interface RunningGuest {
   readonly pid: number;
   readonly hypervisor: string;
   /**
-   * Writes (`isSo`) or removes a note. The next n3xd reads it if this daemon is killed together with its undo guard.
+   * Writes the note `what` if the flag is true, and otherwise removes it. The next n3xd reads the note if this daemon
+   * is killed together with its undo guard (the process that would resume or thaw the guest).
    */
-  note(what: Held, isSo: boolean): Promise<void>;
+  note(what: GuestNote, isSet: boolean): Promise<void>;
 }
 
 /** The guests of a host. */
@@ -61,13 +62,13 @@ export class RunningGuests implements Guests {
 
   hold<T>(name: string, work: (guest: RunningGuest | undefined) => Promise<T>): Promise<T> {
     return this.turns.run(name, async () => {
-      const pid = await this.#pid(name);
-      if (pid !== undefined && isUnderWay((await readLive(this.#layout, name)).transfer)) {
+      const pid = await this.#findPid(name);
+      if (pid !== undefined && isMigrationUnderWay((await readLive(this.#layout, name)).transfer)) {
         throw new DriverFailure('HostError', `${name} is in a live migration: try again when that has ended`, true);
       }
-      const result = await work(pid === undefined ? undefined : await this.#guest(name, pid));
-      const now = await this.#pid(name);
-      if (now === undefined || now === pid) return result;
+      const result = await work(pid === undefined ? undefined : await this.#describeGuest(name, pid));
+      const pidAfterwards = await this.#findPid(name);
+      if (pidAfterwards === undefined || pidAfterwards === pid) return result;
       throw new DriverFailure('HostError', `${name} was started without n3x meanwhile: try again`, true);
     });
   }
@@ -76,7 +77,7 @@ export class RunningGuests implements Guests {
    * Resumes and thaws the guests that an earlier n3xd has left paused or frozen, according to its notes. Never rejects.
    */
   async recover(
-    undo: Readonly<Record<Exclude<Held, 'copying'>, (guest: RunningGuest) => Promise<void>>>,
+    undo: Readonly<Record<Exclude<GuestNote, 'copying'>, (guest: RunningGuest) => Promise<void>>>,
     journal: JournalPort,
   ): Promise<void> {
     const failed = (error: unknown) => journal.log('warn', 'microvm.notResumed', { error: describeError(error) });
@@ -104,27 +105,28 @@ export class RunningGuests implements Guests {
     for (const name of await this.#layout.names()) {
       const note = this.#layout.path(name, noteFile('copying'));
       if (!(await this.#layout.has(name, noteFile('copying')))) continue;
-      const pid = await this.#pid(name);
+      const pid = await this.#findPid(name);
       if (pid === undefined) await discard(note);
-      else found.push(await this.#guest(name, pid));
+      else found.push(await this.#describeGuest(name, pid));
     }
     return found;
   }
 
-  async #pid(name: string): Promise<number | undefined> {
+  /** Returns the pid of a VM's process, whether n3x manages the VM or not. Undefined if it has none. */
+  async #findPid(name: string): Promise<number | undefined> {
     const claim = await this.#layout.claim(name);
     if (claim.kind === 'free') return undefined;
     if (claim.kind === 'managed') return (await this.#supervisorOf(claim.marker).inspect(name, claim.marker))?.pid;
     return (await findForeignProcesses(this.#layout.directory(name)))[0]?.pid;
   }
 
-  async #guest(name: string, pid: number): Promise<RunningGuest> {
+  async #describeGuest(name: string, pid: number): Promise<RunningGuest> {
     const layout = this.#layout;
     const runner = (await layout.readLink(name, 'booted')) ?? layout.path(name, 'current');
     const { hypervisor = 'qemu' } = await readRunner(runner);
-    const note = async (what: Held, isSo: boolean): Promise<void> => {
-      if (what === 'paused') this.#agents.notePause({ name, pid }, isSo);
-      if (isSo) await layout.writeFile(name, noteFile(what), '');
+    const note = async (what: GuestNote, isSet: boolean): Promise<void> => {
+      if (what === 'paused') this.#agents.notePause({ name, pid }, isSet);
+      if (isSet) await layout.writeFile(name, noteFile(what), '');
       else await discard(layout.path(name, noteFile(what)));
     };
     return { name, pid, hypervisor, note };
@@ -132,6 +134,6 @@ export class RunningGuests implements Guests {
 }
 
 /** The name of a note in the directory of its VM. */
-export function noteFile(what: Held): string {
+export function noteFile(what: GuestNote): string {
   return `.n3x-${what}`;
 }

@@ -9,13 +9,13 @@ import { readProcess } from '../../base/process-identity.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { request } from '../qmp/request.ts';
 import { withControl } from './guest-pause.ts';
-import type { Held, RunningGuest } from './running-guests.ts';
+import type { GuestNote, RunningGuest } from './running-guests.ts';
 
 const WAIT_MS = 60_000;
 
 /** The guest. Its drives are `vd0`, `vd1` and so on. */
 export interface DiskGuest extends RunningGuest {
-  readonly notes: ReadonlySet<Held>;
+  readonly notes: ReadonlySet<GuestNote>;
   /** Runs a command on a second control socket. */
   ask(command: string, given?: object): Promise<unknown>;
   /** Fills `bytes` of a drive with the byte `value`. */
@@ -38,8 +38,8 @@ export async function diskGuest(images: readonly string[], wrapper: readonly str
     ]),
   ]);
   const pid = child.pid ?? 0;
-  const notes = new Set<Held>();
-  const note = async (what: Held, isSo: boolean) => void (isSo ? notes.add(what) : notes.delete(what));
+  const notes = new Set<GuestNote>();
+  const note = async (what: GuestNote, isSo: boolean) => void (isSo ? notes.add(what) : notes.delete(what));
   const guest = { name: 'db', pid, hypervisor: 'qemu', note };
   while (!(await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(directory)) await sleep(5);
   await withControl(guest, async () => undefined);

@@ -1,7 +1,7 @@
 /**
  * The undo guard: a separate process that undoes a pause or a freeze of a guest when n3xd dies or hangs. See undo.sh.
  */
-import { execSharing, signalGroup } from '../../base/exec.ts';
+import { execWithSocket, signalGroup } from '../../base/exec.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import type { LineSocket } from '../qmp/line-socket.ts';
 
@@ -25,12 +25,12 @@ export interface Guard {
 export async function startGuard(lines: LineSocket, undo: Undo, limitMs: number): Promise<Guard> {
   const deadline = performance.now() + limitMs;
   const seconds = String(Math.ceil(limitMs / 1000));
-  const child = await execSharing([...SCRIPT, seconds, undo.request, undo.answer], lines.socket);
-  const lives = () => child.exitCode === null && child.signalCode === null;
+  const child = await execWithSocket([...SCRIPT, seconds, undo.request, undo.answer], lines.socket);
+  const isAlive = () => child.exitCode === null && child.signalCode === null;
   return {
-    isWaiting: () => lives() && performance.now() < deadline,
+    isWaiting: () => isAlive() && performance.now() < deadline,
     end(isUndone) {
-      if (isUndone && lives()) signalGroup(child.pid, 'SIGKILL');
+      if (isUndone && isAlive()) signalGroup(child.pid, 'SIGKILL');
       child.stdin?.destroy();
     },
   };

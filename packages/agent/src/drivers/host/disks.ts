@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { withDeadline } from '../../base/waiting.ts';
 
-const LIST_MS = 10_000;
+const LIST_TIMEOUT_MS = 10_000;
 const COLUMNS = 'KNAME,TYPE,SIZE,SERIAL,MODEL,PTUUID,UUID,FSTYPE,LABEL,PARTLABEL,MOUNTPOINT';
 /** Virtual disks, and the boot areas of an eMMC, which repeat its serial number. */
 const VIRTUAL = /^(?:zd|zram|ram|drbd|rbd|nbd|fd)\d|^mmcblk\d+(?:boot|rpmb)/;
@@ -43,7 +43,7 @@ function withChildren(device: BlockDevice): BlockDevice[] {
   return [device, ...device.children.flatMap((one) => withChildren(deviceSchema.parse(one)))];
 }
 
-async function output(run: Exec, argv: readonly [string, ...string[]], timeoutMs: number): Promise<string> {
+async function runForOutput(run: Exec, argv: readonly [string, ...string[]], timeoutMs: number): Promise<string> {
   // A program that waits for a dead disk cannot be killed, so there is a second deadline.
   const result = await withDeadline(
     run(argv, { timeoutMs, env: toolEnvironment() }),
@@ -64,17 +64,21 @@ async function poolsOf(run: Exec, { fstype, label, uuid, kname }: BlockDevice): 
   // The label is HOST:NAME.
   if (fstype.endsWith('_raid_member')) return [`md:${label.split(':').at(-1) || uuid}`];
   if (fstype !== 'LVM2_member') return [];
-  const group = await output(
+  const group = await runForOutput(
     run,
     ['pvs', '--readonly', '--foreign', '--noheadings', '--options=vg_name', `/dev/${kname}`],
-    6 * LIST_MS,
+    6 * LIST_TIMEOUT_MS,
   );
   return group.trim() === '' ? [] : [`lvm:${group.trim()}`];
 }
 
 /** Lists all physical disks. Only an installer needs `withPools`, which takes longer. Rejects when a program fails. */
 export async function readDisks(run: Exec, withPools: boolean): Promise<BareDisk[]> {
-  const text = await output(run, ['lsblk', '--json', '--bytes', '--tree=KNAME', `--output=${COLUMNS}`], LIST_MS);
+  const text = await runForOutput(
+    run,
+    ['lsblk', '--json', '--bytes', '--tree=KNAME', `--output=${COLUMNS}`],
+    LIST_TIMEOUT_MS,
+  );
   const { blockdevices } = z
     .object({ blockdevices: z.array(deviceSchema) })
     .parse(JSON.parse(text || '{"blockdevices":[]}'));

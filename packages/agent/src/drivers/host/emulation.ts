@@ -1,4 +1,4 @@
-/** Finds out whether this host can build the guests that it would emulate. */
+/** Finds out whether this host can build guests for the processor architecture that it would have to emulate. */
 
 import type { NixSystem } from '@n3x/core/model/names';
 import { EMULATED_SYSTEM, EMULATES } from '@n3x/core/model/placement/emulation';
@@ -6,8 +6,9 @@ import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { type NixOptions, nixConfig } from '../../nix/nix-calls.ts';
 
 /**
- * Returns `[EMULATES]` if Nix on this host of `system` can build for the emulated system, and otherwise nothing. NixOS
- * adds `boot.binfmt.emulatedSystems` to Nix's `extra-platforms`. Rejects if Nix gives no answer.
+ * Returns `[EMULATES]` if Nix on this host, whose own system is `system`, can also build for {@link EMULATED_SYSTEM}.
+ * Otherwise the list is empty. NixOS adds `boot.binfmt.emulatedSystems` to Nix's `extra-platforms`. Rejects if Nix
+ * gives no answer.
  */
 export async function emulationFeatures(
   system: NixSystem,

@@ -15,7 +15,7 @@ import { onPath } from './qemu.ts';
 
 const SYSTEMS: Readonly<Record<string, NixSystem>> = { x64: 'x86_64-linux', arm64: 'aarch64-linux' };
 const MIB = 1_048_576;
-/** Unit files of the host's configuration, on NixOS and elsewhere. */
+/** Where the unit template of microvm.nix's host module is, on NixOS and elsewhere. */
 const UNIT_FILES = ['/etc/systemd/system/microvm@.service', '/usr/lib/systemd/system/microvm@.service'];
 
 /** The Nix name of this machine's system. Throws `N3X_CONFIG` on an unsupported one. */
@@ -39,6 +39,7 @@ async function hasPrograms(names: readonly string[]): Promise<boolean> {
 /** Facts that the daemon already has. */
 export interface FactInput {
   readonly n3xVersion: string;
+  /** The oldest and the newest command format that this n3xd reads. */
   readonly commandFormats: readonly [number, number];
   readonly nixBinary: string;
   /** Whether n3x can change the host's NixOS system. */
@@ -48,9 +49,9 @@ export interface FactInput {
   /** From `measurePools`. */
   readonly pools?: readonly PoolFacts[];
   readonly exec?: Exec;
-  /** From the configuration. */
+  /** Features that the configuration declares, in addition to the detected ones. */
   readonly features?: readonly string[];
-  /** The directory with `sys`. */
+  /** The directory that contains `sys`. Default: `/`. */
   readonly root?: string;
 }
 
@@ -69,6 +70,7 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
   const hasTools = await hasPrograms(['ip', 'bridge', 'nft', 'dnsmasq']);
   if (hasTools && (await hasCapabilities(['CAP_NET_ADMIN']))) features.push(NETWORKS);
   const pci = await readPci(input.root ?? '/');
+  // PCI class 03 is a display controller.
   const gpus = pci
     .filter((one) => one.class.startsWith('03'))
     .map((one) => `${one.description} ${one.id} at ${one.address}`);

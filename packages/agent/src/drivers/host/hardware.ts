@@ -9,12 +9,15 @@ export interface Hardware {
   readonly type: 'pci' | 'usb';
   /** A PCI address, or a USB port. */
   readonly address: string;
+  /** Vendor and product in hex, as in `8086:15b8`. */
   readonly id: string;
   readonly description: string;
   /** In hex: class and subclass for PCI, the class for USB. */
   readonly class: string;
   readonly serial: string | null;
+  /** Its IOMMU group. Null for USB devices, and without an IOMMU. */
   readonly group: number | null;
+  /** The kernel driver that is bound to it. */
   readonly driver: string | null;
   /** Its real directory in sysfs. All devices that are attached to it lie below that. */
   readonly path: string;
@@ -72,18 +75,19 @@ export async function readPci(root: string): Promise<Hardware[]> {
   const found: Hardware[] = [];
   // Skip longer PCI domains. They lie behind Intel's VMD, and can only be passed through together with that controller.
   for (const [address, path] of await entriesOf(join(root, 'sys/bus/pci/devices'), /^\w{4}:/)) {
+    // The four digits after `0x`. Of a class, that keeps the class and the subclass.
     const hex = async (name: string) => (await readAttribute(path, name)).slice(2, 6);
-    const [vendor, product, code] = await Promise.all([hex('vendor'), hex('device'), hex('class')]);
-    if (code === PCI_BRIDGE) continue;
+    const [vendor, product, classCode] = await Promise.all([hex('vendor'), hex('device'), hex('class')]);
+    if (classCode === PCI_BRIDGE) continue;
     const [group, driver] = await Promise.all([linkTargetName(path, 'iommu_group'), linkTargetName(path, 'driver')]);
     const description =
-      `${VENDORS[vendor] ?? ''} ${CLASSES[code] ?? CLASSES[code.slice(0, 2)] ?? `device of class ${code}`}`.trim();
+      `${VENDORS[vendor] ?? ''} ${CLASSES[classCode] ?? CLASSES[classCode.slice(0, 2)] ?? `device of class ${classCode}`}`.trim();
     found.push({
       type: 'pci',
       address,
       id: `${vendor}:${product}`,
       description,
-      class: code,
+      class: classCode,
       serial: null,
       driver,
       path,
@@ -104,22 +108,22 @@ export async function readUsb(root: string): Promise<Hardware[]> {
   const found: Hardware[] = [];
   for (const [address, path] of await entriesOf(join(root, 'sys/bus/usb/devices'), /^\d+-[\d.]+$/)) {
     const names = ['idVendor', 'idProduct', 'bDeviceClass', 'serial', 'busnum', 'devnum', 'manufacturer', 'product'];
-    const [vendor, product, code = '', serial, bus, number, ...words] = await Promise.all(
+    const [vendor, product, classCode = '', serial, bus, deviceNumber, ...words] = await Promise.all(
       names.map((name) => readAttribute(path, name)),
     );
-    if (code === USB_HUB || !bus || !number) continue;
+    if (classCode === USB_HUB || !bus || !deviceNumber) continue;
     const [first] = await interfacesOf(path);
     found.push({
       type: 'usb',
       address,
       id: `${vendor}:${product}`,
       description: words.join(' ').trim(),
-      class: code,
+      class: classCode,
       group: null,
       path,
       serial: serialSchema.safeParse(serial).data ?? null,
       driver: first === undefined ? null : await linkTargetName(path, first, 'driver'),
-      node: join(root, 'dev/bus/usb', bus.padStart(3, '0'), number.padStart(3, '0')),
+      node: join(root, 'dev/bus/usb', bus.padStart(3, '0'), deviceNumber.padStart(3, '0')),
     });
   }
   return found;

@@ -5,14 +5,14 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 
 const CALL_TIMEOUT_MS = 1_000;
-const ORDER_TIMEOUT_MS = 10_000;
+const POWER_TIMEOUT_MS = 10_000;
 
 /** Whether systemd is shutting the host down. False if systemd is not the init system, or if in doubt. */
 export async function isShuttingDown(
   run: Exec = exec,
-  booted: () => Promise<boolean> = () => exists('/run/systemd/system'),
+  hasSystemd: () => Promise<boolean> = () => exists('/run/systemd/system'),
 ): Promise<boolean> {
-  if (!(await booted())) return false;
+  if (!(await hasSystemd())) return false;
   const { stdout } = await run(['systemctl', 'is-system-running'], { timeoutMs: CALL_TIMEOUT_MS });
   return stdout.trim() === 'stopping';
 }
@@ -27,7 +27,7 @@ export class HostPower {
   /** Id of this boot. */
   readonly bootId = bootId;
   readonly #run: Exec;
-  #ordered: PowerAction | undefined;
+  #requestedAction: PowerAction | undefined;
 
   /**
    * Only a service of the host's systemd gets the time to shut its guests down. An n3xd that was started by hand, as for
@@ -49,16 +49,16 @@ export class HostPower {
     const refusal = (why: string) => new N3xError('N3X_REFUSED', `host ${name} ${why}`, { details: { name } });
     if (this.problem !== undefined) throw refusal(this.problem);
     if (await isShuttingDown(this.#run, async () => true)) {
-      if (this.#ordered === action) return false;
+      if (this.#requestedAction === action) return false;
       throw refusal('is already shutting down for another reason');
     }
-    const { code, stderr, spawnError } = await this.#run(['systemctl', action], { timeoutMs: ORDER_TIMEOUT_MS });
+    const { code, stderr, spawnError } = await this.#run(['systemctl', action], { timeoutMs: POWER_TIMEOUT_MS });
     // The shutdown may end systemctl itself.
     if (code !== 0 && !(await isShuttingDown(this.#run, async () => true))) {
       const why = stderr.trim().split('\n')[0] || (spawnError ?? 'it gave no answer');
       throw new N3xError('N3X_DRIVER', `systemctl ${action} failed on host ${name}: ${why}`, { details: { name } });
     }
-    this.#ordered = action;
+    this.#requestedAction = action;
     return true;
   }
 }

@@ -14,19 +14,20 @@ import type { Owner } from '../../base/owner.ts';
 const BTRFS = 0x9123683e;
 const ZFS = 0x2fc12fc1;
 const SMB = [0xff534d42, 0xfe534d42];
-const ANSWER_MS = 20_000;
+const COMMAND_TIMEOUT_MS = 20_000;
 const SET_UID = 0o4000;
-/** Where Debian, Arch and Fedora have the helper. */
+/** Where Debian, Arch and Fedora have QEMU's bridge helper. */
 const OTHER_HELPERS = ['/usr/lib/qemu/qemu-bridge-helper', '/usr/libexec/qemu-bridge-helper'];
 
 /**
  * Returns why direct I/O is unsafe on a file system with checksums, if it is. A guest may change a page while it is
  * being written. The checksum is then wrong, and the block unreadable.
  */
-async function whyChecksummed(path: string, fileSystem: number): Promise<string | undefined> {
+async function whyDirectIoIsUnsafe(path: string, fileSystem: number): Promise<string | undefined> {
   if (fileSystem === ZFS) return 'it could cause checksum errors in ZFS: use a pool of type zfs';
   if (fileSystem !== BTRFS) return undefined;
-  const { stdout } = await exec(['lsattr', path], { timeoutMs: ANSWER_MS });
+  const { stdout } = await exec(['lsattr', path], { timeoutMs: COMMAND_TIMEOUT_MS });
+  // The attribute `C` (NOCOW) turns off the checksums of a file.
   return /^\S*C/.test(stdout)
     ? undefined
     : 'an image on btrfs lacks NOCOW: restore the VM from a backup to get an image with NOCOW';
@@ -42,7 +43,7 @@ export async function imageSupport(
   if (file === undefined) return { whyNoDirectIo: 'its file system refuses it: use ext4, XFS, btrfs or a block pool' };
   const { type } = await statfs(path);
   return {
-    whyNoDirectIo: await whyChecksummed(path, type),
+    whyNoDirectIo: await whyDirectIoIsUnsafe(path, type),
     whyNoIoUring: SMB.includes(type) ? 'it is unreliable on SMB' : undefined,
   };
 }
@@ -61,7 +62,7 @@ export async function whyNoIoUring(qemu: string | undefined): Promise<string | u
   const drive = `if=none,format=raw,readonly=on,aio=io_uring,file.locking=off,file=${qemu.replaceAll(',', ',,')}`;
   const { code, timedOut } = await exec(
     [qemu, '-machine', 'none', '-nodefaults', '-display', 'none', '-drive', drive, '-monitor', 'stdio'],
-    { timeoutMs: ANSWER_MS, input: Readable.from(['quit\n']) },
+    { timeoutMs: COMMAND_TIMEOUT_MS, input: Readable.from(['quit\n']) },
   );
   if (timedOut) return 'the test for it took too long: the next start tries again';
   if (code !== 0) return "the host's QEMU or kernel lacks it";
@@ -78,6 +79,7 @@ export async function whyNoVhostNet(owner: Owner | undefined, device = '/dev/vho
     return isDenied ? deniedReason : `the host has no ${device}: load the module vhost_net`;
   }
   const { mode, uid, gid } = await file.stat();
+  // Read and write permission, for the owner, the group or others, depending on which of them the VMs' user is.
   const needed = uid === owner?.uid ? 0o600 : gid === owner?.gid ? 0o060 : 0o006;
   return owner === undefined || (mode & needed) === needed ? undefined : deniedReason;
 }

@@ -26,7 +26,7 @@ export interface KvmResult {
 }
 
 /** The result of one test. `lasting` means that it holds until the next boot of the machine. */
-interface Trial extends KvmResult {
+interface KvmTestResult extends KvmResult {
   readonly lasting: boolean;
 }
 
@@ -46,8 +46,11 @@ export interface KvmProbeOptions {
   readonly signal?: AbortSignal;
 }
 
-/** A working kernel prints its first line within a fraction of a second. A busy machine takes longer. */
-export const PROBE_MS = 8000;
+/**
+ * Default time limit in ms for the test kernel's first output. A working kernel prints its first line within a fraction
+ * of a second. A busy machine takes longer.
+ */
+export const KVM_PROBE_TIMEOUT_MS = 8000;
 /** Exit code of `timeout` when there is no such program. */
 const NOT_FOUND = 127;
 /** The first output of a Linux kernel. */
@@ -75,14 +78,15 @@ export async function probeKvm(options: KvmProbeOptions = {}): Promise<KvmResult
   return result;
 }
 
-async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
+/** Boots a kernel with KVM, and ends it at its first output. */
+async function tryGuest(options: KvmProbeOptions): Promise<KvmTestResult> {
   const device = options.device ?? '/dev/kvm';
   try {
     await access(device, constants.R_OK | constants.W_OK);
   } catch {
     return { works: false, lasting: false, reason: `${device} is missing, or n3xd may not open it` };
   }
-  const assumeWorks = (why: string): Trial => ({
+  const assumeWorks = (why: string): KvmTestResult => ({
     works: true,
     lasting: false,
     reason: `${device} exists; not tested: ${why}`,
@@ -91,11 +95,11 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
   if (kernel === undefined) return assumeWorks('no kernel image found');
   const abort = new AbortController();
   let printed = '';
-  const patienceMs = options.patienceMs ?? PROBE_MS;
+  const patienceMs = options.patienceMs ?? KVM_PROBE_TIMEOUT_MS;
   // A guest that hangs must also end when n3xd is killed meanwhile.
-  const limit = ['timeout', '--signal=KILL', String((2 * patienceMs) / 1000)] as const;
+  const timeoutPrefix = ['timeout', '--signal=KILL', String((2 * patienceMs) / 1000)] as const;
   const start = (qemu: string) =>
-    (options.exec ?? exec)([...limit, ...qemuCommand(qemu, kernel)], {
+    (options.exec ?? exec)([...timeoutPrefix, ...qemuCommand(qemu, kernel)], {
       timeoutMs: patienceMs,
       signal: AbortSignal.any([abort.signal, options.signal ?? abort.signal]),
       onOutput: (chunk, stream) => {
@@ -142,7 +146,10 @@ function qemuCommand(qemu: string, kernel: string): [string, ...string[]] {
   ];
 }
 
-/** The start script of a VM. Empty if the VMs' user could have chosen it, because root runs the QEMU that it names. */
+/**
+ * Returns the text of a VM's start script. It is empty if the VMs' user could have chosen the script, because root runs
+ * the QEMU that it names.
+ */
 async function trustedScript(directory: string): Promise<string> {
   const current = join(directory, 'current');
   const isTrusted = isGuarded(await lstat(directory)) && isOwnFile(await lstat(current));

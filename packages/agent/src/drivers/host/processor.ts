@@ -22,8 +22,18 @@ const MODELS: Readonly<Record<string, readonly string[]>> = {
   AuthenticAMD: ['EPYC-Milan-v1', 'EPYC-Rome-v1', 'EPYC-v2', 'EPYC-v1'],
 };
 
-/** The manual advises these for every model. Without the last one, a microVM may have no timer. */
-const FLAGS = ['pcid', 'spec-ctrl', 'stibp', 'ssbd', 'md-clear', 'ibpb', 'amd-ssbd', 'virt-ssbd', 'tsc-deadline'];
+/** CPU flags that QEMU's manual advises for every model. Without the last one, a microVM may have no timer. */
+const ADVISED_FLAGS = [
+  'pcid',
+  'spec-ctrl',
+  'stibp',
+  'ssbd',
+  'md-clear',
+  'ibpb',
+  'amd-ssbd',
+  'virt-ssbd',
+  'tsc-deadline',
+];
 
 const REQUESTS = [
   { execute: 'qmp_capabilities' },
@@ -38,40 +48,44 @@ const REQUESTS = [
   },
   { execute: 'quit' },
 ];
-/** Keeps QEMU's stdin open until QEMU exits, because QEMU drops the requests of a client whose input has ended. */
+/**
+ * Runs the QEMU `$0` with the accelerator `$1`, and sends it the requests `$2`. It keeps QEMU's stdin open until QEMU
+ * exits, because QEMU drops the requests of a client whose input has ended.
+ */
 const SCRIPT = '{ echo "$2"; while echo; do sleep 0.1; done; } | "$0" -M none -accel "$1" -display none -qmp stdio';
 
 const answerSchema = z.object({ id: z.string(), return: z.unknown().optional() });
 const expansionSchema = z.object({ model: z.object({ props: z.record(z.string(), z.unknown()) }) });
 const modelsSchema = z.array(z.object({ name: z.string(), 'unavailable-features': z.array(z.string()).optional() }));
 
-function enabledIn(expansion: unknown): string[] {
+function enabledProperties(expansion: unknown): string[] {
   const props = expansionSchema.safeParse(expansion).data?.model.props ?? {};
   return Object.keys(props).filter((name) => props[name] === true);
 }
 
 /** Adds what the host's QEMU can give a guest to the result of {@link readProcessor}. Rejects if it does not answer. */
-export async function askProcessor(plain: Processor, qemu: string, run: Exec = exec): Promise<Processor> {
-  const accelerator = plain.id === EMULATED ? 'tcg' : 'kvm';
+export async function askProcessor(fromCpuinfo: Processor, qemu: string, run: Exec = exec): Promise<Processor> {
+  const accelerator = fromCpuinfo.id === EMULATED ? 'tcg' : 'kvm';
   const input = REQUESTS.map((request) => JSON.stringify(request)).join('');
   const { stdout } = await run(['/bin/sh', '-c', SCRIPT, qemu, accelerator, input], { timeoutMs: 30_000 });
   const lines = stdout.split('\n').flatMap((line) => answerSchema.safeParse(parseJson(line)).data ?? []);
   const answers = new Map(lines.map((line) => [line.id, line.return]));
-  const features = enabledIn(answers.get('features'));
+  const features = enabledProperties(answers.get('features'));
   if (features.length === 0 || !answers.has('hyperV')) throw new Error('QEMU does not describe the processor');
   const usableModels = modelsSchema
     .parse(answers.get('models'))
     .filter((model) => model['unavailable-features']?.length === 0 && !['base', 'host', 'max'].includes(model.name))
     .map(({ name }) => name);
   // `hv-spinlocks` is always available: it is a number and not a flag, and needs no support from KVM.
-  const hyperV = ['hv-spinlocks', ...enabledIn(answers.get('hyperV'))];
+  const hyperV = ['hv-spinlocks', ...enabledProperties(answers.get('hyperV'))];
   return processorSchema.parse({
-    id: plain.id,
-    models: (MODELS[plain.id.split('-')[0] ?? ''] ?? []).filter((model) => usableModels.includes(model)),
+    id: fromCpuinfo.id,
+    /** The id begins with the vendor. */
+    models: (MODELS[fromCpuinfo.id.split('-')[0] ?? ''] ?? []).filter((model) => usableModels.includes(model)),
     features: CPU_FEATURES.pack(features),
     allModels: CPU_MODELS.pack(usableModels),
     ...(accelerator === 'kvm' && {
-      flags: FLAGS.filter((flag) => features.includes(flag)),
+      flags: ADVISED_FLAGS.filter((flag) => features.includes(flag)),
       hyperV: ENLIGHTENMENTS.pack(ENLIGHTENMENTS.names.filter((flag) => hyperV.includes(flag))),
     }),
   });

@@ -16,6 +16,7 @@ const FIRMWARE_FILES = [
 /** The QEMU, swtpm and firmware files that a host has. */
 export interface HostQemu {
   readonly facts: QemuFacts;
+  /** Path of the QEMU program. */
   readonly qemu: string;
   readonly swtpm: string | undefined;
   readonly firmwares: ReadonlyMap<string, { readonly firmware: string; readonly variables: string }>;
@@ -29,7 +30,10 @@ export async function onPath(name: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** The versions in the output of `-machine help`. Undefined when it has none. */
+/**
+ * Returns the oldest, the newest, and the newest deprecated version of the q35 machine type in the output of `-machine
+ * help`. Undefined when it lists none.
+ */
 export function machineVersions(help: string): Pick<QemuFacts, 'oldest' | 'newest' | 'deprecated'> | undefined {
   const all = [...help.matchAll(/^pc-q35-(\d\d?\.\d\d?) .*?(\(deprecated\))?$/gm)]
     .map(([, version = '', mark]) => ({ version, isDeprecated: mark !== undefined }))

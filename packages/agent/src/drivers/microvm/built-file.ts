@@ -1,4 +1,4 @@
-/** `built.json`, in a VM's state directory: the sources of its runner. */
+/** Reads and writes `built.json`, in a VM's state directory. It records what the VM's runner was built from. */
 import { type Built, builtSchema } from '@n3x/core/model/vm/built';
 import { z } from 'zod';
 import type { Layout } from './layout.ts';
@@ -15,7 +15,8 @@ export async function readBuilt(layout: Layout, name: string): Promise<BuiltFile
   if (text === undefined) return undefined;
   try {
     const file = fileSchema.parse(JSON.parse(text));
-    // Earlier versions did not record the state version.
+    // Earlier versions did not record NixOS's `system.stateVersion`. A guest that sets none has the release of its
+    // system.
     const stateVersion = file.built.stateVersion ?? (await releaseOf(file.built.runner));
     return stateVersion === undefined ? file : { ...file, built: { ...file.built, stateVersion } };
   } catch {

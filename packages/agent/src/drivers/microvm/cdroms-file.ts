@@ -7,7 +7,7 @@ import type { Layout } from './layout.ts';
 const FILE = 'cdroms.json';
 const fileSchema = z.array(z.string().nullable());
 
-/** Without a readable file, all drives count as empty. */
+/** Returns the id of the image in each CD-ROM drive. Without a readable file, all drives count as empty. */
 export async function readCdroms(layout: Layout, name: string): Promise<Cdroms> {
   return fileSchema.safeParse(parseJson((await layout.readFile(name, FILE)) ?? '')).data ?? [];
 }

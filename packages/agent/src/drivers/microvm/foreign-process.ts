@@ -22,7 +22,8 @@ export interface ForeignProcess {
 
 /**
  * Finds the main processes of a VM. They run in its state directory, and are a hypervisor or have a run id of n3x in
- * their environment. Helpers and child processes are left out. The caller must refuse more than one.
+ * their environment. Helpers (such as virtiofsd) and child processes are left out. The caller must refuse more than
+ * one.
  */
 export async function findForeignProcesses(directory: string): Promise<ForeignProcess[]> {
   const real = await realpath(directory);
@@ -66,13 +67,13 @@ export interface StrayProcess {
  * Finds processes with a run id or helper id of n3x whose working directory was below `stateDir` and has been removed.
  */
 export async function findStrayProcesses(stateDir: string): Promise<StrayProcess[]> {
-  const below = `${(await unlessGone(realpath(stateDir))) ?? stateDir}/`;
+  const pathPrefix = `${(await unlessGone(realpath(stateDir))) ?? stateDir}/`;
   const found: StrayProcess[] = [];
   for (const entry of await readdir('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
     // proc_pid_cwd(5): the kernel marks a removed directory in the link.
     const cwd = (await unlessGone(readlink(`/proc/${entry}/cwd`))) ?? '';
-    if (!cwd.startsWith(below) || !cwd.endsWith(' (deleted)')) continue;
+    if (!cwd.startsWith(pathPrefix) || !cwd.endsWith(' (deleted)')) continue;
     const variables = ((await unlessGone(readFile(`/proc/${entry}/environ`, 'utf8'))) ?? '').split('\0');
     const ours = variables.some(
       (text) => text.startsWith(`${RUN_ID_VARIABLE}=`) || text.startsWith(`${HELPER_ID_VARIABLE}=`),

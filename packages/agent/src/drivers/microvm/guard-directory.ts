@@ -15,7 +15,7 @@ import type { Owner } from '../../base/owner.ts';
  * The entries that root relies on, and that the VMs' user may own. A file that only later builds write need not be
  * listed.
  */
-const ENTRIES = [
+const TRUSTED_ENTRIES = [
   'current',
   'booted',
   'old',
@@ -36,28 +36,32 @@ const ENTRIES = [
   '.n3x-copying',
 ];
 
-/** Gives the directory and these entries to root. The VM can still make and remove its own files. May be repeated. */
+/**
+ * Gives the directory and its {@link TRUSTED_ENTRIES} to root. The VM can still make and remove its own files. May be repeated.
+ */
 export async function guardDirectory(directory: string, owner: Owner): Promise<void> {
-  const self = process.geteuid?.() ?? 0;
+  const daemonUid = process.geteuid?.() ?? 0;
   // The entries come first: in a guarded directory, they would count as planted.
-  for (const entry of ENTRIES) await unlessMissing(lchown(join(directory, entry), self, -1));
+  for (const entry of TRUSTED_ENTRIES) await unlessMissing(lchown(join(directory, entry), daemonUid, -1));
   await takeDirectory(directory, owner);
   // The `microvm` command evaluates this flake as root.
-  await takeFiles(join(directory, 'definition'), self);
+  await takeFiles(join(directory, 'definition'), daemonUid);
 }
 
 /** Gives only the directory to root. Its entries keep their owners, so those of the VMs' user count as planted. */
 export async function takeDirectory(directory: string, owner: Owner): Promise<void> {
-  const self = process.geteuid?.() ?? 0;
+  const daemonUid = process.geteuid?.() ?? 0;
   const found = await stat(directory);
-  // An admin may run the unit of a VM as a separate user.
+  // An admin may run the unit of a VM as a separate user, and then the directory keeps its group. The signs of that are
+  // a third user as owner, or root as owner with write access for a group other than root's.
   const hasOwnGroup = isOwnFile(found) ? found.gid !== 0 && (found.mode & 0o020) !== 0 : found.uid !== owner.uid;
   const gid = hasOwnGroup ? found.gid : owner.gid;
+  // Full access for the owner and the group. Others keep at most their read and search permissions.
   const mode = (found.mode & 0o005) | 0o770 | STICKY;
   // chmod before chown, so that the VM can write all the time. chmod again afterwards, because the former owner may
   // have changed the mode in between.
   await chmod(directory, mode);
-  await chown(directory, self, gid);
+  await chown(directory, daemonUid, gid);
   await chmod(directory, mode);
 }
 
@@ -71,6 +75,7 @@ export async function handOverSockets(directory: string, owner: Owner | undefine
   }
 }
 
+/** Gives everything below a directory to `uid`. It skips directories that another user owns or can write to. */
 async function takeFiles(directory: string, uid: number): Promise<void> {
   const found = await unlessMissing(lstat(directory));
   if (!found?.isDirectory() || !isOwnFile(found) || (found.mode & 0o022) !== 0) return;

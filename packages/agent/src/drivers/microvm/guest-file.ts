@@ -1,4 +1,7 @@
-/** `guest.json`, in the state directory of a VM with a user's flake. Not in `n3x.json`, which earlier versions must read. */
+/**
+ * Reads and writes `guest.json`, in the state directory of a VM with a user's flake. It has the guest's settings that
+ * this flake chooses. They are not in `n3x.json`, because earlier versions of n3x must be able to read that.
+ */
 import { parseJson } from '@n3x/core/base/json';
 import { type EvaluatedGuest, evaluatedGuestSchema } from '@n3x/core/model/vm/revision';
 import { discard } from '../../base/guarded-files.ts';

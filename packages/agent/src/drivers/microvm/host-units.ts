@@ -9,13 +9,16 @@ import { readIfThere, unlessMissing } from '../../base/files.ts';
 /** Directory of the units in the host's configuration. */
 export const SYSTEM_UNITS = '/etc/systemd/system';
 
-/** Whether the host installs the VM at each boot and switch. A masked unit is a link to /dev/null, and does not count. */
+/**
+ * Whether the host installs the VM at each boot and `nixos-rebuild switch`. A masked unit is a link to /dev/null, and
+ * does not count.
+ */
 export async function isDeclarative(units: string, name: string): Promise<boolean> {
   const unit = await unlessMissing(stat(join(units, `install-microvm-${name}.service`)), 'ENAMETOOLONG');
   return unit?.isFile() === true;
 }
 
-/** Whether the host starts the VM at each boot and switch, because it is in `microvm.autostart`. */
+/** Whether the host starts the VM at each boot and `nixos-rebuild switch`, because it is in `microvm.autostart`. */
 export async function isAutostarted(units: string, name: string): Promise<boolean> {
   const lines = (await readIfThere(join(units, 'microvms.target')))?.split('\n') ?? [];
   return lines.some((line) => line.startsWith('Wants=') && line.split(/[=\s]/).includes(`microvm@${name}.service`));

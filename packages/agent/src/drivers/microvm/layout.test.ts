@@ -81,7 +81,7 @@ t.test('markers are changed one after the other', async (t) => {
 t.test('a share named source stays, and the flake is still rooted', async (t) => {
   const { layout } = await setUp(t);
   await mkdir(layout.path('web', 'source/work'), { recursive: true });
-  await layout.occupy('web', MARKER);
+  await layout.createInExistingDirectory('web', MARKER);
   await layout.setLink('web', 'source', '/nix/store/flake');
   t.ok(await layout.has('web', 'source/work'));
   t.equal(await readlink(layout.rootPath('web', 'source')), '/nix/store/flake');

@@ -28,11 +28,11 @@ import { lchown, lstat, mkdir, openTree, readdir, readlink, rename, rm, stat } f
 import { DriverFailure, FileRefused } from '../../base/failure.ts';
 import { exists, isFull, unlessMissing } from '../../base/files.ts';
 import {
-  closeDirectory,
   discard,
   isGuarded,
   isPlanted,
   makeOwnDirectory,
+  makeReadOnlyFor,
   readTrusted,
   replaceLink,
   trustedEntry,
@@ -55,13 +55,14 @@ export const LINKS: readonly LinkName[] = ['current', 'booted', 'old', 'source']
 /** The directories of a layout, and the user that VMs run as. */
 export interface LayoutOptions {
   readonly stateDir: string;
+  /** The directory of the roots that protect store paths from Nix's garbage collection. */
   readonly gcrootsDir: string;
   readonly owner: Owner | undefined;
   /** Directory of the units in the host's configuration. Default: the system's. */
   readonly systemUnits?: string | undefined;
   /**
-   * Distinguishes this host's VMs from those that another cluster or host left behind. Without it, every VM with a
-   * marker counts as this host's.
+   * Gives the cluster's state and this host's id. They distinguish this host's VMs from those that another cluster or
+   * host left behind. Without it, every VM with a marker (`n3x.json`) counts as this host's.
    */
   readonly member?: MemberView;
   /** Wall time of the boot, the base of the times in markers. Default: computed from the current clock. */
@@ -82,11 +83,11 @@ export interface VmRecords {
 /** Who owns a VM name on this host: nobody (`free`), somebody else (`foreign`), or this host's n3xd (`managed`). */
 export type Claim =
   /**
-   * `hasDirectory`: a directory of that name exists, but without a runner or a marker. It may hold the sources of
-   * shares.
+   * `hasDirectory`: a directory of that name exists, but without a runner or a marker. It may hold folders that the VM
+   * will share with the host.
    */
   | { readonly kind: 'free'; readonly hasDirectory?: true }
-  /** `left`: n3x managed it for another cluster or host. */
+  /** `left` has the records that n3x left there when it managed the VM for another cluster or host. */
   | { readonly kind: 'foreign'; readonly left?: VmRecords }
   | ({ readonly kind: 'managed' } & VmRecords);
 
@@ -101,15 +102,16 @@ const VM_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]*$/;
  */
 export class Layout {
   readonly #options: LayoutOptions;
-  readonly #markers = new KeyedQueue();
+  readonly #markerQueue = new KeyedQueue();
   /**
    * Markers that a full disk kept from being written. They still count, and the next change writes them if there is
    * space.
    */
-  readonly #unwritten = new Map<string, Marker>();
+  readonly #unwrittenMarkers = new Map<string, Marker>();
   /** Writes a marker. Tests substitute a full disk. */
   readonly write = writeMarker;
   readonly #bootedAtMs: number;
+  /** The directories that could not be guarded, so that each is reported only once. */
   readonly #unguarded = new Set<string>();
 
   constructor(options: LayoutOptions) {
@@ -146,8 +148,9 @@ export class Layout {
   /** Names of all VMs on the host, managed by n3x or not. Empty when there is no state directory yet. */
   async names(): Promise<string[]> {
     const { stateDir, owner } = this.#options;
-    // The systemd-tmpfiles rules of microvm.nix give the directory back to the VMs' user at every boot and switch.
-    await this.#tryGuard(stateDir, closeDirectory(stateDir, owner));
+    // Take write access to the state directory from the VMs' user. This is needed each time, because the
+    // systemd-tmpfiles rules of microvm.nix give it back at every boot and `nixos-rebuild switch`.
+    await this.#tryGuard(stateDir, makeReadOnlyFor(stateDir, owner));
     const entries = (await unlessMissing(readdir(stateDir, { withFileTypes: true }))) ?? [];
     return entries
       .filter((entry) => entry.isDirectory() && VM_NAME.test(entry.name))
@@ -178,18 +181,19 @@ export class Layout {
     const directory = this.directory(name);
     const found = await unlessMissing(lstat(directory));
     if (found === undefined) return { kind: 'free' };
+    // A link that the VMs' user has made could lead anywhere.
     if (found.isSymbolicLink() && found.uid === this.owner?.uid) return { kind: 'foreign' };
     try {
-      const isOpen = await this.#isUnguarded(directory, found);
+      const isUnguardedNow = await this.#isUnguarded(directory, found);
       // The VMs' user could forge a marker for a foreign VM, so in an unguarded directory the marker must belong to
       // n3xd. VMs that are assigned to this host are exempt, because after a `chown -R` that user also owns genuine
       // markers.
-      const marker = await this.#readMarker(name, isOpen && !this.#isAssigned(name));
+      const marker = await this.#readMarker(name, isUnguardedNow && !this.#isAssigned(name));
       if (marker === undefined) {
         const isUnused = found.isDirectory() && !(await this.#hasVmFiles(name));
         return isUnused ? { kind: 'free', hasDirectory: true } : { kind: 'foreign' };
       }
-      if (isOpen) await this.#tryGuard(directory, this.guard(name));
+      if (isUnguardedNow) await this.#tryGuard(directory, this.guard(name));
       const left = { marker, mark: await readMark(directory) };
       return this.#isOwn(name, left) ? { kind: 'managed', ...left } : { kind: 'foreign', left };
     } catch {
@@ -235,7 +239,7 @@ export class Layout {
   async guard(name: string): Promise<void> {
     const { stateDir, owner } = this.#options;
     if (owner === undefined) return;
-    await closeDirectory(stateDir, owner);
+    await makeReadOnlyFor(stateDir, owner);
     const directory = this.directory(name);
     if (!isGuarded(await stat(directory))) await guardDirectory(directory, owner);
   }
@@ -299,7 +303,7 @@ export class Layout {
   async create(name: string, marker: Marker): Promise<void> {
     const temporary = join(this.#options.stateDir, `.${name}.new`);
     await mkdir(this.#options.stateDir, { recursive: true });
-    await closeDirectory(this.#options.stateDir, this.owner);
+    await makeReadOnlyFor(this.#options.stateDir, this.owner);
     await this.clear(name, temporary);
     await mkdir(temporary, { mode: 0o755 });
     await this.sign(temporary);
@@ -312,9 +316,9 @@ export class Layout {
    * Gives a new VM a directory that already exists, with its content. The marker is written last, because it makes the
    * VM managed.
    */
-  async occupy(name: string, marker: Marker): Promise<void> {
+  async createInExistingDirectory(name: string, marker: Marker): Promise<void> {
     const directory = this.directory(name);
-    await closeDirectory(this.#options.stateDir, this.owner);
+    await makeReadOnlyFor(this.#options.stateDir, this.owner);
     // Until now, the VMs' user could replace it with a link.
     if (!(await lstat(directory)).isDirectory()) throw new FileRefused(directory, 'is not a directory');
     if (this.owner !== undefined) await takeDirectory(directory, this.owner);
@@ -324,34 +328,34 @@ export class Layout {
 
   /** Changes the marker of a VM. Changes to one VM run one at a time. */
   updateMarker(name: string, change: (marker: Marker) => Marker): Promise<Marker> {
-    return this.#change(name, change, false);
+    return this.#changeMarker(name, change, false);
   }
 
   /**
    * Like `updateMarker`, but tolerates a full disk: the change is then kept in memory, and is lost when n3xd ends. It
    * is for the steps that end a VM, which frees disk space.
    */
-  noteMarker(name: string, change: (marker: Marker) => Marker): Promise<Marker> {
-    return this.#change(name, change, true);
+  updateMarkerEvenIfFull(name: string, change: (marker: Marker) => Marker): Promise<Marker> {
+    return this.#changeMarker(name, change, true);
   }
 
   async #readMarker(name: string, mustBeOwn = false): Promise<Marker | undefined> {
-    return this.#unwritten.get(name) ?? (await readMarker(this.directory(name), mustBeOwn));
+    return this.#unwrittenMarkers.get(name) ?? (await readMarker(this.directory(name), mustBeOwn));
   }
 
-  #change(name: string, change: (marker: Marker) => Marker, toleratesFullDisk: boolean): Promise<Marker> {
-    return this.#markers.run(name, async () => {
+  #changeMarker(name: string, change: (marker: Marker) => Marker, toleratesFullDisk: boolean): Promise<Marker> {
+    return this.#markerQueue.run(name, async () => {
       const directory = this.directory(name);
       const before = await this.#readMarker(name);
       if (before === undefined) throw new DriverFailure('NotManaged', `the microVM ${name} is not on this host`, false);
       const after = change(before);
-      if (JSON.stringify(after) === JSON.stringify(before) && !this.#unwritten.has(name)) return after;
+      if (JSON.stringify(after) === JSON.stringify(before) && !this.#unwrittenMarkers.has(name)) return after;
       try {
         await this.write(directory, after);
-        this.#unwritten.delete(name);
+        this.#unwrittenMarkers.delete(name);
       } catch (error) {
         if (!toleratesFullDisk || !isFull(error)) throw error;
-        this.#unwritten.set(name, after);
+        this.#unwrittenMarkers.set(name, after);
       }
       return after;
     });
@@ -383,7 +387,8 @@ export class Layout {
     const path = this.path(name, link);
     const found = await unlessMissing(lstat(path));
     if (found === undefined) return undefined;
-    // After a release, the VMs' user makes `booted` again. n3xd runs no script of a foreign VM.
+    // Ignore a planted link only if the VM has a marker. Once n3x has released a VM, the VMs' user makes `booted`
+    // again. That is harmless, because n3xd runs no script of a foreign VM.
     if ((await isPlanted(path, found)) && (await this.has(name, MARKER_FILE))) return undefined;
     return await unlessMissing(readlink(path), 'EINVAL');
   }
@@ -392,7 +397,8 @@ export class Layout {
   async setLink(name: string, link: LinkName, storePath: string): Promise<void> {
     await mkdir(this.#options.gcrootsDir, { recursive: true });
     const path = this.path(name, link);
-    // A share may be called `source`. The link only serves the GC root, so the root then points straight to the store.
+    // A shared folder may be called `source`. The link only serves the GC root, so the root then points straight to the
+    // store.
     if (link === 'source' && (await unlessMissing(lstat(path)))?.isDirectory()) {
       return await replaceLink(this.rootPath(name, link), storePath);
     }
@@ -400,7 +406,10 @@ export class Layout {
     await replaceLink(path, storePath);
   }
 
-  /** Makes `storePath` the runner for the next start. The previous one becomes `old`. `active`: the one that its guest has switched to. */
+  /**
+   * Makes `storePath` the runner for the next start. The previous one becomes `old`. If the running guest has switched
+   * to another system without a restart, `active` is the runner of that system.
+   */
   async install(name: string, storePath: string, active?: string): Promise<void> {
     const before = await this.readLink(name, 'current');
     if (before === storePath) {
@@ -422,17 +431,18 @@ export class Layout {
   }
 
   /**
-   * Removes a VM's own files and the paths in `givenUp`, and moves all other files aside. Returns the path to which
-   * they were moved. The marker is removed last, so that the removal is repeated after a crash.
+   * Removes the files that n3x made for a VM, and the relative paths in `givenUp`, whose data may be deleted. Moves all
+   * other files aside, and returns the path to which they were moved. The marker is removed last, so that the removal
+   * is repeated after a crash.
    */
   async remove(name: string, givenUp: readonly string[] = []): Promise<string | undefined> {
     // Runs in the queue of marker changes, so that no marker is written into a half-removed directory.
-    return await this.#markers.run(name, async () => {
-      // First, so that a VM that comes back after a crash gets all its files from a new build.
+    return await this.#markerQueue.run(name, async () => {
+      // Remove `current` first, so that a VM that comes back after a crash gets all its files from a new build.
       if ((await unlessMissing(lstat(this.directory(name))))?.isDirectory()) await this.removeLink(name, 'current');
       for (const link of LINKS) await rm(this.rootPath(name, link), { force: true });
       const kept = await this.clear(name, this.directory(name), givenUp);
-      this.#unwritten.delete(name);
+      this.#unwrittenMarkers.delete(name);
       return kept;
     });
   }
@@ -448,13 +458,17 @@ export class Layout {
     });
   }
 
-  /** Removes a folder that n3x fills in a VM's directory. Rejects with `FileRefused` if it has other files, as a share would. */
+  /**
+   * Removes a folder that n3x fills in a VM's directory. Rejects with `FileRefused` if it has other files, as a shared
+   * folder of that name would.
+   */
   async removeFolder(name: string, folder: string): Promise<void> {
     await using directory = await unlessMissing(openTree(this.directory(name)));
     await using entry = await directory?.child(folder);
     if (entry === undefined) return;
     const isOwn = await hasOnly(entry, (file) => isVmFile(relative(this.directory(name), file.path), file));
     if (isOwn) await entry.remove();
+    // The VMs' user has planted it, so it is not worth keeping.
     else if (entry.kind !== 'mount' && !(await this.has(name, folder))) await discard(entry.path);
     else throw new FileRefused(entry.path, 'has files that n3x did not make', 'and give it another name');
   }
@@ -468,7 +482,8 @@ export class Layout {
 
   /** Path of the root that protects a link from Nix's garbage collection. */
   rootPath(name: string, link: LinkName): string {
-    // VM names never begin with a dot.
+    // `current` has no prefix, and `booted` and `old` have that of microvm.nix. The roots that only n3x has begin with
+    // a dot, as VM names never do.
     const prefix = link === 'current' ? '' : link === 'booted' || link === 'old' ? `${link}-` : `.${link}-`;
     return join(this.#options.gcrootsDir, `${prefix}${name}`);
   }
@@ -478,7 +493,7 @@ export class Layout {
 const VM_FILE = /^console\.log(?:\.1)?$|\.img$/;
 
 /** Removes other users' access to all images and console logs in the state directory of a VM. */
-export async function closeVmFiles(layout: Layout, name: string): Promise<void> {
+export async function makeVmFilesPrivate(layout: Layout, name: string): Promise<void> {
   const directory = layout.directory(name);
   const uid = layout.owner?.uid ?? process.getuid?.();
   for (const file of await readdir(directory)) if (VM_FILE.test(file)) await closeToOthers(join(directory, file), uid);

@@ -1,4 +1,7 @@
-/** `live.json`, in a VM's state directory: what its process has booted on, and its part in a live migration. */
+/**
+ * Reads and writes `live.json`, in a VM's state directory. It records the virtual hardware that the VM's process has
+ * booted with, and the VM's part in a live migration.
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { bootStateSchema } from '@n3x/core/model/move/live';
@@ -15,11 +18,13 @@ import type { Layout } from './layout.ts';
 /** Name of the file that records a live migration. */
 export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
+  /** The virtual hardware, which each host that receives the guest must reproduce. */
   bootState: bootStateSchema.optional(),
+  /** The I/O features that the process was started with. */
   io: vmIoSchema.optional(),
   /**
-   * Only the daemon that began a transfer can continue it. So an unfinished transfer is recorded as `broken`, for a
-   * later daemon.
+   * This host's part in a live migration, which `move` identifies by the log index at which it began. Only the daemon
+   * that began a transfer can continue it. So an unfinished transfer is recorded as `broken`, for a later daemon.
    */
   transfer: z
     .object({ move: z.int(), side: z.enum(['sender', 'receiver']), phase: z.enum(['broken', 'resumed']) })
@@ -42,7 +47,7 @@ export async function readLive(layout: Layout, name: string): Promise<LiveNote> 
 }
 
 /** Changes the record. Durable when it resolves. An empty record removes the file, and so needs no disk space. */
-export async function noteLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
+export async function updateLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
   const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
   if (text === '{}') await discard(layout.path(name, LIVE_FILE));
   else await writeFileAtomically(layout.path(name, LIVE_FILE), `${text}\n`, 0o644);
@@ -50,7 +55,8 @@ export async function noteLive(layout: Layout, name: string, change: LiveNote): 
 
 /**
  * Returns the record in the form that a driver reports. It includes the boot state only if the process's command line
- * shows that the guest can migrate live: nothing else proves that a runner passes on the arguments of a receiver.
+ * shows that the guest can migrate live. The socket for migrations must be there, because only that proves that the
+ * runner passes on extra arguments, as the receiving host needs.
  */
 export async function observeLive(
   layout: Layout,

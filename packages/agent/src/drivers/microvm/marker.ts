@@ -27,8 +27,9 @@ const runSchema = z.strictObject({
   bootId: z.string(),
   /** In the time of `Layout.markerMs`; markers of earlier versions have wall time. `startTicks` is exact. */
   startedAtMs: z.number(),
-  /** The value of `restarts` that this start fulfils. */
+  /** The value of the VM's counter of requested restarts that this start fulfils. */
   restarts: z.int(),
+  /** Store path of the runner that was started. */
   runner: z.string(),
   /** Size of `console.log` at the start. Everything after it belongs to this run. */
   consoleOffset: z.int().min(0),
@@ -46,24 +47,28 @@ const markerSchema = z.strictObject({
   format: z.literal(1),
   uid: z.string(),
   epoch: z.int(),
+  /** The generation that the current runner was built for. Zero before the first build. */
   builtGeneration: z.int(),
   /** SHA-256 of everything that the runner was built from. The same input needs no new build. */
   inputHash: z.string().optional(),
+  /** The value of the VM's counter of requested restarts at the last start. */
   restarts: z.int(),
   /** Generation of the VM at the last start. */
   startedGeneration: z.int().optional(),
-  /** Times of restarts after its process had ended, oldest first, as in `startedAtMs`. */
+  /** The times at which the VM was started again because its process had ended, oldest first, as in `startedAtMs`. */
   again: z.array(z.number()).max(RESTART_TIMES_MAX).optional(),
   /** Volume images that existed after a start. They hold data and must not be recreated when missing. */
   volumes: z.array(z.string()),
+  /** The resources that the built configuration needs. */
   evaluated: z.strictObject({ vcpu: z.int(), memoryMib: z.int(), disks: z.int().optional() }).optional(),
+  /** The current process. Null if there is none. */
   run: runSchema.nullable(),
   lastExit: z
     .strictObject({
       code: z.int().nullable(),
       /**
-       * With `unhealthy`, this holds QEMU's state of a crashed guest instead. It has no separate field, because an
-       * earlier n3xd would refuse that.
+       * The signal that ended the process. With `unhealthy`, this holds QEMU's state of a crashed guest instead. That
+       * has no separate field, because an earlier n3xd would refuse one.
        */
       signal: z.string().nullable(),
       /** A time as in `startedAtMs`. */
@@ -77,6 +82,7 @@ export type Marker = z.infer<typeof markerSchema>;
 
 /** Why a VM starts. */
 export interface StartCause {
+  /** The VM's counter of requested restarts. */
   readonly restarts: number;
   readonly generation: number;
   /** Whether it restarts because its process had ended. */
@@ -96,7 +102,10 @@ export function withStart(marker: Marker, { restarts, generation, again }: Start
   return { ...rest, restarts, startedGeneration: generation, again: times, run };
 }
 
-/** The marker of a VM whose start failed: its last exit and restart history are the same as in `before`. */
+/**
+ * Undoes {@link withStart} after a failed start: the last exit, the restart history and the counters are again those of
+ * `before`. A marker that still has a run stays as it is.
+ */
 export function withoutStart(marker: Marker, before: Marker): Marker {
   if (marker.run !== null) return marker;
   const { lastExit: _exit, again: _again, startedGeneration: _generation, ...rest } = marker;

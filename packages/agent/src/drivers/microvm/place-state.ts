@@ -1,6 +1,6 @@
 /**
- * Inspects the places of a VM on its host. A place is a path at which a guest keeps data: an image or a share. It is
- * relative if it lies in the VM's directory.
+ * Inspects the places of a VM on its host. A place is a path at which a guest keeps data: an image or a shared folder.
+ * The path is relative if it lies in the VM's directory.
  */
 import { dirname, join } from 'node:path';
 import { isBelow } from '@n3x/core/model/volume/data-place';
@@ -13,7 +13,7 @@ import { hasOnly } from '../../base/set-aside.ts';
 import { takeDirectory } from './guard-directory.ts';
 import type { Layout } from './layout.ts';
 import { readPlacesRecord } from './places-file.ts';
-import { readSources } from './virtiofs.ts';
+import { readShareSources } from './virtiofs.ts';
 
 /** The absolute path of a place, as the kernel's list of mounts spells it. */
 export async function hostPath(layout: Layout, name: string, path: string): Promise<string> {
@@ -30,12 +30,13 @@ export async function isVacant(path: string): Promise<boolean> {
 
 /** The mount point of the file system that has a path. */
 export async function mountOf(path: string): Promise<string> {
-  const above = (await listMounts()).map(({ point }) => point).filter((point) => isBelow(path, point));
-  return above.sort().at(-1) ?? '/';
+  const enclosingMounts = (await listMounts()).map(({ point }) => point).filter((point) => isBelow(path, point));
+  // Each of these is a prefix of the path, so the longest one sorts last.
+  return enclosingMounts.sort().at(-1) ?? '/';
 }
 
 /** Returns a mount point at or above `path` that the host's configuration declares, but that is not mounted. */
-export async function missingMount(path: string): Promise<string | undefined> {
+export async function findMissingMount(path: string): Promise<string | undefined> {
   const mounted = new Set((await listMounts()).map(({ point }) => point));
   for (const point of await configuredMounts()) {
     if (point === '/' || !isBelow(path, point) || mounted.has(point)) continue;
@@ -48,20 +49,23 @@ export async function missingMount(path: string): Promise<string | undefined> {
  * Returns the mount point of a separate file system in a VM's directory that contains a place, or lies inside it. It
  * may not be mounted yet.
  */
-export async function separateMount(layout: Layout, name: string, path: string): Promise<string | undefined> {
+export async function findSeparateMount(layout: Layout, name: string, path: string): Promise<string | undefined> {
   const full = await hostPath(layout, name, path);
-  const top = await hostPath(layout, name, path.split('/')[0] ?? path);
+  const topFolder = await hostPath(layout, name, path.split('/')[0] ?? path);
   const points = [...(await listMounts()).map(({ point }) => point), ...(await configuredMounts())];
-  return points.find((point) => isBelow(point, full) || (isBelow(full, point) && isBelow(point, top)));
+  return points.find((point) => isBelow(point, full) || (isBelow(full, point) && isBelow(point, topFolder)));
 }
 
 /** Returns another microVM of this host whose configuration uses this place of the VM `name`, or a path below it. */
-export async function otherUser(layout: Layout, name: string, path: string): Promise<string | undefined> {
+export async function findVmSharingPlace(layout: Layout, name: string, path: string): Promise<string | undefined> {
   const full = layout.path(name, path);
   for (const other of (await layout.names()).filter((one) => one !== name)) {
     const runner = await layout.readLink(other, 'current');
     const { places = [] } = await readPlacesRecord(layout, other);
-    const paths = [...places.map((place) => place.path), ...(runner === undefined ? [] : await readSources(runner))];
+    const paths = [
+      ...places.map((place) => place.path),
+      ...(runner === undefined ? [] : await readShareSources(runner)),
+    ];
     if (paths.some((one) => isBelow(one, full))) return other;
   }
   return undefined;
@@ -81,7 +85,7 @@ export async function guardedPath(layout: Layout, name: string, path: string): P
     );
     const found = await lstat(parent);
     const mustGuard = owner !== undefined && found.isDirectory() && (isNew === true || !isGuarded(found));
-    // From here on, its former owner cannot replace it.
+    // Once root owns the entry, its former owner cannot replace it. So check it again after that.
     if (mustGuard) await lchown(parent, process.geteuid?.() ?? 0, -1);
     if (!(await lstat(parent)).isDirectory()) throw new FileRefused(parent, 'is not a directory');
     if (mustGuard) await takeDirectory(parent, owner);

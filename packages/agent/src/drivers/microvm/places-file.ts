@@ -1,6 +1,6 @@
 /**
- * `places.json`, in a VM's directory: the host paths at which its guest keeps data ("places"). Not in `n3x.json`, which
- * earlier versions must read.
+ * Reads and writes `places.json`, in a VM's directory: the host paths at which its guest keeps data ("places"). They
+ * are not in `n3x.json`, because earlier versions of n3x must be able to read that.
  */
 
 import { parseJson } from '@n3x/core/base/json';
@@ -17,11 +17,13 @@ const fileSchema = z.object({
   places: dataPlacesSchema.optional(),
   /** The runner that has these places. An earlier n3xd may install a different runner without updating this file. */
   runner: z.string().optional(),
-  /** The declared volumes of the last start. */
+  /**
+   * The volumes that provided the storage for places at the last start. `declared` says which place each one serves.
+   */
   attached: z.array(z.object({ uid: z.string(), name: z.string(), declared: declarationSchema, isShare: z.boolean() })),
   /**
-   * The other places that have existed, each with the mount point of its file system on the host. `isNew`: an image that
-   * the runner of the last start was about to create.
+   * The places without such a volume that have existed, each with the mount point of its file system on the host.
+   * `isNew` marks an image that the runner of the last start was about to create.
    */
   seen: z.array(z.object({ path: z.string(), mount: z.string(), isNew: z.literal(true).optional() })),
 });

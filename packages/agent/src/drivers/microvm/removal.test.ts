@@ -15,7 +15,7 @@ const OWN = `touch flake console.log.1 web.pid .built.json.tmp; mkfifo console.i
   touch definition/flake.nix; ln -s /pool/v1-0/volume.img disks/data.img`;
 
 async function claim(layout: Layout): Promise<void> {
-  if ((await layout.names()).includes('web')) await layout.occupy('web', MARKER);
+  if ((await layout.names()).includes('web')) await layout.createInExistingDirectory('web', MARKER);
   else await layout.create('web', MARKER);
 }
 

@@ -1,4 +1,4 @@
-/** The link from a VM's state directory to the disk with its secrets. The runner names only the link. */
+/** Manages the link from a VM's state directory to the disk with its secrets. The runner names only the link. */
 
 import { describeError } from '@n3x/core/base/errors';
 import { SECRETS_DISK } from '@n3x/core/guest/secrets';

@@ -1,6 +1,7 @@
 /**
- * `guest-switch.json`, in a VM's state directory: the last switch of its running guest to a new NixOS system. The links
- * `switched-N` beside it protect the runners of its switches from garbage collection.
+ * Reads and writes `guest-switch.json`, in a VM's state directory. It records the last switch: the change of the
+ * running guest to a new NixOS system, without a restart. The links `switched-N` beside it protect the runners of the
+ * guest's switches from garbage collection.
  */
 
 import { parseJson } from '@n3x/core/base/json';
@@ -19,16 +20,24 @@ const recordSchema = z.object({
   process: z.string(),
   /** The name by which the guest knows this switch. */
   id: z.string().regex(/^[0-9a-f]+$/),
+  /** The runner with the new system. */
   runner: z.string(),
   generation: z.int(),
   attempt: z.int(),
-  /** During `activating`, only the guest knows the outcome. */
+  /**
+   * `sending` the system to the guest, `activating` it there, and then the outcome: `refused` if the activation could
+   * not begin, `kept`, or `reverted` to the former system. During `activating`, only the guest knows the outcome.
+   */
   phase: z.enum(['sending', 'activating', 'refused', 'kept', 'reverted']),
-  /** On the clock of markers. */
+  /** When the switch last advanced, in the time of `Layout.markerMs`. */
   sinceMs: z.number(),
+  /** The last runner before this one that the guest has kept. Absent if there is only the booted one. */
   keptRunner: z.string().optional(),
+  /** Set once the reconciler has decided that the guest may keep the new system. */
   isApproved: z.boolean().optional(),
+  /** Why the switch was refused, or what went wrong in the activation. */
   problem: z.string().optional(),
+  /** The guest's failed units after the activation, and those that had failed under the last system that it kept. */
   units: z.object({ failed: failedUnitsSchema.readonly(), failedBefore: failedUnitsSchema.readonly() }).optional(),
   probes: z.array(probeSchema).readonly(),
 });
@@ -47,7 +56,7 @@ export async function writeSwitch(layout: Layout, name: string, record: SwitchRe
 }
 
 /** Returns the runner of the last switch that was kept. Undefined if the guest still has the system that it booted. */
-export function lastKept(record: SwitchRecord | undefined): string | undefined {
+export function lastKeptRunner(record: SwitchRecord | undefined): string | undefined {
   return record?.phase === 'kept' ? record.runner : record?.keptRunner;
 }
 
@@ -73,9 +82,9 @@ export async function protectRunner(
 ): Promise<boolean> {
   const runners = await switchedRunners(layout, name);
   if (runners.includes(runner)) return true;
-  const free = runners.findIndex((other) => !isNeeded(other));
-  if (free < 0 && runners.length >= SWITCHED_MAX) return false;
-  await layout.setLink(name, `switched-${free < 0 ? runners.length : free}`, runner);
+  const reusableIndex = runners.findIndex((other) => !isNeeded(other));
+  if (reusableIndex < 0 && runners.length >= SWITCHED_MAX) return false;
+  await layout.setLink(name, `switched-${reusableIndex < 0 ? runners.length : reusableIndex}`, runner);
   return true;
 }
 

@@ -1,4 +1,6 @@
-/** The daemons behind a VM's virtiofs shares, when n3xd supervises the runner itself. */
+/**
+ * Starts and stops the virtiofsd processes that serve a VM's shared folders, when n3xd supervises the runner itself.
+ */
 import { constants as fsConstants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { open, readdir } from '../../base/disk.ts';
@@ -10,9 +12,11 @@ import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../base/process-identi
 import { pause } from '../../base/waiting.ts';
 import type { Layout } from './layout.ts';
 
-const SOCKETS_MS = 15_000;
+/** Time limit in ms for all sockets to appear. */
+const SOCKETS_TIMEOUT_MS = 15_000;
 const POLL_MS = 50;
-const GONE_MS = 5_000;
+/** Time limit in ms for the daemons to exit after each signal. */
+const EXIT_TIMEOUT_MS = 5_000;
 
 /**
  * Starts the runner's `virtiofsd-run`, if it has one, with `environment` added to its own. Waits for its sockets,
@@ -42,7 +46,7 @@ export async function startVirtiofs(
       stdio: [input.fd, output.fd, output.fd],
     });
   }
-  const deadline = performance.now() + SOCKETS_MS;
+  const deadline = performance.now() + SOCKETS_TIMEOUT_MS;
   for (const socket of sockets) {
     while (!(await exists(socket))) {
       if (performance.now() >= deadline) {
@@ -69,7 +73,7 @@ export async function reserveVirtiofsFiles(layout: Layout, name: string, runner:
 /** Ends the daemons of a run, if there are any. */
 export async function stopVirtiofs(runId: string): Promise<void> {
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
-    const deadline = performance.now() + GONE_MS;
+    const deadline = performance.now() + EXIT_TIMEOUT_MS;
     for (;;) {
       const found = await findMarkedProcess(runId, HELPER_ID_VARIABLE);
       if (found === undefined) return;
@@ -85,8 +89,8 @@ export function readSockets(runner: string): Promise<string[]> {
   return readShares(runner, 'socket');
 }
 
-/** The sources of a runner's shares, as its configuration spells them. */
-export function readSources(runner: string): Promise<string[]> {
+/** The host folders that a runner shares with its guest, as its configuration spells them. */
+export function readShareSources(runner: string): Promise<string[]> {
   return readShares(runner, 'source');
 }
 

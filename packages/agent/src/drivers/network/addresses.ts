@@ -18,8 +18,9 @@ export function withoutPrefix(address: string): string {
 }
 
 /**
- * Returns the addresses that every host shares, each serving only its own guests, with their prefix. No other machine
- * may see them.
+ * Returns the network's addresses that all hosts have at the same time, with their prefix: the gateways, or the name
+ * servers if the network has its own router. Each host answers there only for its own guests, so no other machine may
+ * see them.
  */
 export function sharedAddresses({ gateways, external }: HostNetwork): readonly string[] {
   return external?.nameServers ?? gateways;

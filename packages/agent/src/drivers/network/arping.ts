@@ -8,7 +8,7 @@ import type { Exec, RunResult } from '../../base/exec.ts';
 import { whatWentWrong } from '../system/units.ts';
 import { call } from './programs.ts';
 
-function failure(result: RunResult): N3xError {
+function arpingError(result: RunResult): N3xError {
   const isMissing = result.spawnError === 'ENOENT';
   return new N3xError(
     'N3X_DRIVER',
@@ -20,14 +20,14 @@ function failure(result: RunResult): N3xError {
  * Runs arping in a transient systemd unit, and returns its output. This is needed if the service of n3xd may not open
  * packet sockets.
  */
-async function inUnit(exec: Exec, args: readonly string[]): Promise<string> {
+async function arpingInUnit(exec: Exec, args: readonly string[]): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-arping-'));
   try {
     const output = join(directory, 'output');
     const properties = ['Type=oneshot', 'SuccessExitStatus=1', 'TimeoutStartSec=15', `StandardOutput=file:${output}`];
     const flags = ['--quiet', '--collect', '--no-ask-password', ...properties.map((one) => `--property=${one}`)];
     const result = await call(exec, ['systemd-run', ...flags, 'arping', ...args]);
-    if (result.code !== 0) throw failure(result);
+    if (result.code !== 0) throw arpingError(result);
     return await readFile(output, 'utf8');
   } finally {
     await rm(directory, { recursive: true, force: true });
@@ -39,7 +39,8 @@ export async function arping(exec: Exec, args: readonly string[]): Promise<strin
   const result = await call(exec, ['arping', ...args]);
   const isDenied = result.code === 2 && result.stderr.includes('socket: ');
   // The codes 0 and 1 only tell whether somebody has answered.
-  if (!isDenied && result.code !== 0 && result.code !== 1) throw failure(result);
-  const text = isDenied ? await inUnit(exec, args) : result.stdout;
+  if (!isDenied && result.code !== 0 && result.code !== 1) throw arpingError(result);
+  const text = isDenied ? await arpingInUnit(exec, args) : result.stdout;
+  // arping prints each MAC in square brackets.
   return [...new Set(text.toLowerCase().match(/(?<=\[)[0-9a-f:]{17}(?=\])/g))];
 }

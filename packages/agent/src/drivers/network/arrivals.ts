@@ -11,12 +11,14 @@ import { namesOf } from './links.ts';
  * guests still map it to their old host. The firewall keeps the announcement from other hosts. Rejects with
  * `N3X_DRIVER`.
  */
-export async function greetArrivals(exec: Exec, before: HostNetworks, now: HostNetworks): Promise<void> {
-  const awaited = new Set(
+export async function announceGatewayToArrivals(exec: Exec, before: HostNetworks, now: HostNetworks): Promise<void> {
+  const incomingTaps = new Set(
     before.networks.flatMap(({ guests }) => guests.flatMap((one) => (one.isIncoming ? one.tap : []))),
   );
-  const networks = now.networks.filter(({ guests }) => guests.some((one) => awaited.has(one.tap) && !one.isIncoming));
-  const greetings = networks.flatMap((network) =>
+  const networks = now.networks.filter(({ guests }) =>
+    guests.some((one) => incomingTaps.has(one.tap) && !one.isIncoming),
+  );
+  const arpingArguments = networks.flatMap((network) =>
     ofFamily(sharedAddresses(network), 'ipv4').map((address) => [
       '-U',
       '-c',
@@ -26,5 +28,5 @@ export async function greetArrivals(exec: Exec, before: HostNetworks, now: HostN
       withoutPrefix(address),
     ]),
   );
-  await Promise.all(greetings.map((args) => arping(exec, args)));
+  await Promise.all(arpingArguments.map((args) => arping(exec, args)));
 }

@@ -1,4 +1,7 @@
-/** Finds out whether the VLANs of a network get through a bridge that n3xd has not made. Only its owner can change that. */
+/**
+ * Finds out whether the VLANs of a network get through a bridge that n3xd has not made. Only the bridge's owner can
+ * change its settings. A problem has a reason (`why`) and advice (`wayOut`).
+ */
 import { vlansOf } from '@n3x/core/model/network/bridge';
 import type { LinkProblem } from '@n3x/core/model/network/trunk';
 import type { HostLan } from '@n3x/core/ports/networks';
@@ -37,8 +40,8 @@ function kindOf(link: Link): string | undefined {
 }
 
 /**
- * Returns the ports of a bridge that may lead to other machines. A veth counts only if there is no other uplink, as in
- * a host that is a container.
+ * Returns the uplinks of a bridge: the ports that may lead to other machines. A veth counts only if there is no other
+ * uplink, as in a host that is a container.
  */
 function uplinksOf(found: FoundLinks, bridge: string): Link[] {
   const ports = [...found.links.values()].filter(
@@ -77,15 +80,18 @@ export function nativeVlan(found: FoundLinks, vlans: PortVlans, bridge: Link): n
 /** Whether the bridge would put the frames of a VLAN on an untagged network, which is another LAN. */
 export function losesTag(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): boolean {
   if (!filtersVlans(bridge)) return false;
-  const all = uplinksOf(found, bridge.ifname ?? '').flatMap(
+  // For each uplink that carries the VLAN: whether it sends it without a tag.
+  const untaggedByUplink = uplinksOf(found, bridge.ifname ?? '').flatMap(
     (port) => flagsOf(vlans, port, vlan)?.includes(UNTAGGED) ?? [],
   );
-  return vlan === nativeVlan(found, vlans, bridge) || (all.length > 0 && !all.includes(false));
+  return (
+    vlan === nativeVlan(found, vlans, bridge) || (untaggedByUplink.length > 0 && !untaggedByUplink.includes(false))
+  );
 }
 
 /**
- * Finds a VLAN link that intercepts the frames of `vlan` on a port, or on a member of that bond. Linux gives a tagged
- * frame to such a link before the bridge sees it.
+ * Finds a VLAN link that intercepts the frames of `vlan` on a port, or on a member of that port if it is a bond. Linux
+ * gives a tagged frame to such a link before the bridge sees it.
  */
 function interceptingLink(found: FoundLinks, port: string, vlan: number): Link | undefined {
   return [...found.links.values()].find(({ link, linkinfo }) => {
@@ -94,6 +100,7 @@ function interceptingLink(found: FoundLinks, port: string, vlan: number): Link |
   });
 }
 
+/** Why one uplink does not carry a VLAN with its tag. Undefined if it does. */
 function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Link, vlan: number) {
   const { ifname: name = '' } = port;
   if (kindOf(port) === 'vlan') {
@@ -129,7 +136,7 @@ function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Li
   };
 }
 
-/** Why a VLAN passes through no uplink with its tag. */
+/** Why no uplink carries a VLAN with its tag. Undefined if one does, or if the bridge has none. */
 function taggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): VlanProblem | undefined {
   const { ifname = '' } = bridge;
   const command = `ip -details link show ${ifname}`;
@@ -152,6 +159,7 @@ function untaggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link): Vla
     return { why: `${ifname} filters VLANs, and has no untagged network`, wayOut, command };
   }
   const uplinks = uplinksOf(found, ifname);
+  // The port must have the VLAN, both ways: tagged, or else untagged and as its PVID.
   const passes = (port: Link) => {
     const flags = flagsOf(vlans, port, native);
     return flags !== undefined && (flags.includes(PVID) || !flags.includes(UNTAGGED));

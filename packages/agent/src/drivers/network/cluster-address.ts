@@ -20,8 +20,8 @@ const REANNOUNCE_MS = [1_000, 5_000];
 /** Whether both addresses are in the same subnet. */
 function shareSubnet(a: Address, b: Address | undefined, prefix: number): boolean {
   if (b?.family !== a.family) return false;
-  const rest = BigInt(ADDRESS_BITS[a.family] - prefix);
-  return a.value >> rest === b.value >> rest;
+  const hostBits = BigInt(ADDRESS_BITS[a.family] - prefix);
+  return a.value >> hostBits === b.value >> hostBits;
 }
 
 /** The interface whose subnet has the address. Rejects if the host has no such interface. */
@@ -51,7 +51,7 @@ export async function addressProblem(exec: Exec, address: string): Promise<strin
   }
 }
 
-/** The address of the cluster, while this host has it. */
+/** Keeps the cluster's virtual IP on this host, while the host holds it. */
 export class ClusterAddress {
   readonly #exec: Exec;
   readonly #journal: Pick<JournalPort, 'log'>;
@@ -59,14 +59,17 @@ export class ClusterAddress {
   #working = false;
   /** The address that is currently assigned, and its interface. */
   #assigned: { readonly address: string; readonly device: string } | undefined;
-  #problem = '';
+  #lastProblem = '';
 
   constructor(exec: Exec, journal: Pick<JournalPort, 'log'>) {
     this.#exec = exec;
     this.#journal = journal;
   }
 
-  /** See `NetworkPort.assignAddress`. Only the last call counts. */
+  /**
+   * Assigns the address to this host until `untilMs` on the boot clock. A time in the past removes it. Of overlapping
+   * calls, the last one counts. See `NetworkPort.assignAddress`.
+   */
   async assignAddress(address: string, untilMs: number): Promise<void> {
     this.#wanted = { address, untilMs };
     if (this.#working) return;
@@ -76,10 +79,10 @@ export class ClusterAddress {
         const next = this.#wanted;
         this.#wanted = undefined;
         const problem = await this.#apply(next.address, next.untilMs).then(() => '', describeError);
-        if (problem !== '' && problem !== this.#problem) {
+        if (problem !== '' && problem !== this.#lastProblem) {
           this.#journal.log('warn', 'network.noClusterAddress', { address: next.address, message: problem });
         }
-        this.#problem = problem;
+        this.#lastProblem = problem;
       }
     } finally {
       this.#working = false;
@@ -93,12 +96,13 @@ export class ClusterAddress {
     const seconds = Math.floor((untilMs - bootMs()) / 1000);
     if (seconds < 1) {
       this.#assigned = undefined;
-      // It may be gone already.
+      // Ignore a failure, because the address may have expired already.
       await this.#exec(['ip', 'address', 'delete', `${address}/${bits}`, 'dev', device], {
         timeoutMs: CALL_TIMEOUT_MS,
       });
       return;
     }
+    // A preferred lifetime of 0 keeps the host from using the address as the source of its own connections.
     const lifetime = ['valid_lft', String(seconds), 'preferred_lft', '0'];
     const nodad = bits === 128 ? ['nodad'] : [];
     await this.#run(['ip', 'address', 'replace', `${address}/${bits}`, 'dev', device, ...nodad, ...lifetime]);

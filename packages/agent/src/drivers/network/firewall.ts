@@ -5,17 +5,17 @@ import {
   allNetworks,
   type ClusterPort,
   type HostNetworks,
-  needsNothing,
+  needsNoNetworking,
   type PublishedPort,
 } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
 import { ofFamily, withoutPrefix } from './addresses.ts';
-import { isFree, outerAddresses } from './free-ports.ts';
+import { externalAddresses, isPortFree } from './free-ports.ts';
 import { findHindrance } from './other-firewalls.ts';
 import { call, run } from './programs.ts';
 import { GUEST_SETS, TABLE, tablesOf } from './tables.ts';
 
-const BRIDGE = `bridge ${TABLE}`;
+const BRIDGE_TABLE = `bridge ${TABLE}`;
 
 /**
  * Returns `nft` input that removes a table. It declares the table first, so that the deletion also works on a host
@@ -27,16 +27,17 @@ function removalScript(family: string): string {
 
 /**
  * Returns `nft` input that empties the bridge table, but keeps the state that the kernel has recorded there, such as
- * expected answers. Returns undefined if the table does not exist.
+ * expected answers. Returns undefined if the table does not exist. It takes the output of `nft list chains`, and the
+ * text of the new tables.
  */
-function clearingScript(chains: string, next: string): string | undefined {
-  const table = chains.split(/^(?=table )/m).find((part) => part.startsWith(`table ${BRIDGE} {`));
+function clearingScript(chains: string, newTables: string): string | undefined {
+  const table = chains.split(/^(?=table )/m).find((part) => part.startsWith(`table ${BRIDGE_TABLE} {`));
   if (table === undefined) return undefined;
-  const old = [...table.matchAll(/chain (\w+) \{/g)].filter(([head]) => !next.includes(head));
+  const obsoleteChains = [...table.matchAll(/chain (\w+) \{/g)].filter(([head]) => !newTables.includes(head));
   return [
-    `flush table ${BRIDGE}`,
-    ...GUEST_SETS.map((name) => `flush set ${BRIDGE} ${name}`),
-    ...old.map(([, name]) => `delete chain ${BRIDGE} ${name}`),
+    `flush table ${BRIDGE_TABLE}`,
+    ...GUEST_SETS.map((name) => `flush set ${BRIDGE_TABLE} ${name}`),
+    ...obsoleteChains.map(([, name]) => `delete chain ${BRIDGE_TABLE} ${name}`),
     '',
   ].join('\n');
 }
@@ -60,27 +61,30 @@ export class Firewall {
     const wanted = { ...all, ports: all.ports.filter((port) => !taken.includes(port)) };
     const exec = this.#exec;
     const load = ['nft', '-f', '-'] as const;
-    if (needsNothing(wanted)) {
+    if (needsNoNetworking(wanted)) {
       await run(exec, load, removalScript('bridge') + removalScript('inet'));
       this.#ports = [];
-      await this.#redirectFlows(wanted);
+      await this.#deleteStaleClusterFlows(wanted);
       return undefined;
     }
     const { chain, text } = tablesOf(wanted);
     const chains = await run(exec, ['nft', 'list', 'chains']);
-    // `nft flush table` leaves the chains, but not the rule in them.
-    const has = async (family: string) =>
+    // The name of `chain` stands for these exact tables, so finding it shows that they are current. Look for its rule
+    // too, because `nft flush table` leaves the chains.
+    const isCurrent = async (family: string) =>
       (await call(exec, ['nft', '--terse', 'list', 'chain', family, TABLE, chain])).stdout.includes('return');
-    if ((await has('bridge')) && (await has('inet'))) {
+    if ((await isCurrent('bridge')) && (await isCurrent('inet'))) {
       // A new n3xd leaves the flows of current tables alone.
       this.#clusterPorts = wanted.clusterPorts ?? [];
     } else {
       const clear = clearingScript(chains, text);
-      // This fails if the table has another form, for example from another version of n3xd.
-      const isDone = clear !== undefined && (await call(exec, load, clear + removalScript('inet') + text)).code === 0;
-      if (!isDone) await run(exec, load, removalScript('bridge') + removalScript('inet') + text);
-      await this.#forgetFlows(isDone ? this.#ports : undefined, wanted);
-      await this.#redirectFlows(wanted, !isDone);
+      // Try to replace the rules in place. That fails if the table has another form, for example from another version
+      // of n3xd.
+      const wasUpdatedInPlace =
+        clear !== undefined && (await call(exec, load, clear + removalScript('inet') + text)).code === 0;
+      if (!wasUpdatedInPlace) await run(exec, load, removalScript('bridge') + removalScript('inet') + text);
+      await this.#deleteStaleFlows(wasUpdatedInPlace ? this.#ports : undefined, wanted);
+      await this.#deleteStaleClusterFlows(wanted, !wasUpdatedInPlace);
     }
     this.#ports = wanted.ports;
     const [port] = taken;
@@ -94,24 +98,29 @@ export class Firewall {
   /** Whether somebody has removed the table with the rules. Costs much less than `keep`. */
   async isLost(): Promise<boolean> {
     const { code, stdout } = await call(this.#exec, ['nft', 'list', 'tables']);
-    return code === 0 && !stdout.includes(`table ${BRIDGE}\n`);
+    return code === 0 && !stdout.includes(`table ${BRIDGE_TABLE}\n`);
   }
 
   /**
    * Deletes the UDP conntrack entries that the new rules make stale. The kernel treats a UDP flow like its first
-   * packet, for as long as the client keeps sending.
+   * packet, for as long as the client keeps sending. `before` has the published ports so far, or is undefined if the
+   * tables were made anew.
    */
-  async #forgetFlows(before: readonly PublishedPort[] | undefined, { ports, networks }: HostNetworks): Promise<void> {
+  async #deleteStaleFlows(
+    before: readonly PublishedPort[] | undefined,
+    { ports, networks }: HostNetworks,
+  ): Promise<void> {
     const used = networks.filter(({ guests }) => guests.length > 0);
     const addresses = [
-      ...outerAddresses(),
+      ...externalAddresses(),
       ...ofFamily(
         used.flatMap(({ own }) => own),
         'ipv4',
       ).map(withoutPrefix),
     ];
+    // The UDP ports that were added or removed.
     const changed = [...(before ?? []), ...ports].filter(
-      (port) => port.protocol === 'udp' && isIn(before ?? [], port) !== isIn(ports, port),
+      (port) => port.protocol === 'udp' && includesPort(before ?? [], port) !== includesPort(ports, port),
     );
     // Without the tables, flows of guests began without NAT.
     const subnets =
@@ -127,27 +136,36 @@ export class Firewall {
       ),
       ...subnets.map((subnet) => ['--orig-src', subnet]),
     ];
-    // It also fails if there is no such flow.
+    // Ignore failures, because conntrack also fails if there is no such flow.
     for (const flow of flows) await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow]);
   }
 
   /**
-   * Deletes stale UDP conntrack entries for the ports of the cluster's address. Flows to the remaining members of a set
-   * are kept.
+   * Deletes stale UDP conntrack entries for the ports of the cluster's virtual IP. Flows to the remaining members of a
+   * set are kept.
    */
-  async #redirectFlows({ clusterPorts = [] }: HostNetworks, wereTablesLost = false): Promise<void> {
+  async #deleteStaleClusterFlows({ clusterPorts = [] }: HostNetworks, wereTablesLost = false): Promise<void> {
     const byFlow = (ports: readonly ClusterPort[]) =>
       new Map(ports.filter(({ protocol }) => protocol === 'udp').map((one) => [`${one.address}:${one.port}`, one]));
     const before = byFlow(this.#clusterPorts);
     const after = byFlow(clusterPorts);
     this.#clusterPorts = clusterPorts;
+    // For a port in both maps, the value is the old one.
     for (const [key, one] of new Map([...after, ...before])) {
       if (!wereTablesLost && isDeepStrictEqual(before.get(key), after.get(key))) continue;
       const flow = ['--orig-dst', one.address, '--orig-port-dst', String(one.port)];
-      const gone = one.targets.filter((old) => !after.get(key)?.targets.some((now) => isDeepStrictEqual(old, now)));
-      // A flow that began without the tables leads to the cluster's address itself.
-      const ends = [one, ...gone].map(({ address, port }) => ['--reply-src', address, '--reply-port-src', `${port}`]);
-      for (const end of before.has(key) ? ends : [[]])
+      const removedTargets = one.targets.filter(
+        (old) => !after.get(key)?.targets.some((now) => isDeepStrictEqual(old, now)),
+      );
+      // Delete the flows that lead to a removed target. Also those that lead to the virtual IP itself, because they
+      // began without the tables. For a new port, delete all flows.
+      const replyFilters = [one, ...removedTargets].map(({ address, port }) => [
+        '--reply-src',
+        address,
+        '--reply-port-src',
+        `${port}`,
+      ]);
+      for (const end of before.has(key) ? replyFilters : [[]])
         await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow, ...end]);
     }
   }
@@ -158,15 +176,15 @@ export class Firewall {
    */
   async #portsInUse({ ports }: HostNetworks): Promise<PublishedPort[]> {
     const taken: PublishedPort[] = [];
-    for (const port of ports.filter((one) => !isIn(this.#ports, one))) {
-      for (const address of outerAddresses()) {
-        if (!(await isFree({ protocol: port.protocol, address, port: port.hostPort }))) taken.push(port);
+    for (const port of ports.filter((one) => !includesPort(this.#ports, one))) {
+      for (const address of externalAddresses()) {
+        if (!(await isPortFree({ protocol: port.protocol, address, port: port.hostPort }))) taken.push(port);
       }
     }
     return taken;
   }
 }
 
-function isIn(list: readonly PublishedPort[], port: PublishedPort): boolean {
+function includesPort(list: readonly PublishedPort[], port: PublishedPort): boolean {
   return list.some((one) => one.hostPort === port.hostPort && JSON.stringify(one) === JSON.stringify(port));
 }

@@ -13,15 +13,17 @@ export interface HostPort {
 }
 
 /** The IPv4 addresses at which other machines reach the ports of this host. */
-export function outerAddresses(): string[] {
+export function externalAddresses(): string[] {
   return Object.entries(networkInterfaces())
     .flatMap(([name, all = []]) => (name.startsWith(LINK_PREFIX) ? [] : all))
     .filter(({ family, internal }) => family === 'IPv4' && !internal)
     .map(({ address }) => address);
 }
 
-/** Whether a program could bind the port now. QEMU reports any other problem itself. */
-export async function isFree({ protocol, address, port }: HostPort): Promise<boolean> {
+/**
+ * Whether the port is free: false only if binding it fails because it is in use. QEMU reports any other problem itself.
+ */
+export async function isPortFree({ protocol, address, port }: HostPort): Promise<boolean> {
   return await new Promise((resolve) => {
     const failed = (error: NodeJS.ErrnoException): void => resolve(error.code !== 'EADDRINUSE');
     if (protocol === 'tcp') {

@@ -1,7 +1,7 @@
 /**
- * Implements `ShapingPort`: shapes the traffic between this host and other hosts. nftables sends those packets on a
- * "detour" through two links of type ifb, which have the queues. So the host's own links keep their queues. The peers'
- * addresses have a timeout in nftables, so the kernel ends the shaping by itself.
+ * Implements `ShapingPort`: shapes the traffic between this host and other hosts, to imitate a slow or lossy link.
+ * nftables sends those packets on a "detour" through two links of type ifb, which have the queues. So the host's own
+ * links keep their queues. The peers' addresses have a timeout in nftables, so the kernel ends the shaping by itself.
  */
 import { assert } from '@n3x/core/base/assert';
 import { describeError } from '@n3x/core/base/errors';
@@ -21,13 +21,14 @@ const DIRECTIONS = [
 /**
  * Priority of the chains. A packet skips the hook when it returns from its detour, so all other chains must come first.
  */
-const LAST = 2 ** 31 - 1;
+const LAST_PRIORITY = 2 ** 31 - 1;
 
 const routesSchema = z.array(z.looseObject({ dev: z.string() }));
 const setSchema = z.looseObject({ table: z.string(), name: z.string(), elem: z.array(z.unknown()).optional() });
 const rulesetSchema = z.looseObject({ nftables: z.array(z.looseObject({ set: setSchema.optional() })) });
 
-type Begin = Extract<ShapingAction, { type: 'begin' }>;
+/** An order to shape the traffic, which its `index` identifies. */
+type BeginAction = Extract<ShapingAction, { type: 'begin' }>;
 
 /** The link to each address. It leaves out addresses without a route, and local ones. */
 async function routesTo(exec: Exec, peers: readonly string[]): Promise<Map<string, string>> {
@@ -41,7 +42,7 @@ async function routesTo(exec: Exec, peers: readonly string[]): Promise<Map<strin
 }
 
 /** Returns the nftables table for an order. The names of its sets end with the index of the order. */
-function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): string {
+function tableOf({ index, forMs }: BeginAction, routes: ReadonlyMap<string, string>): string {
   assert(forMs >= SHAPING_MIN_MS, 'a timeout of 0 would never end');
   const timeout = `${Math.floor(forMs / 1000)}s${forMs % 1000}ms`;
   const families = [
@@ -55,7 +56,7 @@ function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): 
   const chains = [...new Set(routes.values())].flatMap((device, at) =>
     DIRECTIONS.flatMap(({ hook, peer, detour }) => [
       `chain ${hook}_${at} {`,
-      `type filter hook ${hook} device "${device}" priority ${LAST};`,
+      `type filter hook ${hook} device "${device}" priority ${LAST_PRIORITY};`,
       // Never shape ssh, because an admin may connect through another host.
       'tcp sport 22 accept',
       'tcp dport 22 accept',
@@ -70,25 +71,25 @@ function isDetour(name: string): boolean {
   return DIRECTIONS.some(({ detour }) => detour === name);
 }
 
-async function detours(exec: Exec): Promise<string[]> {
+async function existingDetours(exec: Exec): Promise<string[]> {
   const links = linksSchema.parse(JSON.parse(await run(exec, ['ip', '-json', 'link', 'show', 'type', 'ifb'])));
   return links.map(({ ifname = '' }) => ifname).filter(isDetour);
 }
 
-async function end(exec: Exec): Promise<void> {
+async function endShaping(exec: Exec): Promise<void> {
   // Delete the table first: without its detours, it would drop the packets.
   await run(exec, ['nft', `add table netdev ${TABLE}; delete table netdev ${TABLE}`]);
   await batch(
     exec,
     ['ip'],
-    (await detours(exec)).map((name) => `link delete dev ${name}`),
+    (await existingDetours(exec)).map((name) => `link delete dev ${name}`),
   );
 }
 
-async function begin(exec: Exec, action: Begin): Promise<void> {
+async function beginShaping(exec: Exec, action: BeginAction): Promise<void> {
   const routes = await routesTo(exec, action.peers);
   if (routes.size === 0) throw new Error('it finds no route to an IP address of a host on another machine');
-  await end(exec);
+  await endShaping(exec);
   const links = DIRECTIONS.flatMap(({ detour }) => [
     `link add name ${detour} type ifb`,
     `link set dev ${detour}${WITHOUT_ADDRESS}`,
@@ -106,11 +107,14 @@ async function begin(exec: Exec, action: Begin): Promise<void> {
   });
 }
 
-/** Carries out an action. Gives the index of the order that is in effect afterwards, or rejects. */
+/**
+ * Carries out an action. Returns the index of the order that is in effect afterwards, or undefined if there is no
+ * shaping. Rejects on failure.
+ */
 export async function shapeHost(exec: Exec, action: ShapingAction): Promise<number | undefined> {
-  if (action.type === 'begin') await begin(exec, action);
-  if (action.type === 'end') await end(exec);
-  if ((await detours(exec)).length < DIRECTIONS.length) return undefined;
+  if (action.type === 'begin') await beginShaping(exec, action);
+  if (action.type === 'end') await endShaping(exec);
+  if ((await existingDetours(exec)).length < DIRECTIONS.length) return undefined;
   const { nftables } = rulesetSchema.parse(JSON.parse(await run(exec, ['nft', '--json', 'list', 'ruleset', 'netdev'])));
   const found = nftables.find(({ set }) => set?.table === TABLE && (set.elem ?? []).length > 0)?.set;
   return found && Number(found.name.split('_')[1]);
@@ -118,7 +122,7 @@ export async function shapeHost(exec: Exec, action: ShapingAction): Promise<numb
 
 /** Ends the shaping of a host that leaves its cluster. */
 export async function removeShaping(): Promise<void> {
-  if ((await allLinkNames()).some(isDetour)) await end(realExec);
+  if ((await allLinkNames()).some(isDetour)) await endShaping(realExec);
 }
 
 /** The shaping port of a real host. `onDone` gets the result of each action. */

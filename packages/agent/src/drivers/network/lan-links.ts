@@ -1,4 +1,7 @@
-/** Puts taps into bridges that n3xd has not made. No command here changes such a bridge or its other ports. */
+/**
+ * Builds and runs the commands that put taps into bridges that n3xd has not made. No command here changes such a bridge
+ * or its other ports. A LAN is a network on such a bridge.
+ */
 import { BRIDGES_MAX, bridgeNameSchema } from '@n3x/core/model/network/bridge';
 import type { GuestLink, HostLan, HostNetworks } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
@@ -9,13 +12,13 @@ import {
   isUp,
   LINK_PREFIX,
   type Link,
+  type LinkOwner,
   linksSchema,
-  type Maker,
   PORT_MAC,
   WITHOUT_ADDRESS,
 } from './links.ts';
 import { batch, call } from './programs.ts';
-import { isOfSwitch, masterOf, vlanCommands } from './vlan-switch.ts';
+import { isSwitchLink, masterOf, vlanCommands } from './vlan-switch.ts';
 
 /** The names of the short-lived ports that announce a guest begin like this. */
 export const ANNOUNCER_PREFIX = `${LINK_PREFIX}say`;
@@ -41,8 +44,8 @@ export function bridgeOf(found: FoundLinks, { bridge }: HostLan): Link | string 
 }
 
 /**
- * Returns the LAN with this host's addresses on the bridge and its VLANs added to `hosts`. The cluster may know the
- * host only by other addresses.
+ * Returns the LAN with more addresses in `hosts`: those that this host has on the bridge and on its VLAN links. The
+ * cluster may know the host only by other addresses.
  */
 export function withOwnAddresses(found: FoundLinks, lan: HostLan): HostLan {
   const own = [...found.links.values()]
@@ -52,7 +55,7 @@ export function withOwnAddresses(found: FoundLinks, lan: HostLan): HostLan {
 }
 
 /** Returns the guests whose taps exist, but are down or have the wrong bridge, MAC or MTU. */
-export function unconnectedGuests(found: FoundLinks, { guests }: HostLan, bridge: Link, maker: Maker): GuestLink[] {
+export function unconnectedGuests(found: FoundLinks, { guests }: HostLan, bridge: Link, maker: LinkOwner): GuestLink[] {
   return guests.filter(({ tap }) => {
     const link = found.links.get(tap);
     if (!isTap(link, maker)) return false;
@@ -64,7 +67,7 @@ export function unconnectedGuests(found: FoundLinks, { guests }: HostLan, bridge
  * Commands for `ip -batch` that make a link a port of a bridge. They set the link's MTU first, because the bridge would
  * adopt a lower one.
  */
-export function portCommands(name: string, { ifname, mtu }: Link, { mark }: Maker): string[] {
+export function portCommands(name: string, { ifname, mtu }: Link, { mark }: LinkOwner): string[] {
   return [
     `link set dev ${name} address ${PORT_MAC} mtu ${mtu} alias ${mark}`,
     `link set dev ${name} master ${ifname} up`,
@@ -75,18 +78,24 @@ export function portCommands(name: string, { ifname, mtu }: Link, { mark }: Make
  * Commands that remove the bridge ports of n3xd which no longer belong to a guest. No firewall rule would restrict
  * them.
  */
-export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks, maker: Maker): string[] {
+export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks, maker: LinkOwner): string[] {
   return [...found.links].flatMap(([name, link]) => {
     if (name.startsWith(ANNOUNCER_PREFIX)) return `link delete dev ${name}`;
     const { master = LINK_PREFIX, ifalias } = link;
-    if (!isTap(link, maker) || ifalias !== maker.mark || isOfSwitch(name)) return [];
-    if (master.startsWith(LINK_PREFIX) && !isOfSwitch(master)) return [];
+    // Consider only taps that this n3xd has marked. A "switch" is the bridge that n3xd puts between tagged guests and
+    // the host's bridge.
+    if (!isTap(link, maker) || ifalias !== maker.mark || isSwitchLink(name)) return [];
+    // Skip taps without a bridge, and those on the bridge of one of n3x's own networks.
+    if (master.startsWith(LINK_PREFIX) && !isSwitchLink(master)) return [];
     const isWanted = lans.some((lan) => masterOf(lan) === master && lan.guests.some(({ tap }) => tap === name));
     return isWanted ? [] : `link set dev ${name} nomaster`;
   });
 }
 
-/** The MAC of a guest, and the bridge with its tap. `vlan` is set if a new port of that bridge is on no VLAN. */
+/**
+ * The MAC of a guest, and the bridge with its tap. `vlan` is the VLAN on which to announce it. It is absent if a new
+ * port of that bridge gets the right one by default.
+ */
 export interface Announcement {
   readonly bridge: Link;
   readonly mac: string;
@@ -102,7 +111,7 @@ export async function announce(
   exec: Exec,
   { bridge, mac, vlan }: Announcement,
   slot: number,
-  maker: Maker,
+  maker: LinkOwner,
 ): Promise<void> {
   const port = `${ANNOUNCER_PREFIX}${slot}`;
   const sender = `${LINK_PREFIX}as${slot}`;

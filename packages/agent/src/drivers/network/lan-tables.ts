@@ -7,7 +7,7 @@ import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { ofFamily } from './addresses.ts';
 import { ANNOUNCER_PREFIX } from './lan-links.ts';
-import { anyOf, asNumber, chain, HEADER, OFFERED, portMatches, TARGET } from './rules.ts';
+import { addressAsHex, anyOf, chain, DHCP_OFFERED_ADDRESS, HEADER, ND_TARGET_ADDRESS, portMatches } from './rules.ts';
 
 /**
  * Names of the two sets of (tap, address) pairs. Leases come from the answers of DHCP servers, claims from the ARP
@@ -15,16 +15,19 @@ import { anyOf, asNumber, chain, HEADER, OFFERED, portMatches, TARGET } from './
  */
 export const LEASES = 'leases';
 export const CLAIMS = 'claims';
-/** The MAC of the client in a DHCP message (RFC 2131). */
-const CLIENT = '@th,288,48';
+/**
+ * The MAC of the client in a DHCP message (RFC 2131). `@th,a,b` in nft means b bits at bit offset a of the transport
+ * header, and `@nh` the same for the network header.
+ */
+const DHCP_CLIENT_MAC = '@th,288,48';
 /**
  * Excludes DHCP offers, because a second server's offer may come after the lease. The type of a message is usually its
  * first option (RFC 2132, 9.6).
  */
-const NO_OFFER = '@th,1984,24 != 0x350102';
+const IS_NOT_DHCP_OFFER = '@th,1984,24 != 0x350102';
 
 /** Drops spanning tree and other messages to switches. */
-const TO_SWITCHES = 'ether daddr & ff:ff:ff:ff:ff:f0 == 01:80:c2:00:00:00 drop';
+const DROP_SWITCH_MESSAGES = 'ether daddr & ff:ff:ff:ff:ff:f0 == 01:80:c2:00:00:00 drop';
 /** The sender's address in ARP (RFC 826), and the message of ICMPv6 that answers in neighbour discovery (RFC 4861). */
 const ARP_SENDER = '@nh,112,32';
 const NEIGHBOUR_ADVERT = 'meta l4proto 58 @th,0,8 136';
@@ -43,12 +46,14 @@ function fromGuests(lan: HostLan): string[] {
     'iifname . ether saddr != @macs drop',
     'ether type { 8021q, 8021ad } drop',
     'ether type arp iifname . arp saddr ether != @macs drop',
-    TO_SWITCHES,
+    DROP_SWITCH_MESSAGES,
     'icmpv6 type { nd-router-advert, nd-redirect } drop',
     'udp sport { 67, 547 } drop',
     ...fromHosts(lan, 'drop'),
     ...anyOf('arp saddr ip', ofFamily(lan.hosts, 'ipv4'), 'drop'),
-    ...ofFamily(lan.hosts, 'ipv6').map((one) => `icmpv6 type nd-neighbor-advert ${TARGET} ${asNumber(one)} drop`),
+    ...ofFamily(lan.hosts, 'ipv6').map(
+      (one) => `icmpv6 type nd-neighbor-advert ${ND_TARGET_ADDRESS} ${addressAsHex(one)} drop`,
+    ),
     'ether type != arp accept',
     ...lan.guests.map(
       ({ tap }) =>
@@ -63,16 +68,21 @@ function fromGuests(lan: HostLan): string[] {
  */
 function fromRouters({ hosts }: HostLan): string[] {
   return [
-    // The switch checks only the outer tag, and may remove it.
+    // Drop frames with two tags. n3xd's VLAN bridge checks only the outer tag, and may remove it.
     'vlan type { 8021q, 8021ad } drop',
     'ether type 8021ad drop',
-    TO_SWITCHES,
+    DROP_SWITCH_MESSAGES,
     // Raw offsets, because nft's names for these fields do not match behind a VLAN tag.
-    ...anyOf(`meta protocol arp ${ARP_SENDER}`, ofFamily(hosts, 'ipv4').map(asNumber), 'drop'),
-    ...ofFamily(hosts, 'ipv6').map((one) => `${NEIGHBOUR_ADVERT} ${TARGET} ${asNumber(one)} drop`),
+    ...anyOf(`meta protocol arp ${ARP_SENDER}`, ofFamily(hosts, 'ipv4').map(addressAsHex), 'drop'),
+    ...ofFamily(hosts, 'ipv6').map((one) => `${NEIGHBOUR_ADVERT} ${ND_TARGET_ADDRESS} ${addressAsHex(one)} drop`),
   ];
 }
 
+/**
+ * Rules for packets to the guests of a LAN that restricts traffic. They accept answers, DHCP, router advertisements,
+ * packets from the hosts, and what the LAN's `allowed` rules permit. The chains `answers` and `allowed` are in
+ * rules.ts.
+ */
 function toGuests(lan: HostLan): string[] {
   const allowed = (lan.allowed ?? []).flatMap(({ from, to, ports }) => {
     const taps = lan.guests.filter(({ mac }) => to?.includes(mac) ?? true).map(({ tap }) => `"${tap}"`);
@@ -93,24 +103,26 @@ function toGuests(lan: HostLan): string[] {
 export function lanRules(lans: readonly HostLan[]): string[] {
   if (lans.length === 0) return [];
   const restricted = lans.filter(({ allowed }) => allowed !== undefined);
+  // A rule that applies `verdict` to the taps of a LAN's guests. `side` is `iifname` or `oifname`.
   const atTaps = (side: string, { guests }: HostLan, verdict: string) =>
     anyOf(
       side,
       guests.map(({ tap }) => `"${tap}"`),
       verdict,
     );
-  const judged = restricted.flatMap((lan) => [
+  const restrictionRules = restricted.flatMap((lan) => [
     ...atTaps('oifname', lan, `goto to_lan${lans.indexOf(lan)}`),
     ...atTaps('iifname', lan, 'goto allowed'),
   ]);
+  // Record the address that a DHCP server gives to each guest.
   const leases = lans
     .flatMap(({ guests }) => guests)
     .map(
       ({ tap, mac }) =>
-        `oifname "${tap}" ${CLIENT} 0x${mac.replaceAll(':', '')} limit rate 4/minute burst 20 packets update @${LEASES} { oifname . ${OFFERED} }`,
+        `oifname "${tap}" ${DHCP_CLIENT_MAC} 0x${mac.replaceAll(':', '')} limit rate 4/minute burst 20 packets update @${LEASES} { oifname . ${DHCP_OFFERED_ADDRESS} }`,
     );
   return [
-    `  set ${LEASES} { typeof oifname . ${OFFERED}; flags dynamic, timeout; timeout 1h; size 65536; }`,
+    `  set ${LEASES} { typeof oifname . ${DHCP_OFFERED_ADDRESS}; flags dynamic, timeout; timeout 1h; size 65536; }`,
     `  set ${CLAIMS} { type ifname . ipv4_addr; flags dynamic, timeout; timeout 2m; size 65536; }`,
     ...lans.flatMap((lan) => chain(`from_lan${lans.indexOf(lan)}`, lan.trunk ? fromRouters(lan) : fromGuests(lan))),
     ...restricted.flatMap((lan) => chain(`to_lan${lans.indexOf(lan)}`, toGuests(lan))),
@@ -122,7 +134,7 @@ export function lanRules(lans: readonly HostLan[]): string[] {
     ),
     // Also filter what the host sends, or it would route packets past the rules.
     ...['forward', 'input', 'output'].flatMap((hook) =>
-      chain(`lans_${hook}`, judged, `filter hook ${hook} priority 0`),
+      chain(`lans_${hook}`, restrictionRules, `filter hook ${hook} priority 0`),
     ),
     ...chain(
       'lans_out',
@@ -131,7 +143,7 @@ export function lanRules(lans: readonly HostLan[]): string[] {
         `oifname "${ANNOUNCER_PREFIX}*" drop`,
         // The bridge also floods the other VLANs of its uplink, and some guests ignore tags. Id 0 only gives a priority.
         ...lans.flatMap((lan) => (lan.trunk ? [] : atTaps('oifname', lan, 'vlan id != 0 drop'))),
-        `ether type ip udp sport 67 udp dport 68 ${OFFERED} != 0 ${NO_OFFER} goto leased`,
+        `ether type ip udp sport 67 udp dport 68 ${DHCP_OFFERED_ADDRESS} != 0 ${IS_NOT_DHCP_OFFER} goto leased`,
       ],
       'filter hook postrouting priority 0',
     ),

@@ -6,41 +6,61 @@ import { parseLinks } from './links.ts';
 import { call } from './programs.ts';
 
 /** A packet of this size arrives if the host is reachable at all. */
-const SMALL = 200;
+const SMALL_PACKET_BYTES = 200;
 /** Precision of the result, in bytes. */
-const STEP = 10;
+const PRECISION_BYTES = 10;
 /** Headers of a ping, in bytes, by IP version. */
 const HEADERS = { ipv4: 28, ipv6: 48 } as const;
 const CALL_TIMEOUT_MS = 10_000;
 
-/** Size in bytes of the largest packet that arrives at `address`, up to `most`. 0 when none does. */
+/**
+ * Returns the size in bytes of the largest packet that arrives at `address`, or 0 when none does. `most` is the maximum
+ * size to try.
+ */
 export async function largestPacket(
   exec: Exec,
   { address, most, signal }: { readonly address: string; readonly most: number; readonly signal: AbortSignal },
 ): Promise<number> {
   const arrives = async (bytes: number): Promise<boolean> => {
-    const content = bytes - HEADERS[address.includes(':') ? 'ipv6' : 'ipv4'];
+    const payloadBytes = bytes - HEADERS[address.includes(':') ? 'ipv6' : 'ipv4'];
     // One answer of three is enough: packets get lost. Without `-M do`, the kernel would split large ones.
-    const argv = ['ping', '-q', '-M', 'do', '-c', '3', '-i', '0.2', '-W', '1', '-s', String(content), address] as const;
+    const argv = [
+      'ping',
+      '-q',
+      '-M',
+      'do',
+      '-c',
+      '3',
+      '-i',
+      '0.2',
+      '-W',
+      '1',
+      '-s',
+      String(payloadBytes),
+      address,
+    ] as const;
     const { code, spawnError } = await exec(argv, { timeoutMs: CALL_TIMEOUT_MS, signal });
     if (spawnError === 'ENOENT')
       throw new N3xError('N3X_DRIVER', 'n3xd does not find ping on this host: install iputils');
     return code === 0;
   };
   if (await arrives(most)) return most;
-  if (!(await arrives(SMALL))) return 0;
-  let good = SMALL;
-  let bad = most;
-  while (bad - good > STEP) {
-    const middle = Math.floor((good + bad) / 2);
-    if (await arrives(middle)) good = middle;
-    else bad = middle;
+  if (!(await arrives(SMALL_PACKET_BYTES))) return 0;
+  let largestArrived = SMALL_PACKET_BYTES;
+  let smallestLost = most;
+  while (smallestLost - largestArrived > PRECISION_BYTES) {
+    const middle = Math.floor((largestArrived + smallestLost) / 2);
+    if (await arrives(middle)) largestArrived = middle;
+    else smallestLost = middle;
   }
-  return good;
+  return largestArrived;
 }
 
 /** Returns the name and MTU of the link of this host that has `address`. Undefined if it cannot be found. */
-export async function linkWith(exec: Exec, address: string): Promise<{ name: string; mtu: number } | undefined> {
+export async function findLinkWithAddress(
+  exec: Exec,
+  address: string,
+): Promise<{ name: string; mtu: number } | undefined> {
   const { code, stdout } = await call(exec, ['ip', '-json', 'address', 'show']);
   if (code !== 0) return undefined;
   for (const [name, { addr_info = [], mtu }] of parseLinks(stdout, '').links) {

@@ -1,7 +1,7 @@
 /**
- * The links of a host's networks: a bridge with the taps of the guests, and a VXLAN or VLAN to the other hosts.
- * Compares the existing links with the wanted ones, and returns commands for the difference. n3xd sets the alias of its
- * links to a "mark" that identifies it, and touches no other links.
+ * Compares the links (network interfaces) of a host's networks with the wanted ones, and returns commands for the
+ * difference. Each network has a bridge with the taps of its guests, and an uplink to the other hosts: a VXLAN or a
+ * VLAN. n3xd sets the alias of its links to a "mark" that identifies it, and touches no other links.
  */
 
 import { existsSync } from 'node:fs';
@@ -64,7 +64,7 @@ export const linksSchema = z.array(
   }),
 );
 /** The parts of `bridge -json fdb show` that matter. */
-export const forwardsSchema = z.array(
+export const forwardingEntriesSchema = z.array(
   z.looseObject({ mac: z.string(), ifname: z.string().optional(), dst: z.string().optional() }),
 );
 
@@ -80,7 +80,7 @@ export interface FoundLinks {
 /** Parses the JSON output of `ip` and `bridge`. Throws if it has an unexpected form. */
 export function parseLinks(links: string, forwards: string): FoundLinks {
   const peers = new Map<string, Set<string>>();
-  for (const { mac, ifname = '', dst } of forwardsSchema.parse(JSON.parse(forwards || '[]'))) {
+  for (const { mac, ifname = '', dst } of forwardingEntriesSchema.parse(JSON.parse(forwards || '[]'))) {
     if (mac !== FLOOD_MAC || dst === undefined) continue;
     peers.set(ifname, (peers.get(ifname) ?? new Set()).add(dst));
   }
@@ -98,12 +98,15 @@ export function namesOf(network: Pick<HostNetwork, 'carrier'>): { readonly bridg
   return { bridge: `${LINK_PREFIX}br${suffixOf(network)}`, uplink: `${LINK_PREFIX}up${suffixOf(network)}` };
 }
 
-/** The trunk that the host's configuration names. It may use one of the link's alternative names. */
-export function trunkOf(found: FoundLinks, named: string, { mark }: Maker): Trunk {
+/**
+ * Describes the trunk that the host's configuration names: its state, its MTU, and the VLAN links that others have made
+ * on it. The configuration may use one of the link's alternative names.
+ */
+export function trunkOf(found: FoundLinks, configuredName: string, { mark }: LinkOwner): Trunk {
   const all = [...found.links.values()];
-  const trunk = found.links.get(named) ?? all.find(({ altnames }) => altnames?.includes(named));
-  if (trunk === undefined) return { name: named, state: 'missing', mtu: 0, vlans: [] };
-  const { ifname: name = named, mtu = 0 } = trunk;
+  const trunk = found.links.get(configuredName) ?? all.find(({ altnames }) => altnames?.includes(configuredName));
+  if (trunk === undefined) return { name: configuredName, state: 'missing', mtu: 0, vlans: [] };
+  const { ifname: name = configuredName, mtu = 0 } = trunk;
   const vlans = all
     .filter(
       ({ link, linkinfo, ifalias }) => link === name && linkinfo?.info_data?.protocol === '802.1Q' && ifalias !== mark,
@@ -114,7 +117,7 @@ export function trunkOf(found: FoundLinks, named: string, { mark }: Maker): Trun
 }
 
 /** The identity under which this n3xd creates links. */
-export interface Maker {
+export interface LinkOwner {
   /** The alias that marks its links. */
   readonly mark: string;
   /** MAC of the host on its bridges. A bridge without a fixed MAC changes it with its ports. */
@@ -129,27 +132,29 @@ export function isUp(link: Link): boolean {
 }
 
 /**
- * Commands that give a bridge the host's addresses. Its own come first, because Linux uses the first one as the source
- * for packets to guests. With the gateway as the source, a guest on another host would answer to that host.
+ * Commands that give a bridge the host's addresses. The addresses of this host alone come before those that all hosts
+ * share, because Linux uses the first one as the source for packets to guests. With the gateway as the source, a guest
+ * on another host would answer to that host.
  */
 function addressCommands(bridge: string, link: Link | undefined, network: HostNetwork): string[] {
   const { own, external } = network;
   const wanted = [...own, ...sharedAddresses(network)];
-  const has = (link?.addr_info ?? [])
+  const existing = (link?.addr_info ?? [])
     .filter(({ scope }) => scope !== 'link')
     .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
   const ofVersion = (list: readonly string[], isIpv6: boolean) => list.filter((one) => one.includes(':') === isIpv6);
   return [false, true].flatMap((isIpv6) => {
-    const now = ofVersion(has, isIpv6);
+    const current = ofVersion(existing, isIpv6);
     const next = ofVersion(wanted, isIpv6);
     // Order does not matter for IPv6: Linux lists those addresses in a different order, and chooses the source by other
     // rules.
-    const isSame = isIpv6 ? now.toSorted().join() === next.toSorted().join() : now.join() === next.join();
+    const isSame = isIpv6 ? current.toSorted().join() === next.toSorted().join() : current.join() === next.join();
     if (isSame) return [];
+    // With an external router, the host has no route to the whole subnet; see routes.ts.
     const flags = `${isIpv6 ? ' nodad' : ''}${external === undefined ? '' : ' noprefixroute'}`;
     return [
       // Delete in reverse order: with the first address, Linux would also remove the others of its subnet.
-      ...now.toReversed().map((address) => `address delete ${address} dev ${bridge}`),
+      ...current.toReversed().map((address) => `address delete ${address} dev ${bridge}`),
       ...next.map(
         (address) => `address add ${address} dev ${bridge}${flags}${own.includes(address) ? '' : ' preferred_lft 0'}`,
       ),
@@ -157,7 +162,7 @@ function addressCommands(bridge: string, link: Link | undefined, network: HostNe
   });
 }
 
-function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: Maker): string[] {
+function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwner): string[] {
   const { bridge } = namesOf(network);
   const { mtu } = network;
   const link = found.links.get(bridge);
@@ -172,14 +177,18 @@ function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: Maker): 
   return [...commands, ...addressCommands(bridge, link, network)];
 }
 
-function uplinkCommands(found: FoundLinks, network: HostNetwork, over: string, maker: Maker): string[] {
+/**
+ * Commands that create or repair a network's uplink, and attach it to the bridge. `over` is the host's address for a
+ * VXLAN, and its trunk for a VLAN.
+ */
+function uplinkCommands(found: FoundLinks, network: HostNetwork, over: string, maker: LinkOwner): string[] {
   const { bridge, uplink } = namesOf(network);
   const { mtu, carrier } = network;
   const link = found.links.get(uplink);
   const data = link?.linkinfo?.info_data;
-  const isOver =
+  const isOnRightCarrier =
     carrier.kind === 'vlan' ? link?.link === over : data?.port === VXLAN_PORT && (data.local ?? data.local6) === over;
-  const isRight = data?.id === carrier.id && isOver;
+  const isRight = data?.id === carrier.id && isOnRightCarrier;
   const commands: string[] = [];
   if (link !== undefined && !isRight) commands.push(`link delete dev ${uplink}`);
   if (!isRight) {
@@ -199,14 +208,14 @@ function uplinkCommands(found: FoundLinks, network: HostNetwork, over: string, m
  * Returns an address of another link of the host that overlaps the network's subnets. The network's bridge would cut
  * that link off.
  */
-export function overlapOf(found: FoundLinks, { subnets }: HostNetwork): string | undefined {
+export function findOverlappingAddress(found: FoundLinks, { subnets }: HostNetwork): string | undefined {
   const wanted = subnets.flatMap((text) => parseSubnet(text) ?? []);
   for (const link of found.links.values()) {
     const { ifname = '', addr_info = [] } = link;
     if (ifname.startsWith(LINK_PREFIX) || !isUp(link)) continue;
     for (const { local = '', prefixlen = 0, scope } of addr_info) {
-      const own = scope === 'global' ? parseSubnet(`${local}/${prefixlen}`) : undefined;
-      if (own !== undefined && wanted.some((subnet) => overlaps(subnet, own)))
+      const linkSubnet = scope === 'global' ? parseSubnet(`${local}/${prefixlen}`) : undefined;
+      if (linkSubnet !== undefined && wanted.some((subnet) => overlaps(subnet, linkSubnet)))
         return `${local}/${prefixlen} of ${ifname}`;
     }
   }
@@ -214,7 +223,7 @@ export function overlapOf(found: FoundLinks, { subnets }: HostNetwork): string |
 }
 
 /** Returns the name of a link that the network needs, if somebody else has already created a link of that name. */
-export function foreignLink(found: FoundLinks, network: HostNetwork, { mark }: Maker): string | undefined {
+export function foreignLink(found: FoundLinks, network: HostNetwork, { mark }: LinkOwner): string | undefined {
   return Object.values(namesOf(network)).find((name) => {
     const link = found.links.get(name);
     return link !== undefined && link.ifalias !== mark;
@@ -229,7 +238,7 @@ export function linkCommands(
   found: FoundLinks,
   network: HostNetwork,
   over: string | undefined,
-  maker: Maker,
+  maker: LinkOwner,
 ): string[] {
   const commands = bridgeCommands(found, network, maker);
   if (over !== undefined) commands.push(...uplinkCommands(found, network, over, maker));
@@ -237,12 +246,12 @@ export function linkCommands(
 }
 
 /** Whether a link is of a kind that a guest may use. A flake may name any link, even the host's own network card. */
-export function isTap(link: Link | undefined, { guestKinds = ['tun'] }: Maker): link is Link {
+export function isTap(link: Link | undefined, { guestKinds = ['tun'] }: LinkOwner): link is Link {
   return guestKinds.includes(link?.linkinfo?.info_kind ?? '');
 }
 
 /** Commands for `ip -batch` that connect the taps of guests. A tap may disappear at any time, so each command may fail. */
-export function tapCommands(found: FoundLinks, network: HostNetwork, maker: Maker): string[] {
+export function tapCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwner): string[] {
   const { bridge } = namesOf(network);
   return network.guests.flatMap(({ tap }) => {
     const link = found.links.get(tap);
@@ -253,7 +262,7 @@ export function tapCommands(found: FoundLinks, network: HostNetwork, maker: Make
 }
 
 /** Commands that disconnect taps which no longer belong to a guest. No firewall rule would restrict them. */
-export function strayCommands(found: FoundLinks, { networks }: HostNetworks, maker: Maker): string[] {
+export function strayCommands(found: FoundLinks, { networks }: HostNetworks, maker: LinkOwner): string[] {
   const taps = new Set(networks.flatMap(({ guests }) => guests.map(({ tap }) => tap)));
   return [...found.links]
     .filter(
@@ -267,20 +276,23 @@ export function strayCommands(found: FoundLinks, { networks }: HostNetworks, mak
 /** Commands for `bridge -batch` that make the VXLAN flood frames to all other hosts, and to nobody else. */
 export function peerCommands(found: FoundLinks, network: HostNetwork, peers: readonly string[]): string[] {
   const { uplink } = namesOf(network);
-  const has = found.peers.get(uplink) ?? new Set();
+  const currentPeers = found.peers.get(uplink) ?? new Set();
   return [
-    ...peers.filter((peer) => !has.has(peer)).map((peer) => `fdb append ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
-    ...[...has]
+    ...peers
+      .filter((peer) => !currentPeers.has(peer))
+      .map((peer) => `fdb append ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
+    ...[...currentPeers]
       .filter((peer) => !peers.includes(peer))
       .map((peer) => `fdb delete ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
   ];
 }
 
 /** Commands for `ip -batch` that remove the links of networks which the host must not have any more. */
-export function removalCommands(found: FoundLinks, { networks, local }: HostNetworks, { mark }: Maker): string[] {
+export function removalCommands(found: FoundLinks, { networks, local }: HostNetworks, { mark }: LinkOwner): string[] {
   const wanted = new Set(
     networks.flatMap((network) => {
       const { bridge, uplink } = namesOf(network);
+      // A host without an address for traffic between hosts (`local`) can have no VXLAN.
       return local === undefined && network.carrier.kind === 'vxlan' ? [bridge] : [bridge, uplink];
     }),
   );

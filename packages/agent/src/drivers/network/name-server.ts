@@ -7,18 +7,21 @@ import { mkdir, rename, rm, writeFile } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
-import { isFree } from './free-ports.ts';
-import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
+import { isPortFree } from './free-ports.ts';
+import { type NameFiles, type NameServerSettings, nameFiles } from './names.ts';
 
 const START_TIMEOUT_MS = 10_000;
 const NAME_PORT = 53;
-/** The server is restarted when more reservations than this have ended. It holds at most 1,000 leases. */
-const FORMER_MAX = 256;
+/**
+ * The server is restarted when more reservations than this have ended. A reservation gives one MAC a fixed address.
+ * dnsmasq keeps their leases, and holds at most 1,000.
+ */
+const ENDED_RESERVATIONS_MAX = 256;
 
 /** The server in one directory. */
 export class NameServer {
   readonly #directory: string;
-  readonly #places: Omit<NamePlaces, 'isPortTaken'>;
+  readonly #paths: Omit<NameServerSettings, 'isPortTaken'>;
   #isPortTaken = false;
   readonly #exec: Exec;
   readonly #unit: string | undefined;
@@ -28,7 +31,7 @@ export class NameServer {
     this.#unit = asUnit ? `n3x-names-${createHash('sha256').update(directory).digest('hex').slice(0, 8)}` : undefined;
     this.#directory = directory;
     const inside = (name: string) => join(directory, name);
-    this.#places = {
+    this.#paths = {
       hosts: inside('hosts'),
       reservations: inside('reservations'),
       pid: inside('pid'),
@@ -46,19 +49,22 @@ export class NameServer {
     await this.#serve(networks);
   }
 
+  /**
+   * Writes the files, and reloads or restarts the server. If port 53 is taken, it starts it for DHCP only, and rejects.
+   */
   async #serve(networks: HostNetworks): Promise<void> {
-    const files = nameFiles(networks, { ...this.#places, isPortTaken: this.#isPortTaken });
-    // Its user must be able to read them.
+    const files = nameFiles(networks, { ...this.#paths, isPortTaken: this.#isPortTaken });
+    // The server's user must be able to read the files.
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isConfigChanged = await this.#write('config', files);
-    const isStale = await this.#noteFormer(files);
+    const hasStaleLeases = await this.#recordEndedReservations(files);
     const needsReload = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
     const pid = await this.#pid();
-    if (pid !== undefined && !isConfigChanged && !isStale) {
+    if (pid !== undefined && !isConfigChanged && !hasStaleLeases) {
       if (needsReload) signalProcess(pid, 'SIGHUP');
       return;
     }
-    await this.#end();
+    await this.#terminate();
     await this.#write('former', { former: '' });
     try {
       await this.#start();
@@ -78,27 +84,30 @@ export class NameServer {
    * leases, and would refuse such an address to the next guest. Returns whether it must be restarted to forget them.
    * Lookups fail during a restart.
    */
-  async #noteFormer({ reservations, hosts }: NameFiles): Promise<boolean> {
-    const known = (await textOf(this.#places.reservations)) + (await textOf(join(this.#directory, 'former')));
+  async #recordEndedReservations({ reservations, hosts }: NameFiles): Promise<boolean> {
+    const known = (await readOrEmpty(this.#paths.reservations)) + (await readOrEmpty(join(this.#directory, 'former')));
     const current = new Set(reservations.split('\n'));
     const former = [...new Set(known.split('\n'))].filter((line) => !current.has(line));
     await this.#write('former', { former: former.join('\n') });
     const macAndAddress = (line: string) => line.split(',', 2);
     const used = new Set([...current].flatMap(macAndAddress));
-    // A lease keeps its short name, which must not lead to another VM.
+    // dnsmasq keeps resolving the name of an ended lease. That misleads if its address now belongs to another VM.
     const misleads = (line: string) => {
       const [, address, name] = line.split(',');
       const owners = hosts.split('\n').filter((one) => one.startsWith(`${address} `));
       return name !== undefined && owners.length > 0 && !owners.some((one) => one.split(/[ .]/).includes(name));
     };
+    // Restart if there are too many, if a name misleads, or if a current reservation reuses a MAC or an address.
     return (
-      former.length > FORMER_MAX || former.some(misleads) || former.flatMap(macAndAddress).some((one) => used.has(one))
+      former.length > ENDED_RESERVATIONS_MAX ||
+      former.some(misleads) ||
+      former.flatMap(macAndAddress).some((one) => used.has(one))
     );
   }
 
-  /** Ends the server. */
+  /** Ends the server, and removes its directory. */
   async stop(): Promise<void> {
-    await this.#end();
+    await this.#terminate();
     await rm(this.#directory, { recursive: true, force: true });
   }
 
@@ -119,12 +128,12 @@ export class NameServer {
     });
     if (code === 0) return;
     if (spawnError === 'ENOENT') throw new Error('n3xd does not find dnsmasq on this host');
-    const errorText = (await textOf(errors)) || stderr;
+    const errorText = (await readOrEmpty(errors)) || stderr;
     throw new Error(errorText.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`);
   }
 
-  async #end(): Promise<void> {
-    // This fails if the unit does not exist.
+  async #terminate(): Promise<void> {
+    // Ignore a failure, because the unit may not exist.
     if (this.#unit !== undefined) await this.#exec(['systemctl', 'stop', this.#unit], { timeoutMs: START_TIMEOUT_MS });
     const pid = await this.#pid();
     if (pid === undefined) return;
@@ -138,15 +147,15 @@ export class NameServer {
 
   /** The process of the server; undefined when it does not run. */
   async #pid(): Promise<number | undefined> {
-    const pid = Number(await textOf(this.#places.pid));
+    const pid = Number(await readOrEmpty(this.#paths.pid));
     if (!(pid > 1)) return undefined;
-    return (await textOf(`/proc/${pid}/cmdline`)).includes(this.#directory) ? pid : undefined;
+    return (await readOrEmpty(`/proc/${pid}/cmdline`)).includes(this.#directory) ? pid : undefined;
   }
 
   /** Writes a file if its content has changed. Returns whether it has. */
   async #write<Name extends string>(name: Name, files: Readonly<Record<Name, string>>): Promise<boolean> {
     const path = join(this.#directory, name);
-    if ((await textOf(path)) === files[name]) return false;
+    if ((await readOrEmpty(path)) === files[name]) return false;
     await writeFile(`${path}.new`, files[name], { mode: 0o644 });
     await rename(`${path}.new`, path);
     return true;
@@ -156,10 +165,10 @@ export class NameServer {
 /** Whether port 53 is free on the address at which guests query DNS. */
 async function canServeNames({ networks }: HostNetworks): Promise<boolean> {
   const address = networks.flatMap((network) => nameServerOf(network) ?? [])[0] ?? '127.0.0.1';
-  const free = (['tcp', 'udp'] as const).map((protocol) => isFree({ protocol, address, port: NAME_PORT }));
+  const free = (['tcp', 'udp'] as const).map((protocol) => isPortFree({ protocol, address, port: NAME_PORT }));
   return (await Promise.all(free)).every(Boolean);
 }
 
-async function textOf(path: string): Promise<string> {
+async function readOrEmpty(path: string): Promise<string> {
   return (await readIfThere(path)) ?? '';
 }

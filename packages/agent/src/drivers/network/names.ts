@@ -17,7 +17,7 @@ export interface NameFiles {
 }
 
 /** The paths and settings that the configuration needs. */
-export interface NamePlaces {
+export interface NameServerSettings {
   readonly hosts: string;
   readonly reservations: string;
   readonly pid: string;
@@ -31,17 +31,17 @@ function isIpv4(address: string): boolean {
   return !address.includes(':');
 }
 
-/** Settings that guests get by DHCP. */
-function dhcp(network: HostNetwork): string[] {
+/** The lines of configuration for what a network's guests get by DHCP. */
+function dhcpLines(network: HostNetwork): string[] {
   const subnet = network.subnets.find(isIpv4);
   if (subnet === undefined) return [];
   const { bridge } = namesOf(network);
-  const [first] = subnet.split('/');
+  const [subnetAddress] = subnet.split('/');
   const option = (name: string, value: string | number) => `dhcp-option-force=tag:${bridge},option:${name},${value}`;
   const gateway = (network.external?.routers ?? network.gateways).find(isIpv4)?.split('/')[0];
   const servers = network.dns.length > 0 ? network.dns.filter(isIpv4) : [nameServerOf(network) ?? []].flat();
   return [
-    `dhcp-range=${first},static,1h`,
+    `dhcp-range=${subnetAddress},static,1h`,
     // Forced, because not every guest asks for it.
     option('mtu', network.mtu),
     option('domain-name', `${network.name}.${NAME_DOMAIN}`),
@@ -51,7 +51,7 @@ function dhcp(network: HostNetwork): string[] {
 }
 
 /** The files for a host. */
-export function nameFiles({ networks, names }: HostNetworks, places: NamePlaces): NameFiles {
+export function nameFiles({ networks, names }: HostNetworks, places: NameServerSettings): NameFiles {
   const config = [
     `user=${places.user}`,
     ...(places.isPortTaken ? ['port=0'] : []),
@@ -67,7 +67,7 @@ export function nameFiles({ networks, names }: HostNetworks, places: NamePlaces)
     'dhcp-ignore=tag:!known',
     'dhcp-authoritative',
     'leasefile-ro',
-    ...networks.flatMap(dhcp),
+    ...networks.flatMap(dhcpLines),
   ];
   const hosts = names.flatMap(({ name, addresses }) => addresses.map((one) => `${one} ${name}.${NAME_DOMAIN}`));
   const reservations = networks.flatMap(({ guests }) =>

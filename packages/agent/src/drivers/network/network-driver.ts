@@ -20,7 +20,7 @@ import {
   type NetworkFacts,
   type NetworkPort,
   NO_NETWORKS,
-  needsNothing,
+  needsNoNetworking,
   type ObservedNetwork,
   type Sighting,
 } from '@n3x/core/ports/networks';
@@ -29,19 +29,19 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { ofFamily } from './addresses.ts';
-import { greetArrivals } from './arrivals.ts';
+import { announceGatewayToArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
 import { LanConnector } from './lan-connector.ts';
 import { leftoverCommands, listBridges, withOwnAddresses } from './lan-links.ts';
 import {
   type FoundLinks,
+  findOverlappingAddress,
   foreignLink,
   LINK_PREFIX,
+  type LinkOwner,
   linkCommands,
-  type Maker,
   namesOf,
-  overlapOf,
   parseLinks,
   peerCommands,
   removalCommands,
@@ -80,6 +80,7 @@ export interface NetworkDriverOptions {
   readonly exec?: Exec;
   /** Time in ms between two full syncs. */
   readonly syncMs?: number;
+  /** Kinds of links that guests may have; taps by default. */
   readonly guestKinds?: readonly string[];
 }
 
@@ -87,11 +88,11 @@ export interface NetworkDriverOptions {
 export class NetworkDriver implements NetworkPort {
   readonly #options: NetworkDriverOptions;
   readonly #exec: Exec;
-  readonly #maker: Maker;
+  readonly #maker: LinkOwner;
   readonly #firewall: Firewall;
   readonly #lans: LanConnector;
-  readonly #names: NameServer;
-  readonly #address: ClusterAddress;
+  readonly #nameServer: NameServer;
+  readonly #virtualIp: ClusterAddress;
   #wanted: HostNetworks | undefined;
   readonly #watcher = new Watcher({
     inspect: () => this.#sync(),
@@ -100,10 +101,13 @@ export class NetworkDriver implements NetworkPort {
   });
   #timer: NodeJS.Timeout | undefined;
   #timerMs = 0;
+  /** When the last sync ended. Negative infinity during a sync, and after one that threw. */
   #syncedAtMs = 0;
-  #links = '';
-  /** The host's own bridges, and the names of the links at the time. */
+  /** The names of n3x's links and of the guests' taps at the last sync, joined into one text. */
+  #syncedLinkNames = '';
+  /** The host's own bridges, and the names of the links at the time when they were listed. */
   #bridges: { readonly links: string; readonly names: string[] } | undefined;
+  /** The addresses that guests on the host's own bridges were seen with. */
   #sightings: readonly Sighting[] = [];
   #nameProblem = '';
   /** The error of the last sync that affected all networks. Empty if there was none. */
@@ -114,8 +118,8 @@ export class NetworkDriver implements NetworkPort {
   constructor(options: NetworkDriverOptions) {
     this.#options = options;
     this.#exec = options.exec ?? exec;
-    this.#address = new ClusterAddress(this.#exec, options.journal);
-    this.#names = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true);
+    this.#virtualIp = new ClusterAddress(this.#exec, options.journal);
+    this.#nameServer = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true);
     this.#firewall = new Firewall(this.#exec);
     const digest = createHash('sha256').update(options.peerId).digest('hex');
     const mac = ['02', '6e', '33', digest.slice(0, 2), digest.slice(2, 4), digest.slice(4, 6)].join(':');
@@ -130,7 +134,7 @@ export class NetworkDriver implements NetworkPort {
   }
 
   keep(networks: HostNetworks): void {
-    greetArrivals(this.#exec, this.#wanted ?? NO_NETWORKS, networks).catch((error) =>
+    announceGatewayToArrivals(this.#exec, this.#wanted ?? NO_NETWORKS, networks).catch((error) =>
       this.#options.journal.log('warn', 'network.notAnnounced', { message: describeError(error) }),
     );
     this.#wanted = networks;
@@ -143,7 +147,7 @@ export class NetworkDriver implements NetworkPort {
   }
 
   assignAddress(address: string, untilMs: number): void {
-    void this.#address.assignAddress(address, untilMs);
+    void this.#virtualIp.assignAddress(address, untilMs);
   }
 
   /** Why guests cannot use this network; empty if they can. */
@@ -153,8 +157,8 @@ export class NetworkDriver implements NetworkPort {
 
   /**
    * Syncs the host, and returns why the networks in `names` are not as in `expected`. Returns an empty string if they
-   * are, which includes networks that are absent as expected. Returns undefined while the driver's wanted state for
-   * them differs from `expected`.
+   * are, which includes networks that are absent as expected. Returns undefined if there is no result yet: the driver's
+   * wanted state for them differs from `expected`, or no sync has finished.
    */
   async outcome(expected: HostNetworks, names: readonly string[]): Promise<string | undefined> {
     const named = (wanted: HostNetworks) => allNetworks(wanted).filter(({ name }) => names.includes(name));
@@ -187,11 +191,11 @@ export class NetworkDriver implements NetworkPort {
   async #sync(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
     const wanted = this.#wanted;
     if (wanted === undefined) return undefined;
-    // Before anything can fail, so that a failed sync is repeated.
+    // Set the timer before anything can fail, so that a failed sync is repeated.
     this.#checkEvery(CHECK_MS);
     this.#syncedAtMs = Number.NEGATIVE_INFINITY;
     // Read first, so that a link which comes meanwhile leads to another sync.
-    this.#links = await linkNames(wanted);
+    this.#syncedLinkNames = await linkNames(wanted);
     const bridges = await this.#ownBridges();
     const observed = await this.#syncAndCollectProblems(wanted);
     this.#observed = observed;
@@ -201,7 +205,7 @@ export class NetworkDriver implements NetworkPort {
   }
 
   #isIdle(wanted: HostNetworks): boolean {
-    return needsNothing(wanted) && this.#options.trunk === undefined;
+    return needsNoNetworking(wanted) && this.#options.trunk === undefined;
   }
 
   #checkEvery(ms: number): void {
@@ -241,7 +245,7 @@ export class NetworkDriver implements NetworkPort {
     }
     const isDue = performance.now() - this.#syncedAtMs >= (this.#options.syncMs ?? SYNC_MS);
     const hasRules = allNetworks(wanted).some(({ allowed, guests }) => allowed !== undefined && guests.length > 0);
-    if (isDue || (await linkNames(wanted)) !== this.#links || (hasRules && (await this.#firewall.isLost())))
+    if (isDue || (await linkNames(wanted)) !== this.#syncedLinkNames || (hasRules && (await this.#firewall.isLost())))
       void this.#watcher.observe();
   }
 
@@ -270,20 +274,21 @@ export class NetworkDriver implements NetworkPort {
    * Rejects with a problem that affects all networks.
    */
   async #syncKernel(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
-    const named = this.#options.trunk;
+    const trunkName = this.#options.trunk;
     // Tables can exist without links. This file tells the next n3xd that they are its own.
-    const note = join(this.#options.directory, 'has-tables');
-    const hasTables = await exists(note);
-    const isIdle = needsNothing(all) && !hasTables && !this.#links.includes(LINK_PREFIX);
-    if (isIdle && named === undefined) return {};
+    const tablesFile = join(this.#options.directory, 'has-tables');
+    const hasTables = await exists(tablesFile);
+    const isIdle = needsNoNetworking(all) && !hasTables && !this.#syncedLinkNames.includes(LINK_PREFIX);
+    if (isIdle && trunkName === undefined) return {};
     const before = await this.#readLinks();
-    const trunk = named === undefined ? undefined : trunkOf(before, named, this.#maker);
+    const trunk = trunkName === undefined ? undefined : trunkOf(before, trunkName, this.#maker);
     const facts: NetworkFacts = trunk === undefined ? {} : { trunk };
     if (isIdle) return facts;
     this.#facts = { ...this.#facts, ...facts };
+    // Networks that this host must not set up, because their subnet would cut off one of its other links.
     const unsafe = new Set<HostNetwork>();
     for (const network of all.networks) {
-      const overlap = overlapOf(before, network);
+      const overlap = findOverlappingAddress(before, network);
       if (overlap === undefined) continue;
       problems.set(network.name, `its subnet overlaps ${overlap}`);
       // Running guests keep their network, unless the host needs that subnet for its cluster.
@@ -303,14 +308,14 @@ export class NetworkDriver implements NetworkPort {
     );
     const firewall = await this.#firewall.keep({ ...wanted, lans });
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
-    if (needsNothing(wanted)) await rm(note, { force: true });
+    if (needsNoNetworking(wanted)) await rm(tablesFile, { force: true });
     else if (!hasTables && (wanted.lans ?? wanted.clusterPorts) !== undefined) {
       await mkdir(this.#options.directory, { recursive: true, mode: 0o755 });
-      await writeFile(note, '');
+      await writeFile(tablesFile, '');
     }
     if (allNetworks(wanted).length > 0) await keepNetworkdAway(this.#exec);
     await enableForwarding(wanted);
-    if (wanted.networks.length === 0) await this.#names.stop();
+    if (wanted.networks.length === 0) await this.#nameServer.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
     const blocked = await this.#lans.connect(before, lans, problems);
     if (blocked.length > 0) facts.blockedNetworks = blocked.slice(0, BLOCKED_NETWORKS_MAX);
@@ -321,6 +326,7 @@ export class NetworkDriver implements NetworkPort {
     return facts;
   }
 
+  /** Sets up the links, routes and name server of the networks that have their own bridge (all except LANs). */
   async #connectAll(
     before: FoundLinks,
     wanted: HostNetworks,
@@ -329,29 +335,30 @@ export class NetworkDriver implements NetworkPort {
   ): Promise<void> {
     const { networks, local, peers } = wanted;
     let isChanged = false;
-    const made: HostNetwork[] = [];
+    const connected: HostNetwork[] = [];
     for (const network of networks) {
       const { name, carrier, mtu } = network;
-      const wrong = carrier.kind === 'vlan' ? trunkProblem(trunk, carrier.id, mtu) : undefined;
-      if (wrong !== undefined) problems.set(name, `${wrong.why}: ${wrong.wayOut}`);
-      // Without the trunk, running guests still reach each other and their host.
-      const over = carrier.kind === 'vxlan' ? local : wrong === undefined ? trunk?.name : undefined;
+      const trunkFault = carrier.kind === 'vlan' ? trunkProblem(trunk, carrier.id, mtu) : undefined;
+      if (trunkFault !== undefined) problems.set(name, `${trunkFault.why}: ${trunkFault.wayOut}`);
+      // The uplink runs over the host's address for a VXLAN, and over the trunk for a VLAN. Without a usable trunk
+      // there is no uplink, but running guests still reach each other and their host.
+      const over = carrier.kind === 'vxlan' ? local : trunkFault === undefined ? trunk?.name : undefined;
       try {
         if (await this.#connect(before, network, over)) isChanged = true;
-        made.push(network);
+        connected.push(network);
       } catch (error) {
-        const lacks = `its kernel lacks the module ${carrier.kind === 'vlan' ? '8021q' : 'vxlan'}: load it, or run the VMs on other hosts`;
-        problems.set(name, describeError(error).replace(/.*Unknown device type.*/, lacks));
+        const missingModuleText = `its kernel lacks the module ${carrier.kind === 'vlan' ? '8021q' : 'vxlan'}: load it, or run the VMs on other hosts`;
+        problems.set(name, describeError(error).replace(/.*Unknown device type.*/, missingModuleText));
       }
     }
     const after = isChanged ? await this.#readLinks() : before;
-    const vxlans = local === undefined ? [] : made.filter(({ carrier }) => carrier.kind === 'vxlan');
+    const vxlans = local === undefined ? [] : connected.filter(({ carrier }) => carrier.kind === 'vxlan');
     await batch(
       this.#exec,
       ['bridge'],
       vxlans.flatMap((network) => peerCommands(after, network, peers)),
     );
-    await keepRoutes(this.#exec, made);
+    await keepRoutes(this.#exec, connected);
     await this.#serveNames(wanted);
     await tellResolved(this.#exec, wanted, after);
   }
@@ -376,7 +383,7 @@ export class NetworkDriver implements NetworkPort {
 
   /** Updates the name server. A failure is only logged, because guests can work without DNS. */
   async #serveNames(wanted: HostNetworks): Promise<void> {
-    const message = await this.#names.keep(wanted).then(() => '', describeError);
+    const message = await this.#nameServer.keep(wanted).then(() => '', describeError);
     if (message !== '' && message !== this.#nameProblem) {
       this.#options.journal.log('warn', 'network.noNames', { message });
     }

@@ -10,14 +10,14 @@ import { exists } from '../../base/files.ts';
 import { LINK_PREFIX } from './links.ts';
 
 /** Exists while networkd runs. */
-const NETWORKD = '/run/systemd/netif/links';
+const NETWORKD_STATE = '/run/systemd/netif/links';
 /** Of all files that match a link, the first by name counts. */
 const FILE = '/run/systemd/network/00-n3x.network';
 const CALL_TIMEOUT_MS = 10_000;
 
 /** Marks the links of n3xd as unmanaged, if networkd runs. Must be called before the first link is made. */
 export async function keepNetworkdAway(exec: Exec): Promise<void> {
-  if (!(await exists(NETWORKD)) || (await exists(FILE))) return;
+  if (!(await exists(NETWORKD_STATE)) || (await exists(FILE))) return;
   await mkdir(dirname(FILE), { recursive: true });
   await writeFile(FILE, `[Match]\nName=${LINK_PREFIX}*\n[Link]\nUnmanaged=yes\n`);
   // networkd reads the file only at a reload. Without networkctl, it reads it at its next start.

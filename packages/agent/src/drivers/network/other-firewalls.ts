@@ -13,9 +13,12 @@ import { listBridges } from './lan-links.ts';
 import { call } from './programs.ts';
 
 /** With the module br_netfilter and these settings, the host's IP firewall also judges packets that only cross a bridge. */
-const BRIDGED = { ip: 'net.bridge.bridge-nf-call-iptables', ip6: 'net.bridge.bridge-nf-call-ip6tables' } as const;
-const HEAD = /^table (\S+) (\S+) \{$/;
-const DROPS = /type filter hook forward .*policy drop;/;
+const BRIDGE_SYSCTLS = {
+  ip: 'net.bridge.bridge-nf-call-iptables',
+  ip6: 'net.bridge.bridge-nf-call-ip6tables',
+} as const;
+const TABLE_HEADER = /^table (\S+) (\S+) \{$/;
+const FORWARD_POLICY_DROP = /type filter hook forward .*policy drop;/;
 
 /**
  * Returns the tables whose forward chain drops by default, from the output of `nft list chains`. Each is `FAMILY NAME`,
@@ -25,9 +28,9 @@ function droppingTables(chains: string): string[] {
   const found = new Set<string>();
   let table = '';
   for (const line of chains.split('\n')) {
-    const [, family, name] = HEAD.exec(line) ?? [];
+    const [, family, name] = TABLE_HEADER.exec(line) ?? [];
     if (family !== undefined) table = `${family} ${name}`;
-    else if (DROPS.test(line)) found.add(table);
+    else if (FORWARD_POLICY_DROP.test(line)) found.add(table);
   }
   return [...found];
 }
@@ -50,7 +53,7 @@ function sysctlHindrance(harm: string, setting: string, chains: string): Hindran
   return { isNeeded: true, message: `${harm}: Kubernetes needs it on this host, so run these VMs on another one` };
 }
 
-async function isOn(setting: string): Promise<boolean> {
+async function isSysctlOn(setting: string): Promise<boolean> {
   const file = `/proc/sys/${setting.replaceAll('.', '/')}`;
   return (await exists(file)) && (await readFile(file, 'utf8')).trim() === '1';
 }
@@ -68,15 +71,18 @@ async function harmOnBridges(
   family: string,
 ): Promise<string | undefined> {
   const { lans = [], clusterPorts = [], local, peers } = wanted;
-  const used = lans.find(({ guests }) => guests.length > 0);
+  const lanWithGuests = lans.find(({ guests }) => guests.length > 0);
   const table = droppingTables(chains).find((one) => one.startsWith(`${family} `) || one.startsWith('inet '));
-  if (used !== undefined && table !== undefined) return `lets table ${table} drop packets of VMs on ${used.bridge}`;
+  if (lanWithGuests !== undefined && table !== undefined)
+    return `lets table ${table} drop packets of VMs on ${lanWithGuests.bridge}`;
   if (family !== 'ip') return undefined;
-  // The rules then see the client of a published port, and not the host.
-  const ruled = lans.find((lan) => lan.allowed !== undefined && hasPorts(lan, wanted));
-  if (ruled !== undefined) return `lets the rules of network ${ruled.name} drop packets of published ports`;
+  // With br_netfilter, a LAN's rules see the client of a published port as the source, and not the host.
+  const restrictedLan = lans.find((lan) => lan.allowed !== undefined && hasPorts(lan, wanted));
+  if (restrictedLan !== undefined)
+    return `lets the rules of network ${restrictedLan.name} drop packets of published ports`;
   if (clusterPorts.length === 0 || peers.length === 0) return undefined;
-  // br_netfilter bridges a translated packet, and a bridge sends nothing back through the port that it came from.
+  // br_netfilter bridges a packet after its destination is translated. A bridge sends nothing back through the port
+  // that it came from, so the packet cannot go on to another host.
   const links = networkInterfaces();
   const bridge = (await listBridges(exec))?.find((name) => links[name]?.some(({ address }) => address === local));
   return bridge && `keeps the ports of the cluster's virtual IP on ${bridge} from reaching other hosts`;
@@ -88,35 +94,37 @@ async function harmOnBridges(
  */
 export async function findHindrance(exec: Exec, chains: string, wanted: HostNetworks): Promise<Hindrance | undefined> {
   const { networks, lans = [], clusterPorts = [] } = wanted;
-  for (const [family, setting] of Object.entries(BRIDGED)) {
-    const harm = (await isOn(setting)) ? await harmOnBridges(exec, chains, wanted, family) : undefined;
+  for (const [family, setting] of Object.entries(BRIDGE_SYSCTLS)) {
+    const harm = (await isSysctlOn(setting)) ? await harmOnBridges(exec, chains, wanted, family) : undefined;
     if (harm !== undefined) return sysctlHindrance(`br_netfilter ${harm}`, setting, chains);
   }
-  const seesBridges = await isOn(BRIDGED.ip);
-  const forwards = clusterPorts.length > 0 || lans.some((lan) => hasPorts(lan, wanted));
+  const filtersBridges = await isSysctlOn(BRIDGE_SYSCTLS.ip);
+  const hasPublishedPorts = clusterPorts.length > 0 || lans.some((lan) => hasPorts(lan, wanted));
   for (const table of droppingTables(chains)) {
     if (table.startsWith('ip6 ') && !networks.some(({ subnets }) => ofFamily(subnets, 'ipv6').length > 0)) continue;
     // The table may be gone by now, and is then skipped.
     const { code, stdout } = await call(exec, ['nft', 'list', 'table', ...table.split(' ')]);
     if (code !== 0) continue;
-    if (forwards && /^(?:ip|inet) /.test(table) && !/ct stat\w+ dnat/i.test(stdout)) {
+    if (hasPublishedPorts && /^(?:ip|inet) /.test(table) && !/ct stat\w+ dnat/i.test(stdout)) {
       const message = `table ${table} drops packets for published ports: make it accept "ct status dnat"`;
       return { table, message, match: 'ct status dnat' };
     }
+    // A table that names n3x's links is assumed to accept their packets. An IP table matters only if the host has
+    // networks of n3x.
     if (stdout.includes('n3-') || (networks.length === 0 && !table.startsWith('bridge '))) continue;
     if (table.startsWith('bridge '))
       return { table, message: `table ${table} drops packets between VMs: make it accept those from and to n3-*` };
-    const where = seesBridges ? ', through br_netfilter also between them' : '';
+    const where = filtersBridges ? ', through br_netfilter also between them' : '';
     return {
       table,
       message: `table ${table} drops packets of VMs on networks${where}: make it accept those from and to n3-br*`,
     };
   }
   // NixOS drops packets that do not come from where the host would send the answer.
-  if (seesBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
+  if (filtersBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
     return sysctlHindrance(
       'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs',
-      BRIDGED.ip,
+      BRIDGE_SYSCTLS.ip,
       chains,
     );
   }

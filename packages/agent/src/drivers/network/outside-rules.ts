@@ -14,26 +14,35 @@ import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { anyOf, CONTROL_PACKETS, chain, HEADER, portMatches } from './rules.ts';
 
 /** IPv4 addresses that are not on the internet. Machines at home have public IPv6 addresses, so IPv6 has no such list. */
-const PRIVATE =
+const PRIVATE_RANGES =
   '{ 0.0.0.0/8, 10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16, 224.0.0.0/3 }';
 /** How long a guest may answer after the last packet of a client. */
-const ANSWERS = [
+const ANSWER_TIMEOUTS = [
   ['tcp', '3h'],
   ['udp', '3m'],
 ] as const;
 
-/** Where a packet names the guest's peer: as its destination, or as its source. */
-type End = 'd' | 's';
+/**
+ * Where a packet names the guest's peer: as its destination (`d`), or as its source (`s`). It is the first letter of
+ * nft's `daddr`, `saddr`, `dport` and `sport`.
+ */
+type PeerSide = 'd' | 's';
 
-function linesOf({ to, ports }: OutsideTraffic, end: End): string[] {
+/**
+ * Rules that accept one kind of permitted traffic. `to` is `any`, a range of addresses, or else stands for the
+ * internet.
+ */
+function acceptOutside({ to, ports }: OutsideTraffic, end: PeerSide): string[] {
   const range = parseRange(to);
-  const named =
-    range === undefined ? `ip ${end}addr != ${PRIVATE}` : `${HEADER[range.family]} ${end}addr ${formatRange(range)}`;
-  return portMatches(ports, `${end}port`).map((port) => `${to === 'any' ? '' : named} ${port} accept`);
+  const addressCondition =
+    range === undefined
+      ? `ip ${end}addr != ${PRIVATE_RANGES}`
+      : `${HEADER[range.family]} ${end}addr ${formatRange(range)}`;
+  return portMatches(ports, `${end}port`).map((port) => `${to === 'any' ? '' : addressCondition} ${port} accept`);
 }
 
 /** Rules that accept traffic with peers inside the network. Other chains filter that traffic. */
-function acceptInside(network: HostNetwork | HostLan, end: End): string[] {
+function acceptInside(network: HostNetwork | HostLan, end: PeerSide): string[] {
   if ('bridge' in network) return anyOf(`ether ${end}addr`, network.members ?? [], 'accept');
   const { external, subnets, own } = network;
   const all =
@@ -43,16 +52,21 @@ function acceptInside(network: HostNetwork | HostLan, end: End): string[] {
 
 /** Sets and chains for the table of bridges. */
 export function outsideRules(wanted: HostNetworks): string[] {
-  const limited = allNetworks(wanted).flatMap((network) =>
+  const limitedGuests = allNetworks(wanted).flatMap((network) =>
     network.guests.flatMap(({ tap, outside }) => {
       if (outside === undefined) return [];
-      const lines = (end: End) => [...acceptInside(network, end), ...outside.flatMap((one) => linesOf(one, end))];
+      const lines = (end: PeerSide) => [
+        ...acceptInside(network, end),
+        ...outside.flatMap((one) => acceptOutside(one, end)),
+      ];
       return { tap: `"${tap}"`, lines };
     }),
   );
-  if (limited.length === 0) return [];
+  if (limitedGuests.length === 0) return [];
+  // For each IP version and protocol: the set of clients, the rule that records a client, and the rule that accepts an
+  // answer to one.
   const sets = FAMILIES.flatMap((family) =>
-    ANSWERS.map(([protocol, timeout]) => {
+    ANSWER_TIMEOUTS.map(([protocol, timeout]) => {
       const name = `clients_${protocol}_${family}`;
       const ip = HEADER[family];
       return {
@@ -62,22 +76,26 @@ export function outsideRules(wanted: HostNetworks): string[] {
       };
     }),
   );
-  const tapJumps = (name: string) => limited.map(({ tap }, at) => `${tap} : goto ${name}${at}`);
+  const tapJumps = (name: string) => limitedGuests.map(({ tap }, at) => `${tap} : goto ${name}${at}`);
   return [
     ...sets.map(({ set }) => set),
+    // What every limited guest may send: control packets, DHCP, router solicitations, and answers to recorded clients.
+    // A new TCP connection is never an answer.
     ...chain('needed', [
       ...CONTROL_PACKETS,
-      `ip daddr ${PRIVATE} udp sport 68 udp dport 67 accept`,
+      `ip daddr ${PRIVATE_RANGES} udp sport 68 udp dport 67 accept`,
       'ip6 daddr ff02::1:2 udp dport 547 accept',
       'icmpv6 type nd-router-solicit accept',
       'tcp flags & (syn | ack) == syn return',
       ...sets.map(({ answer }) => answer),
     ]),
-    ...limited.flatMap(({ lines }, at) => chain(`outside${at}`, [...lines('d'), 'jump needed', 'drop'])),
+    ...limitedGuests.flatMap(({ lines }, at) => chain(`outside${at}`, [...lines('d'), 'jump needed', 'drop'])),
     ...chain('limits', anyOf('iifname vmap', tapJumps('outside'), ''), 'filter hook prerouting priority -198'),
     // Peers that a guest may reach anyway are not recorded. Otherwise one busy guest would fill the sets, which all
     // guests share.
-    ...limited.flatMap(({ lines }, at) => chain(`clients${at}`, [...lines('s'), ...sets.map(({ note }) => note)])),
+    ...limitedGuests.flatMap(({ lines }, at) =>
+      chain(`clients${at}`, [...lines('s'), ...sets.map(({ note }) => note)]),
+    ),
     ...chain('clients', anyOf('oifname vmap', tapJumps('clients'), ''), 'filter hook postrouting priority 1'),
   ];
 }

@@ -27,7 +27,7 @@ export async function tellResolved(exec: Exec, { networks }: HostNetworks, found
   if (link?.ifindex === undefined) return;
   const linkFile = `${LINK_FILES}/${link.ifindex}`;
   if ((await exists(linkFile)) && (await readFile(linkFile, 'utf8')).split(/[\s=%]/).includes(server)) return;
-  // In this order: a server without a domain would be asked for everything.
+  // Set the domain first, because resolved would ask a server without a domain for everything.
   await exec(['resolvectl', 'domain', bridge, `~${NAME_DOMAIN}`], { timeoutMs: CALL_TIMEOUT_MS });
   await exec(['resolvectl', 'dns', bridge, server], { timeoutMs: CALL_TIMEOUT_MS });
 }

@@ -1,6 +1,7 @@
 /**
- * Routes on networks with an external gateway: one to each guest and host, and none to the subnet. Other machines there
- * reach the host through their router. If it answered them directly, firewalls would see only one direction and drop it.
+ * Sets the host's routes on networks with an external gateway: one to each guest and host, and none to the subnet.
+ * Other machines there reach the host through their router. If the host answered them directly, firewalls would see
+ * only one direction and drop the traffic.
  */
 import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { HostNetwork } from '@n3x/core/ports/networks';
@@ -26,15 +27,17 @@ export async function keepRoutes(exec: Exec, networks: readonly HostNetwork[]): 
     const found = routesSchema.parse(
       JSON.parse((await run(exec, [...ip, '-json', 'route', 'show', 'proto', PROTOCOL])) || '[]'),
     );
-    const has = new Set(found.filter(({ dev = '' }) => bridges.has(dev)).map(({ dst, dev }) => `${dst} dev ${dev}`));
+    const existing = new Set(
+      found.filter(({ dev = '' }) => bridges.has(dev)).map(({ dst, dev }) => `${dst} dev ${dev}`),
+    );
     const wanted = new Set(
       routed.flatMap((network) =>
         ofFamily(network.external?.members ?? [], family).map((one) => `${one} dev ${namesOf(network).bridge}`),
       ),
     );
     await batch(exec, ip, [
-      ...[...has].filter((route) => !wanted.has(route)).map((route) => `route delete ${route} proto ${PROTOCOL}`),
-      ...[...wanted].filter((route) => !has.has(route)).map((route) => `route replace ${route} proto ${PROTOCOL}`),
+      ...[...existing].filter((route) => !wanted.has(route)).map((route) => `route delete ${route} proto ${PROTOCOL}`),
+      ...[...wanted].filter((route) => !existing.has(route)).map((route) => `route replace ${route} proto ${PROTOCOL}`),
     ]);
   }
 }

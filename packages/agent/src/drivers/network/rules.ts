@@ -1,7 +1,7 @@
 /**
- * Generates the firewall rules that decide who may connect to whom on a network with rules. Not every kernel has
- * connection tracking on a bridge. So only the first packet of a TCP connection needs a rule, and a set records which
- * UDP answers are expected.
+ * Generates the firewall rules that decide who may connect to whom on a network that restricts its traffic (`allowed`).
+ * Not every kernel has connection tracking on a bridge. So only the first packet of a TCP connection needs a rule, and
+ * a set records which UDP answers are expected.
  */
 import { FAMILIES, type Family, parseAddress } from '@n3x/core/model/network/ip';
 import { type AllowedTraffic, allNetworks, type HostNetwork, type HostNetworks } from '@n3x/core/ports/networks';
@@ -11,9 +11,12 @@ import { namesOf, suffixOf, VXLAN_PORT } from './links.ts';
 /** nft's name for the header of each IP version. */
 export const HEADER: Readonly<Record<Family, string>> = { ipv4: 'ip', ipv6: 'ip6' };
 
-/** The address that IPv6 neighbour discovery is about (RFC 4861), and the address in a DHCP offer (RFC 2131). */
-export const TARGET = '@th,64,128';
-export const OFFERED = '@th,192,32';
+/**
+ * The address that IPv6 neighbour discovery is about (RFC 4861), and the address in a DHCP offer (RFC 2131). `@th,a,b`
+ * in nft means b bits at bit offset a of the transport header.
+ */
+export const ND_TARGET_ADDRESS = '@th,64,128';
+export const DHCP_OFFERED_ADDRESS = '@th,192,32';
 
 /**
  * Rules that accept control packets, such as ARP and ICMP errors. They open no connection, but connections need them.
@@ -32,7 +35,7 @@ export const CONTROL_PACKETS = [
 ];
 
 /** An address for a comparison with raw bits. */
-export function asNumber(address: string): string {
+export function addressAsHex(address: string): string {
   return `0x${parseAddress(address)?.value.toString(16)}`;
 }
 
@@ -66,14 +69,14 @@ function addressMatch(family: Family, { from, to }: AllowedTraffic): string | un
     ['saddr', from],
     ['daddr', to],
   ] as const) {
-    const own = list && ofFamily(list, family);
-    if (own?.length === 0) return undefined;
-    if (own !== undefined) parts.push(`${HEADER[family]} ${field} { ${own.join(', ')} }`);
+    const familyAddresses = list && ofFamily(list, family);
+    if (familyAddresses?.length === 0) return undefined;
+    if (familyAddresses !== undefined) parts.push(`${HEADER[family]} ${field} { ${familyAddresses.join(', ')} }`);
   }
   return parts.join(' ');
 }
 
-function linesOf(traffic: AllowedTraffic): string[] {
+function allowRules(traffic: AllowedTraffic): string[] {
   return FAMILIES.flatMap((family) => {
     const who = addressMatch(family, traffic);
     if (who === undefined) return [];
@@ -85,7 +88,7 @@ function linesOf(traffic: AllowedTraffic): string[] {
  * Rules that allow connections to machines outside the cluster, which a network's rules never restrict. With an
  * external gateway, those connections cross the bridge.
  */
-function outwards(network: HostNetwork): string[] {
+function outboundRules(network: HostNetwork): string[] {
   return FAMILIES.flatMap((family) => {
     const members = ofFamily(network.external?.members ?? [], family);
     if (members.length === 0) return [];
@@ -97,14 +100,14 @@ function outwards(network: HostNetwork): string[] {
  * Rules that drop packets which are sent to the host's MAC, but addressed to a guest. The host would route them past
  * the network's rules.
  */
-function detours(closed: readonly HostNetwork[]): string[] {
+function antiBypassRules(restrictedNetworks: readonly HostNetwork[]): string[] {
   return FAMILIES.flatMap((family) => {
     const subnets = ofFamily(
-      closed.flatMap((one) => one.subnets),
+      restrictedNetworks.flatMap((one) => one.subnets),
       family,
     );
     const own = ofFamily(
-      closed.flatMap((one) => [...one.own, ...sharedAddresses(one)]),
+      restrictedNetworks.flatMap((one) => [...one.own, ...sharedAddresses(one)]),
       family,
     ).map(withoutPrefix);
     if (subnets.length === 0) return [];
@@ -130,32 +133,35 @@ export function bridgeRules(wanted: HostNetworks): string[] {
   const ports = restricted.flatMap((one) =>
     [namesOf(one).uplink, ...one.guests.map(({ tap }) => tap)].map((name) => `"${name}" : goto rules${suffixOf(one)}`),
   );
-  const each = (line: (ip: string, set: string, type: string) => string) =>
+  // Makes one line for each IP version, from its header name, the name of its set of UDP requests, and its address
+  // type.
+  const perFamily = (line: (ip: string, set: string, type: string) => string) =>
     FAMILIES.map((family) => line(HEADER[family], `asked_${family}`, `${family}_addr`));
   return [
-    ...each(
+    ...perFamily(
       (_, set, type) =>
         `  set ${set} { type ${type} . ${type} . inet_service . inet_service; flags dynamic, timeout; timeout 3m; size 262144; }`,
     ),
+    // `allowed` accepts a packet, and records it if it is UDP. `answers` accepts all that opens no new connection.
     ...chain('allowed', [
-      ...each((ip, set) => `update @${set} { ${ip} saddr . ${ip} daddr . udp sport . udp dport }`),
+      ...perFamily((ip, set) => `update @${set} { ${ip} saddr . ${ip} daddr . udp sport . udp dport }`),
       'accept',
     ]),
     ...chain('answers', [
       'meta l4proto tcp tcp flags & (syn | ack) != syn accept',
-      ...each((ip, set) => `${ip} daddr . ${ip} saddr . udp dport . udp sport @${set} accept`),
+      ...perFamily((ip, set) => `${ip} daddr . ${ip} saddr . udp dport . udp sport @${set} accept`),
       ...CONTROL_PACKETS,
     ]),
     ...restricted.flatMap((one) =>
       chain(`rules${suffixOf(one)}`, [
         'jump answers',
-        ...outwards(one),
-        ...(one.allowed ?? []).flatMap(linesOf),
+        ...outboundRules(one),
+        ...(one.allowed ?? []).flatMap(allowRules),
         'drop',
       ]),
     ),
     ...chain('between', anyOf('iifname vmap', ports, ''), 'filter hook forward priority 0'),
-    ...chain('detours', detours(restricted), 'filter hook prerouting priority -199'),
+    ...chain('detours', antiBypassRules(restricted), 'filter hook prerouting priority -199'),
   ];
 }
 
@@ -167,9 +173,10 @@ export function bridgeRules(wanted: HostNetworks): string[] {
  * - The host does not route for a network that has its own router.
  */
 export function routedRules(networks: readonly HostNetwork[]): string[] {
-  const apart = networks.flatMap((network) => {
+  const isolationRules = networks.flatMap((network) => {
     const { bridge } = namesOf(network);
     if (network.allowed === undefined && network.external === undefined) return [];
+    // A network with rules is cut off only from n3x's other bridges. One with its own router is cut off from all links.
     const [from, to] = network.external === undefined ? ['iifname "n3-br*" ', 'oifname "n3-br*" '] : ['', ''];
     return [
       `oifname "${bridge}" ${from}iifname != "${bridge}" drop`,
@@ -185,7 +192,7 @@ export function routedRules(networks: readonly HostNetwork[]): string[] {
     // Between two networks each host sees one direction. Its own firewall must not take that for an error.
     'iifname "n3-br*" oifname "n3-br*" ct state invalid notrack',
     'iifname != "n3-br*" oifname "n3-br*" ct state new drop',
-    ...apart,
+    ...isolationRules,
   ];
   return chain('routed', rules, 'filter hook forward priority -5');
 }

@@ -4,26 +4,29 @@
  */
 import { describeError } from '@n3x/core/base/errors';
 import {
-  type Shape as BuiltIn,
+  type BuiltInShape as BuiltIn,
+  type CustomProfile,
   LINK_PROFILES,
   type LinkFigures,
-  type OwnProfile,
   PROFILE_NUMBERS,
   SHAPES,
 } from '@n3x/core/model/host/link-profile';
 import { allNetworks, type HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';
-import { type FoundLinks, isTap, isUp, LINK_PREFIX, type Maker, WITHOUT_ADDRESS } from './links.ts';
+import { type FoundLinks, isTap, isUp, LINK_PREFIX, type LinkOwner, WITHOUT_ADDRESS } from './links.ts';
 import { batch, run } from './programs.ts';
 
 /** Name prefix of the ifb links. The name ends with the index of the tap, which is new after each start of the VM. */
-const DETOUR = `${LINK_PREFIX}in`;
+const DETOUR_PREFIX = `${LINK_PREFIX}in`;
 const queuesSchema = z.array(z.looseObject({ kind: z.string(), handle: z.string(), dev: z.string() }));
 
-/** The first handle of the built-in profiles, and of users' profiles. */
+/**
+ * The first handle of the built-in profiles, and of users' profiles. A handle is the number by which `tc` names a
+ * queue.
+ */
 const FIRST_HANDLE = 0x7420;
-const FIRST_OWN_HANDLE = 0x7430;
+const FIRST_USER_HANDLE = 0x7430;
 /**
  * A queue holds the packets of one second while the link is saturated, within these limits. The upper limit is netem's
  * default.
@@ -34,17 +37,18 @@ const PACKET_BYTES = 1_500;
 /** Maximum number of packets in a queue. They take the kernel's memory. */
 const PACKETS_MAX = 50_000;
 
-type Shape = BuiltIn | OwnProfile;
+/** A link profile: the name of a built-in one, or one that a user has defined. */
+type Shape = BuiltIn | CustomProfile;
 
 /** Returns the handle of a queue. It shows that n3xd made the queue, and for which profile. */
 function handleOf(shape: Shape): string {
-  const handle = typeof shape === 'string' ? FIRST_HANDLE + SHAPES.indexOf(shape) : FIRST_OWN_HANDLE + shape.number;
+  const handle = typeof shape === 'string' ? FIRST_HANDLE + SHAPES.indexOf(shape) : FIRST_USER_HANDLE + shape.number;
   return `${handle.toString(16)}:`;
 }
 
-function isOwn({ kind, handle }: { kind: string; handle: string }): boolean {
+function isN3xQueue({ kind, handle }: { kind: string; handle: string }): boolean {
   const number = Number.parseInt(handle, 16);
-  return kind === 'netem' && number >= FIRST_HANDLE && number < FIRST_OWN_HANDLE + PROFILE_NUMBERS;
+  return kind === 'netem' && number >= FIRST_HANDLE && number < FIRST_USER_HANDLE + PROFILE_NUMBERS;
 }
 
 function queueOf(shape: Shape): string {
@@ -80,7 +84,11 @@ interface Tap {
   readonly from: Shape | undefined;
 }
 
-function tapsOf(found: FoundLinks, all: HostNetworks, maker: Maker): Tap[] {
+/**
+ * Lists all taps of the host with their profiles. A guest's own profile applies in both directions. That of its network
+ * applies only to packets to the guest.
+ */
+function tapsOf(found: FoundLinks, all: HostNetworks, maker: LinkOwner): Tap[] {
   const wanted = new Map(
     allNetworks(all).flatMap(({ guests, shape }) =>
       guests.map((guest) => [guest.tap, { to: guest.shape ?? shape, from: guest.shape }]),
@@ -90,26 +98,28 @@ function tapsOf(found: FoundLinks, all: HostNetworks, maker: Maker): Tap[] {
     .filter(([, link]) => isTap(link, maker))
     .map(([name, { ifindex }]) => ({
       name,
-      detour: `${DETOUR}${ifindex}`,
+      detour: `${DETOUR_PREFIX}${ifindex}`,
       to: undefined,
       from: undefined,
       ...wanted.get(name),
     }));
 }
 
-async function applyShapes(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark }: Maker): Promise<void> {
+/** Sets the queue of each tap, and creates or removes the redirection to its detour. */
+async function applyShapes(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark }: LinkOwner): Promise<void> {
   const queues = queuesSchema.parse(JSON.parse((await run(exec, ['tc', '-json', 'qdisc', 'show'])) || '[]'));
-  const queue = (link: string, wanted: Shape | undefined): string[] => {
-    const has = queues.find((one) => one.dev === link && isOwn(one))?.handle;
-    if (has === (wanted && handleOf(wanted))) return [];
-    // Not `replace` alone: many kernels refuse a second netem if either duplicates packets.
+  // The commands that give a link the queue for `wanted`, or none.
+  const queueCommands = (link: string, wanted: Shape | undefined): string[] => {
+    const currentHandle = queues.find((one) => one.dev === link && isN3xQueue(one))?.handle;
+    if (currentHandle === (wanted && handleOf(wanted))) return [];
+    // Delete before `replace`, because many kernels refuse a second netem if either duplicates packets.
     return [
-      ...(has === undefined ? [] : [`qdisc delete dev ${link} root`]),
+      ...(currentHandle === undefined ? [] : [`qdisc delete dev ${link} root`]),
       ...(wanted === undefined ? [] : [`qdisc replace dev ${link} root ${queueOf(wanted)}`]),
     ];
   };
   for (const { name, detour, to, from } of taps) {
-    await batch(exec, ['tc'], queue(name, to));
+    await batch(exec, ['tc'], queueCommands(name, to));
     const link = found.links.get(detour);
     const hasIngress = queues.some(({ dev, kind }) => dev === name && kind === 'ingress');
     const removeIngress = hasIngress ? [`qdisc delete dev ${name} ingress`] : [];
@@ -124,8 +134,8 @@ async function applyShapes(exec: Exec, found: FoundLinks, taps: readonly Tap[], 
         ['ip'],
         [`link set dev ${detour} alias ${mark}${WITHOUT_ADDRESS}`, `link set dev ${detour} up`],
       );
-    const last = queue(detour, from);
-    if (hasIngress && last.length === 0) continue;
+    const detourQueueCommands = queueCommands(detour, from);
+    if (hasIngress && detourQueueCommands.length === 0) continue;
     // Add the queue last, so that its presence proves that the other steps succeeded.
     await batch(
       exec,
@@ -134,7 +144,7 @@ async function applyShapes(exec: Exec, found: FoundLinks, taps: readonly Tap[], 
         ...removeIngress,
         `qdisc add dev ${name} ingress`,
         `filter add dev ${name} ingress protocol all u32 match u32 0 0 action mirred egress redirect dev ${detour}`,
-        ...last,
+        ...detourQueueCommands,
       ],
     );
   }
@@ -145,14 +155,15 @@ export async function keepShapes(
   exec: Exec,
   found: FoundLinks,
   wanted: HostNetworks,
-  maker: Maker,
+  maker: LinkOwner,
 ): Promise<string | undefined> {
+  // Only taps that need shaping, or may still have some.
   const taps = tapsOf(found, wanted, maker).filter(
     ({ name, detour, to }) => to !== undefined || found.links.has(detour) || found.links.get(name)?.qdisc === 'netem',
   );
   const used = new Set(taps.flatMap(({ detour, from }) => (from === undefined ? [] : [detour])));
   const unused = [...found.links].filter(
-    ([name, { ifalias }]) => name.startsWith(DETOUR) && ifalias === maker.mark && !used.has(name),
+    ([name, { ifalias }]) => name.startsWith(DETOUR_PREFIX) && ifalias === maker.mark && !used.has(name),
   );
   try {
     if (taps.length > 0) await applyShapes(exec, found, taps, maker);

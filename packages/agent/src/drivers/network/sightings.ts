@@ -13,7 +13,10 @@ import { TABLE } from './tables.ts';
 const CLAIMS_MAX = 8;
 const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
-/** The addresses in a set by tap, the latest first. */
+/**
+ * Reads an nftables set of (tap, address) pairs. Returns the addresses by tap, the one that expires last first, since
+ * it was seen last.
+ */
 async function readAddressSet(exec: Exec, set: string): Promise<Map<string, string[]>> {
   const text = await run(exec, ['nft', 'list', 'set', 'bridge', TABLE, set]);
   const all = [...text.matchAll(/"([^"]+)" \. ([\w.]+)[^,"]* expires (\w+)/g)].map(

@@ -11,13 +11,24 @@ import { clusterPortRules } from './cluster-ports.ts';
 import { lanRules } from './lan-tables.ts';
 import { namesOf, VXLAN_PORT } from './links.ts';
 import { outsideRules } from './outside-rules.ts';
-import { anyOf, asNumber, bridgeRules, chain, OFFERED, routedRules, TARGET } from './rules.ts';
+import {
+  addressAsHex,
+  anyOf,
+  bridgeRules,
+  chain,
+  DHCP_OFFERED_ADDRESS,
+  ND_TARGET_ADDRESS,
+  routedRules,
+} from './rules.ts';
 
 /** Both tables have this name. */
 export const TABLE = 'n3x';
 /** The set of recent offers from other DHCP servers: link, server and offered address. */
 export const OFFERS = 'offers';
-/** The sets of the table of bridges that n3xd fills. The kernel fills the others. */
+/**
+ * The sets of the `bridge` table that n3xd fills: the guests' taps, each tap with its MAC, and each tap with its MAC
+ * and its IPv4 or IPv6 addresses. The kernel fills the other sets.
+ */
 export const GUEST_SETS = ['taps', 'macs', 'own4', 'own6'] as const;
 
 /**
@@ -29,19 +40,21 @@ export interface Tables {
   readonly text: string;
 }
 
-function set(name: string, type: string, elements: readonly string[]): string {
+function setDefinition(name: string, type: string, elements: readonly string[]): string {
   // nft refuses an empty list.
   const content = elements.length === 0 ? '' : ` elements = { ${[...elements].sort().join(', ')} };`;
   return `  set ${name} { type ${type};${content} }`;
 }
 
 /**
- * Rules that drop ARP and neighbour discovery for the addresses that all hosts share, in one direction of the uplinks.
+ * Rules that drop ARP and neighbour discovery for the addresses that all hosts share, in one direction of the uplinks
+ * (the links to the other hosts).
  */
-function hideShared(networks: readonly HostNetwork[], direction: 'iifname' | 'oifname'): string[] {
-  // `network check` may probe whether another machine has such an address. A probe has no source address (RFC 5227),
-  // and must pass.
-  const [probe, answer] = direction === 'oifname' ? [' arp saddr ip != 0.0.0.0', ''] : ['', ' arp daddr ip != 0.0.0.0'];
+function hideSharedAddresses(networks: readonly HostNetwork[], direction: 'iifname' | 'oifname'): string[] {
+  // `network check` may probe whether another machine has such an address. A probe has the source address 0.0.0.0 (RFC
+  // 5227). These conditions let a probe out, and its answer in.
+  const [unlessProbe, unlessProbeAnswer] =
+    direction === 'oifname' ? [' arp saddr ip != 0.0.0.0', ''] : ['', ' arp daddr ip != 0.0.0.0'];
   return networks.flatMap((network) =>
     sharedAddresses(network)
       .map(withoutPrefix)
@@ -49,54 +62,62 @@ function hideShared(networks: readonly HostNetwork[], direction: 'iifname' | 'oi
         const uplink = `${direction} "${namesOf(network).uplink}"`;
         const discovery = `${uplink} icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }`;
         return familyOf(address) === 'ipv4'
-          ? [`${uplink} arp saddr ip ${address}${answer} drop`, `${uplink} arp daddr ip ${address}${probe} drop`]
-          : [`${discovery} ${TARGET} ${asNumber(address)} drop`, `${discovery} ip6 saddr ${address} drop`];
+          ? [
+              `${uplink} arp saddr ip ${address}${unlessProbeAnswer} drop`,
+              `${uplink} arp daddr ip ${address}${unlessProbe} drop`,
+            ]
+          : [
+              `${discovery} ${ND_TARGET_ADDRESS} ${addressAsHex(address)} drop`,
+              `${discovery} ip6 saddr ${address} drop`,
+            ];
       }),
   );
 }
 
 /** The chain that filters what a host sends into VLANs. Other machines on a VLAN do not filter it on arrival. */
-function towardsVlans(networks: readonly HostNetwork[]): string[] {
+function vlanEgressChain(networks: readonly HostNetwork[]): string[] {
   const vlans = networks.filter(({ carrier }) => carrier.kind === 'vlan');
   if (vlans.length === 0) return [];
   // `network check` looks for other DHCP servers from these addresses.
-  const own = ofFamily(
+  const hostAddresses = ofFamily(
     vlans.flatMap((one) => one.own),
     'ipv4',
   ).map(withoutPrefix);
   const rules = [
     'meta l4proto tcp accept',
     'oifname != "n3-upv*" accept',
-    ...(own.length === 0 ? [] : [`ip saddr { ${own.join(', ')} } udp dport 67 accept`]),
+    ...(hostAddresses.length === 0 ? [] : [`ip saddr { ${hostAddresses.join(', ')} } udp dport 67 accept`]),
     'udp dport { 67, 68, 546, 547 } drop',
     'meta l4proto udp accept',
-    ...hideShared(vlans, 'oifname'),
+    ...hideSharedAddresses(vlans, 'oifname'),
   ];
   return chain('vlans', rules, 'filter hook postrouting priority 0');
 }
 
+/** The sets and chains of the `bridge` table. In these rules, UDP ports 67, 68, 546 and 547 are those of DHCP. */
 function bridgeTable(wanted: HostNetworks): string[] {
   const { networks, lans = [] } = wanted;
   const guests = networks.flatMap((network) => network.guests);
-  const each = (family: Family, text: (tap: string, mac: string, address: string) => string) =>
+  // Makes one line for each address of each guest.
+  const perGuestAddress = (family: Family, text: (tap: string, mac: string, address: string) => string) =>
     guests.flatMap(({ tap, mac, addresses }) =>
       ofFamily(addresses, family).map((address) => text(`"${tap}"`, mac, address)),
     );
-  const own = (family: Family) => each(family, (...parts) => parts.join(' . '));
-  const offer = `iifname . ip saddr . ${OFFERED}`;
+  const guestAddressElements = (family: Family) => perGuestAddress(family, (...parts) => parts.join(' . '));
+  const offer = `iifname . ip saddr . ${DHCP_OFFERED_ADDRESS}`;
   return [
-    set(
+    setDefinition(
       'taps',
       'ifname',
       guests.map(({ tap }) => `"${tap}"`),
     ),
-    set(
+    setDefinition(
       'macs',
       'ifname . ether_addr',
       [...guests, ...lans.flatMap((lan) => lan.guests)].map(({ tap, mac }) => `"${tap}" . ${mac}`),
     ),
-    set('own4', 'ifname . ether_addr . ipv4_addr', own('ipv4')),
-    set('own6', 'ifname . ether_addr . ipv6_addr', own('ipv6')),
+    setDefinition('own4', 'ifname . ether_addr . ipv4_addr', guestAddressElements('ipv4')),
+    setDefinition('own6', 'ifname . ether_addr . ipv6_addr', guestAddressElements('ipv6')),
     `  set ${OFFERS} { typeof ${offer}; flags dynamic, timeout; timeout 10s; size 256; }`,
     ...chain('uplink', [
       'meta pkttype other notrack',
@@ -105,12 +126,15 @@ function bridgeTable(wanted: HostNetworks): string[] {
       'udp dport { 67, 68, 546, 547 } drop',
       'meta l4proto udp accept',
       'icmpv6 type { nd-router-solicit, nd-router-advert } drop',
-      ...hideShared(networks, 'iifname'),
+      ...hideSharedAddresses(networks, 'iifname'),
     ]),
     // A guest may announce its own IPv6 addresses, and link-local ones.
     ...chain('announces', [
       '@th,64,16 0xfe80 return',
-      ...each('ipv6', (tap, _, address) => `iifname ${tap} ${TARGET} ${asNumber(address)} return`),
+      ...perGuestAddress(
+        'ipv6',
+        (tap, _, address) => `iifname ${tap} ${ND_TARGET_ADDRESS} ${addressAsHex(address)} return`,
+      ),
       'drop',
     ]),
     ...chain('guest', [
@@ -140,20 +164,24 @@ function bridgeTable(wanted: HostNetworks): string[] {
       ],
       'filter hook prerouting priority -200',
     ),
-    ...towardsVlans(networks),
+    ...vlanEgressChain(networks),
     ...bridgeRules(wanted),
     ...lanRules(lans),
     ...outsideRules(wanted),
   ];
 }
 
-/** Ports of the host that lead to guests. The rules for the cluster's address come first. */
-function published({ ports, networks }: HostNetworks, ofCluster: readonly string[]): string[] {
-  if (ports.length + ofCluster.length === 0) return [];
+/**
+ * The chains that forward ports of the host to guests, for incoming packets and for the host's own. The given rules for
+ * the cluster's virtual IP come first.
+ */
+function portForwardingChains({ ports, networks }: HostNetworks, virtualIpRules: readonly string[]): string[] {
+  if (ports.length + virtualIpRules.length === 0) return [];
   const shared = ofFamily(networks.flatMap(sharedAddresses), 'ipv4').map(withoutPrefix);
   const rules = [
-    ...ofCluster,
-    // A guest may be a name server for other machines. Its neighbours still ask the host.
+    ...virtualIpRules,
+    // A guest may publish port 53, as a name server for other machines. Queries that guests send to the host's name
+    // server must still reach that.
     ...(shared.length === 0 ? [] : [`ip daddr { ${shared.join(', ')} } meta l4proto { tcp, udp } th dport 53 accept`]),
     ...ports.map(
       ({ protocol, hostPort, address, guestPort }) =>
@@ -181,19 +209,20 @@ function masqueradeRules({ subnets, gateways, external }: HostNetwork): string[]
   });
 }
 
+/** The sets and chains of the `inet` table, for packets that the host receives or routes. */
 function routedTable(wanted: HostNetworks): string[] {
   const { networks, peers, ports, lans = [] } = wanted;
   const cluster = clusterPortRules(wanted);
   // Masquerade forwarded ports, because a guest on a bridge of the host would otherwise answer its client directly.
-  const leases = lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses));
-  const back = anyOf(
+  const lanGuestAddresses = lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses));
+  const lanMasquerade = anyOf(
     'ct status dnat ip daddr',
-    leases.filter((one) => ports.some(({ address }) => address === one)),
+    lanGuestAddresses.filter((one) => ports.some(({ address }) => address === one)),
     'masquerade',
   );
   return [
-    set('peers4', 'ipv4_addr', ofFamily(peers, 'ipv4')),
-    set('peers6', 'ipv6_addr', ofFamily(peers, 'ipv6')),
+    setDefinition('peers4', 'ipv4_addr', ofFamily(peers, 'ipv4')),
+    setDefinition('peers6', 'ipv6_addr', ofFamily(peers, 'ipv6')),
     // Accept VXLAN packets only from other hosts. Anybody who can reach this port could otherwise reach all guests.
     ...chain(
       'from',
@@ -206,10 +235,10 @@ function routedTable(wanted: HostNetworks): string[] {
     ),
     ...chain(
       'out',
-      [...cluster.out, ...back, ...networks.flatMap(masqueradeRules)],
+      [...cluster.out, ...lanMasquerade, ...networks.flatMap(masqueradeRules)],
       'nat hook postrouting priority 100',
     ),
-    ...published(wanted, cluster.to),
+    ...portForwardingChains(wanted, cluster.to),
     ...routedRules(networks),
   ];
 }
@@ -217,12 +246,12 @@ function routedTable(wanted: HostNetworks): string[] {
 /** The tables of a host. */
 export function tablesOf(networks: HostNetworks): Tables {
   const bodies = { bridge: bridgeTable(networks), inet: routedTable(networks) };
-  const made = `made_${createHash('sha256').update(JSON.stringify(bodies)).digest('hex').slice(0, 16)}`;
+  const hashChain = `made_${createHash('sha256').update(JSON.stringify(bodies)).digest('hex').slice(0, 16)}`;
   const text = Object.entries(bodies).flatMap(([family, lines]) => [
     `table ${family} ${TABLE} {`,
-    ...chain(made, ['return']),
+    ...chain(hashChain, ['return']),
     ...lines,
     '}',
   ]);
-  return { chain: made, text: `${text.join('\n')}\n` };
+  return { chain: hashChain, text: `${text.join('\n')}\n` };
 }

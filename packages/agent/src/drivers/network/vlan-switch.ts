@@ -8,9 +8,12 @@ import { vlansOf } from '@n3x/core/model/network/bridge';
 import { UNTAGGED_VLAN } from '@n3x/core/model/network/network-limits';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { losesTag, nativeVlan, type PortVlans, PVID, UNTAGGED, type VlanRange } from './bridge-vlans.ts';
-import { type FoundLinks, isUp, LINK_PREFIX, type Link, type Maker, PORT_MAC, WITHOUT_ADDRESS } from './links.ts';
+import { type FoundLinks, isUp, LINK_PREFIX, type Link, type LinkOwner, PORT_MAC, WITHOUT_ADDRESS } from './links.ts';
 
-/** The names of the switch and of its veth. The outer end is a port of the host's bridge. */
+/**
+ * The names of the switch and of its veth. The inner end is a port of the switch, and the outer end one of the host's
+ * bridge.
+ */
 export function switchNames(bridge: string): { readonly name: string; readonly inner: string; readonly outer: string } {
   // The name of the bridge may need all 15 characters.
   const digest = createHash('sha256').update(bridge).digest('hex').slice(0, 8);
@@ -18,7 +21,7 @@ export function switchNames(bridge: string): { readonly name: string; readonly i
 }
 
 /** Whether this is the name of a switch, or of an end of its veth. */
-export function isOfSwitch(name: string): boolean {
+export function isSwitchLink(name: string): boolean {
   return /^n3-s[wio][0-9a-f]{8}$/.test(name);
 }
 
@@ -37,7 +40,7 @@ export function masterOf(lan: HostLan): string {
  * the bridge's owner raises the MTU of the other ports.
  */
 function mtuFor(found: FoundLinks, { ifname, mtu = 0 }: Link): number {
-  const others = [...found.links].filter(([name, link]) => link.master === ifname && !isOfSwitch(name));
+  const others = [...found.links].filter(([name, link]) => link.master === ifname && !isSwitchLink(name));
   return others.length === 0 ? mtu : Math.max(mtu, Math.min(...others.map(([, link]) => link.mtu ?? 0)));
 }
 
@@ -45,7 +48,7 @@ function mtuFor(found: FoundLinks, { ifname, mtu = 0 }: Link): number {
  * Commands for `ip -batch` that give a bridge its switch. Empty if the switch is already set up. Throws if another n3xd
  * owns those links.
  */
-export function switchCommands(found: FoundLinks, bridge: Link, { mark }: Maker): string[] {
+export function switchCommands(found: FoundLinks, bridge: Link, { mark }: LinkOwner): string[] {
   const { ifname = '' } = bridge;
   const { name, inner, outer } = switchNames(ifname);
   const mtu = mtuFor(found, bridge);
@@ -70,7 +73,8 @@ export function switchCommands(found: FoundLinks, bridge: Link, { mark }: Maker)
     if (link?.mtu !== mtu) commands.push(`link set dev ${one} mtu ${mtu}`);
     if (master !== undefined && link?.master !== master) {
       commands.push(`link set dev ${one} master ${master}`);
-      // A bridge that snoops without knowing VLANs would hold back the multicast of those that have no querier.
+      // Make the port receive all multicast. A bridge that snoops without knowing VLANs would otherwise hold back the
+      // multicast of VLANs that have no querier.
       if (one === outer) commands.push(`link set dev ${one} type bridge_slave mcast_router 2`);
     }
     if (link === undefined || !isUp(link)) commands.push(`link set dev ${one} up`);
@@ -79,23 +83,29 @@ export function switchCommands(found: FoundLinks, bridge: Link, { mark }: Maker)
 }
 
 /** Commands for `ip -batch` that remove the switches which no network needs. */
-export function switchRemovals(found: FoundLinks, lans: readonly HostLan[], { mark }: Maker): string[] {
+export function switchRemovals(found: FoundLinks, lans: readonly HostLan[], { mark }: LinkOwner): string[] {
   const wanted = new Set(lans.filter(isTagged).flatMap(({ bridge }) => Object.values(switchNames(bridge))));
-  return [...found.links]
-    .filter(([name, { ifalias }]) => isOfSwitch(name) && ifalias === mark && !wanted.has(name))
-    .filter(([name]) => !name.startsWith(`${LINK_PREFIX}si`))
-    .map(([name]) => `link delete dev ${name}`);
+  return (
+    [...found.links]
+      .filter(([name, { ifalias }]) => isSwitchLink(name) && ifalias === mark && !wanted.has(name))
+      // Skip the inner ends, because deleting the outer end removes the whole veth.
+      .filter(([name]) => !name.startsWith(`${LINK_PREFIX}si`))
+      .map(([name]) => `link delete dev ${name}`)
+  );
 }
 
 /** The VLANs of a port. */
-export interface Membership {
+export interface VlanMembership {
   /** The VLAN of its frames without a tag. */
   readonly untagged: number | undefined;
   readonly tagged: readonly number[];
 }
 
-/** The VLANs of the taps of a network. */
-export function tapMembership({ vlan, trunk = [], untagged }: HostLan): Membership {
+/**
+ * The VLANs of the taps of a network. Within the switch, {@link UNTAGGED_VLAN} stands for the untagged network of the
+ * host's bridge.
+ */
+export function tapMembership({ vlan, trunk = [], untagged }: HostLan): VlanMembership {
   return { untagged: untagged ? UNTAGGED_VLAN : vlan, tagged: trunk };
 }
 
@@ -105,26 +115,30 @@ export function vethMemberships(
   vlans: PortVlans,
   bridge: Link,
   lans: readonly HostLan[],
-): Map<string, Membership> {
+): Map<string, VlanMembership> {
   const { inner, outer } = switchNames(bridge.ifname ?? '');
   const tagged = [...new Set(lans.flatMap(vlansOf))].filter((vlan) => !losesTag(found, vlans, bridge, vlan));
   const native = nativeVlan(found, vlans, bridge);
   return new Map([
     [inner, { untagged: lans.some(({ untagged }) => untagged) ? UNTAGGED_VLAN : undefined, tagged }],
-    // Also on a bridge that does not filter, so that its owner can turn that on.
+    // Set this even on a bridge that does not filter VLANs, so that its owner can turn filtering on later.
     [outer, { untagged: native, tagged: tagged.filter((vlan) => vlan !== native) }],
   ]);
 }
 
 /** Commands for `bridge -batch` that give a port exactly these VLANs. The wrong ones are removed first. */
-export function vlanCommands(port: string, has: readonly VlanRange[], { untagged, tagged }: Membership): string[] {
+export function vlanCommands(
+  port: string,
+  existingRanges: readonly VlanRange[],
+  { untagged, tagged }: VlanMembership,
+): string[] {
   const wanted = new Map(tagged.map((vlan) => [vlan, '']));
   if (untagged !== undefined) wanted.set(untagged, ' pvid untagged');
   const removals: string[] = [];
-  for (const { vlan: first, vlanEnd = first, flags = [] } of has) {
-    const words = `${flags.includes(PVID) ? ' pvid' : ''}${flags.includes(UNTAGGED) ? ' untagged' : ''}`;
+  for (const { vlan: first, vlanEnd = first, flags = [] } of existingRanges) {
+    const flagText = `${flags.includes(PVID) ? ' pvid' : ''}${flags.includes(UNTAGGED) ? ' untagged' : ''}`;
     for (let vlan = first; vlan <= vlanEnd; vlan++) {
-      if (wanted.get(vlan) === words) wanted.delete(vlan);
+      if (wanted.get(vlan) === flagText) wanted.delete(vlan);
       else removals.push(`vlan delete dev ${port} vid ${vlan}`);
     }
   }

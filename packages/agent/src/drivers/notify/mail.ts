@@ -13,10 +13,10 @@ import { textOf, titleOf } from './message.ts';
 type MailSettings = Extract<ChannelSettings, { type: 'mail' }>;
 
 /** NixOS puts the `sendmail` that its configuration has chosen here. Other packages on the host may bring one too. */
-const WRAPPERS = '/run/wrappers/bin';
+const NIXOS_WRAPPERS = '/run/wrappers/bin';
 
 function mailPath(): string {
-  return [process.env['PATH'], WRAPPERS, commandPath()].filter(Boolean).join(':');
+  return [process.env['PATH'], NIXOS_WRAPPERS, commandPath()].filter(Boolean).join(':');
 }
 
 /** The path of `sendmail`. Rejects with `N3X_REFUSED`. */
@@ -32,8 +32,10 @@ export async function findSendmail(): Promise<string> {
   throw new N3xError('N3X_REFUSED', 'there is no sendmail: install one on every server, for example msmtp or Postfix');
 }
 
-/** The body is in base64, so no line of it can be too long, end the mail, or count as a header. */
-function mailOf({ to, from }: MailSettings, action: NotifyAction): string {
+/**
+ * Formats the whole mail. The body is in base64, so no line of it can be too long, end the mail, or count as a header.
+ */
+function formatMail({ to, from }: MailSettings, action: NotifyAction): string {
   const body = Buffer.from(`${textOf(action)}\n`.replaceAll('\n', '\r\n')).toString('base64');
   return [
     ...(from === undefined ? [] : [`From: ${from}`]),
@@ -54,7 +56,7 @@ export async function sendMail(settings: MailSettings, action: NotifyAction, sig
   const { to, from } = settings;
   const program = await findSendmail();
   const { code, stderr, spawnError } = await exec([program, '-i', ...(from === undefined ? [] : ['-f', from]), ...to], {
-    input: Readable.from([mailOf(settings, action)]),
+    input: Readable.from([formatMail(settings, action)]),
     signal,
     timeoutMs: 2 * SEND_LIMIT_MS,
     keepBytes: 4096,

@@ -1,6 +1,7 @@
 /**
- * Formats the title, the text and the webhook document of a notification. The messages of warnings are untrusted: they
- * may contain any text from users and guests.
+ * Formats the title, the text and the webhook document of a notification. A notification has notices. Each says that
+ * one warning began or ended, or is a test. The messages of warnings are untrusted: they may contain any text from
+ * users and guests.
  */
 import type { Notice } from '@n3x/core/model/channel/channel';
 import type { NotifyAction } from '@n3x/core/ports/notify';
@@ -8,19 +9,21 @@ import type { NotifyAction } from '@n3x/core/ports/notify';
 /** Maximum size of a short text. ntfy turns a message of 4096 bytes into an attachment. */
 const SHORT_BYTES = 3_500;
 
-function counted({ notices }: NotifyAction, event: Notice['event']): number {
+function countNotices({ notices }: NotifyAction, event: Notice['event']): number {
   return notices.filter((notice) => notice.event === event).length;
 }
 
 /** One line of printable ASCII, for headers. It has names and codes, and no message. */
 export function titleOf(action: NotifyAction): string {
-  const began = counted(action, 'began');
-  const ended = counted(action, 'ended');
+  const began = countNotices(action, 'began');
+  const ended = countNotices(action, 'ended');
   const { warning } = action.notices.find((notice) => notice.warning !== undefined) ?? {};
   const warnings = (count: number): string => `${count} warning${count === 1 ? '' : 's'}`;
   const parts = [began > 0 && `${warnings(began)} began`, ended > 0 && `${warnings(ended)} ended`];
-  const only = warning && `${warning.code} of ${warning.kind} ${warning.name}${ended > 0 ? ' has ended' : ''}`;
-  const what = began + ended > 1 ? parts.filter(Boolean).join(', ') : (only ?? 'test message');
+  const singleWarningText =
+    warning && `${warning.code} of ${warning.kind} ${warning.name}${ended > 0 ? ' has ended' : ''}`;
+  // Several warnings are counted, a single one is named, and a notification without any is a test.
+  const what = began + ended > 1 ? parts.filter(Boolean).join(', ') : (singleWarningText ?? 'test message');
   return `n3x ${action.cluster.name}: ${what}`.replaceAll(/[^ -~]/g, '?');
 }
 
@@ -50,7 +53,7 @@ export function textOf({ notices, dropped, channel }: NotifyAction, isShort = fa
   return lines.join('\n');
 }
 
-/** The document for a webhook. A repeated notice has the same `id`. */
+/** The JSON document for a webhook. A notice that is sent again keeps its `id`. */
 export function documentOf(action: NotifyAction): object {
   const { cluster, channel, dropped } = action;
   const notices = action.notices.map(({ index, event, atMs, warning }) => {

@@ -18,10 +18,13 @@ export class NotifyDriver implements NotifyPort {
     const abort = new AbortController();
     this.#running.add(abort);
     // Race against a timer, because a read from a dead disk ignores the abort signal.
-    const late = Promise.withResolvers<string>();
-    const timer = setTimeout(() => late.resolve(`no answer within ${this.#limitMs / 1000} s`), this.#limitMs).unref();
+    const timedOut = Promise.withResolvers<string>();
+    const timer = setTimeout(
+      () => timedOut.resolve(`no answer within ${this.#limitMs / 1000} s`),
+      this.#limitMs,
+    ).unref();
     const sent = this.#send(action, abort.signal).then(() => undefined, describeError);
-    void Promise.race([sent, late.promise]).then((failure) => {
+    void Promise.race([sent, timedOut.promise]).then((failure) => {
       clearTimeout(timer);
       abort.abort();
       this.#running.delete(abort);

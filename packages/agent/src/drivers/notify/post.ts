@@ -5,14 +5,17 @@ import { sendRequest } from '../../base/http-client.ts';
 import { endpointOf, type HttpSettings } from './endpoint.ts';
 import { documentOf, textOf, titleOf } from './message.ts';
 
+/** Returns the headers and the body of the request. */
 function contentOf(type: HttpSettings['type'], action: NotifyAction): [Record<string, string>, string] {
   if (type === 'webhook') return [{ 'content-type': 'application/json' }, JSON.stringify(documentOf(action))];
-  const began = action.notices.flatMap(({ event, warning }) => (event === 'began' ? (warning?.severity ?? []) : []));
+  const newSeverities = action.notices.flatMap(({ event, warning }) =>
+    event === 'began' ? (warning?.severity ?? []) : [],
+  );
   const headers = {
     'content-type': 'text/plain; charset=utf-8',
     'x-title': titleOf(action),
-    'x-priority': began.includes('error') ? 'high' : 'default',
-    'x-tags': began.length > 0 ? 'warning' : 'white_check_mark',
+    'x-priority': newSeverities.includes('error') ? 'high' : 'default',
+    'x-tags': newSeverities.length > 0 ? 'warning' : 'white_check_mark',
   };
   return [headers, textOf(action, true)];
 }

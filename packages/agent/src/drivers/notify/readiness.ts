@@ -1,4 +1,4 @@
-/** Whether this host has what a channel needs. */
+/** Checks whether this host has what a channel needs for sending: its files, or `sendmail`. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { ChannelSettings } from '@n3x/core/model/channel/channel';
 

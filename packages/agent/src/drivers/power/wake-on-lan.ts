@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { N3xError } from '@n3x/core/base/errors';
 import type { WakeOnLan } from '@n3x/core/model/host/power-method';
 
-/** Nothing acknowledges a packet, so it goes out several times. */
+/** How often the packet is sent. Nothing acknowledges it, so it goes out several times. */
 const COPIES = 3;
 
 /** Resolves when the kernel has the packets. Rejects with `N3X_DRIVER`. `from` is the name of this host. */

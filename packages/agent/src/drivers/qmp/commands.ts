@@ -1,7 +1,10 @@
 /** The commands of QEMU that n3x uses (qemu-qmp-ref(7)). Schemas name only the fields that n3x reads. */
 import { z } from 'zod';
 
-/** A row of the table. `given` only carries the type of the arguments. */
+/**
+ * One command of the table below. `result` is the schema of its result. `given` never has a value: it only carries the
+ * type of the arguments.
+ */
 interface Command<Given, Result> {
   readonly result: z.ZodType<Result>;
   readonly given?: [Given];
@@ -15,7 +18,7 @@ export function takes<Given extends object | undefined>() {
 const noArguments = takes<undefined>();
 
 type Id = { id: string };
-/** Further options, which depend on a driver. */
+/** Further options, which depend on QEMU's driver for the device or block node. */
 type Options = Readonly<Record<string, unknown>>;
 
 interface Mirror {
@@ -74,6 +77,7 @@ const migration = z.object({
   ram: z.object({ total: z.number(), remaining: z.number(), transferred: z.number() }).optional(),
 });
 
+/** For each command: the type of its arguments (`takes`), and the schema of its result (`returns`). */
 const TABLE = {
   qmp_capabilities: noArguments,
   'query-version': noArguments.returns(z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) })),
@@ -135,7 +139,7 @@ const TABLE = {
 
 export type CommandName = keyof typeof TABLE;
 /** The arguments of a command. Undefined if it has none. */
-export type Given<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];
+export type CommandArguments<Name extends CommandName> = NonNullable<(typeof TABLE)[Name]['given']>[0];
 /** The result of a command. */
 export type Result<Name extends CommandName> = z.output<(typeof TABLE)[Name]['result']>;
 

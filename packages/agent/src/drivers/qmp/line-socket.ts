@@ -60,7 +60,10 @@ export class LineSocket {
     }
   }
 
-  /** Closes this process's end. An undo guard that shares the connection keeps it open. */
+  /**
+   * Closes this process's end. If another process shares the connection, such as the undo guard of a paused guest, it
+   * stays open there.
+   */
   close(): void {
     this.socket.destroy();
   }

@@ -9,22 +9,22 @@ export async function flagValues(pid: number, flag: string): Promise<string[]> {
   return words.flatMap((word, at) => (word === flag ? (words[at + 1] ?? []) : []));
 }
 
-/** The control socket of a process. Undefined when it has none. */
+/** Returns the QMP control socket of a QEMU process. Undefined when it has none. */
 export async function controlSocket(pid: number): Promise<ProcessSocket | undefined> {
   const qmp = (await flagValues(pid, '-qmp')).find((value) => value.startsWith('unix:'));
   const path = qmp?.slice('unix:'.length).split(',')[0];
-  return path === undefined || path === '' ? undefined : socketOf(pid, path);
+  return path === undefined || path === '' ? undefined : processSocket(pid, path);
 }
 
-/** A socket in the arguments of a process. */
-export function socketOf(pid: number, path: string): ProcessSocket {
-  return { path: pathOf(pid, path), pid };
+/** Resolves the path of a socket from the arguments of a process. The pid tells who must be at its other end. */
+export function processSocket(pid: number, path: string): ProcessSocket {
+  return { path: resolveProcessPath(pid, path), pid };
 }
 
 /**
  * Resolves a path from the arguments of a process, so that n3xd can open it. That process controls where the path
  * leads.
  */
-export function pathOf(pid: number, path: string): string {
+export function resolveProcessPath(pid: number, path: string): string {
   return path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
 }

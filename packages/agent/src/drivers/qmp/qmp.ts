@@ -2,12 +2,12 @@
 import { describeError } from '@n3x/core/base/errors';
 import { z } from 'zod';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
-import { COMMANDS, type CommandName, type Given, type Result } from './commands.ts';
+import { COMMANDS, type CommandArguments, type CommandName, type Result } from './commands.ts';
 import { LineSocket } from './line-socket.ts';
 import { request } from './request.ts';
 
 /** Default time limit in ms for one answer. It suits queries that are repeated anyway. */
-const ANSWER_MS = 2_000;
+const ANSWER_TIMEOUT_MS = 2_000;
 
 const eventSchema = z.object({
   event: z.string(),
@@ -15,14 +15,17 @@ const eventSchema = z.object({
   timestamp: z.object({ seconds: z.number(), microseconds: z.number() }),
 });
 
-type Call<Name extends CommandName> =
-  Given<Name> extends undefined ? [given?: undefined, timeoutMs?: number] : [given: Given<Name>, timeoutMs?: number];
+/** What follows a command's name in a call: its arguments, if it takes any, and an optional time limit. */
+type CallParameters<Name extends CommandName> =
+  CommandArguments<Name> extends undefined
+    ? [given?: undefined, timeoutMs?: number]
+    : [given: CommandArguments<Name>, timeoutMs?: number];
 
 /** One connection to a control socket. Concurrent calls run one after another. */
 export class Qmp {
   readonly lines: LineSocket;
   readonly #answerMs: number;
-  #last: Promise<unknown> = Promise.resolve();
+  #queueTail: Promise<unknown> = Promise.resolve();
 
   private constructor(lines: LineSocket, answerMs: number) {
     this.lines = lines;
@@ -30,7 +33,7 @@ export class Qmp {
   }
 
   /** Connects. `answerMs` limits each answer. Rejects like `connectOwned`, or when QEMU serves another client. */
-  static async open(socket: ProcessSocket, answerMs = ANSWER_MS): Promise<Qmp> {
+  static async open(socket: ProcessSocket, answerMs = ANSWER_TIMEOUT_MS): Promise<Qmp> {
     return await Qmp.greet(await LineSocket.open(socket), answerMs);
   }
 
@@ -53,8 +56,11 @@ export class Qmp {
   }
 
   /** Runs a command. Rejects with `CommandRefused`, when no answer comes, or when the result has another form. */
-  async execute<Name extends CommandName>(name: Name, ...[given, timeoutMs]: Call<Name>): Promise<Result<Name>> {
-    const answer = await this.#inTurn(() => request(this.lines, name, timeoutMs ?? this.#answerMs, given));
+  async execute<Name extends CommandName>(
+    name: Name,
+    ...[given, timeoutMs]: CallParameters<Name>
+  ): Promise<Result<Name>> {
+    const answer = await this.#runSerially(() => request(this.lines, name, timeoutMs ?? this.#answerMs, given));
     const result = COMMANDS[name].result.safeParse(answer);
     if (result.success) return result.data;
     throw new Error(`n3x cannot read QEMU's answer to ${name}`, { cause: result.error });
@@ -66,13 +72,13 @@ export class Qmp {
   }
 
   /** Runs a line of the human monitor, for work that has no command. Returns its output, which includes any error. */
-  async human(line: string): Promise<string> {
+  async runMonitorLine(line: string): Promise<string> {
     return (await this.execute('human-monitor-command', { 'command-line': line })).trim();
   }
 
   /** The next event since the last answer: one with this name, or any. Rejects if none comes in time. */
   event(name?: string, timeoutMs = this.#answerMs): Promise<z.infer<typeof eventSchema>> {
-    return this.#inTurn(async () => {
+    return this.#runSerially(async () => {
       const deadline = performance.now() + timeoutMs;
       for (;;) {
         const found = eventSchema.safeParse(JSON.parse(await this.lines.line(deadline))).data;
@@ -89,9 +95,9 @@ export class Qmp {
     this.close();
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work, work);
-    this.#last = result;
+  #runSerially<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queueTail.then(work, work);
+    this.#queueTail = result;
     return result;
   }
 }

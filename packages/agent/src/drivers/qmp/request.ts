@@ -30,16 +30,21 @@ export function unlessRefused<T>(work: Promise<T>): Promise<T | undefined> {
 }
 
 /** The line of a command. The answer repeats `id`. */
-export function commandText(execute: string, id: string, given?: object): string {
-  return `${JSON.stringify({ execute, arguments: given, id })}\n`;
+export function commandText(execute: string, id: string, commandArguments?: object): string {
+  return `${JSON.stringify({ execute, arguments: commandArguments, id })}\n`;
 }
 
 /** Runs a command, and returns its unchecked result. Rejects with {@link CommandRefused}, or when no answer comes. */
-export async function request(lines: LineSocket, command: string, timeoutMs: number, given?: object): Promise<unknown> {
+export async function request(
+  lines: LineSocket,
+  command: string,
+  timeoutMs: number,
+  commandArguments?: object,
+): Promise<unknown> {
   const deadline = performance.now() + timeoutMs;
   // Answers to earlier commands may still come, even from an earlier connection.
   const id = crypto.randomUUID();
-  lines.send(commandText(command, id, given));
+  lines.send(commandText(command, id, commandArguments));
   for (;;) {
     const line = await lines.line(deadline);
     if (!line.includes(id)) continue;

@@ -12,7 +12,7 @@ import { scratch } from '../../base/test-scratch.ts';
 import { DiskHealth } from './disk-health.ts';
 import { nextRecord, troubleOf } from './records.ts';
 import { reportOf } from './report.ts';
-import { findSmartctl, RUN_MS } from './smartctl.ts';
+import { findSmartctl, SMARTCTL_TIMEOUT_MS } from './smartctl.ts';
 import { type AtaDisk, ataAnswers } from './test-ata.ts';
 
 const program = await findSmartctl('/');
@@ -46,7 +46,7 @@ async function hostWith(t: Test, disks: Record<string, AtaDisk | 'silent'>) {
 const told = ({ facts }: DiskHealth) =>
   (facts.troubledDisks ?? []).map((one) => `${one.isFailing ? 'failing' : 'degraded'}: ${one.message}`);
 
-async function reportsOf(health: DiskHealth, limitMs = RUN_MS) {
+async function reportsOf(health: DiskHealth, limitMs = SMARTCTL_TIMEOUT_MS) {
   const found = await health.survey(limitMs);
   return 'disks' in found ? found.disks.map(({ report }) => report) : [];
 }
@@ -74,18 +74,18 @@ t.test('a disk that tells nothing is not called healthy', async (t) => {
   const host = await hostWith(t, { sda: { isSmartOff: true } });
   t.same(await reportsOf(host.health()), [{ type: 'unreadable', reason: 'its SMART is switched off' }]);
   const { stdout } = await exec([program, '--json=c', '--health', '--device=sat', join(host.root, 'none')], {
-    timeoutMs: RUN_MS,
+    timeoutMs: SMARTCTL_TIMEOUT_MS,
   });
   t.match(reportOf(stdout, false), { type: /^unreadable$/, reason: /No such/ });
   t.equal(reportOf(stdout.slice(0, 50), false), undefined);
   await rm(join(host.root, program));
-  t.same(await host.health().survey(RUN_MS), { lacksSmartctl: true });
+  t.same(await host.health().survey(SMARTCTL_TIMEOUT_MS), { lacksSmartctl: true });
 });
 
 t.test('a silent disk hides no other, and gets no second program', async (t) => {
   const host = await hostWith(t, { sda: 'silent', sdb: { failsCheck: true } });
   const health = host.health();
-  await health.survey(RUN_MS, ({ name }) => name === 'sdb');
+  await health.survey(SMARTCTL_TIMEOUT_MS, ({ name }) => name === 'sdb');
   for (const _ of [1, 2]) t.same((await reportsOf(health, 1))[0], { type: 'late' });
   t.same(
     host.asked.filter((name) => name !== 'sdb'),
@@ -97,7 +97,7 @@ t.test('a silent disk hides no other, and gets no second program', async (t) => 
 t.test('a warning outlasts a restart and the sleep of its disk, and ends when the disk is gone', async (t) => {
   const host = await hostWith(t, { sda: { raw: { 197: 1 } } });
   const first = host.health();
-  await first.survey(RUN_MS);
+  await first.survey(SMARTCTL_TIMEOUT_MS);
   while (!(await exists(host.kept.path))) await sleep(10);
   await host.put('sys/block/sda/device/power/runtime_status', 'suspended');
   const second = host.health();
@@ -106,7 +106,7 @@ t.test('a warning outlasts a restart and the sleep of its disk, and ends when th
   t.same(await reportsOf(second), [{ type: 'asleep' }]);
   t.same([told(second), host.asked], [told(first), ['sda']]);
   await rm(join(host.root, 'sys/block/sda'), { recursive: true });
-  await second.survey(RUN_MS);
+  await second.survey(SMARTCTL_TIMEOUT_MS);
   t.same(second.facts, {});
 });
 
@@ -122,7 +122,7 @@ t.test('a warning stays when its disk answers less, and ends when that answer is
     const health = (await hostWith(t, disks)).health();
     const after = async (disk: AtaDisk) => {
       disks['sda'] = disk;
-      await health.survey(RUN_MS);
+      await health.survey(SMARTCTL_TIMEOUT_MS);
       return told(health);
     };
     const first = await after(sda);
@@ -136,7 +136,7 @@ t.test('a warning stays when its disk loses its size and its id, also through a 
   const host = await hostWith(t, { sda: { raw: { 197: 40 } }, sdb: {} });
   await host.put('sys/block/sda/wwid', 'naa.1');
   const first = host.health();
-  await first.survey(RUN_MS);
+  await first.survey(SMARTCTL_TIMEOUT_MS);
   while (!(await exists(host.kept.path))) await sleep(10);
   for (const file of ['sda/size', 'sdb/size', 'sda/wwid']) await host.put(`sys/block/${file}`);
   const second = host.health();

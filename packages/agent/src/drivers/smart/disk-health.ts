@@ -1,4 +1,4 @@
-/** Watches the health of a host's disks, outside of the event loop. */
+/** Watches the health of a host's disks. It asks each disk for its SMART data with smartctl, in a separate process. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { type DiskTrouble, TROUBLED_DISKS_MAX } from '@n3x/core/model/host/disk-trouble';
@@ -13,16 +13,24 @@ import { withDeadline } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { countsText, type DiskRecord, nextRecord, recordSchema, troubleOf } from './records.ts';
 import type { Report } from './report.ts';
-import { askDisk, type Disk, findSmartctl, listDisks, needsUnit, RUN_MS, type Smartctl } from './smartctl.ts';
+import {
+  askDisk,
+  type Disk,
+  findSmartctl,
+  listDisks,
+  needsUnit,
+  SMARTCTL_TIMEOUT_MS,
+  type Smartctl,
+} from './smartctl.ts';
 
 /** Time in ms between two polls. */
 const POLL_MS = 30 * 60_000;
 /** Time in ms for which polls skip an idle rotating disk. A query may restart its spin-down timer. */
-const REST_MS = 24 * 3_600_000;
+const IDLE_SKIP_MS = 24 * 3_600_000;
 /** Maximum number of concurrent runs of smartctl. Each start blocks the event loop for some ms. */
 const RUNS_MAX = 8;
 
-/** What is known about a disk now. `late`: it has not answered yet. */
+/** What is known about a disk now. The report is `late` if the disk has not answered yet. */
 export interface DiskState {
   readonly name: string;
   readonly report: Report | { readonly type: 'late' };
@@ -49,10 +57,11 @@ export class DiskHealth {
   /** These three maps use the `key` of a disk. */
   readonly #records = new Map<string, DiskRecord>();
   readonly #running = new Map<string, Promise<Report>>();
-  readonly #asked = new Map<string, { readonly atMs: number; readonly activity: string | undefined }>();
-  readonly #saving = new Slots(1);
+  /** When each disk last reported its health, and its counts of reads and writes at that time. */
+  readonly #lastAnswers = new Map<string, { readonly atMs: number; readonly activity: string | undefined }>();
+  readonly #saveQueue = new Slots(1);
   #disks: readonly Disk[] = [];
-  #saved = '{}';
+  #savedJson = '{}';
   #signal: AbortSignal | undefined;
   #watcher: Watcher<object> | undefined;
 
@@ -67,7 +76,7 @@ export class DiskHealth {
     try {
       const records = (await readJsonFile(kept.path, z.record(z.string(), recordSchema))) ?? {};
       for (const [key, record] of Object.entries(records)) this.#records.set(key, record);
-      this.#saved = JSON.stringify(records);
+      this.#savedJson = JSON.stringify(records);
       if (this.#records.size > 0) this.#disks = await this.#list();
     } catch (error) {
       kept.journal.log('warn', 'disks.notLoaded', { path: kept.path, message: describeError(error) });
@@ -80,7 +89,8 @@ export class DiskHealth {
     for (const { key, name } of this.#disks) {
       const record = this.#records.get(key);
       const trouble = record && troubleOf(name, record);
-      // Namespaces of NVMe, and paths to one disk, have the same serial number.
+      // Report each id once. The namespaces of one NVMe disk, and several paths to one disk, have the same serial
+      // number.
       if (trouble !== undefined && !byId.has(trouble.id)) byId.set(trouble.id, trouble);
     }
     const all = [...byId.values()].sort((a, b) => Number(b.isFailing) - Number(a.isFailing));
@@ -91,7 +101,7 @@ export class DiskHealth {
   watch(signal: AbortSignal, onChange: () => void): void {
     const watcher = new Watcher({
       inspect: async () => {
-        await this.survey(RUN_MS, (disk) => !this.#isResting(disk));
+        await this.survey(SMARTCTL_TIMEOUT_MS, (disk) => !this.#isIdle(disk));
         return this.facts;
       },
       report: onChange,
@@ -109,9 +119,9 @@ export class DiskHealth {
     const { exec, root } = this.#options;
     const disks = await this.#list();
     this.#disks = disks;
-    for (const map of [this.#records, this.#asked])
+    for (const map of [this.#records, this.#lastAnswers])
       for (const key of map.keys()) if (!disks.some((disk) => disk.key === key)) map.delete(key);
-    this.#changed();
+    this.#reportAndSave();
     if (disks.length === 0) return { disks: [] };
     const program = await findSmartctl(root);
     if (program === undefined) return { lacksSmartctl: true };
@@ -131,22 +141,26 @@ export class DiskHealth {
   async #list(): Promise<Disk[]> {
     const all = await listDisks(this.#options.root);
     return all.flatMap((disk) => {
-      const lost = [...this.#records].find(
+      // A record with this disk's name, whose key no listed disk has any more.
+      const orphanedRecord = [...this.#records].find(
         ([key, { name }]) => name === disk.name && !all.some((one) => one.key === key),
       );
-      const key = (disk.key === disk.name ? lost?.[0] : undefined) ?? disk.key;
+      // A disk without an id has its name as its key. It takes over that record's key.
+      const key = (disk.key === disk.name ? orphanedRecord?.[0] : undefined) ?? disk.key;
       const record = this.#records.get(key);
+      // Leave out a disk of size 0, unless its record has a problem.
       return disk.isEmpty && !(record && troubleOf(disk.name, record)) ? [] : { ...disk, key };
     });
   }
 
-  #isResting({ key, activity }: Disk): boolean {
-    const last = this.#asked.get(key);
-    return activity !== undefined && last?.activity === activity && performance.now() - last.atMs < REST_MS;
+  /** Whether a rotating disk has had no read or write since its last report, and that report is recent enough. */
+  #isIdle({ key, activity }: Disk): boolean {
+    const last = this.#lastAnswers.get(key);
+    return activity !== undefined && last?.activity === activity && performance.now() - last.atMs < IDLE_SKIP_MS;
   }
 
   /**
-   * Runs smartctl for a disk, or joins the run in progress. A run may never end, so it frees its slot after `RUN_MS`.
+   * Runs smartctl for a disk, or joins the run in progress. A run may never end, so it frees its slot after `SMARTCTL_TIMEOUT_MS`.
    */
   #ask(smartctl: Smartctl, disk: Disk): Promise<Report> {
     const { key, activity } = disk;
@@ -158,19 +172,19 @@ export class DiskHealth {
       const report = await askDisk(smartctl, disk);
       this.#running.delete(key);
       if (report.type === 'health') {
-        this.#asked.set(key, { atMs: performance.now(), activity });
+        this.#lastAnswers.set(key, { atMs: performance.now(), activity });
         this.#records.set(key, { ...nextRecord(this.#records.get(key), report.health, Date.now()), name: disk.name });
-        this.#changed();
+        this.#reportAndSave();
       }
       resolve(report);
     };
-    void this.#slots.run(() => Promise.race([run(), sleep(RUN_MS, undefined, { ref: false })]));
+    void this.#slots.run(() => Promise.race([run(), sleep(SMARTCTL_TIMEOUT_MS, undefined, { ref: false })]));
     return promise;
   }
 
-  #changed(): void {
+  #reportAndSave(): void {
     this.#watcher?.report(this.facts);
-    void this.#saving.run(() => this.#save());
+    void this.#saveQueue.run(() => this.#save());
   }
 
   /** Writes only after a change, and only about disks with something to remember. */
@@ -180,10 +194,10 @@ export class DiskHealth {
       ([key, one]) => troubleOf(key, one) !== undefined || countsText(one) !== '',
     );
     const text = JSON.stringify(Object.fromEntries(notable));
-    if (kept === undefined || text === this.#saved) return;
+    if (kept === undefined || text === this.#savedJson) return;
     try {
       await writeFileAtomically(kept.path, `${text}\n`, 0o600);
-      this.#saved = text;
+      this.#savedJson = text;
     } catch (error) {
       kept.journal.log('warn', 'disks.notSaved', { path: kept.path, message: describeError(error) });
     }

@@ -1,4 +1,4 @@
-/** What a host remembers about a disk, and when that needs a person. */
+/** Keeps a record of each disk's health, and decides when a disk needs a person's attention. */
 import type { DiskTrouble } from '@n3x/core/model/host/disk-trouble';
 import { z } from 'zod';
 import { type Findings, type Health, SECTIONS } from './report.ts';
@@ -13,6 +13,7 @@ const RISE_WARNING_MS = 7 * 86_400_000;
 export const recordSchema = z.object({
   serial: z.string().max(64),
   model: z.string().max(64),
+  /** The findings of each part of smartctl's report; see `Findings`. */
   sections: z.partialRecord(
     z.enum(SECTIONS),
     z.object({
@@ -43,15 +44,16 @@ function findingsOf({ sections }: Health): Findings {
  * Returns the record after a new report. A failing disk reports less, so sections that the report lacks are kept. If
  * the clock jumps in either direction, the warning about a rise ends early, at worst.
  */
-export function nextRecord(kept: DiskRecord | undefined, health: Health, wallMs: number): DiskRecord {
-  const before = health.serial === '' || kept?.serial === health.serial ? kept : undefined;
+export function nextRecord(previous: DiskRecord | undefined, health: Health, wallMs: number): DiskRecord {
+  // A different serial number means another disk, whose record starts anew.
+  const before = health.serial === '' || previous?.serial === health.serial ? previous : undefined;
   const next = {
     serial: health.serial || (before?.serial ?? ''),
     model: health.model || (before?.model ?? ''),
     sections: { ...before?.sections, ...health.sections },
   };
-  const known = before === undefined ? {} : findingsOf(before).counts;
-  const hasRisen = Object.entries(findingsOf(next).counts).some(([name, count]) => count > (known[name] ?? 0));
+  const previousCounts = before === undefined ? {} : findingsOf(before).counts;
+  const hasRisen = Object.entries(findingsOf(next).counts).some(([name, count]) => count > (previousCounts[name] ?? 0));
   const roseAtMs = hasRisen ? wallMs : before?.roseAtMs;
   return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < RISE_WARNING_MS ? { ...next, roseAtMs } : next;
 }

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { cleanHardwareText } from '../host/disks.ts';
 
 /**
- * The exit codes that n3x passes to `--nocheck`. Each combines the bit for a wrong command line with another bit, which
- * smartctl never does by itself.
+ * The exit codes that n3x passes to `--nocheck`: for a disk in standby, and for one that cannot tell whether it is.
+ * Each combines the bit for a wrong command line with another bit, which smartctl never does by itself.
  */
 export const EXIT = { asleep: 3, sleepUnknown: 5 } as const;
 /** The bit of the exit code for a wrong command line, or for an unknown type of device. */
@@ -38,7 +38,7 @@ export interface Findings {
   readonly counts: Readonly<Record<string, number>>;
 }
 
-/** The result of one run. `none`: the disk has no SMART, or its bridge does not pass that on. */
+/** The result of one run. `none`: the disk has no SMART, or its USB bridge does not pass that on. */
 export type Report =
   | { readonly type: 'health'; readonly health: Health }
   | { readonly type: 'asleep' }
@@ -47,7 +47,7 @@ export type Report =
 
 /** Makes a field optional, and ignores it if it has an unexpected form. So one bad part does not hide the others. */
 const maybe = <T extends z.ZodType>(schema: T) => schema.optional().catch(undefined);
-const number = maybe(z.number());
+const optionalNumber = maybe(z.number());
 const coded = z.object({ value: z.number() });
 const scsiTestSchema = z.object({ code: coded, result: coded });
 
@@ -71,29 +71,29 @@ const outputSchema = z.looseObject({
     }),
   ),
   ata_smart_self_test_log: maybe(
-    z.object({ standard: z.object({ error_count_total: number, error_count_outdated: number }) }),
+    z.object({ standard: z.object({ error_count_total: optionalNumber, error_count_outdated: optionalNumber }) }),
   ),
   nvme_smart_health_information_log: maybe(
     z.object({
       critical_warning: z.int(),
-      available_spare: number,
-      available_spare_threshold: number,
-      percentage_used: number,
-      media_errors: number,
+      available_spare: optionalNumber,
+      available_spare_threshold: optionalNumber,
+      percentage_used: optionalNumber,
+      media_errors: optionalNumber,
     }),
   ),
   nvme_self_test_log: maybe(
     z.object({ table: z.array(z.object({ self_test_code: coded, self_test_result: coded }).nullable()).optional() }),
   ),
-  scsi_grown_defect_list: number,
-  scsi_percentage_used_endurance_indicator: number,
+  scsi_grown_defect_list: optionalNumber,
+  scsi_percentage_used_endurance_indicator: optionalNumber,
 });
 type Output = z.infer<typeof outputSchema>;
 
 /** The bits of NVMe's critical warning. */
 const SPARE_BIT = 0x01;
 const TEMPERATURE_BIT = 0x02;
-const CRITICAL: readonly (readonly [bit: number, text: string])[] = [
+const CRITICAL_WARNINGS: readonly (readonly [bit: number, text: string])[] = [
   [SPARE_BIT, 'has too few spare blocks'],
   [0x04, 'is no longer reliable'],
   [0x08, 'has become read-only'],
@@ -102,7 +102,7 @@ const CRITICAL: readonly (readonly [bit: number, text: string])[] = [
 ];
 
 /** The count of an ATA attribute. Some vendors use its id for something else, and smartctl then gives it another name. */
-function attribute({ ata_smart_attributes: all }: Output, id: number, name: RegExp): number {
+function attributeCount({ ata_smart_attributes: all }: Output, id: number, name: RegExp): number {
   const found = all?.table.find((one) => one.id === id && name.test(one.name));
   // The whole raw value may have further counters in its upper bytes.
   return Number(/^\d+/.exec(found?.raw.string ?? '')?.[0] ?? 0);
@@ -112,16 +112,19 @@ function attribute({ ata_smart_attributes: all }: Output, id: number, name: RegE
 function hasFailedTest(output: Output): boolean {
   const { error_count_total: all = 0, error_count_outdated: outdated = 0 } =
     output.ata_smart_self_test_log?.standard ?? {};
+  // In the NVMe log, results 5 to 7 are failures, 0 is a pass, and code 2 is the long test.
   const nvme = (output.nvme_self_test_log?.table ?? []).flatMap((test) => {
     const result = test?.self_test_result.value ?? -1;
     return { hasFailed: result >= 5 && result <= 7, clears: result === 0 && test?.self_test_code.value === 2 };
   });
+  // The SCSI log has 20 entries. Results 4 to 7 are failures, 0 is a pass, and codes 2 and 6 are long tests.
   const scsi = Array.from({ length: 20 }, (_, at) => {
     const { code, result } = scsiTestSchema.safeParse(output[`scsi_self_test_${at}`]).data ?? {};
     const value = result?.value ?? -1;
     return { hasFailed: value >= 4 && value <= 7, clears: value === 0 && (code?.value === 2 || code?.value === 6) };
   });
-  // Both logs begin with the newest test.
+  // For ATA, smartctl counts the failures that a later long test has outdated. The other two logs begin with the newest
+  // test, so the first failure or passed long test decides.
   return all > outdated || [...nvme, ...scsi].find((test) => test.hasFailed || test.clears)?.hasFailed === true;
 }
 
@@ -138,7 +141,7 @@ function findings(
   };
 }
 
-function wear(used = 0): string | false {
+function wearText(used = 0): string | false {
   return used >= WORN_PERCENT && `has used ${used} % of its rated writes`;
 }
 
@@ -146,21 +149,21 @@ function nvmeFindings(log: NonNullable<Output['nvme_smart_health_information_log
   const lacksSpare = (log.available_spare ?? 100) < (log.available_spare_threshold ?? 0);
   const bits = log.critical_warning | (lacksSpare ? SPARE_BIT : 0);
   return findings(
-    CRITICAL.map(([bit, text]) => (bits & bit) !== 0 && text),
-    [(bits & TEMPERATURE_BIT) !== 0 && 'is too hot or too cold', wear(log.percentage_used)],
+    CRITICAL_WARNINGS.map(([bit, text]) => (bits & bit) !== 0 && text),
+    [(bits & TEMPERATURE_BIT) !== 0 && 'is too hot or too cold', wearText(log.percentage_used)],
     { 'media errors': log.media_errors ?? 0 },
   );
 }
 
 function attributeFindings(output: Output): Findings {
-  const pending = attribute(output, 197, /Pending_Sector/);
+  const pending = attributeCount(output, 197, /Pending_Sector/);
   const belowLimit = output.ata_smart_attributes?.table.filter((one) => one.when_failed === 'now') ?? [];
   return findings(
     [pending > 0 && `cannot read ${pending} pending sector${pending === 1 ? '' : 's'}`],
     belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${cleanHardwareText(name).slice(0, 32)}`),
     {
-      'reallocated sectors': attribute(output, 5, /Realloc|Retired|Bad_Bl/),
-      'uncorrectable sectors': attribute(output, 198, /^Offline_Unc/),
+      'reallocated sectors': attributeCount(output, 5, /Realloc|Retired|Bad_Bl/),
+      'uncorrectable sectors': attributeCount(output, 198, /^Offline_Unc/),
     },
   );
 }
@@ -178,7 +181,7 @@ function healthOf(output: Output): Health {
     sections.status = findings([!status.passed && 'fails its own health check']);
   if (output.ata_smart_attributes !== undefined) sections.attributes = attributeFindings(output);
   if (defects !== undefined) sections.defects = findings([], [], { 'reallocated sectors': defects });
-  if (used !== undefined) sections.wear = findings([], [wear(used)]);
+  if (used !== undefined) sections.wear = findings([], [wearText(used)]);
   if (tests !== undefined) sections.tests = findings([hasFailedTest(output) && 'has failed a self-test']);
   return {
     serial: cleanHardwareText(output.serial_number ?? '').slice(0, 64),
@@ -187,7 +190,7 @@ function healthOf(output: Output): Health {
   };
 }
 
-function parsed(text: string): Output | undefined {
+function parseOutput(text: string): Output | undefined {
   try {
     return outputSchema.parse(JSON.parse(text));
   } catch {
@@ -198,7 +201,7 @@ function parsed(text: string): Output | undefined {
 
 /** Parses the standard output of one run. Returns undefined if it is not a report of smartctl. */
 export function reportOf(text: string, isUsb: boolean): Report | undefined {
-  const output = parsed(text);
+  const output = parseOutput(text);
   if (output === undefined) return undefined;
   const { exit_status: code, messages = [] } = output.smartctl;
   if (code === EXIT.asleep) return { type: 'asleep' };
@@ -209,7 +212,8 @@ export function reportOf(text: string, isUsb: boolean): Report | undefined {
     return { type: 'health', health: healthOf(output) };
   const { available = true, enabled = true } = output.smart_support ?? {};
   if (available && !enabled) return { type: 'unreadable', reason: 'its SMART is switched off' };
-  // The report has a `device` only if smartctl could open it.
+  // A USB bridge passes no SMART on if smartctl does not know its type, or has opened it and got no data. The report
+  // has a `device` only if smartctl could open it.
   const isBridgeMute = isUsb && ((code & UNKNOWN_TYPE_BIT) !== 0 || output['device'] !== undefined);
   if (!available || isBridgeMute || code === 0) return { type: 'none' };
   return {

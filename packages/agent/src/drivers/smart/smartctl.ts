@@ -8,9 +8,9 @@ import { cleanHardwareText } from '../host/disks.ts';
 import { EXIT, type Report, reportOf } from './report.ts';
 
 /** Time limit in ms for one run. */
-export const RUN_MS = 60_000;
+export const SMARTCTL_TIMEOUT_MS = 60_000;
 /** SATA, SAS and USB disks, and namespaces of NVMe. Disks of virtio, SD cards and eMMC have no SMART. */
-const NAMES = /^(sd[a-z]+|nvme\d+n\d+)$/;
+const SMART_DISK_NAME = /^(sd[a-z]+|nvme\d+n\d+)$/;
 const DISKS_MAX = 256;
 
 /** A disk, as the kernel knows it. Reading this does not touch the disk. */
@@ -31,11 +31,11 @@ export interface Disk {
 /** The disks whose devices n3xd can see. `root` is the directory with `sys` and `dev`. */
 export async function listDisks(root: string): Promise<Disk[]> {
   const disks: Disk[] = [];
-  const names = (await namesIn(join(root, 'sys/block'))).filter((name) => NAMES.test(name));
+  const names = (await namesIn(join(root, 'sys/block'))).filter((name) => SMART_DISK_NAME.test(name));
   for (const name of names.slice(0, DISKS_MAX)) {
-    const place = join(root, 'sys/block', name);
+    const sysfsPath = join(root, 'sys/block', name);
     // Each kind of disk lacks some of these files, or fails to read them.
-    const read = async (file: string) => (await readFile(join(place, file), 'utf8').catch(() => '')).trim();
+    const read = async (file: string) => (await readFile(join(sysfsPath, file), 'utf8').catch(() => '')).trim();
     // In a container, sysfs lists the machine's disks although their devices are missing.
     if (!(await exists(join(root, 'dev', name)))) continue;
     const [reads, , , , writes] = (await read('stat')).split(/\s+/);
@@ -44,7 +44,7 @@ export async function listDisks(root: string): Promise<Disk[]> {
       key: (await read('wwid')) || (await read('device/wwid')) || name,
       isEmpty: Number(await read('size')) === 0,
       isAta: (await read('device/vendor')) === 'ATA',
-      isUsb: /\/usb\d+\//.test(await realpath(place).catch(() => '')),
+      isUsb: /\/usb\d+\//.test(await realpath(sysfsPath).catch(() => '')),
       isSuspended: name.startsWith('sd') && (await read('device/power/runtime_status')).startsWith('suspend'),
       activity: (await read('queue/rotational')) === '1' ? `${reads} ${writes}` : undefined,
     });
@@ -67,9 +67,10 @@ export async function needsUnit(root: string): Promise<boolean> {
   return /^Uid:\s+0\s/m.test(status) && !(await hasCapabilities(['CAP_SYS_RAWIO', 'CAP_SYS_ADMIN'], root));
 }
 
+/** Wraps a command in a systemd unit that has the capabilities for smartctl, and may read only this device. */
 function inUnit(command: readonly string[], device: string): Parameters<Exec>[0] {
   const settings = [
-    `TimeoutStartSec=${RUN_MS / 1000}`,
+    `TimeoutStartSec=${SMARTCTL_TIMEOUT_MS / 1000}`,
     'CapabilityBoundingSet=CAP_SYS_RAWIO CAP_SYS_ADMIN',
     'NoNewPrivileges=yes',
     `DeviceAllow=${device} r`,
@@ -90,7 +91,7 @@ function inUnit(command: readonly string[], device: string): Parameters<Exec>[0]
   ];
 }
 
-function complaint({ stderr, spawnError, code }: RunResult): string {
+function failureReason({ stderr, spawnError, code }: RunResult): string {
   return cleanHardwareText(
     spawnError ?? (stderr.split('\n')[0] || `smartctl has ended with code ${code}, and no report`),
   );
@@ -100,6 +101,7 @@ function complaint({ stderr, spawnError, code }: RunResult): string {
 export interface Smartctl {
   readonly exec: Exec;
   readonly program: string;
+  /** Whether it runs in its own systemd unit; see {@link needsUnit}. */
   readonly hasUnit: boolean;
   readonly signal?: AbortSignal | undefined;
 }
@@ -119,7 +121,7 @@ export async function askDisk({ exec, program, hasUnit, signal }: Smartctl, disk
     ...(disk.isAta && !disk.isUsb ? ['--device=sat'] : []),
     device,
   ] as const;
-  const options = { timeoutMs: RUN_MS, env: toolEnvironment(), ...(signal && { signal }) };
+  const options = { timeoutMs: SMARTCTL_TIMEOUT_MS, env: toolEnvironment(), ...(signal && { signal }) };
   const result = await exec(hasUnit ? inUnit(command, device) : command, options);
-  return reportOf(result.stdout, disk.isUsb) ?? { type: 'unreadable', reason: complaint(result) };
+  return reportOf(result.stdout, disk.isUsb) ?? { type: 'unreadable', reason: failureReason(result) };
 }

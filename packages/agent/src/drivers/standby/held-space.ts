@@ -1,4 +1,7 @@
-/** The disk space of the runners that a host holds in advance. A store path counts once, however many of them need it. */
+/**
+ * Accounts for the disk space of the runners that a standby host holds in advance. A closure is all store paths that a
+ * runner needs, with their sizes. A store path counts once, however many runners need it.
+ */
 
 import { COLLECT_GARBAGE } from '@n3x/core/model/host/space';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -25,7 +28,7 @@ export async function storeSpace(): Promise<DiskSpace> {
   return { size: bsize * blocks, free: bsize * bavail };
 }
 
-function shown(bytes: number): string {
+function formatBytes(bytes: number): string {
   return formatSizeMib(Math.ceil(bytes / MIB));
 }
 
@@ -33,7 +36,7 @@ function shown(bytes: number): string {
 export function requireFreeSpace(bytes: number, { size, free }: DiskSpace): void {
   const keep = Math.min(KEEP_FREE_MAX, size * KEEP_FREE_SHARE);
   if (free - bytes >= keep) return;
-  const message = `needs ${shown(bytes)} for the runner and keeps ${shown(keep)} free, but its Nix store has ${shown(free)}: run ${COLLECT_GARBAGE} there`;
+  const message = `needs ${formatBytes(bytes)} for the runner and keeps ${formatBytes(keep)} free, but its Nix store has ${formatBytes(free)}: run ${COLLECT_GARBAGE} there`;
   throw new DriverFailure(DISK_FULL, message, true);
 }
 
@@ -78,8 +81,10 @@ export class HeldSpace {
    */
   async require(closure: Closure, others: readonly string[], replaces: boolean, limitMib: number): Promise<void> {
     const fits = (): boolean => this.#bytes + this.#extraBytes(closure) <= limitMib * MIB;
+    // Measure the first time, and when the runner does not fit while the total may include paths that are no longer
+    // held.
     if (this.#paths === undefined || (!fits() && (replaces || !this.#isExact))) {
-      // A release during the measurement makes it inexact again.
+      // Set this before the measurement, so that a release during it makes the total inexact again.
       this.#isExact = true;
       this.#paths = undefined;
       const paths = new Map(await this.#measure(others));
@@ -87,7 +92,7 @@ export class HeldSpace {
       this.#bytes = [...paths.values()].reduce((sum, bytes) => sum + bytes, 0);
     }
     if (fits()) return;
-    const message = `holds ${shown(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
+    const message = `holds ${formatBytes(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
     throw new DriverFailure(OVER_LIMIT, message, true);
   }
 }

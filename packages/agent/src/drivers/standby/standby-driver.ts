@@ -1,7 +1,7 @@
 /**
- * Holds runners in this host's store in advance: those of other hosts' VMs, and those built from commits that are not
- * deployed yet. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a GC root. Beside the links, only a runner
- * that this host has built itself needs a record.
+ * Holds runners in this host's Nix store in advance: those of other hosts' VMs, and those built from commits that are
+ * not deployed yet. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a GC root. The links are the only
+ * record, except that `builds` records the runners that this host has built itself.
  */
 
 import { join } from 'node:path';
@@ -26,8 +26,8 @@ import {
   askSizes,
   type Closure,
   copyMissing,
-  invalidOf,
   isRunnerPath,
+  missingPaths,
   type StoreOptions,
   type StorePeer,
   sizesOf,
@@ -49,12 +49,14 @@ export interface StandbyDriverOptions {
   readonly settings: () => { readonly nix: NixOptions; readonly limitMib: number };
   /** Hosts that may have the runner of a VM, the likeliest first. */
   readonly peers: (vm: string, runner: string) => readonly StorePeer[];
+  /** Builds runners on this host, and remembers what each was built for. */
   readonly builds: StandbyBuilds;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly onDone: (token: number, outcome: DriverOutcome) => void;
   readonly onObserved: (held: readonly HeldRunner[]) => void;
   /** Default: the file system of the Nix store. */
   readonly diskSpace?: () => Promise<DiskSpace>;
+  /** Time limit in ms for silence of the other host during a copy. */
   readonly silenceMs?: number;
 }
 
@@ -63,16 +65,19 @@ export class StandbyDriver implements StandbyPort {
   readonly #options: StandbyDriverOptions;
   readonly #directory: string;
   readonly #running = new Map<number, { readonly abort: AbortController; readonly ended: Promise<void> }>();
-  /** Runners by the name of their VM. Undefined before the first poll. */
+  /**
+   * The store paths of the held runners, by the name of their VM. Empty for a broken link. Undefined before the first
+   * poll.
+   */
   #held: Map<string, string> | undefined;
   /**
-   * By the name of its VM, what each held runner stands for: the runner or commit that was asked for. A runner that
-   * this host has built may have a different path.
+   * By VM: the runner or commit that was asked for, which is what this driver reports. If this host has built the
+   * runner itself, its real path may differ.
    */
-  #claimed = new Map<string, string>();
+  #requested = new Map<string, string>();
   #space = this.#newSpace();
   /** Counts actions, so that a poll can tell whether one has come in between. */
-  #actions = 0;
+  #actionCount = 0;
   #isWatching = false;
   readonly #watcher = new Watcher({
     inspect: () => this.#inspect(),
@@ -87,10 +92,10 @@ export class StandbyDriver implements StandbyPort {
   }
 
   #newSpace(): HeldSpace {
-    return new HeldSpace((runners) => sizesOf(this.#store(), runners));
+    return new HeldSpace((runners) => sizesOf(this.#storeOptions(), runners));
   }
 
-  #store(vm = ''): StoreOptions {
+  #storeOptions(vm = ''): StoreOptions {
     const { settings, silenceMs } = this.#options;
     return { nix: settings().nix, directory: this.#directory, standbyFor: vm, ...(silenceMs && { silenceMs }) };
   }
@@ -102,8 +107,12 @@ export class StandbyDriver implements StandbyPort {
     void this.#watcher.start();
   }
 
+  /**
+   * Reads the links, and returns what is held. Undefined if an action ran meanwhile, because the result may be
+   * outdated.
+   */
   async #inspect(): Promise<HeldRunner[] | undefined> {
-    const actions = this.#actions;
+    const actions = this.#actionCount;
     const found = new Map<string, string>();
     for (const name of (await exists(this.#directory)) ? await readdir(this.#directory) : []) {
       const runner = await readlink(join(this.#directory, name)).catch(() => '');
@@ -111,12 +120,12 @@ export class StandbyDriver implements StandbyPort {
       found.set(name, isRunnerPath(runner) && (await exists(runner)) ? runner : '');
     }
     const { builds } = this.#options;
-    const claimed = new Map<string, string>();
-    for (const [name, runner] of found) claimed.set(name, await builds.standsFor(name, runner));
+    const requestedRunners = new Map<string, string>();
+    for (const [name, runner] of found) requestedRunners.set(name, await builds.claimedRunnerOf(name, runner));
     await builds.keepOnly((name) => found.has(name) || this.#running.size > 0);
     const before = this.#held;
-    if (this.#running.size > 0 || actions !== this.#actions) return undefined;
-    this.#claimed = claimed;
+    if (this.#running.size > 0 || actions !== this.#actionCount) return undefined;
+    this.#requested = requestedRunners;
     if (before?.size !== found.size || [...found].some(([name, runner]) => before.get(name) !== runner)) {
       this.#held = found;
       this.#space = this.#newSpace();
@@ -125,12 +134,12 @@ export class StandbyDriver implements StandbyPort {
   }
 
   #list(): HeldRunner[] {
-    return [...this.#claimed].map(([name, runner]) => ({ name, runner }));
+    return [...this.#requested].map(([name, runner]) => ({ name, runner }));
   }
 
   perform(token: number, action: StandbyAction): void {
     if (!this.#isWatching) return;
-    this.#actions += 1;
+    this.#actionCount += 1;
     const abort = new AbortController();
     const ended = this.#act(action, abort.signal)
       .then(
@@ -164,10 +173,14 @@ export class StandbyDriver implements StandbyPort {
       await this.#link(name, built);
       this.#held?.set(name, built);
     });
-    this.#claimed.set(name, runner);
+    this.#requested.set(name, runner);
     this.#options.journal.log('info', 'standby.builtAhead', { vm: name, commit: runner });
   }
 
+  /**
+   * Holds the runner of a VM. With `vm`, this host builds it if no other host can send it, or if only an agent host
+   * vouches for it (`claimed`).
+   */
   async #hold({ name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>, signal: AbortSignal): Promise<void> {
     if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is not a store path', true);
     const build = async (own: DriverVm) => this.#holdRunner(name, await this.#build(own, runner, signal), signal);
@@ -181,21 +194,22 @@ export class StandbyDriver implements StandbyPort {
         await build(vm);
       }
     }
-    this.#claimed.set(name, runner);
+    this.#requested.set(name, runner);
   }
 
   /**
    * Builds a runner here, unless an earlier build exists. Its size is known only afterwards, so the space checks are
    * estimates.
    */
-  async #build(vm: DriverVm, claimed: string, signal: AbortSignal): Promise<string> {
+  async #build(vm: DriverVm, requestedRunner: string, signal: AbortSignal): Promise<string> {
     const { builds, diskSpace = storeSpace, journal } = this.#options;
-    const before = await builds.find(vm.name, claimed);
+    const before = await builds.find(vm.name, requestedRunner);
     if (before !== undefined) return before.built.runner;
-    await this.#requireSpace(vm.name, new Map([[claimed, 1]]));
+    // A size of one byte only checks that the limit is not reached yet.
+    await this.#requireSpace(vm.name, new Map([[requestedRunner, 1]]));
     requireFreeSpace(BUILD_BYTES, await diskSpace());
     try {
-      const runner = await builds.build(vm, claimed, signal);
+      const runner = await builds.build(vm, requestedRunner, signal);
       journal.log('info', 'standby.built', { vm: vm.name, runner });
       return runner;
     } catch (error) {
@@ -207,8 +221,8 @@ export class StandbyDriver implements StandbyPort {
   /** Holds a runner for a VM by making it a GC root. It is copied first if it is missing. */
   async #holdRunner(name: string, runner: string, signal: AbortSignal): Promise<void> {
     await mkdir(this.#directory, { recursive: true });
-    const store = this.#store(name);
-    const isHere = (await invalidOf(store, [runner])).length === 0;
+    const store = this.#storeOptions(name);
+    const isHere = (await missingPaths(store, [runner])).length === 0;
     const closure = isHere ? await sizesOf(store, [runner]) : await this.#copy(name, runner, store, signal);
     if (isHere) await this.#requireSpace(name, closure);
     await this.#link(name, runner);
@@ -216,18 +230,23 @@ export class StandbyDriver implements StandbyPort {
     this.#held?.set(name, runner);
   }
 
+  /** Points the VM's link at a runner, as a GC root. Durable when it resolves. */
   async #link(name: string, runner: string): Promise<void> {
     const link = join(this.#directory, name);
     if (this.#held?.get(name) === '') await rm(link, { recursive: true, force: true });
-    await addRoot(this.#store(name), runner, link);
+    await addRoot(this.#storeOptions(name), runner, link);
     await using directory = await open(this.#directory);
     await directory.sync();
     if (this.#held?.has(name) === true) this.#space.released();
   }
 
+  /**
+   * Throws unless the closure fits within the limit, beside the runners of other VMs. Runners that were built from a
+   * commit do not count.
+   */
   async #requireSpace(name: string, closure: Closure): Promise<void> {
     const others = [...(this.#held ?? [])].flatMap(([vm, runner]) =>
-      vm === name || runner === '' || isBuiltAhead(this.#claimed.get(vm)) ? [] : [runner],
+      vm === name || runner === '' || isBuiltAhead(this.#requested.get(vm)) ? [] : [runner],
     );
     await this.#space.require(closure, others, this.#held?.has(name) === true, this.#options.settings().limitMib);
   }
@@ -240,7 +259,7 @@ export class StandbyDriver implements StandbyPort {
       try {
         const closure = await askSizes(peer, runner, store, signal);
         await this.#requireSpace(name, closure);
-        const missing = await invalidOf(store, [...closure.keys()]);
+        const missing = await missingPaths(store, [...closure.keys()]);
         const bytes = missing.reduce((sum, path) => sum + (closure.get(path) ?? 0), 0);
         requireFreeSpace(bytes, await diskSpace());
         await copyMissing(peer, runner, { closure: [...closure.keys()], missing }, store, signal);
@@ -258,7 +277,7 @@ export class StandbyDriver implements StandbyPort {
     await rm(join(this.#directory, name), { recursive: true, force: true });
     await this.#options.builds.forget(name);
     this.#held?.delete(name);
-    this.#claimed.delete(name);
+    this.#requested.delete(name);
     this.#space.released();
   }
 

@@ -1,4 +1,7 @@
-/** The volume driver of a host. It performs the loop's actions on volumes and reports what it finds. */
+/**
+ * The volume driver of a host. It creates, grows, copies and removes volumes for the daemon's loop, attaches them to
+ * starting VMs, and reports what it finds in the pools.
+ */
 
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
@@ -32,11 +35,11 @@ import type { RawImage } from './mirrors/held-device.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
 import { PoolMover } from './pool-moves/pool-mover.ts';
 import type { Pool } from './pools/pool.ts';
-import { bytesToFill, IMAGE_FILE } from './pools/pool-driver.ts';
+import { IMAGE_FILE, usableFreeBytes } from './pools/pool-driver.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
 import type { PoolReads } from './pools/pool-reads.ts';
 import { LiveCopies } from './snapshots/live-copies.ts';
-import { baseIn, fetchSnapshot } from './snapshots/snapshot-fetch.ts';
+import { fetchSnapshot, findBase } from './snapshots/snapshot-fetch.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
 import { createIncomingCopy, type IncomingCopy } from './volumes/incoming-copy.ts';
@@ -49,7 +52,7 @@ import { VolumeStore } from './volumes/volume-store.ts';
 const MIB = 1_048_576;
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 5_000;
-/** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
+/** Maximum number of concurrent copies into one pool, counted separately for volumes and for snapshots. Others wait. */
 const MAX_COPIES = 2;
 /**
  * A first replica or a comparison can take hours. After `afterMs`, up to `maximum` such fetches continue without
@@ -64,19 +67,21 @@ export interface VolumeDriverOptions {
   readonly journal: JournalPort;
   /** The user that the runners run as. */
   readonly owner?: Owner | undefined;
+  /** Changes the owner of a file or device to that user. */
   readonly own: (path: string) => Promise<void>;
+  /** Called when an action has ended, with the token that `perform` got for it. */
   readonly onDone: (token: number, outcome: VolumeOutcome) => void;
   /** Called with the complete content of the pools when it changed. */
   readonly onObserved: (found: FoundVolumes) => void;
-  /** Recognises the pools. */
+  /** Checks that the disks of the pools are mounted. */
   readonly marks?: PoolMarks;
-  /** Tells this host's volumes from volumes that others left. */
+  /** Gives this host's id and the cluster's state, which tell its volumes from volumes that others left. */
   readonly member?: MemberView;
   /** The host to copy a volume from. */
   readonly source: (hostId: NodeId) => VolumeSource;
   /** The guests that are told when a volume has grown. */
   readonly guests?: () => Guests;
-  /** Has the directories in which volumes are adopted and released. */
+  /** Gives the VMs' directories. `adopt` takes data from there into a volume, and `release` puts it back. */
   readonly vmHost?: () => VmHost;
   /** Has the devices of mirrored volumes. */
   readonly mirrors?: Pick<MirrorDriver, 'device'>;
@@ -89,19 +94,21 @@ export class VolumeDriver implements VolumePort {
   readonly store: VolumeStore;
   readonly snapshots: SnapshotStore;
   readonly images: ImageStore;
-  /** The mirror jobs in the guests of this host. */
+  /** Runs the jobs with which QEMU copies the volumes of running guests. */
   readonly liveCopies: LiveCopies;
   readonly #mover: PoolMover;
   readonly #options: VolumeDriverOptions;
+  /** The uids of the unreadable volumes that have been logged. */
   readonly #unreadable = new Set<string>();
   /** Names of the pools that had failed at the last poll. */
-  #failed: readonly string[] = [];
-  /** The facts of pools that have come back, by name. */
-  readonly #measured = new Map<string, PoolFacts>();
+  #failedPools: readonly string[] = [];
+  /** The size and abilities of the pools that were measured again after a failure, by name. */
+  readonly #remeasured = new Map<string, PoolFacts>();
   /** Pools whose last measurement has failed, and when to repeat it. */
   readonly #unmeasured = new Map<string, { readonly attempts: number; readonly dueMs: number }>();
-  readonly #full = new FullPools();
-  readonly #unsound: UnsoundPools;
+  readonly #fullPools = new FullPools();
+  readonly #unsoundPools: UnsoundPools;
+  /** The running actions that {@link close} waits for. */
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
     inspect: () => this.#inspect(),
@@ -111,10 +118,11 @@ export class VolumeDriver implements VolumePort {
   });
   readonly #slots = new Map<string, Slots>();
   readonly #longFetches = new Slots(LONG_FETCH.maximum);
-  /** By pool. */
+  /** Lets one fetch per pool check and claim free space at a time. */
   readonly #admissions = new KeyedQueue();
+  /** The running copies of volumes from other hosts, and the controller that aborts them. */
   readonly #copies = new Set<Promise<void>>();
-  #copying = new AbortController();
+  #copyAbort = new AbortController();
   /** When to retry removing leftovers. LVM and ZFS keep a device for as long as a process has it open. */
   #sweepAtMs = Number.POSITIVE_INFINITY;
   #failedSweeps = 0;
@@ -131,7 +139,7 @@ export class VolumeDriver implements VolumePort {
       ...(member === undefined ? {} : { member }),
       ...(reads === undefined ? {} : { reads }),
     });
-    this.#unsound = new UnsoundPools(options.journal);
+    this.#unsoundPools = new UnsoundPools(options.journal);
     this.snapshots = new SnapshotStore(this.store, member);
     this.images = new ImageStore(this.store, member);
     this.liveCopies = new LiveCopies(options.journal);
@@ -148,8 +156,8 @@ export class VolumeDriver implements VolumePort {
    * Call this before the host joins a cluster that it was not in. Volumes without a named creator do not belong to that
    * cluster.
    */
-  async beginAnew(): Promise<void> {
-    await this.#options.marks?.allNamed();
+  async beforeJoiningCluster(): Promise<void> {
+    await this.#options.marks?.disownAllUnnamed();
   }
 
   /** Starts to watch. The first report follows. */
@@ -163,9 +171,9 @@ export class VolumeDriver implements VolumePort {
     void this.#sweep();
   }
 
-  /** Reports the pools even if nothing has changed, because there is a new receiver. */
+  /** Reports the pools even if nothing has changed, for a new listener. */
   observeAgain(): void {
-    void this.#watcher.observeAgain();
+    void this.#watcher.observeAndReport();
   }
 
   perform(token: number, action: VolumeAction): void {
@@ -177,9 +185,9 @@ export class VolumeDriver implements VolumePort {
   }
 
   /**
-   * Prepares the volumes of a VM whose runner is about to start: checks each one again, stamps it with the VM's epoch,
-   * and links it at the path that `linkOf` returns. If this rejects, which it does with a `DriverFailure`, the VM must
-   * not start.
+   * Prepares the volumes of a VM whose runner is about to start: checks each one again, records the VM's epoch in its
+   * `stamp.json`, and links it at the path that `linkOf` returns. If this rejects, which it does with a
+   * `DriverFailure`, the VM must not start.
    */
   async attach(vm: Pick<DriverVm, 'name' | 'epoch' | 'volumes'>, linkOf: (image: string) => string): Promise<void> {
     const volumes = await this.#linkMirrors(vm, linkOf);
@@ -188,7 +196,8 @@ export class VolumeDriver implements VolumePort {
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
       if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
-      // `attachDeclared` has put a declared volume in its place.
+      // A declared volume, which backs an image or share of the guest's own configuration, has been linked by
+      // `attachDeclared`.
       if (found === undefined || volume.declared !== undefined) continue;
       await this.store.openForRunner(found);
       await this.store.link(linkOf(`${volume.name}.img`), found.image);
@@ -222,7 +231,7 @@ export class VolumeDriver implements VolumePort {
       const { base, usedBytes = 0 } = incoming.copies[volume.uid] ?? {};
       const copy = await createIncomingCopy(this.store, volume, vm.epoch, {
         usedBytes,
-        base: await baseIn(this.snapshots, base),
+        base: await findBase(this.snapshots, base),
       });
       const path = join(copy.image.directory, IMAGE_FILE);
       await this.#options.own(path);
@@ -237,7 +246,10 @@ export class VolumeDriver implements VolumePort {
     return this.images.pathForRunner(id);
   }
 
-  /** The data that a mirror begins with. Rejects with a `DriverFailure` unless this host has all of it. */
+  /**
+   * Returns the image or snapshot that a new mirror is filled from. Rejects with a `DriverFailure` unless this host has
+   * all of it.
+   */
   async mirrorSource(from: MirrorSource): Promise<RawImage> {
     if ('image' in from) return await this.images.raw(from.image);
     const part = await this.snapshots.part(from);
@@ -266,8 +278,8 @@ export class VolumeDriver implements VolumePort {
     const all = await measurePools(pools, this.#options.journal, this.store.reads);
     for (const { name, sizeMib, can } of all) {
       const attempts = (this.#unmeasured.get(name)?.attempts ?? 0) + 1;
-      // A pool that reports a size works, and only has a wrong setting. Retry soon, because its admin waits for a
-      // correction to show.
+      // A pool that has a size but cannot take snapshots only has a wrong setting. Retry that soon, because its admin
+      // waits for a correction to show.
       const delayMs = sizeMib > 0 ? Math.min(POLL_MS, backoffDelay(attempts)) : backoffDelay(attempts);
       if (sizeMib > 0 && can?.snapshots !== 'none') this.#unmeasured.delete(name);
       else this.#unmeasured.set(name, { attempts, dueMs: performance.now() + delayMs });
@@ -278,8 +290,8 @@ export class VolumeDriver implements VolumePort {
   /** Aborts running copies. Their durable parts stay. Resolves once they have ended. */
   async abortCopies(): Promise<void> {
     this.#mover.abortAll();
-    this.#copying.abort();
-    this.#copying = new AbortController();
+    this.#copyAbort.abort();
+    this.#copyAbort = new AbortController();
     await Promise.all(this.#copies);
   }
 
@@ -305,24 +317,24 @@ export class VolumeDriver implements VolumePort {
   async #inspect(): Promise<FoundVolumes> {
     const { pools, journal } = this.#options;
     const found = await this.store.list((uid, error) => this.#logUnreadable(uid, error));
-    const before = this.#failed;
-    this.#failed = found.failed?.map(({ pool }) => pool) ?? [];
+    const failedBefore = this.#failedPools;
+    this.#failedPools = found.failed?.map(({ pool }) => pool) ?? [];
     for (const failed of found.failed ?? []) {
-      if (!before.includes(failed.pool)) journal.log('error', 'volume.poolFailed', { ...failed });
+      if (!failedBefore.includes(failed.pool)) journal.log('error', 'volume.poolFailed', { ...failed });
     }
-    const back = pools.filter(({ name }) => before.includes(name) && !this.#failed.includes(name));
-    for (const { name } of back) journal.log('info', 'volume.poolBack', { pool: name });
+    const recovered = pools.filter(({ name }) => failedBefore.includes(name) && !this.#failedPools.includes(name));
+    for (const { name } of recovered) journal.log('info', 'volume.poolBack', { pool: name });
     const isDue = ({ name }: Pool) =>
-      !this.#failed.includes(name) && (this.#unmeasured.get(name)?.dueMs ?? Infinity) <= performance.now();
-    const toMeasure = pools.filter((pool) => back.includes(pool) || isDue(pool));
-    for (const facts of await this.measure(toMeasure)) this.#measured.set(facts.name, facts);
-    if (back.length > 0 || this.#sweepAtMs <= performance.now()) void this.#sweep();
-    const short = await this.#full.among(found, this.store);
-    const measured = [...this.#measured.values()];
-    const unsound = this.#unsound.among(found, this.store);
+      !this.#failedPools.includes(name) && (this.#unmeasured.get(name)?.dueMs ?? Infinity) <= performance.now();
+    const toMeasure = pools.filter((pool) => recovered.includes(pool) || isDue(pool));
+    for (const facts of await this.measure(toMeasure)) this.#remeasured.set(facts.name, facts);
+    if (recovered.length > 0 || this.#sweepAtMs <= performance.now()) void this.#sweep();
+    const shortages = await this.#fullPools.findShortages(found, this.store);
+    const measured = [...this.#remeasured.values()];
+    const unsound = this.#unsoundPools.findProblems(found, this.store);
     return {
       ...found,
-      ...short,
+      ...shortages,
       ...(unsound.length > 0 && { unsound }),
       ...(measured.length > 0 && { measured }),
     };
@@ -377,6 +389,7 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
+  /** Creates a volume from a snapshot, unless it exists. */
   async #restore({ volume, from }: Extract<VolumeAction, { type: 'restore' }>): Promise<void> {
     const find = async () => {
       const part = await this.snapshots.part(from);
@@ -386,11 +399,11 @@ export class VolumeDriver implements VolumePort {
     if ((await this.store.find(volume)) !== undefined) return;
     const part = await find();
     if (part.pool === volume.pool) return await this.store.restore(volume, async () => (await find()).directory);
-    // The volume has moved to another pool since.
+    // The volume has moved to another pool since the snapshot, so the data must be copied.
     await this.store.make(volume, async (driver, directory) => {
       const { bytes = 0, usedBytes = 0 } = (await part.driver.size(part.directory)) ?? {};
       if (bytes === 0) throw new DriverFailure('VolumeMissing', `the snapshot ${from.snapshot} is gone`, true);
-      requirePoolSpace(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), usedBytes);
+      requirePoolSpace(`volume ${volume.name}`, volume.pool, await usableFreeBytes(driver), usedBytes);
       await driver.create(directory, Math.max(bytes, volume.sizeMib * MIB));
       await copyData(part, { driver, directory }, bytes);
       return volume.sizeMib;
@@ -414,7 +427,7 @@ export class VolumeDriver implements VolumePort {
     return this.#options.vmHost();
   }
 
-  /** Shows a running guest the new size of an image. It never rejects. */
+  /** Tells a running guest the new size of an image. It never rejects. */
   async announce(vm: string, image: string, bytes: number): Promise<void> {
     try {
       await this.#options.guests?.().hold(vm, async (guest) => guest && (await announceSize(guest, image, bytes)));
@@ -424,8 +437,9 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
+  /** Copies a volume from another host, for a move. */
   async #copy({ volume, move, sourceId, base }: Extract<VolumeAction, { type: 'copy' }>): Promise<void> {
-    const { signal } = this.#copying;
+    const { signal } = this.#copyAbort;
     const { store } = this;
     const copy = this.#slotsOf('volumes', [volume]).run(async () => {
       const source = this.#options.source(sourceId);
@@ -436,7 +450,7 @@ export class VolumeDriver implements VolumePort {
         move,
         signal,
         source,
-        base: await baseIn(this.snapshots, base),
+        base: await findBase(this.snapshots, base),
         onDurable: () => void this.observe(),
       });
       if (received) logReceived(this.#options.journal, { volume: volume.uid, from: source.name }, received, began);
@@ -453,6 +467,10 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
+  /**
+   * Removes what crashes and failures have left in the pools, and finishes interrupted moves between pools. After a
+   * failure, it schedules a retry.
+   */
   async #sweep(): Promise<void> {
     this.#sweepAtMs = Number.POSITIVE_INFINITY;
     try {

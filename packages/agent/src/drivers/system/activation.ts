@@ -1,7 +1,8 @@
 /**
- * Activates the new system of a change (one switch of this host to another NixOS system). It runs in a separate
- * service, which continues when n3xd is replaced. `change.sh` rolls the host back if the switch itself fails. This file
- * checks the result: the link to the running system, and the units.
+ * Activates the new system of a change (one switch of this host to another NixOS system). The activation runs in a
+ * separate service, which continues when n3xd is replaced. `change.sh` rolls the host back if the switch itself fails,
+ * and describes the files of the change's record. This file checks the result: the link to the running system, and the
+ * units.
  */
 
 import { describeError } from '@n3x/core/base/errors';
@@ -20,7 +21,7 @@ const POLL_MS = 500;
 const REBOOTS_MAX = 3;
 /** Time in ms in which a restart of the host must end n3xd. */
 const REBOOT_MS = 600_000;
-const LOG = 'see `n3xctl rollout logs`';
+const SEE_LOGS = 'see `n3xctl rollout logs`';
 
 /** What an activation needs. */
 export interface ActivationHost {
@@ -36,6 +37,7 @@ export interface ActivationHost {
  */
 export async function activate(host: ActivationHost, record: ChangeRecord, signal: AbortSignal): Promise<void> {
   if ((await record.activated()) !== undefined) return;
+  // `way` is `live` or `reboot`. A reboot into the same system needs no activation.
   const { from, to, way } = record.recorded;
   const isPlainRestart = way === 'reboot' && from === to;
   if (!isPlainRestart) {
@@ -48,6 +50,7 @@ export async function activate(host: ActivationHost, record: ChangeRecord, signa
     }
   }
   if ((await record.decision()) !== 'open') return;
+  // A successful reboot ends n3xd, so a reboot that returns has failed.
   const outcome: PartOutcome =
     way === 'live'
       ? await liveOutcome(host, record)
@@ -66,33 +69,35 @@ async function liveOutcome({ places, units }: ActivationHost, record: ChangeReco
 /** What is wrong after a live activation. */
 async function liveProblem(units: Units, record: ChangeRecord, running: string): Promise<string | undefined> {
   const { to, failed } = record.recorded;
+  // The file `switched` has the exit code of switch-to-configuration. 4 means that some units or jobs have failed.
   const code = await record.text('switched');
-  if (code === undefined) return `the activation was ended before it was complete: ${LOG}`;
-  if (running !== to) return `the new system refused to start (exit code ${code}): ${LOG}`;
-  // Services that fail at first get another chance until the checks.
+  if (code === undefined) return `the activation was ended before it was complete: ${SEE_LOGS}`;
+  if (running !== to) return `the new system refused to start (exit code ${code}): ${SEE_LOGS}`;
+  // Services that systemd still restarts do not count yet. The checks look at them later.
   const failedNow = await units.failed();
-  const broken = newlyFailed(failedNow, failed);
+  const broken = newFailuresMessage(failedNow, failed);
   if (broken !== undefined) return broken;
-  if (code !== '0' && code !== '4') return `the activation failed in part (exit code ${code}): ${LOG}`;
+  if (code !== '0' && code !== '4') return `the activation failed in part (exit code ${code}): ${SEE_LOGS}`;
   // The script of an older n3xd writes no `failed` list, and does not look for failed jobs. So its exit code 4 means a
   // failed job, unless a failing unit explains it.
   if (code === '4' && !(await record.has('failed')) && failedNow.length + (await units.restarting()).length === 0) {
-    return `a job of the switch to the new system failed: ${LOG}`;
+    return `a job of the switch to the new system failed: ${SEE_LOGS}`;
   }
-  return leftStopped((await units.stopped(await record.active())).filter(({ isQueued }) => !isQueued));
+  return stoppedUnitsMessage((await units.stopped(await record.active())).filter(({ isQueued }) => !isQueued));
 }
 
 /** Reboots the host into the new system for one boot. Resolves only when that is impossible, with the reason. */
 async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal: AbortSignal): Promise<string> {
   const { places, exec } = host;
+  // `default` is the system that a boot starts until the change is kept.
   const { from, to, default: stays } = record.recorded;
   const restarts = Number((await record.text('restarts')) ?? '0');
   if (restarts >= REBOOTS_MAX) return `the host has restarted ${restarts} times, and the change did not continue`;
   await record.write('restarts', String(restarts + 1));
   if (from !== to) {
     const code = await record.text('switched');
-    if (code !== '0') return `the new system could not be added to the boot menu: ${LOG}`;
-    // An n3xd that was ended before the restart may have asked for the new system already.
+    if (code !== '0') return `the new system could not be added to the boot menu: ${SEE_LOGS}`;
+    // An n3xd that was ended before the restart may already have set the one-time boot entry.
     await clearOneShot(host);
     const loader = await findBootLoader(host, stays);
     if (typeof loader === 'string') return `the host cannot try the new system for one boot: ${loader}`;
@@ -105,7 +110,7 @@ async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal:
   }
   const result = await exec(['systemctl', 'reboot', '-i'], {
     timeoutMs: 60_000,
-    // A loaded kernel for kexec would start without the boot loader.
+    // Without this variable, a kernel that is loaded for kexec would start, and bypass the boot loader.
     env: childEnvironment({ PATH: places.path, SYSTEMCTL_SKIP_AUTO_KEXEC: '1' }),
   });
   if (result.code !== 0) return `the host refused to restart: ${result.stderr.trim()}`;
@@ -119,16 +124,19 @@ export function changedByOthers(system: string): PartOutcome {
   return { ok: false, message: `somebody else has changed this host to ${system} meanwhile`, interrupted: 'changed' };
 }
 
-/** Names the units that have failed and had not before. */
-export function newlyFailed(now: readonly string[], before: readonly string[]): string | undefined {
+/** Returns a message that names the units which have newly failed, or undefined if there are none. */
+export function newFailuresMessage(now: readonly string[], before: readonly string[]): string | undefined {
   return unitsMessage(
     'failed on the new system',
     now.filter((unit) => !before.includes(unit)),
   );
 }
 
-/** Names the units that ran before, and that the new system wants and does not run. */
-export function leftStopped(stopped: readonly { readonly unit: string }[]): string | undefined {
+/**
+ * Returns a message that names the units which ran before, and which the new system wants but does not run. Undefined
+ * if there are none.
+ */
+export function stoppedUnitsMessage(stopped: readonly { readonly unit: string }[]): string | undefined {
   return unitsMessage(
     'no longer running on the new system',
     stopped.map(({ unit }) => unit),

@@ -24,13 +24,16 @@ export interface ArmedHost {
   readonly exec: Exec;
 }
 
-/** Links that keep the systems of a change from garbage collection. */
+/** The directory of the links that protect the systems of a change from garbage collection. */
 function rootsOf({ gcroots }: SystemPlaces): string {
   return join(gcroots, 'n3x-rollout');
 }
 
-/** The link that keeps the previous system after a change, for as long as its rollout may roll the host back. */
-export function wayBackOf({ gcroots }: SystemPlaces): string {
+/**
+ * The link that protects the previous system from garbage collection after a change, for as long as its rollout may
+ * roll the host back.
+ */
+export function rollbackRootOf({ gcroots }: SystemPlaces): string {
   return join(gcroots, 'n3x-way-back');
 }
 
@@ -41,8 +44,10 @@ export function wayBackOf({ gcroots }: SystemPlaces): string {
 export async function arm(host: ArmedHost, change: SystemChange): Promise<void> {
   const { places, units } = host;
   const found = await ChangeRecord.read(places);
+  // The token identifies a change, so this one is armed already.
   if (found?.recorded.token === change.token && (await units.runs(GUARD_UNIT))) return;
   if (found !== undefined) throw new Error('another system change is already recorded on this host');
+  // `next` is the system that the next boot would start.
   const { running, next } = await systemsOf(places);
   if (running !== change.from) {
     throw new DriverFailure('HostError', `somebody else has changed this host to ${running}`, false);
@@ -74,6 +79,10 @@ async function isSpecialisation(system: string, parent: string): Promise<boolean
   return all.includes(system);
 }
 
+/**
+ * Makes the systems garbage collection roots, named by their position in the list. Rejects if one is no longer in the
+ * store.
+ */
 async function protect({ places, exec }: ArmedHost, systems: readonly string[]): Promise<void> {
   const directory = rootsOf(places);
   await mkdir(directory, { recursive: true });
@@ -97,8 +106,9 @@ async function protect({ places, exec }: ArmedHost, systems: readonly string[]):
  * system stays protected for a rollback.
  */
 export async function forgetChange(places: SystemPlaces, record: ChangeRecord): Promise<void> {
-  // An earlier call may have moved the link.
-  if ((await record.decision()) === 'keep') await unlessMissing(rename(join(rootsOf(places), '0'), wayBackOf(places)));
+  // The link `0` points at the previous system. An earlier call may have moved it already.
+  if ((await record.decision()) === 'keep')
+    await unlessMissing(rename(join(rootsOf(places), '0'), rollbackRootOf(places)));
   await rm(rootsOf(places), { recursive: true, force: true });
   await rm(join(places.directory, 'build', 'result'), { force: true });
   await record.remove();

@@ -17,7 +17,7 @@ const CALL_TIMEOUT_MS = 30_000;
  * File systems that GRUB can write to, by their numbers in statfs(2): ext, FAT, XFS. On others it could not clear the
  * one-time entry.
  */
-const WRITABLE = [0xef53, 0x4d44, 0x58465342];
+const GRUB_WRITABLE_TYPES = [0xef53, 0x4d44, 0x58465342];
 /** The EFI variable that names systemd-boot's default entry (systemd's Boot Loader Interface). */
 const DEFAULT_VARIABLE = 'LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f';
 
@@ -53,7 +53,8 @@ interface Host {
 
 /** The boot loader that starts `system` by default; otherwise why n3x cannot use it, as the end of a sentence. */
 export async function findBootLoader(host: Host, system: string): Promise<BootLoader | string> {
-  // The loop has asked the log for the trial before the activation began.
+  // For a host that boots from the network there is nothing to do: n3xd has requested the trial boot through the
+  // cluster's log before the activation began.
   if (await netboots(system)) return { name: 'netboot', startsByDefault: netboots, startOnce: () => Promise.resolve() };
   for (const loader of [new SystemdBoot(host), new Grub(host)]) {
     if (await loader.startsByDefault(system)) return (await loader.problem()) ?? loader;
@@ -68,17 +69,17 @@ async function installerOf(system: string): Promise<string | undefined> {
 }
 
 /** Why the boot menu would get no entry for a trial of `system`, as the end of a sentence. Undefined if it would. */
-export async function externalInstaller(system: string): Promise<string | undefined> {
+export async function externalInstallerProblem(system: string): Promise<string | undefined> {
   const installer = (await netboots(system)) ? undefined : await installerOf(system);
   if (installer === undefined || INSTALLERS.includes(installer)) return undefined;
   return `its boot menu comes from an external installer (${installer}), as with lanzaboote`;
 }
 
 /**
- * Why no rollout may take a host to this system; undefined when it may. The installer of another boot loader replaces the
- * previous one immediately, and going back would not bring that back.
+ * Returns why no rollout may take a host to the system `to`, or undefined when it may. The boot loader must stay the
+ * same: the installer of another one replaces it immediately, and a rollback would not restore it.
  */
-export async function loaderChange(running: string, to: string): Promise<string | undefined> {
+export async function loaderChangeProblem(running: string, to: string): Promise<string | undefined> {
   if ((await netboots(running)) !== (await netboots(to)))
     return 'only one of the two systems boots from the network: delete this host, and install it again with "n3xctl host accept"';
   const before = await installerOf(running);
@@ -92,16 +93,16 @@ export async function loaderChange(running: string, to: string): Promise<string 
  * the boot loader after `startOnce` would otherwise find nothing.
  */
 export async function clearOneShot(host: Host): Promise<void> {
-  // It fails on a host without systemd-boot, which has nothing to forget.
-  await call(host, ['bootctl', 'set-oneshot', '']);
+  // A failure is ignored: a host without systemd-boot has no such entry.
+  await runUnchecked(host, ['bootctl', 'set-oneshot', '']);
 }
 
-function call({ places, exec }: Host, argv: readonly [string, ...string[]]): Promise<RunResult> {
+function runUnchecked({ places, exec }: Host, argv: readonly [string, ...string[]]): Promise<RunResult> {
   return exec(argv, { timeoutMs: CALL_TIMEOUT_MS, env: childEnvironment({ PATH: places.path }) });
 }
 
-async function run(host: Host, argv: readonly [string, ...string[]]): Promise<string> {
-  const result = await call(host, argv);
+async function runOrThrow(host: Host, argv: readonly [string, ...string[]]): Promise<string> {
+  const result = await runUnchecked(host, argv);
   if (result.code !== 0) throw new Error(`${argv.slice(0, 2).join(' ')}: ${whatWentWrong(result)}`);
   return result.stdout;
 }
@@ -125,14 +126,16 @@ class SystemdBoot implements BootLoader {
   }
 
   /**
-   * Why the default might not stay the default. If nothing names one, the highest generation of any profile is the
-   * default. A system on trial is generation 1 of its profile, so it can only overtake another generation 1.
+   * Returns why a trial boot is unsafe: the system on trial might become the default. If nothing names a default,
+   * systemd-boot takes the highest generation of any profile. A system on trial is generation 1 of its profile, so it
+   * can only overtake another generation 1.
    */
   async problem(): Promise<string | undefined> {
     const { boot, efiVariables } = this.#host.places;
     const entry = (await this.#entries()).find(({ isDefault }) => isDefault === true);
     if (entry?.version?.startsWith('Generation 1 ') !== true) return undefined;
     const settings = (await textOf(join(entry.root ?? boot, 'loader/loader.conf'))) ?? '';
+    // A pattern as the default means that the order of the entries decides, unless an entry is preferred.
     const isByOrder = /^default\s.*\*/m.test(settings) && !/^preferred\s/m.test(settings);
     if (!isByOrder || (await exists(join(efiVariables, DEFAULT_VARIABLE)))) return undefined;
     return 'systemd-boot has no fixed default, so it might start the new system again after a failure: run "nixos-rebuild boot" on this host with boot.loader.efi.canTouchEfiVariables = true, or first roll out a change that needs no reboot';
@@ -142,12 +145,12 @@ class SystemdBoot implements BootLoader {
     const entry = (await this.#entries()).find(({ options }) => startsSystem(options, system));
     if (entry?.id === undefined) throw new Error('the boot menu has no entry for the new system');
     // Boot counting adds `+LEFT-DONE` to the file, but not to the entry's id.
-    await run(this.#host, ['bootctl', 'set-oneshot', entry.id.replace(/\+\d+(?:-\d+)?(?=\.conf$)/, '')]);
+    await runOrThrow(this.#host, ['bootctl', 'set-oneshot', entry.id.replace(/\+\d+(?:-\d+)?(?=\.conf$)/, '')]);
   }
 
   /** The boot menu. Empty when the host has another boot loader: bootctl fails then. */
   async #entries(): Promise<Entries> {
-    const { code, stdout } = await call(this.#host, ['bootctl', 'list', '--json=short']);
+    const { code, stdout } = await runUnchecked(this.#host, ['bootctl', 'list', '--json=short']);
     return code !== 0 || stdout.trim() === '' ? [] : entriesSchema.parse(JSON.parse(stdout));
   }
 }
@@ -182,44 +185,47 @@ class Grub implements BootLoader {
   }
 
   async startsByDefault(system: string): Promise<boolean> {
-    // NixOS writes the default first.
+    // NixOS writes the default entry first.
     const first = (await this.#menu()).find(({ options }) => options !== undefined);
     return startsSystem(first?.options, system);
   }
 
-  /** Why GRUB cannot start an entry once, without help. */
+  /** Returns why GRUB cannot start an entry just once without a person's help, or undefined if it can. */
   async problem(): Promise<string | undefined> {
     const text = (await textOf(join(this.#directory, 'grub.cfg'))) ?? '';
     if (/^\s*set superusers=/m.test(text)) return 'GRUB asks for a password before it starts anything but the default';
     const defaults = [...text.matchAll(/^\s*set default="?([^"\n]*)"?\s*$/gm)].map(([, entry]) => entry);
-    const other = defaults.find((entry) => entry !== '0' && entry !== `\${next_entry}`);
-    if (other !== undefined) return `boot.loader.grub.default is ${other}, and n3x only knows 0`;
-    const { spawnError } = await call(this.#host, ['grub-reboot', '--version']);
+    const otherDefault = defaults.find((entry) => entry !== '0' && entry !== `\${next_entry}`);
+    if (otherDefault !== undefined) return `boot.loader.grub.default is ${otherDefault}, and n3x only knows 0`;
+    const { spawnError } = await runUnchecked(this.#host, ['grub-reboot', '--version']);
     if (spawnError !== undefined) return 'n3xd does not find grub-reboot: add GRUB to services.n3x.extraPackages';
     const { type } = await statfs(this.#directory);
-    if (WRITABLE.includes(type) && !(await isOnVirtualDisk(this.#directory))) return undefined;
+    if (GRUB_WRITABLE_TYPES.includes(type) && !(await isOnVirtualDisk(this.#directory))) return undefined;
     return `GRUB cannot write to the disk of ${this.#directory}, so it would start the new system again after a failure`;
   }
 
   async startOnce(system: string): Promise<void> {
     const entry = (await this.#menu()).findLast(({ options }) => startsSystem(options, system));
     if (entry === undefined) throw new Error('the boot menu has no entry for the new system');
-    await run(this.#host, ['grub-reboot', `--boot-directory=${this.#host.places.boot}`, entry.path]);
-    const saved = await run(this.#host, ['grub-editenv', join(this.#directory, 'grubenv'), 'list']);
+    await runOrThrow(this.#host, ['grub-reboot', `--boot-directory=${this.#host.places.boot}`, entry.path]);
+    const saved = await runOrThrow(this.#host, ['grub-editenv', join(this.#directory, 'grubenv'), 'list']);
     if (!saved.split('\n').includes(`next_entry=${entry.path}`)) throw new Error('GRUB did not save the next entry');
   }
 
-  /** The entries of the menu, with the names by which GRUB finds them: `submenu>entry`. */
+  /**
+   * Returns the entries of the menu. `path` is the name by which GRUB finds one (`submenu>entry`), and `options` is its
+   * kernel line.
+   */
   async #menu(): Promise<{ readonly path: string; readonly options: string | undefined }[]> {
     const text = (await textOf(join(this.#directory, 'grub.cfg'))) ?? '';
     const entries: { path: string; options: string | undefined }[] = [];
-    const open: string[] = [];
+    const openTitles: string[] = [];
     for (const line of text.split('\n').map((one) => one.trim())) {
       const title = /^(?:submenu|menuentry) "([^"]*)"/.exec(line)?.[1];
       if (title !== undefined) {
-        open.push(title);
-        if (line.startsWith('menuentry')) entries.push({ path: open.join('>'), options: undefined });
-      } else if (line === '}') open.pop();
+        openTitles.push(title);
+        if (line.startsWith('menuentry')) entries.push({ path: openTitles.join('>'), options: undefined });
+      } else if (line === '}') openTitles.pop();
       else if (/^(?:linux|module) /.test(line)) {
         const entry = entries.at(-1);
         if (entry !== undefined) entry.options ??= line;

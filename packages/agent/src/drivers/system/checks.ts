@@ -1,9 +1,12 @@
-/** Checks a host on its new system: with the rollout's checks, and for units that have failed or stopped. */
+/**
+ * Checks the health of a host after a change (one switch to another NixOS system): runs the rollout's checks, and looks
+ * for units that have failed or stopped.
+ */
 import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import type { PartOutcome } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { pause } from '../../base/waiting.ts';
-import { changedByOthers, leftStopped, newlyFailed } from './activation.ts';
+import { changedByOthers, newFailuresMessage, stoppedUnitsMessage } from './activation.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';
 import { logToJournal } from './rollout-log.ts';
@@ -14,7 +17,7 @@ const CHECK_TIMEOUT_MS = 30_000;
 /** Time in ms between two rounds. */
 const PAUSE_MS = 1_000;
 /** Rounds in a row that must pass: a service that crashes is active for a moment between two restarts. */
-const ROUNDS = 3;
+const REQUIRED_ROUNDS = 3;
 
 /** What the checks need. */
 export interface CheckedHost {
@@ -24,8 +27,8 @@ export interface CheckedHost {
 }
 
 /**
- * Repeats all checks until they pass, and resolves with the result. Undefined when the change was decided meanwhile:
- * the guard service rolls it back when its time is up.
+ * Repeats all checks until they pass, and resolves with the result. Undefined when the change was kept or rolled back
+ * meanwhile. This has no time limit of its own, because the guard service rolls the change back at its deadline.
  */
 export async function checkHost(
   host: CheckedHost,
@@ -33,29 +36,30 @@ export async function checkHost(
   checks: readonly RolloutCheck[],
   signal: AbortSignal,
 ): Promise<PartOutcome | undefined> {
-  let passed = 0;
-  let logged = '';
+  let passedRounds = 0;
+  let lastLoggedProblem = '';
   const { createdIndex } = record.recorded;
   const missing = await missingUnit(host, checks);
   if (missing !== undefined) return { ok: false, message: missing };
   while ((await record.decision()) === 'open') {
     signal.throwIfAborted();
+    // `next` is the system that the next boot starts. It must be the recorded default or the new system.
     const { running, next } = await systemsOf(host.places);
     const { to, default: stays } = record.recorded;
     if (running !== to) return changedByOthers(running);
     if (next !== stays && next !== to) return changedByOthers(next);
     const problem =
       (await firstProblem(host, record.recorded.failed, checks, signal)) ??
-      leftStopped(await host.units.stopped(await record.active()));
-    passed = problem === undefined ? passed + 1 : 0;
-    if (passed === ROUNDS) {
+      stoppedUnitsMessage(await host.units.stopped(await record.active()));
+    passedRounds = problem === undefined ? passedRounds + 1 : 0;
+    if (passedRounds === REQUIRED_ROUNDS) {
       await logToJournal(host, createdIndex, 'the checks passed');
-      // From here on, only the cluster's answer is missing.
+      // If the guard still rolls back from here on, that is because the cluster has not confirmed the change.
       await record.write('reason', 'the checks passed, but the cluster did not allow the new system in time');
       return { ok: true, message: '' };
     }
-    if (problem !== undefined && problem !== logged) {
-      logged = problem;
+    if (problem !== undefined && problem !== lastLoggedProblem) {
+      lastLoggedProblem = problem;
       await logToJournal(host, createdIndex, `not healthy yet: ${problem}`);
       // If the guard rolls the change back, it keeps this reason.
       if ((await record.decision()) === 'open')
@@ -68,17 +72,17 @@ export async function checkHost(
 
 /**
  * Checks a host that already runs its new system. Resolves with the problem if it persists through all rounds, and
- * otherwise with undefined. `before` lists the units that had failed already, which are ignored.
+ * otherwise with undefined. `failedBefore` lists the units that had failed already, which are ignored.
  */
 export async function recheckHost(
   host: CheckedHost,
-  before: readonly string[],
+  failedBefore: readonly string[],
   checks: readonly RolloutCheck[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
   let problem: string | undefined;
-  for (let round = 0; round < ROUNDS; round++) {
-    problem = await firstProblem(host, before, checks, signal);
+  for (let round = 0; round < REQUIRED_ROUNDS; round++) {
+    problem = await firstProblem(host, failedBefore, checks, signal);
     if (problem === undefined) return undefined;
     await pause(PAUSE_MS, signal);
     signal.throwIfAborted();
@@ -97,12 +101,12 @@ async function missingUnit({ units }: CheckedHost, checks: readonly RolloutCheck
 
 async function firstProblem(
   { units, places, exec }: CheckedHost,
-  before: readonly string[],
+  failedBefore: readonly string[],
   checks: readonly RolloutCheck[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const failed = [...(await units.failed()), ...(await units.restarting())];
-  const broken = newlyFailed(failed, before) ?? (await daemonProblem(units));
+  const broken = newFailuresMessage(failed, failedBefore) ?? (await daemonProblem(units));
   if (broken !== undefined) return broken;
   for (const check of checks) {
     const problem = await problemOf(check, { units, places, exec }, signal);

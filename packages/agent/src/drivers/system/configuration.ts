@@ -12,14 +12,15 @@ import { exists } from '../../base/files.ts';
 import type { BuildLog } from '../../nix/build-log.ts';
 import { readMetadata } from '../../nix/flake-lock.ts';
 import { callNix, type NixOptions } from '../../nix/nix-calls.ts';
-import { classify } from '../../nix/nix-failure.ts';
+import { classifyNixFailure } from '../../nix/nix-failure.ts';
 import { type SystemPlaces, switcherOf } from './places.ts';
 
 /** Matches the errors with which Nix's libgit2 and git itself refuse a repository of another user. */
 const OF_ANOTHER_USER =
   /repository path '(.+?)' is not owned by current user|dubious ownership in repository at '(.+?)'/;
 
-const FRESH = ['--refresh', '--no-write-lock-file'];
+/** Makes Nix fetch the flake again, and leave its lock file alone. */
+const REFRESH_FLAGS = ['--refresh', '--no-write-lock-file'];
 
 function outputOf(flake: string, name: string, part: string): string {
   return `${flake}#nixosConfigurations."${name}".config.system.build.${part}`;
@@ -58,38 +59,38 @@ export class HostConfiguration {
    * Returns the flake reference pinned to its current revision. A local directory, or a flake without a revision, is
    * returned unchanged.
    */
-  async revision(flake: string, asking: NixCallContext): Promise<string> {
+  async revision(flake: string, context: NixCallContext): Promise<string> {
     if (isLocalFlake(flake)) return flake;
-    const args = ['flake', 'metadata', '--json', ...FRESH, flake];
-    const result = await this.#call(flake, [this.#options.nix().binary, ...args], asking);
+    const args = ['flake', 'metadata', '--json', ...REFRESH_FLAGS, flake];
+    const result = await this.#call(flake, [this.#options.nix().binary, ...args], context);
     const locked = readMetadata(flake, result.stdout)?.pin.locked;
     if (locked !== undefined) return locked;
-    asking.log?.write(`n3x: Nix names no revision of ${flake}, so hosts may build different ones\n`);
+    context.log?.write(`n3x: Nix names no revision of ${flake}, so hosts may build different ones\n`);
     return flake;
   }
 
   /** Store path of the system that the flake describes. Evaluates, and builds nothing. */
-  async systemPath(flake: string, asking: NixCallContext): Promise<string> {
-    const attribute = outputOf(flake, await this.#configurationName(flake, asking), 'toplevel.outPath');
-    const args = ['eval', '--raw', ...FRESH, attribute];
-    return (await this.#call(flake, [this.#options.nix().binary, ...args], asking)).stdout.trim();
+  async systemPath(flake: string, context: NixCallContext): Promise<string> {
+    const attribute = outputOf(flake, await this.#configurationName(flake, context), 'toplevel.outPath');
+    const args = ['eval', '--raw', ...REFRESH_FLAGS, attribute];
+    return (await this.#call(flake, [this.#options.nix().binary, ...args], context)).stdout.trim();
   }
 
   /**
    * Builds the system in the subdirectory `name`, and returns its store path. The `result` link there protects it from
    * garbage collection until the next build.
    */
-  async build(flake: string, name: string, asking: NixCallContext): Promise<string> {
+  async build(flake: string, name: string, context: NixCallContext): Promise<string> {
     const directory = join(this.#options.places.directory, name);
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await rm(join(directory, 'result'), { force: true });
     const argv = [
-      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${await this.#configurationName(flake, asking)}`] as const),
-      ...[...FRESH, '--print-build-logs'],
+      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${await this.#configurationName(flake, context)}`] as const),
+      ...[...REFRESH_FLAGS, '--print-build-logs'],
     ] satisfies [string, ...string[]];
-    await this.#call(flake, argv, asking, directory);
+    await this.#call(flake, argv, context, directory);
     const to = await realpath(join(directory, 'result'));
-    // Nix has returned wrong paths before.
+    // Verify the result, because Nix can return a wrong path.
     for (const path of [join(to, 'nixos-version'), switcherOf(to)]) {
       if (!(await exists(path))) throw new DriverFailure('BuildFailed', `${to} is not a NixOS system`, false);
     }
@@ -97,12 +98,12 @@ export class HostConfiguration {
   }
 
   /** The first of these configurations that the flake has. */
-  async choose(flake: string, wanted: readonly string[], asking: NixCallContext): Promise<string> {
-    const args = ['eval', '--json', ...FRESH, `${flake}#nixosConfigurations`, '--apply', 'builtins.attrNames'];
+  async choose(flake: string, wanted: readonly string[], context: NixCallContext): Promise<string> {
+    const args = ['eval', '--json', ...REFRESH_FLAGS, `${flake}#nixosConfigurations`, '--apply', 'builtins.attrNames'];
     const { stdout } = await this.#call(
       flake,
       [this.#options.nix().binary, ...args],
-      asking,
+      context,
       undefined,
       `${flake} has no nixosConfigurations`,
     );
@@ -120,25 +121,29 @@ export class HostConfiguration {
   async ask(
     { flake, name, part, module }: Readonly<Record<'flake' | 'name' | 'part' | 'module', string>>,
     args: readonly string[],
-    asking: NixCallContext,
+    context: NixCallContext,
   ): Promise<string> {
-    const argv = [this.#options.nix().binary, ...args, ...FRESH, outputOf(flake, name, part)] as const;
+    const argv = [this.#options.nix().binary, ...args, ...REFRESH_FLAGS, outputOf(flake, name, part)] as const;
     const missing = `nixosConfigurations.${name} has no system.build.${part}: import ${module} there`;
-    return (await this.#call(flake, argv, asking, undefined, missing)).stdout;
+    return (await this.#call(flake, argv, context, undefined, missing)).stdout;
   }
 
-  async #configurationName(flake: string, asking: NixCallContext): Promise<string> {
+  async #configurationName(flake: string, context: NixCallContext): Promise<string> {
     const name = this.#options.hostName();
     const className = this.#options.className?.();
-    return className ? await this.choose(flake, configurationsOf(name, className), asking) : name;
+    return className ? await this.choose(flake, configurationsOf(name, className), context) : name;
   }
 
+  /**
+   * Runs a Nix command in `directory`, and turns its failure into a `DriverFailure`. `missing` replaces the message for
+   * a missing attribute.
+   */
   async #call(
     flake: string,
     argv: readonly [string, ...string[]],
     { log, signal }: NixCallContext,
     directory = this.#options.places.directory,
-    missing?: string,
+    missingMessage?: string,
   ): Promise<RunResult> {
     const nix = this.#options.nix();
     await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -163,10 +168,10 @@ export class HostConfiguration {
     // nixos-rebuild repeats its long Nix command line after the error. The log has that line, so leave it out of the
     // message.
     const stderr = result.stderr.replace(/^Command '.*' returned non-zero exit status \d+\.$/m, '');
-    const failure = classify({ ref: flake, attribute }, { ...result, stderr }, nix);
+    const failure = classifyNixFailure({ ref: flake, attribute }, { ...result, stderr }, nix);
     if (failure.reason !== 'AttributeMissing') throw failure;
     const message = `${flake} has no nixosConfigurations.${attribute}: a host takes the configuration with its own name`;
-    throw new DriverFailure('AttributeMissing', missing ?? message, false);
+    throw new DriverFailure('AttributeMissing', missingMessage ?? message, false);
   }
 }
 
@@ -177,10 +182,10 @@ export class HostConfiguration {
 function foreignRepositoryFailure(flake: string, repository: string): DriverFailure {
   const path = `path:${encodeURI(repository)}`;
   const url = URL.parse(flake);
-  const inside = url?.searchParams.get('dir');
+  const subdirectory = url?.searchParams.get('dir');
   const isTheFlake = url?.protocol === 'git+file:' && url.pathname.replace(/\/$/, '') === encodeURI(repository);
   const advice = isTheFlake
-    ? `use --flake ${path}${inside ? `?dir=${encodeURI(inside)}` : ''}`
+    ? `use --flake ${path}${subdirectory ? `?dir=${encodeURI(subdirectory)}` : ''}`
     : `name it as ${path} in the flake`;
   const message = `systems are built as root, and Git refuses ${repository} because it belongs to another user: ${advice}, which copies untracked files into the Nix store too, or give the repository to root`;
   return new DriverFailure('FlakeNotFound', message, false);

@@ -16,29 +16,32 @@ import { changedUnits } from './unit-differences.ts';
 export const CHANGES_LIMIT = 2048;
 const inhibitorsSchema = z.record(z.string(), z.unknown());
 
-async function target(system: string, name: string): Promise<string | undefined> {
+async function linkTargetIn(system: string, name: string): Promise<string | undefined> {
   return await unlessMissing(realpath(join(system, name)));
 }
 
-async function content(system: string, name: string): Promise<string | undefined> {
+async function textIn(system: string, name: string): Promise<string | undefined> {
   return (await readIfThere(join(system, name)))?.trim();
 }
 
-/** `linux 6.12.1` for `<store>/<hash>-linux-6.12.1/bzImage`. */
+/**
+ * Returns the version in a store path: `6.12.1` for `<store>/<hash>-linux-6.12.1/bzImage`. Without one, it returns
+ * "another build".
+ */
 function versionAt(path: string | undefined): string {
   const found = path === undefined ? undefined : packageOf(path.endsWith('Image') ? dirname(path) : path);
   return found?.version ?? 'another build';
 }
 
 function versionChangeText(what: string, before: string | undefined, after: string | undefined): string {
-  const was = versionAt(before);
-  const is = versionAt(after);
-  return was === is ? what : `${what} ${was} → ${is}`;
+  const oldVersion = versionAt(before);
+  const newVersion = versionAt(after);
+  return oldVersion === newVersion ? what : `${what} ${oldVersion} → ${newVersion}`;
 }
 
 /** Version of a system's kernel. Undefined when it has none. */
 export async function kernelOf(system: string): Promise<string | undefined> {
-  const kernel = await target(system, 'kernel');
+  const kernel = await linkTargetIn(system, 'kernel');
   return kernel === undefined ? undefined : versionAt(kernel);
 }
 
@@ -56,26 +59,26 @@ export async function rebootReasons(
     ['kernel-modules', 'kernel modules'],
     ['dtbs', 'device tree'],
   ] as const) {
-    const before = await target(booted, name);
-    const after = await target(to, name);
+    const before = await linkTargetIn(booted, name);
+    const after = await linkTargetIn(to, name);
     if (before !== after) reasons.push(name === 'kernel' ? versionChangeText(what, before, after) : what);
   }
-  if ((await content(booted, 'kernel-params')) !== (await content(to, 'kernel-params'))) {
+  if ((await textIn(booted, 'kernel-params')) !== (await textIn(to, 'kernel-params'))) {
     reasons.push('kernel parameters');
   }
-  if ((await content(current, 'init-interface-version')) !== (await content(to, 'init-interface-version'))) {
+  if ((await textIn(current, 'init-interface-version')) !== (await textIn(to, 'init-interface-version'))) {
     reasons.push('init');
   }
-  return [...reasons, ...(await inhibitors(current, to))];
+  return [...reasons, ...(await changedInhibitors(current, to))];
 }
 
 /**
  * Returns the switch inhibitors that differ between two systems: parts that NixOS refuses to replace while they run.
  */
-async function inhibitors(current: string, to: string): Promise<string[]> {
+async function changedInhibitors(current: string, to: string): Promise<string[]> {
   const [before, after] = await Promise.all(
     [current, to].map(async (system) => {
-      const text = await content(system, 'switch-inhibitors');
+      const text = await textIn(system, 'switch-inhibitors');
       return text === undefined || text === '' ? {} : inhibitorsSchema.parse(JSON.parse(text));
     }),
   );
@@ -85,7 +88,7 @@ async function inhibitors(current: string, to: string): Promise<string[]> {
 }
 
 /** Joins as many items as fit into `limit` characters, and says how many more there are. */
-function bounded(items: readonly string[], limit: number): string {
+function joinWithin(items: readonly string[], limit: number): string {
   const fitting: string[] = [];
   let length = 0;
   for (const item of items) {
@@ -99,20 +102,23 @@ function bounded(items: readonly string[], limit: number): string {
 
 /** What differs between two systems, as lines for people. */
 export interface Differences {
-  /** systemd with its two versions. Empty when both have the same. */
+  /** The change of systemd, with its old and new version. Empty when both systems have the same build. */
   readonly systemd: string;
   readonly units: readonly string[];
   readonly packages: readonly string[];
 }
 
-/** Compares two systems. The closures are lists of store paths. */
+/**
+ * Compares two systems. The closures are lists of store paths. Updates of the kernel and of systemd are left out of
+ * `packages`, because they are reported separately.
+ */
 export async function compareSystems(
   before: string,
   after: string,
   closures: { readonly before: readonly string[]; readonly after: readonly string[] },
 ): Promise<Differences> {
-  const old = await target(before, 'systemd');
-  const systemd = await target(after, 'systemd');
+  const old = await linkTargetIn(before, 'systemd');
+  const systemd = await linkTargetIn(after, 'systemd');
   const packages = packageChanges(closures.before, closures.after);
   return {
     systemd: old === systemd ? '' : versionChangeText('systemd', old, systemd),
@@ -126,9 +132,10 @@ export function describeChanges({ systemd, units, packages }: Differences, reaso
   const parts: string[] = [];
   if (reasons.length > 0) parts.push(`needs a reboot: ${reasons.join(', ')}`);
   if (systemd !== '') parts.push(systemd);
-  if (units.length > 0) parts.push(`units: ${bounded(units, CHANGES_LIMIT / 3)}`);
-  const known = parts.join('; ').slice(0, CHANGES_LIMIT / 2);
-  if (packages.length === 0) return known === '' ? 'only files differ, no packages' : known;
-  const start = known === '' ? '' : `${known}; `;
-  return `${start}packages: ${bounded(packages, CHANGES_LIMIT - start.length - 32)}`;
+  if (units.length > 0) parts.push(`units: ${joinWithin(units, CHANGES_LIMIT / 3)}`);
+  const summary = parts.join('; ').slice(0, CHANGES_LIMIT / 2);
+  if (packages.length === 0) return summary === '' ? 'only files differ, no packages' : summary;
+  const start = summary === '' ? '' : `${summary}; `;
+  // The 32 characters are reserved for the label and for "N more".
+  return `${start}packages: ${joinWithin(packages, CHANGES_LIMIT - start.length - 32)}`;
 }

@@ -1,4 +1,7 @@
-/** Answers questions about the NixOS systems of this host. Switches nothing. */
+/**
+ * Lists and compares the NixOS systems of this host, without changing them. Here, a generation is a numbered system in
+ * the host's Nix profile.
+ */
 
 import { join } from 'node:path';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
@@ -33,6 +36,7 @@ export interface Compared extends Differences {
 /** The systems of the host, and what its flake says. */
 export interface SystemFacts {
   readonly running: string;
+  /** The system that the next boot starts. */
   readonly next: string;
   /** The parts of the next boot's system that only a reboot can replace. */
   readonly reboot: readonly string[];
@@ -44,7 +48,7 @@ export interface SystemFacts {
   readonly problem: string;
 }
 
-async function describe(path: string): Promise<System> {
+async function describeSystem(path: string): Promise<System> {
   const version = (await readFile(join(path, 'nixos-version'), 'utf8')).trim();
   return { path, version, kernel: (await kernelOf(path)) ?? null };
 }
@@ -57,8 +61,8 @@ export class SystemInspection {
   readonly #places: SystemPlaces;
   readonly #configuration: HostConfiguration;
   readonly #build: SystemBuild;
-  /** One comparison builds at a time. */
-  #last: Promise<unknown> = Promise.resolve();
+  /** The last comparison with a flake. The next one waits for it, so that only one builds at a time. */
+  #lastComparison: Promise<unknown> = Promise.resolve();
 
   constructor(options: ConfigurationOptions) {
     this.#places = options.places;
@@ -79,24 +83,24 @@ export class SystemInspection {
       const link = this.#link(generation);
       // Somebody may delete generations meanwhile.
       if (!(await exists(link))) continue;
-      const system = await describe(await realpath(link));
+      const system = await describeSystem(await realpath(link));
       const { path } = system;
-      const is = { running: path === running, booted: path === booted, bootDefault: path === next };
-      items.push({ ...system, generation, createdAtMs: Math.round((await lstat(link)).mtimeMs), ...is });
+      const flags = { running: path === running, booted: path === booted, bootDefault: path === next };
+      items.push({ ...system, generation, createdAtMs: Math.round((await lstat(link)).mtimeMs), ...flags });
     }
-    return { items, running: await describe(running), booted: await describe(booted) };
+    return { items, running: await describeSystem(running), booted: await describeSystem(booted) };
   }
 
   /** What differs between two systems. */
   async compare(what: Comparison, signal: AbortSignal): Promise<Compared> {
     const { running } = await systemsOf(this.#places);
     if ('flake' in what) {
-      const turn = this.#last.then(() => this.#compareWithFlake(running, what.flake, signal));
-      this.#last = turn.catch(() => undefined);
-      return await turn;
+      const comparison = this.#lastComparison.then(() => this.#compareWithFlake(running, what.flake, signal));
+      this.#lastComparison = comparison.catch(() => undefined);
+      return await comparison;
     }
-    const from = await this.#generation(what.from);
-    const to = what.to === undefined ? running : await this.#generation(what.to);
+    const from = await this.#generationPath(what.from);
+    const to = what.to === undefined ? running : await this.#generationPath(what.to);
     return await this.#compared(from, to, { booted: from, current: from });
   }
 
@@ -113,16 +117,22 @@ export class SystemInspection {
     }
   }
 
+  /** Compares two systems. `now` has the booted and the running system by which the need for a reboot is judged. */
   async #compared(from: string, to: string, now: Pick<SystemPlaces, 'booted' | 'current'>): Promise<Compared> {
     const differences = await this.#build.compare(from, to);
-    return { ...differences, from: await describe(from), to: await describe(to), reboot: await rebootReasons(now, to) };
+    return {
+      ...differences,
+      from: await describeSystem(from),
+      to: await describeSystem(to),
+      reboot: await rebootReasons(now, to),
+    };
   }
 
   #link(generation: number): string {
     return join(this.#places.profiles, `system-${generation}-link`);
   }
 
-  async #generation(number: number): Promise<string> {
+  async #generationPath(number: number): Promise<string> {
     if (await exists(this.#link(number))) return await realpath(this.#link(number));
     throw new DriverFailure('NotBuilt', `the host has no generation ${number}`, false);
   }

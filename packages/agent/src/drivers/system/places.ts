@@ -1,4 +1,7 @@
-/** Where a NixOS host keeps its systems, and where n3xd keeps the record of a change. */
+/**
+ * Where a NixOS host keeps its systems, and where n3xd keeps the record of a change, which is one switch to another
+ * system.
+ */
 
 import { join } from 'node:path';
 import { readFile, realpath } from '../../base/disk.ts';
@@ -13,7 +16,7 @@ export interface SystemPlaces {
   readonly current: string;
   /** Link to the system that the host has booted. */
   readonly booted: string;
-  /** Directory with Nix's profiles. The next boot starts `system`. */
+  /** Directory with Nix's profiles. The next boot starts the profile `system`. */
   readonly profiles: string;
   readonly gcroots: string;
   /** Directory of the boot loader's files. */
@@ -67,7 +70,10 @@ export async function textOf(path: string): Promise<string | undefined> {
   return (await exists(path)) ? await readFile(path, 'utf8') : undefined;
 }
 
-/** The identifier that all lines of a rollout have in the journal. */
+/**
+ * The identifier that all lines of a rollout have in the journal. `createdIndex` is the Raft index that created the
+ * rollout.
+ */
 export function journalName(createdIndex: number): string {
   return `n3x-rollout-${createdIndex}`;
 }

@@ -1,7 +1,8 @@
 /**
  * Runs a system's `system.preSwitchChecks` before a reboot into it. A live switch runs them itself, but a reboot does
- * not. `switch-to-configuration check` would also fail on the switch inhibitors that the reboot is meant to get past.
- * So n3x calls the script of the checks directly, with the action `boot`.
+ * not. `switch-to-configuration check` cannot be used: it also fails on switch inhibitors, the changes that NixOS
+ * refuses to make live, which are the reason for the reboot. So n3x calls the script of the checks directly, with the
+ * action `boot`.
  */
 import { randomUUID } from 'node:crypto';
 import type { Exec } from '../../base/exec.ts';
@@ -10,16 +11,22 @@ import type { BuildLog } from '../../nix/build-log.ts';
 import { type SystemPlaces, switcherOf, textOf } from './places.ts';
 
 const LIMIT_SECONDS = 600;
-/** Last lines of the checks' output in a message. */
-const LINES = 3;
+/** Number of lines from the end of the checks' output that a message includes. */
+const MESSAGE_LINES = 3;
 
-/** The command of a system's checks, which the wrapper of its switch-to-configuration names. Empty when it has none. */
+/**
+ * Returns the command of a system's checks, as named in the wrapper script of its switch-to-configuration. Empty when
+ * it has none.
+ */
 export async function preSwitchCheckOf(system: string): Promise<string[]> {
   const [, command = ''] = /PRE_SWITCH_CHECK['"= ]+([^'"\n]+)/.exec((await textOf(switcherOf(system))) ?? '') ?? [];
   return command.split(/\s+/).filter((word) => word !== '');
 }
 
-/** Runs the checks of a system that the host is to reboot into. Rejects with a final `DriverFailure` when they refuse. */
+/**
+ * Runs the checks of a system that the host is to reboot into. If they fail, it rejects with a `DriverFailure` that is
+ * not retriable.
+ */
 export async function mustPassPreSwitchChecks(
   { places, exec }: { readonly places: SystemPlaces; readonly exec: Exec },
   system: string,
@@ -43,7 +50,7 @@ export async function mustPassPreSwitchChecks(
   const outputLines = `${result.stdout}\n${result.stderr}`.split('\n').filter((line) => line.trim() !== '');
   const why = result.timedOut
     ? `not finished after ${LIMIT_SECONDS} s`
-    : (result.spawnError ?? outputLines.slice(-LINES).join(' | '));
+    : (result.spawnError ?? outputLines.slice(-MESSAGE_LINES).join(' | '));
   const message = `the pre-switch checks of the new system failed (system.preSwitchChecks)${why === '' ? '' : `: ${why}`}`;
   throw new DriverFailure('Unsupported', message, false);
 }

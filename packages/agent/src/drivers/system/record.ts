@@ -25,10 +25,14 @@ const outcomeSchema = z.object({
   interrupted: interruptionSchema.exactOptional(),
 });
 const recordSchema = z.object({
+  /** The Raft index at which the cluster allowed the change, which identifies it. */
   token: z.int(),
+  /** The Raft index that created its rollout. */
   createdIndex: z.int(),
+  /** The store paths of the old and the new system. */
   from: z.string(),
   to: z.string(),
+  /** Whether the system is activated live or by a reboot. */
   way: rolloutModeSchema,
   /** The system that a boot starts until the change is kept. */
   default: z.string(),
@@ -38,9 +42,9 @@ const recordSchema = z.object({
   failed: z.array(z.string()),
 });
 
-/** What is known about a change since it was armed. */
-export type Recorded = z.infer<typeof recordSchema>;
-/** Whether a change is undecided (`open`), kept, or rolled back. */
+/** The facts of a change that are fixed when its record is created. */
+export type ChangeFacts = z.infer<typeof recordSchema>;
+/** Whether a change is undecided (`open`), kept (`keep`), or rolled back (`back`). */
 export type Decision = 'open' | 'keep' | 'back';
 
 /** Units before the change. */
@@ -56,9 +60,9 @@ export function recordDirectory({ directory }: Pick<SystemPlaces, 'directory'>):
 /** The record of the host's only change. */
 export class ChangeRecord {
   readonly #directory: string;
-  readonly recorded: Recorded;
+  readonly recorded: ChangeFacts;
 
-  private constructor(directory: string, recorded: Recorded) {
+  private constructor(directory: string, recorded: ChangeFacts) {
     this.#directory = directory;
     this.recorded = recorded;
   }
@@ -100,9 +104,11 @@ export class ChangeRecord {
       boot: loader,
       PATH: path,
     };
-    const head = Object.entries(variables).map(([name, value]) => `${name}='${value.replaceAll("'", "'\\''")}'\n`);
+    const assignments = Object.entries(variables).map(
+      ([name, value]) => `${name}='${value.replaceAll("'", "'\\''")}'\n`,
+    );
     // The braces make the shell read everything before it runs anything: the record may be removed meanwhile.
-    const script = `${head.join('')}export PATH\n{\n${SCRIPT}\nexit\n}\n`;
+    const script = `${assignments.join('')}export PATH\n{\n${SCRIPT}\nexit\n}\n`;
     await writeFileAtomically(join(draft, 'change.sh'), script, 0o700);
     for (const [name, units] of Object.entries({ active, failed })) {
       await writeFileAtomically(join(draft, name), units.map((unit) => `${unit}\n`).join(''), 0o600);
@@ -114,7 +120,7 @@ export class ChangeRecord {
     return new ChangeRecord(directory, recorded);
   }
 
-  /** The script that carries the change to its end. */
+  /** The path of the record's copy of `change.sh`, which finishes the change even without n3xd. */
   get script(): string {
     return join(this.#directory, 'change.sh');
   }
@@ -135,17 +141,17 @@ export class ChangeRecord {
     await syncDirectory(this.#directory);
   }
 
-  /** Whether the record has a file. */
+  /** Whether the record has a file of this name. */
   has(name: string): Promise<boolean> {
     return exists(join(this.#directory, name));
   }
 
-  /** The content of a file in it. */
+  /** The content of a file in the record. Undefined if it does not exist. */
   text(name: string): Promise<string | undefined> {
     return textOf(join(this.#directory, name));
   }
 
-  /** Replaces a file in it. */
+  /** Replaces a file in the record. */
   write(name: string, text: string): Promise<void> {
     return writeFileAtomically(join(this.#directory, name), text, 0o600);
   }

@@ -13,15 +13,15 @@ import { BuildLog } from '../../nix/build-log.ts';
 import { journalName, type SystemPlaces } from './places.ts';
 import { whatWentWrong } from './units.ts';
 
-/** Rollouts whose build output is kept. */
-const KEPT = 8;
+/** Number of rollouts whose build output is kept. */
+const KEPT_ROLLOUTS = 8;
 const CALL_TIMEOUT_MS = 30_000;
 /** Longest time in ms that a log is followed. */
 const FOLLOW_MS = 24 * 3_600_000;
 /** Bytes kept of the journal's answer, and bytes that may wait for a slow reader. */
 const JOURNAL_BYTES = 16 * 1_048_576;
 /** How far the clock of the host may be behind the leader's clock, in ms. */
-const CLOCK_MS = 3_600_000;
+const CLOCK_SKEW_MS = 3_600_000;
 
 function directoryOf({ directory }: Pick<SystemPlaces, 'directory'>): string {
   return join(directory, 'logs');
@@ -33,7 +33,7 @@ export async function beginLog(places: SystemPlaces, createdIndex: number): Prom
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const others = new Set((await readdir(directory)).map((name) => Number.parseInt(name, 10)));
   others.delete(createdIndex);
-  for (const old of [...others].sort((a, b) => b - a).slice(KEPT - 1)) {
+  for (const old of [...others].sort((a, b) => b - a).slice(KEPT_ROLLOUTS - 1)) {
     for (const end of ['log', 'log.1']) await rm(join(directory, `${old}.${end}`), { force: true });
   }
   return await BuildLog.begin(join(directory, `${createdIndex}.log`));
@@ -52,6 +52,7 @@ export async function logToJournal(
 
 /** The rollout whose log is read. */
 export interface LoggedRollout {
+  /** The Raft index that created the rollout, which identifies it. */
   readonly createdIndex: number;
   readonly createdAtMs: number;
   /** Aborts when the host has built its system. */
@@ -70,6 +71,10 @@ interface Entry {
   readonly text: string;
 }
 
+/**
+ * Parses one line of journalctl's JSON, and puts the time before each line of the message. An empty line gives no
+ * entry.
+ */
 function readEntry(line: string): Entry[] {
   if (line === '') return [];
   const { __CURSOR: cursor, __REALTIME_TIMESTAMP: time, MESSAGE: message } = entrySchema.parse(JSON.parse(line));
@@ -92,7 +97,7 @@ export async function* readLog(
     ...(['journalctl', '--no-pager', '--quiet', '--all', '--output=json', '--output-fields=MESSAGE'] as const),
     `--identifier=${journalName(createdIndex)}`,
   ] satisfies [string, ...string[]];
-  const since = `--since=@${Math.floor((createdAtMs - CLOCK_MS) / 1000)}`;
+  const since = `--since=@${Math.floor((createdAtMs - CLOCK_SKEW_MS) / 1000)}`;
   const options = { env: childEnvironment({ PATH: host.places.path }), signal };
   const result = await host.exec([...argv, since], {
     ...options,
@@ -100,12 +105,13 @@ export async function* readLog(
     keepBytes: JOURNAL_BYTES,
   });
   // Output beyond the size limit is cut at the start, so drop a partial first line.
-  const whole = result.stdout.slice(result.stdout.startsWith('{') ? 0 : result.stdout.indexOf('\n') + 1);
-  const entries = whole.split('\n').flatMap(readEntry);
-  const builds = join(directoryOf(host.places), `${createdIndex}.log`);
+  const completeLines = result.stdout.slice(result.stdout.startsWith('{') ? 0 : result.stdout.indexOf('\n') + 1);
+  const entries = completeLines.split('\n').flatMap(readEntry);
+  const buildLogPath = join(directoryOf(host.places), `${createdIndex}.log`);
+  // The build comes before all journal entries. So without any, follow the build's log until the build ends.
   const isBuilding = follow && entries.length === 0 && !built.aborted;
   const until = AbortSignal.any([signal, built]);
-  yield* tailLogs(builds, { lines: lines - entries.length, follow: isBuilding, signal: until });
+  yield* tailLogs(buildLogPath, { lines: lines - entries.length, follow: isBuilding, signal: until });
   for (const { text } of lines === 0 ? [] : entries.slice(-lines)) yield Buffer.from(text);
   if (!follow || signal.aborted) return;
   const last = entries.at(-1)?.cursor;
@@ -132,11 +138,11 @@ async function* followJournal(
     },
   });
   void ended.then(() => output.end());
-  let rest = '';
+  let partialLine = '';
   try {
     for await (const chunk of output.setEncoding('utf8')) {
-      const parts = (rest + String(chunk)).split('\n');
-      rest = parts.pop() ?? '';
+      const parts = (partialLine + String(chunk)).split('\n');
+      partialLine = parts.pop() ?? '';
       const text = parts
         .flatMap(readEntry)
         .map((entry) => entry.text)

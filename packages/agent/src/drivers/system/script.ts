@@ -1,4 +1,7 @@
-/** Runs `change.sh`, the script in a change's record that switches the host's system and rolls it back. */
+/**
+ * Runs `change.sh`, the script that switches the host to another NixOS system and rolls it back. Each such change has a
+ * copy of it in its record on the disk.
+ */
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import type { SystemPlaces } from './places.ts';
 import type { ChangeRecord } from './record.ts';
@@ -10,10 +13,10 @@ const TIMEOUT_MS = 60_000;
 export async function runScript(
   { places, exec }: { readonly places: SystemPlaces; readonly exec: Exec },
   record: ChangeRecord,
-  part: 'arm' | 'start' | 'boot',
+  subcommand: 'arm' | 'start' | 'boot',
   ...args: string[]
 ): Promise<void> {
   const env = childEnvironment({ PATH: places.path });
-  const result = await exec(['/bin/sh', record.script, part, ...args], { timeoutMs: TIMEOUT_MS, env });
-  if (result.code !== 0) throw new Error(`change.sh ${part}: ${whatWentWrong(result)}`);
+  const result = await exec(['/bin/sh', record.script, subcommand, ...args], { timeoutMs: TIMEOUT_MS, env });
+  if (result.code !== 0) throw new Error(`change.sh ${subcommand}: ${whatWentWrong(result)}`);
 }

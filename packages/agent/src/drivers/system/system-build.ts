@@ -6,7 +6,7 @@ import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { readIfThere } from '../../base/files.ts';
 import type { BuildLog } from '../../nix/build-log.ts';
-import { externalInstaller, findBootLoader, loaderChange } from './boot-loader.ts';
+import { externalInstallerProblem, findBootLoader, loaderChangeProblem } from './boot-loader.ts';
 import { type ConfigurationOptions, HostConfiguration } from './configuration.ts';
 import { compareSystems, type Differences, describeChanges, rebootReasons } from './differences.ts';
 import { systemsOf } from './places.ts';
@@ -18,7 +18,10 @@ import { whatWentWrong } from './units.ts';
 const LIST_TIMEOUT_MS = 120_000;
 /** Bytes kept of a list of store paths. */
 const LIST_BYTES = 16 * 1_048_576;
-/** The unit of the NixOS module that arms the guard after a trial boot. */
+/**
+ * The unit of the NixOS module that starts the rollback timer after a trial boot, which is a single boot into a new
+ * system.
+ */
 const BOOT_UNIT = 'n3x-rollout-boot.service';
 
 /** Builds systems for this host. */
@@ -47,16 +50,17 @@ export class SystemBuild {
     const { running, next } = await systemsOf(places);
     try {
       const { flake } = spec;
-      return await this.#logged(createdIndex, async (log) => {
+      return await this.#withBuildLog(createdIndex, async (log) => {
+        // A plain restart builds nothing, and boots the system that is the default already.
         const isRestart = spec.action === 'reboot' || flake === undefined;
         const to = isRestart ? next : await this.#configuration.build(flake, 'build', { log, signal });
-        const otherLoader = isRestart ? undefined : await loaderChange(running, to);
-        if (otherLoader !== undefined) throw new DriverFailure('Unsupported', otherLoader, false);
+        const loaderProblem = isRestart ? undefined : await loaderChangeProblem(running, to);
+        if (loaderProblem !== undefined) throw new DriverFailure('Unsupported', loaderProblem, false);
         const reasons = await rebootReasons(places, to);
         const way = isRestart || reasons.length > 0 ? 'reboot' : 'live';
         if (way === 'reboot' && running !== to) {
           await this.#requireTrialBoot(to, isRestart ? [] : reasons);
-          // Check now, so that no VM leaves the host for nothing. `change.sh` checks again at the host's turn.
+          // Check now, so that the host is not drained in vain. `change.sh` checks again when the host is updated.
           await mustPassPreSwitchChecks({ places, exec: this.#exec }, to, { log, signal });
         }
         return { createdIndex, from: running, to, way, message: await this.#describe(running, to, reasons) };
@@ -67,12 +71,12 @@ export class SystemBuild {
     }
   }
 
-  /** The revision that a rollout's flake has now, as a reference. Rejects like `build`. */
+  /** Returns a rollout's flake reference, pinned to its current revision. Rejects with a `DriverFailure`. */
   async lock({ createdIndex, flake }: Extract<SystemAction, { type: 'lock' }>, signal: AbortSignal): Promise<string> {
-    return await this.#logged(createdIndex, (log) => this.#configuration.revision(flake, { log, signal }));
+    return await this.#withBuildLog(createdIndex, (log) => this.#configuration.revision(flake, { log, signal }));
   }
 
-  async #logged<T>(createdIndex: number, work: (log: BuildLog) => Promise<T>): Promise<T> {
+  async #withBuildLog<T>(createdIndex: number, work: (log: BuildLog) => Promise<T>): Promise<T> {
     const log = await beginLog(this.#options.places, createdIndex);
     try {
       return await work(log);
@@ -92,12 +96,12 @@ export class SystemBuild {
     const { next } = await systemsOf(places);
     const loader = await findBootLoader({ places, exec: this.#exec }, next);
     if (typeof loader === 'string') throw refuse(`the host cannot try the new system for one boot: ${loader}`);
-    const external = await externalInstaller(to);
+    const external = await externalInstallerProblem(to);
     if (external !== undefined) {
       const byHand = `run "nixos-rebuild boot" on it, and then "n3xctl host reboot ${this.#options.hostName()} --drain"`;
       throw refuse(`the host cannot try the new system for one boot, because ${external}: ${byHand}`);
     }
-    if (!(await this.#guardsItself(to))) {
+    if (!(await this.#canRollBack(to))) {
       throw refuse(
         `the new system could not roll the host back after a failed boot: its configuration needs services.n3x with the same data_dir`,
       );
@@ -105,7 +109,7 @@ export class SystemBuild {
   }
 
   /** Whether the new system has the boot unit that finds the change's record, and so can roll the host back. */
-  async #guardsItself(to: string): Promise<boolean> {
+  async #canRollBack(to: string): Promise<boolean> {
     const text = await readIfThere(join(to, 'etc/systemd/system', BOOT_UNIT));
     return text?.includes(recordDirectory(this.#options.places)) ?? false;
   }

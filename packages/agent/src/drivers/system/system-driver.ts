@@ -28,7 +28,7 @@ import { pause } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
-import { arm, forgetChange, wayBackOf } from './arming.ts';
+import { arm, forgetChange, rollbackRootOf } from './arming.ts';
 import { checkHost, recheckHost } from './checks.ts';
 import { Hooks } from './hooks.ts';
 import { SystemInspection } from './inspection.ts';
@@ -41,6 +41,7 @@ import { GUARD_UNIT, Units } from './units.ts';
 
 /** Time in ms between two polls of the host. */
 const OBSERVE_MS = 5_000;
+/** Time in ms between two polls of the guard while it carries out a decision. */
 const POLL_MS = 250;
 /** Time in ms that the guard gets to carry out a decision, before the action fails with the reason for the delay. */
 const CARRY_OUT_MS = 300_000;
@@ -56,13 +57,17 @@ export interface SystemDriverOptions {
   readonly className?: () => string | undefined;
   readonly nix: () => NixOptions;
   readonly journal: Pick<JournalPort, 'log'>;
+  /** Called when an action has ended, with the token that `perform` got for it. */
   readonly onDone: (token: number, outcome: SystemOutcome) => void;
   /** Called when the system has changed. */
   readonly onObserved: (system: ObservedSystem) => void;
   readonly exec?: Exec;
 }
 
-/** The driver of a NixOS host. */
+/**
+ * The driver of a NixOS host. `SystemAction` describes its actions. A rollout is identified by its `createdIndex`, and
+ * a change by its `token`. Both are Raft indexes.
+ */
 export class SystemDriver implements SystemPort {
   readonly #options: SystemDriverOptions;
   readonly #host: { readonly places: SystemPlaces; readonly units: Units; readonly exec: Exec };
@@ -70,7 +75,7 @@ export class SystemDriver implements SystemPort {
   readonly #hooks: Hooks;
   /** Answers questions about the host. */
   readonly inspection: SystemInspection;
-  readonly #end = new AbortController();
+  readonly #closing = new AbortController();
   readonly #working = new Set<Promise<void>>();
   readonly #watcher = new Watcher({
     inspect: () => this.#inspect(),
@@ -78,6 +83,7 @@ export class SystemDriver implements SystemPort {
     onError: (error) => this.#options.journal.log('error', 'system.lookFailed', { error: describeError(error) }),
     pollMs: OBSERVE_MS,
   });
+  /** The results of the last `lock` action, which pins a flake to its revision, and of the last `build`. */
   #locked: LockedFlake | undefined;
   #built: BuiltSystem | undefined;
   /** Result of the checks. It is only kept in memory, so the next daemon repeats them. */
@@ -85,12 +91,12 @@ export class SystemDriver implements SystemPort {
   /** Units that had already failed when a rollout was kept. Later failures count as caused by the rollout. */
   #watched: { readonly createdIndex: number; readonly failed: readonly string[] } | undefined;
   /** The problem that the checks have found after a rollout was kept. */
-  #ill: ObservedSystem['ill'];
+  #laterProblem: ObservedSystem['ill'];
   /** The failed attempts in a row to build for a rollout. */
-  #failed: { readonly createdIndex: number; readonly times: number } | undefined;
+  #buildFailures: { readonly createdIndex: number; readonly times: number } | undefined;
   /** Whether a change may be under way. False once the host was seen with neither a record nor a guard. */
-  #mayChange = true;
-  /** Builds under way, by token. */
+  #mayBeChanging = true;
+  /** The running builds, by the token of their action. */
   readonly #builds = new Map<number, AbortController>();
   /** Whether this is a NixOS host that n3x can change. Otherwise the driver observes nothing, so it has nothing to do. */
   readonly canChange: boolean;
@@ -121,12 +127,12 @@ export class SystemDriver implements SystemPort {
     } catch (error) {
       this.#options.journal.log('error', 'system.startFailed', { error: describeError(error) });
     }
-    if (!this.#end.signal.aborted) await this.#watcher.start();
+    if (!this.#closing.signal.aborted) await this.#watcher.start();
   }
 
-  /** Reports the system even if nothing has changed, because there is a new receiver. */
+  /** Reports the system even if nothing has changed, for a new listener. */
   observeAgain(): void {
-    void this.#watcher.observeAgain();
+    void this.#watcher.observeAndReport();
   }
 
   perform(token: number, action: SystemAction): void {
@@ -151,7 +157,7 @@ export class SystemDriver implements SystemPort {
 
   /** Ends builds and checks. A change that is under way continues without n3xd. */
   async close(): Promise<void> {
-    this.#end.abort();
+    this.#closing.abort();
     await Promise.all([...this.#working, this.#watcher.stop()]);
   }
 
@@ -168,21 +174,22 @@ export class SystemDriver implements SystemPort {
     }
     // Report the effect first, so that whoever learns of the completion finds current facts.
     await this.observe();
-    if (!this.#end.signal.aborted) this.#options.onDone(token, outcome);
+    if (!this.#closing.signal.aborted) this.#options.onDone(token, outcome);
   }
 
   async #act(actionToken: number, action: SystemAction): Promise<void> {
     if (action.type === 'build' || action.type === 'lock') return await this.#prepare(actionToken, action);
     if (action.type === 'watch') return await this.#watch(action);
     if (action.type === 'arm') return await arm(this.#host, action.change);
-    if (action.type === 'hook') return await this.#hooks.run(action.hook, action.turn, this.#end.signal);
+    if (action.type === 'hook') return await this.#hooks.run(action.hook, action.turn, this.#closing.signal);
     if (action.type === 'forgetTurn') return await this.#hooks.forget();
-    if (action.type === 'release') return await rm(wayBackOf(this.#options.places), { force: true });
+    // Let garbage collection remove the system that was kept for a rollback.
+    if (action.type === 'release') return await rm(rollbackRootOf(this.#options.places), { force: true });
     const token = 'change' in action ? action.change.token : action.token;
     const record = await this.#record();
     // Without its record, the change is over.
     if (record?.recorded.token !== token) return;
-    const { signal } = this.#end;
+    const { signal } = this.#closing;
     switch (action.type) {
       case 'activate':
         return await activate(this.#host, record, signal);
@@ -206,10 +213,13 @@ export class SystemDriver implements SystemPort {
     }
   }
 
+  /**
+   * Performs a `lock` or a `build`. After a permanent failure, or too many failures, the build is reported as failed.
+   */
   async #prepare(actionToken: number, action: Extract<SystemAction, { type: 'build' | 'lock' }>): Promise<void> {
     const { createdIndex } = action;
     const cancelled = new AbortController();
-    const signal = AbortSignal.any([this.#end.signal, cancelled.signal]);
+    const signal = AbortSignal.any([this.#closing.signal, cancelled.signal]);
     this.#builds.set(actionToken, cancelled);
     try {
       if (action.type === 'build') this.#built = await this.#build.build(action, signal);
@@ -217,15 +227,17 @@ export class SystemDriver implements SystemPort {
         this.#locked = { createdIndex, flake: await this.#build.lock(action, signal) };
         this.#built = undefined;
       }
-      this.#failed = undefined;
+      this.#buildFailures = undefined;
     } catch (error) {
-      const times = (this.#failed?.createdIndex === createdIndex ? this.#failed.times : 0) + 1;
-      this.#failed = { createdIndex, times };
+      const times = (this.#buildFailures?.createdIndex === createdIndex ? this.#buildFailures.times : 0) + 1;
+      this.#buildFailures = { createdIndex, times };
       const isFinal = error instanceof DriverFailure && !error.retriable;
+      // A failure that may be temporary is only rejected at first, so that the action is retried.
       if ((!isFinal && times < BUILD_ATTEMPTS) || signal.aborted) throw error;
       const message = describeError(error).slice(0, MESSAGE_LIMIT);
       this.#built = { createdIndex, to: null, way: 'live', message, ...(!isFinal && { retriable: true }) };
-      // A rollout that follows a Git branch tries again, after a growing delay.
+      // Still reject a temporary failure, so that a rollout that follows a Git branch tries again after a growing
+      // delay.
       if (!isFinal) throw error;
     } finally {
       this.#builds.delete(actionToken);
@@ -235,41 +247,43 @@ export class SystemDriver implements SystemPort {
   /** Checks whether the host is still healthy. If so, it pauses, to delay the next check. */
   async #watch({ createdIndex, checks }: Extract<SystemAction, { type: 'watch' }>): Promise<void> {
     const { units } = this.#host;
-    const { signal } = this.#end;
+    const { signal } = this.#closing;
     if (this.#watched?.createdIndex !== createdIndex) {
       this.#watched = { createdIndex, failed: (await units.before()).failed };
     }
     const message = await recheckHost(this.#host, this.#watched.failed, checks, signal);
     if (message === undefined) await pause(OBSERVE_MS, signal);
-    else this.#ill = { createdIndex, message: message.slice(0, MESSAGE_LIMIT) };
+    else this.#laterProblem = { createdIndex, message: message.slice(0, MESSAGE_LIMIT) };
   }
 
   /** Waits until the guard has carried out the decision. Starts it again if it has ended. */
   async #carryOut(record: ChangeRecord): Promise<void> {
     const { units } = this.#host;
-    const end = performance.now() + CARRY_OUT_MS;
+    const deadlineMs = performance.now() + CARRY_OUT_MS;
     for (;;) {
-      const runs = await units.runs(GUARD_UNIT);
+      const isGuardRunning = await units.runs(GUARD_UNIT);
+      // The guard writes the file `over` when it is done, and `trouble` when an attempt has failed.
       const isOver = await record.has('over');
-      if (isOver && !runs) return;
-      if (performance.now() >= end) throw new Error((await record.text('trouble')) ?? 'the host is still changing');
-      if (!runs) await runScript(this.#host, record, 'arm', '0');
-      await pause(POLL_MS, this.#end.signal);
-      this.#end.signal.throwIfAborted();
+      if (isOver && !isGuardRunning) return;
+      if (performance.now() >= deadlineMs)
+        throw new Error((await record.text('trouble')) ?? 'the host is still changing');
+      if (!isGuardRunning) await runScript(this.#host, record, 'arm', '0');
+      await pause(POLL_MS, this.#closing.signal);
+      this.#closing.signal.throwIfAborted();
     }
   }
 
   async #inspect(): Promise<ObservedSystem | undefined> {
     if (!this.canChange) return undefined;
-    const change = await this.#change();
+    const change = await this.#observeChange();
     return {
       ...(await systemsOf(this.#options.places)),
       ...(await this.#hooks.inspect()),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
       ...(this.#built === undefined ? {} : { built: this.#built }),
-      ...(this.#ill === undefined ? {} : { ill: this.#ill }),
+      ...(this.#laterProblem === undefined ? {} : { ill: this.#laterProblem }),
       ...(change === undefined ? {} : { change }),
-      ...((await exists(wayBackOf(this.#options.places))) && { hasWayBack: true }),
+      ...((await exists(rollbackRootOf(this.#options.places))) && { hasWayBack: true }),
     };
   }
 
@@ -279,14 +293,14 @@ export class SystemDriver implements SystemPort {
    */
   async #record(): Promise<ChangeRecord | undefined> {
     const record = await ChangeRecord.read(this.#options.places);
-    if (record === undefined && this.#mayChange && (await this.#host.units.runs(GUARD_UNIT))) {
+    if (record === undefined && this.#mayBeChanging && (await this.#host.units.runs(GUARD_UNIT))) {
       throw new Error('a file system hides the record of the change, so the host will be rolled back');
     }
-    this.#mayChange = record !== undefined;
+    this.#mayBeChanging = record !== undefined;
     return record;
   }
 
-  async #change(): Promise<ObservedChange | undefined> {
+  async #observeChange(): Promise<ObservedChange | undefined> {
     const record = await this.#record();
     if (record === undefined) return undefined;
     const { token } = record.recorded;
@@ -303,7 +317,7 @@ export class SystemDriver implements SystemPort {
       ...(activated === undefined ? {} : { activated }),
       ...(checked === undefined ? {} : { checked }),
       isOver: decision !== 'open' && !armed && (await record.has('over')),
-      message: decision === 'back' ? await whyBack(record) : ((await record.text('over')) ?? ''),
+      message: decision === 'back' ? await rollbackMessage(record) : ((await record.text('over')) ?? ''),
     };
   }
 
@@ -316,12 +330,12 @@ export class SystemDriver implements SystemPort {
 }
 
 /** Returns why the host was rolled back, and what else happened during the rollback. */
-async function whyBack(record: ChangeRecord): Promise<string> {
+async function rollbackMessage(record: ChangeRecord): Promise<string> {
   const reason = (await record.text('reason')) ?? 'the change was not complete in time';
-  // The file `over` may describe somebody else's change of the system. If that caused the rollback, it replaces the
-  // reason.
-  const others = (await record.text('over')) ?? '';
-  return (others !== '' && (await record.interrupted()) === 'changed' ? [others] : [reason, others])
+  // The file `over` has further details, which follow the reason. If somebody else's change of the system caused the
+  // rollback, they describe that, and replace the reason.
+  const details = (await record.text('over')) ?? '';
+  return (details !== '' && (await record.interrupted()) === 'changed' ? [details] : [reason, details])
     .filter((text) => text !== '')
     .join('; ')
     .slice(0, MESSAGE_LIMIT);

@@ -9,7 +9,9 @@ import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
 
 const TYPES = 'service|socket|timer|path|mount|automount|swap|target|slice|scope';
 const UNIT = new RegExp(`\\.(?:${TYPES})$`);
-/** Drop-ins of one unit, of all with a prefix like `user-.slice`, or of a whole type. */
+/**
+ * Matches a directory of drop-ins: for one unit, for all units with a prefix like `user-.slice`, or for a whole type.
+ */
 const DROP_INS = new RegExp(`^((?:.*\\.)?(?:${TYPES}))\\.d$`);
 const DEPENDENCIES = /\.(?:wants|requires|upholds)$/;
 
@@ -24,17 +26,17 @@ export async function changedUnits(before: string, after: string): Promise<strin
   const readers = [
     (system: string) => fileSystems(system),
     (system: string) => managerSettings(system),
-    (system: string) => units(join(system, 'etc/systemd/system'), ''),
-    (system: string) => units(join(system, 'etc/systemd/user'), ' of users'),
+    (system: string) => readUnits(join(system, 'etc/systemd/system'), ''),
+    (system: string) => readUnits(join(system, 'etc/systemd/user'), ' of users'),
   ];
   const changes: string[] = [];
   for (const read of readers) {
     const [old, next] = await Promise.all([read(before), read(after)]);
     for (const name of [...new Set([...old.keys(), ...next.keys()])].sort()) {
-      const was = old.get(name);
-      const is = next.get(name);
-      if (was !== is)
-        changes.push(was === undefined ? `${name} is new` : is === undefined ? `${name} is removed` : name);
+      const oldText = old.get(name);
+      const newText = next.get(name);
+      if (oldText !== newText)
+        changes.push(oldText === undefined ? `${name} is new` : newText === undefined ? `${name} is removed` : name);
     }
   }
   return changes;
@@ -55,7 +57,11 @@ async function managerSettings(system: string): Promise<Definitions> {
   return new Map([['systemd itself (system.conf)', `${await textOf(path)}${await dropIns(`${path}.d`)}`]]);
 }
 
-async function units(directory: string, suffix: string): Promise<Definitions> {
+/**
+ * Reads the units in a directory. A unit's text joins its file, its drop-ins and the lists that want it. Masked units
+ * are left out. `suffix` is appended to each name.
+ */
+async function readUnits(directory: string, suffix: string): Promise<Definitions> {
   const found: Definitions = new Map();
   const masked: string[] = [];
   const add = (unit: string, text: string): void => {
@@ -63,9 +69,9 @@ async function units(directory: string, suffix: string): Promise<Definitions> {
   };
   for (const name of await namesIn(directory)) {
     const path = join(directory, name);
-    const extended = DROP_INS.exec(name)?.[1];
-    if (extended !== undefined) {
-      add(UNIT.test(extended) ? extended : `every ${extended}`, await dropIns(path));
+    const dropInTarget = DROP_INS.exec(name)?.[1];
+    if (dropInTarget !== undefined) {
+      add(UNIT.test(dropInTarget) ? dropInTarget : `every ${dropInTarget}`, await dropIns(path));
     } else if (DEPENDENCIES.test(name)) {
       // A unit that is newly wanted starts, although its file is the same.
       for (const unit of await namesIn(path)) add(unit, `\n${name}\n`);

@@ -2,13 +2,16 @@
 import { type Exec, exec, type RunResult } from '../../base/exec.ts';
 import type { UnitsBefore } from './record.ts';
 
-/** The services that `change.sh` starts. */
+/**
+ * The services that `change.sh` starts. The guard rolls a change of the system back at its deadline, and the switch
+ * activates the new system.
+ */
 export const GUARD_UNIT = 'n3x-rollout-guard.service';
 export const SWITCH_UNIT = 'n3x-rollout-switch.service';
 
 const CALL_TIMEOUT_MS = 30_000;
 /** Kinds of units that stay active, and that can be started again. */
-const LASTING = ['--type=service,socket,timer,path,mount,automount,swap,target', '--state=active'];
+const LASTING_ACTIVE_FILTER = ['--type=service,socket,timer,path,mount,automount,swap,target', '--state=active'];
 /** Properties that name the units that want a unit. */
 const WANTED_BY = ['WantedBy', 'RequiredBy', 'UpheldBy', 'BoundBy'];
 /**
@@ -26,10 +29,10 @@ const NOT_RESTORED = /^(?:microvm|n3x-|user@|user-runtime-dir@|run-)/;
  * Units whose failure says nothing about a system: the services of this driver, and the service that marks a boot as
  * good. With boot counting, that service fails whenever it runs twice in a boot.
  */
-const NOT_JUDGED = /^(?:n3x-rollout-|systemd-bless-boot\.service$)/;
+const IGNORED_UNITS = /^(?:n3x-rollout-|systemd-bless-boot\.service$)/;
 
 /** `microvm@NAME.service` and its helpers. They fail when a guest crashes, and the leader watches the VMs themselves. */
-const OF_GUEST = /^microvm(?:-[a-z-]+)?@/;
+const GUEST_UNITS = /^microvm(?:-[a-z-]+)?@/;
 
 /** The units of the host. */
 export class Units {
@@ -41,9 +44,9 @@ export class Units {
     this.#exec = run;
   }
 
-  /** Units to compare with after a change. */
+  /** Returns the units that are active or failing now, to compare with after a change of the system. */
   async before(): Promise<UnitsBefore> {
-    const active = (await this.#list(LASTING)).filter((unit) => !NOT_RESTORED.test(unit));
+    const active = (await this.#list(LASTING_ACTIVE_FILTER)).filter((unit) => !NOT_RESTORED.test(unit));
     return { active, failed: [...(await this.failed()), ...(await this.restarting())] };
   }
 
@@ -64,16 +67,17 @@ export class Units {
   }
 
   /**
-   * Selects the units that are inactive, although the running system has them and an active unit wants them. The switch
-   * reports no failure when, for example, a service is bound to a skipped unit. `isQueued`: it waits for its start.
+   * Selects those of `units` that are inactive, although the running system has them and an active unit wants them.
+   * This is needed because the switch reports no failure when, for example, a service is bound to a skipped unit.
+   * `isQueued` means that the unit waits for its start.
    */
   async stopped(units: readonly string[]): Promise<{ readonly unit: string; readonly isQueued: boolean }[]> {
     const active = new Set(await this.#list(['--state=active']));
-    const others = units.filter((unit) => !active.has(unit) && !NOT_JUDGED.test(unit));
-    if (others.length === 0) return [];
+    const notActive = units.filter((unit) => !active.has(unit) && !IGNORED_UNITS.test(unit));
+    if (notActive.length === 0) return [];
     const names = ['Id', 'LoadState', 'ActiveState', 'Job', 'Result', 'ConditionResult', 'ConditionTimestampMonotonic'];
     const properties = `--property=${[...names, 'Type', 'RemainAfterExit', ...WANTED_BY, ...RELIEVED_BY].join(',')}`;
-    const { stdout } = await this.#runOrThrow(['systemctl', 'show', properties, '--', ...others]);
+    const { stdout } = await this.#runOrThrow(['systemctl', 'show', properties, '--', ...notActive]);
     return stdout.split('\n\n').flatMap((block) => {
       const of = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(block)?.[1] ?? '';
       const anyActive = (lists: readonly string[]): boolean =>
@@ -85,6 +89,7 @@ export class Units {
         of('Result') === 'exec-condition';
       // The new system may have made it a service that is inactive after each run.
       if (of('Type') === 'oneshot' && of('RemainAfterExit') === 'no') return [];
+      // Report only a unit that is inactive and wanted, with nothing that excuses it.
       if (of('ActiveState') !== 'inactive' || isGone || isSkipped || !anyActive(WANTED_BY) || anyActive(RELIEVED_BY))
         return [];
       return [{ unit: of('Id'), isQueued: !['', '0'].includes(of('Job')) }];
@@ -110,7 +115,7 @@ export class Units {
   async #relevantUnits(state: string): Promise<string[]> {
     const units: string[] = [];
     for (const unit of await this.#list([`--state=${state}`])) {
-      if (NOT_JUDGED.test(unit) || OF_GUEST.test(unit)) continue;
+      if (IGNORED_UNITS.test(unit) || GUEST_UNITS.test(unit)) continue;
       if ((await this.show(unit, 'Transient')).trim() !== 'yes') units.push(unit);
     }
     return units;
@@ -136,7 +141,7 @@ export class Units {
   }
 }
 
-/** The names in a property of `systemctl show`, which quotes those with a backslash. */
+/** Splits a list of units from `systemctl show`, which quotes and escapes the names that contain a backslash. */
 function unitsIn(list: string): string[] {
   return list.split(' ').map((name) => name.replace(/^"|"$/g, '').replaceAll('\\\\', '\\'));
 }

@@ -1,8 +1,15 @@
-/** Parses the kernel's counters. Sources: proc(5), and the kernel's admin-guide/cgroup-v2. */
+/**
+ * Parses the kernel's counters of CPU, memory, disk and network, for the host and for each VM. Sources: proc(5), and
+ * the kernel's admin-guide/cgroup-v2. `root` is the directory that has `proc` and `sys`, which is empty outside of
+ * tests.
+ */
 import type { VmCounters } from '@n3x/core/api/usage-routes';
 import type { Lines } from './kernel-files.ts';
 
-/** The lines that this module reads. Lines of `stat` and `loadavg` begin with a number, lines of `net/dev` with a link. */
+/**
+ * The grep pattern for the lines that this module reads. Lines of `stat` and `loadavg` begin with a number, lines of
+ * `net/dev` with the name of a network link.
+ */
 export const WANTED_LINES =
   '^([0-9]|cpu|usage_usec |anon |shmem |VmRSS:|HugetlbPages:|read_bytes:|write_bytes:|MemTotal:|MemAvailable:| *[^ :]+:( +[0-9]+){16})';
 /** USER_HZ, the unit of times in `/proc`. */
@@ -70,9 +77,10 @@ export function trafficOf(root: string, lines: Lines): Traffic {
 /** Parses the {@link hostFiles}. */
 export function hostSample(root: string, lines: Lines): HostSample {
   const [stat = '', memory = '', load = '0'] = hostFiles(root).map((path) => lines.get(path));
-  const [all = '', ...cores] = stat.trim().split('\n');
-  // The later columns are the time of guests, which the first ones include.
-  const ticks = all.split(/ +/).slice(1, 9).map(Number);
+  const [totalLine = '', ...cores] = stat.trim().split('\n');
+  // Only the first eight columns count. The later ones are the time of guests, which the first ones include.
+  const ticks = totalLine.split(/ +/).slice(1, 9).map(Number);
+  // Idle time includes the time spent waiting for I/O.
   const idle = (ticks[3] ?? 0) + (ticks[4] ?? 0);
   const totalKib = numberAfter(memory, 'MemTotal:') ?? 0;
   return {
@@ -85,6 +93,9 @@ export function hostSample(root: string, lines: Lines): HostSample {
   };
 }
 
+/**
+ * Parses the CPU time from a control group's `cpu.stat`, or from a process's `stat`. Only the latter has parentheses.
+ */
 function cpuSecondsOf(text: string): number | null {
   // The command in parentheses may contain anything, so count fields from the last parenthesis.
   const end = text.lastIndexOf(')');
@@ -96,6 +107,7 @@ function cpuSecondsOf(text: string): number | null {
   return times === null ? null : (Number(times[1]) + Number(times[2])) / TICKS_PER_SECOND;
 }
 
+/** Parses the memory from a process's `status`, or else from a control group's `memory.stat`. */
 function memoryBytesOf(text: string): number {
   const residentKib = numberAfter(text, 'VmRSS:');
   if (residentKib !== null) return (residentKib + (numberAfter(text, 'HugetlbPages:') ?? 0)) * KIB;
@@ -118,7 +130,8 @@ export function vmSample(sources: Sources, lines: Lines, traffic: Traffic): VmSa
   for (const { name, isTap } of sources.links) {
     const bytes = traffic.get(name);
     if (bytes === undefined) continue;
-    // A tap receives what the guest sends. A macvtap counts as the guest does.
+    // A tap's directions are the reverse of the guest's: it receives what the guest sends. A macvtap's are the same as
+    // the guest's.
     total.networkReceivedBytes = (total.networkReceivedBytes ?? 0) + bytes[isTap ? 1 : 0];
     total.networkSentBytes = (total.networkSentBytes ?? 0) + bytes[isTap ? 0 : 1];
   }

@@ -24,7 +24,10 @@ const READ_MS = 10_000;
 /** The matching lines of each file, by path. Files that are missing or that n3xd may not read are left out. */
 export type Lines = ReadonlyMap<string, string>;
 
-/** Whether a path can be in a list. */
+/**
+ * Whether a path can be passed to the shell. It splits the list at white space, and grep's output is split at the
+ * colon.
+ */
 export function isListable(path: string): boolean {
   return !/[\s:]/.test(path);
 }
@@ -55,24 +58,24 @@ export class KernelFiles {
       let tail = '\n';
       const finish = (problem?: string): void => {
         clearTimeout(timer);
-        shell.stdout.off('data', take);
-        shell.off('close', ended);
+        shell.stdout.off('data', onData);
+        shell.off('close', onClose);
         if (problem === undefined) resolve(text.slice(0, text.lastIndexOf('=')));
         else {
           this.close();
           reject(new N3xError('N3X_DRIVER', `cannot read the counters of the kernel: ${problem}`));
         }
       };
-      const take = (chunk: string): void => {
+      const onData = (chunk: string): void => {
         text += chunk;
         tail = (tail + chunk.slice(-TAIL_LENGTH)).slice(-TAIL_LENGTH);
         const code = /\n=(\d+)\n$/.exec(tail)?.[1];
         if (code !== undefined) finish(problemOf(Number(code)));
       };
-      const ended = (): void => finish('the reading process has ended');
+      const onClose = (): void => finish('the reading process has ended');
       const timer = setTimeout(finish, READ_MS, `no answer within ${READ_MS / 1000} s`);
-      shell.stdout.on('data', take);
-      shell.once('close', ended);
+      shell.stdout.on('data', onData);
+      shell.once('close', onClose);
       shell.stdin.write(request);
     });
   }
@@ -88,7 +91,7 @@ export class KernelFiles {
     const forget = (): void => {
       if (this.#shell === shell) this.#shell = undefined;
     };
-    // `close` follows each of these, and reports the failure.
+    // The shell's `close` event follows each of these, and reports the failure.
     shell.on('error', forget).on('exit', forget);
     shell.stdin.on('error', forget);
     shell.stdout.setEncoding('latin1');

@@ -1,4 +1,4 @@
-/** Turns two samples into rates. */
+/** Computes the usage of the host and of a VM from two samples of their counters. */
 import type { HostUsage, VmCounters, VmUsage } from '@n3x/core/api/usage-routes';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { Sample } from './usage-meter.ts';
@@ -7,7 +7,7 @@ type Interval = readonly [before: Sample, now: Sample];
 
 const rounded = (value: number): number => Math.round(value * 1000) / 1000;
 
-/** The usage of the host. */
+/** The usage of the host. `busyCpus` is the average number of busy CPUs between the samples. */
 export function hostRates([before, now]: Interval): Omit<HostUsage, 'name'> {
   const { busySeconds, idleSeconds, ...gauges } = now.host;
   const busy = Math.max(0, busySeconds - before.host.busySeconds);
@@ -26,6 +26,7 @@ export function vmRates(
   const rate = (counter: keyof VmCounters): number | null => {
     const from = earlier?.pid === sample.pid ? earlier.total[counter] : null;
     const to = sample.total[counter];
+    // There is no rate if a value is missing, the process has changed, or the counter has fallen.
     return from === null || to === null || to < from ? null : rounded(((to - from) * 1000) / (now.atMs - before.atMs));
   };
   const perSecond = {

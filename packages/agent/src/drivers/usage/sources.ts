@@ -1,6 +1,6 @@
 /**
- * Finds the files with the counters of VMs. The shell of kernel-files.ts reads what is needed for that, for all VMs
- * together.
+ * Finds out, for each VM, which files of the kernel have its counters: those of its control group, or else those of its
+ * process. It reads what it needs for all VMs at once, through kernel-files.ts.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { readRunner } from '../microvm/runner.ts';
@@ -8,7 +8,7 @@ import type { Sources, VmProcess } from './counters.ts';
 import { isListable, type KernelFiles, type Lines } from './kernel-files.ts';
 
 /** VMs per turn of the event loop. */
-export const SLICE = 50;
+export const VMS_PER_TURN = 50;
 
 /** The files in which a runner lists its taps and its macvtaps. Empty if their paths cannot be passed to the shell. */
 function linkFiles({ runner }: VmProcess): string[] {
@@ -25,9 +25,10 @@ function listedLinks(vm: VmProcess, lines: Lines): Sources['links'] {
   return links;
 }
 
+/** Reads a VM's network links directly from its runner, for a runner whose path the shell cannot take. */
 async function readLinks(runner: string): Promise<Sources['links']> {
   const { interfaces, macs } = await readRunner(runner);
-  // A runner lists its macvtaps last, and only their MACs.
+  // A runner lists its macvtaps last, and has MACs only for those. So all earlier interfaces are taps.
   return interfaces.map((name, at) => ({ name, isTap: at < interfaces.length - macs.length }));
 }
 
@@ -48,30 +49,31 @@ function groupsOf(root: string, { name, pid }: VmProcess, lines: Lines): string[
 export async function findSources(root: string, vms: readonly VmProcess[], files: KernelFiles): Promise<Sources[]> {
   const paths: string[] = [];
   for (const vm of vms) paths.push(`${root}/proc/${vm.pid}/cgroup`, ...linkFiles(vm));
-  // Starting the shell takes a whole turn.
+  // Starting the shell takes long, so give it its own turn of the event loop.
   await nextTurn();
   const lines = await files.read('.', paths);
   await nextTurn();
-  const places = vms.map((vm) => groupsOf(root, vm, lines));
-  const stats: string[] = [];
-  for (const group of places.flat()) stats.push(`${group}/cpu.stat`, `${group}/memory.stat`);
-  const existing = stats.length === 0 ? lines : await files.read('^(usage_usec|anon) ', stats);
+  const groupCandidates = vms.map((vm) => groupsOf(root, vm, lines));
+  const statFiles: string[] = [];
+  for (const group of groupCandidates.flat()) statFiles.push(`${group}/cpu.stat`, `${group}/memory.stat`);
+  const existing = statFiles.length === 0 ? lines : await files.read('^(usage_usec|anon) ', statFiles);
   const all: Sources[] = [];
   for (const vm of vms) {
-    if (all.length % SLICE === 0) await nextTurn();
+    if (all.length % VMS_PER_TURN === 0) await nextTurn();
     const { name, uid, pid, runner } = vm;
-    const process = `${root}/proc/${pid}`;
-    const group = places[all.length]?.find((place) => existing.has(`${place}/cpu.stat`));
+    const procDirectory = `${root}/proc/${pid}`;
+    // The number of results so far is the index of this VM.
+    const group = groupCandidates[all.length]?.find((place) => existing.has(`${place}/cpu.stat`));
     const hasMemory = group !== undefined && existing.has(`${group}/memory.stat`);
     all.push({
       name,
       uid,
       pid,
       runner,
-      cpu: group === undefined ? `${process}/stat` : `${group}/cpu.stat`,
-      memory: hasMemory ? `${group}/memory.stat` : `${process}/status`,
+      cpu: group === undefined ? `${procDirectory}/stat` : `${group}/cpu.stat`,
+      memory: hasMemory ? `${group}/memory.stat` : `${procDirectory}/status`,
       // Not the group's `io.stat`. It is off by default, and lists the same bytes for each layer of LVM, LUKS or RAID.
-      disk: `${process}/io`,
+      disk: `${procDirectory}/io`,
       links: runner === undefined || isListable(runner) ? listedLinks(vm, lines) : await readLinks(runner),
     });
   }

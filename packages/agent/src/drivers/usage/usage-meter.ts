@@ -12,7 +12,7 @@ import {
   WANTED_LINES,
 } from './counters.ts';
 import { KernelFiles } from './kernel-files.ts';
-import { findSources, SLICE } from './sources.ts';
+import { findSources, VMS_PER_TURN } from './sources.ts';
 
 /**
  * Time in ms for which a sample answers further requests. It is also the shortest interval over which a rate is
@@ -50,12 +50,12 @@ export class UsageMeter implements HostMeter {
   readonly #root: string;
   readonly #files = new KernelFiles();
   #sources = new Map<number, Sources>();
-  #before: Sample | undefined;
+  #previous: Sample | undefined;
   #last: Sample | undefined;
   #reading: Promise<Sample> | undefined;
   #linger: NodeJS.Timeout | undefined;
 
-  /** Tests name another `root` for `/proc` and `/sys`. */
+  /** `root` is the directory that has `proc` and `sys`. Only tests set it. */
   constructor(processes: () => Iterable<VmProcess>, root = '') {
     this.#processes = processes;
     this.#root = root;
@@ -71,7 +71,7 @@ export class UsageMeter implements HostMeter {
 
   async interval(): Promise<readonly [Sample, Sample]> {
     const first = await this.sample();
-    if (this.#before !== undefined && first.atMs - this.#before.atMs <= RECENT_MS) return [this.#before, first];
+    if (this.#previous !== undefined && first.atMs - this.#previous.atMs <= RECENT_MS) return [this.#previous, first];
     while (performance.now() < first.atMs + FRESH_MS)
       await sleep(Math.max(1, first.atMs + FRESH_MS - performance.now()));
     return [first, await this.sample()];
@@ -82,7 +82,7 @@ export class UsageMeter implements HostMeter {
     clearTimeout(this.#linger);
     this.#files.close();
     this.#sources = new Map();
-    this.#before = undefined;
+    this.#previous = undefined;
     this.#last = undefined;
   }
 
@@ -108,11 +108,11 @@ export class UsageMeter implements HostMeter {
     const vms = new Map<string, VmSample>();
     let count = 0;
     for (const sources of all.values()) {
-      if (count++ % SLICE === 0) await nextTurn();
+      if (count++ % VMS_PER_TURN === 0) await nextTurn();
       const sample = vmSample(sources, lines, traffic);
       if (sample !== undefined) vms.set(sources.name, sample);
     }
-    this.#before = this.#last;
+    this.#previous = this.#last;
     this.#last = { atMs, host: hostSample(this.#root, lines), vms };
     return this.#last;
   }

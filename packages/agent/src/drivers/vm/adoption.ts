@@ -1,6 +1,9 @@
 /**
- * Finds microVMs that existed before n3x, takes one over without touching its process, and hands one back. A VM of
- * the host's own NixOS configuration is left alone until `services.n3x.adoptedVms` names it.
+ * Finds microVMs that existed before n3x, takes one over without touching its process, and hands one back. A VM of the
+ * host's own NixOS configuration is left alone until `services.n3x.adoptedVms` names it.
+ *
+ * Two files in a VM's directory say who owns it: the marker says that n3x manages the VM, and the mark names the
+ * cluster and host.
  */
 
 import { join } from 'node:path';
@@ -17,13 +20,13 @@ import type { BuiltRunner, Nix } from '../../nix/nix-build.ts';
 import { writeBuilt } from '../microvm/built-file.ts';
 import { GUEST_FILE, writeGuest } from '../microvm/guest-file.ts';
 import { handOverText } from '../microvm/host-units.ts';
-import { closeVmFiles, type Layout, type VmRecords } from '../microvm/layout.ts';
+import { type Layout, makeVmFilesPrivate, type VmRecords } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
 import { PLACES_FILE } from '../microvm/places-file.ts';
 import { adoptPlaces } from './data-places.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
-import { withoutTaps } from './vm-actions.ts';
+import { markerResources } from './vm-actions.ts';
 
 /** A microVM of a host, by owner. */
 export type FoundVm =
@@ -89,7 +92,7 @@ export class Adoption {
     return found;
   }
 
-  /** One of them. Throws `NotFound` when there is none with that name. */
+  /** Returns one microVM by name. Throws `NotFound` when there is none. */
   async inspect(name: string): Promise<FoundVm> {
     const { layout, supervisor, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
@@ -105,9 +108,10 @@ export class Adoption {
     const pid = running?.pid ?? null;
     if (await layout.isDeclarative(name)) return { kind: 'declarative', name, pid };
     const flake = (await layout.readFile(name, 'flake'))?.trim();
-    const by = claim.left === undefined ? {} : { leftBy: markText(claim.left.mark) };
-    if (pid === null && !(await exists(layout.path(name, 'current')))) return { kind: 'remains', name, pid, ...by };
-    return { kind: 'foreign', name, pid, flake: flake === undefined || flake === '' ? null : flake, ...by };
+    const formerOwner = claim.left === undefined ? {} : { leftBy: markText(claim.left.mark) };
+    if (pid === null && !(await exists(layout.path(name, 'current'))))
+      return { kind: 'remains', name, pid, ...formerOwner };
+    return { kind: 'foreign', name, pid, flake: flake === undefined || flake === '' ? null : flake, ...formerOwner };
   }
 
   /** Evaluates the flake of a microVM that n3x does not manage. Changes nothing. */
@@ -117,7 +121,7 @@ export class Adoption {
     const ref = found.kind === 'foreign' ? (source.ref ?? found.flake) : null;
     if (ref === null) throw notAdoptable(found);
     const known = { flake: ref, pid: found.pid, isAutostarted: await layout.isAutostarted(name) };
-    let missing: DriverFailure | undefined;
+    let firstMissingError: DriverFailure | undefined;
     for (const attribute of source.attributes) {
       try {
         const target = { ref, attribute, vm: name, directory: layout.directory(name), refresh: true };
@@ -125,15 +129,15 @@ export class Adoption {
         return { ...known, ...inspected, attribute: inspected.resources.guest?.attribute ?? attribute };
       } catch (error) {
         if (!(error instanceof DriverFailure) || error.reason !== 'AttributeMissing') throw error;
-        missing ??= error;
+        firstMissingError ??= error;
       }
     }
-    throw missing ?? notAdoptable(found);
+    throw firstMissingError ?? notAdoptable(found);
   }
 
   /**
-   * Takes over a microVM on this host by writing its marker, the file that says n3x manages it. If its process runs,
-   * that becomes the VM's process.
+   * Takes over a microVM on this host by writing its marker. If its process runs, that becomes the VM's process. A
+   * failure restores the former owner.
    */
   async adopt(vm: DriverVm, examined?: Adoptable): Promise<void> {
     const { layout, supervisor, inputHash } = this.#context;
@@ -148,12 +152,13 @@ export class Adoption {
       await layout.takeOver(name);
       for (const link of ['current', 'booted'] as const) {
         const target = await layout.readLink(name, link);
-        // n3x roots the runner itself, so that it is not garbage-collected while in use.
+        // Setting the link again gives the runner a garbage collection root of n3x's own.
         if (target !== undefined) await layout.setLink(name, link, target);
       }
       if (examined !== undefined) await this.#recordBuild(vm, examined);
       await adoptPlaces(layout, vm, examined?.resources.places);
-      // Write the new uid before this host's name. The other way round, a crash would leave an unwanted VM of this host.
+      // Write the marker with the new uid before the mark with this host's name. The other way round, a crash would
+      // leave a VM with a former owner's uid, which this host would take for an unwanted one of its own.
       await writeMarker(directory, {
         format: 1,
         uid: vm.uid,
@@ -162,18 +167,18 @@ export class Adoption {
         inputHash: inputHash(vm),
         restarts: 0,
         startedGeneration: vm.generation,
-        // They hold data and must never be recreated.
+        // These images hold data, and must never be recreated.
         volumes: images,
-        evaluated: withoutTaps(examined?.resources ?? { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib }),
+        evaluated: markerResources(examined?.resources ?? { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib }),
         run: null,
       });
-      await closeVmFiles(layout, name);
+      await makeVmFilesPrivate(layout, name);
       await layout.sign(directory);
       const run = await supervisor.takeOver(name, vm.fenced);
       if (run !== undefined)
         await layout.updateMarker(name, (marker) => ({ ...marker, run: adoptedRun(run, marker, vm) }));
     } catch (error) {
-      await putBack(directory, claim.kind === 'foreign' ? claim.left : undefined);
+      await restoreOwnerFiles(directory, claim.kind === 'foreign' ? claim.left : undefined);
       await layout.handBack(name);
       throw error;
     }
@@ -183,7 +188,8 @@ export class Adoption {
   async #recordBuild({ name, rebuilds }: DriverVm, { flake, pin, resources }: Adoptable): Promise<void> {
     const { layout } = this.#context;
     await layout.writeFile(name, 'flake', `${flake}\n`);
-    // microvm.nix never removes this link, and makes it again when the host takes the VM back.
+    // Remove microvm.nix's link `toplevel`. microvm.nix never removes it, and makes it again when the host takes the VM
+    // back.
     await discard(layout.path(name, 'toplevel'));
     await writeGuest(layout, name, resources.guest);
     const source = pin && storedSource(pin);
@@ -202,10 +208,10 @@ export class Adoption {
     const claim = await layout.claimByFiles(name);
     if (claim.kind !== 'managed' || claim.marker.uid !== uid) return;
     const supervisor = supervisorOf(claim.marker);
-    // Inspect it first: it may have ended, and then it leaves things to clean up.
+    // Inspect the process first, which cleans up after it if it has ended.
     await supervisor.inspect(name, claim.marker);
     const inspected = await layout.claimByFiles(name);
-    await supervisor.letGo(name, inspected.kind === 'managed' ? inspected.marker.run : null);
+    await supervisor.releaseProcess(name, inspected.kind === 'managed' ? inspected.marker.run : null);
     await layout.handBack(name);
     for (const file of [START_ARGUMENTS, LIVE_FILE, GUEST_FILE, PLACES_FILE, MARKER_FILE, HOST_MARK_FILE])
       await discard(join(layout.directory(name), file));
@@ -218,10 +224,10 @@ function notAdoptable(found: FoundVm): DriverFailure {
 }
 
 /** Restores the ownership files of a directory after a failed adoption. */
-async function putBack(directory: string, left: VmRecords | undefined): Promise<void> {
-  if (left?.mark !== undefined) await writeMark(directory, left.mark);
+async function restoreOwnerFiles(directory: string, former: VmRecords | undefined): Promise<void> {
+  if (former?.mark !== undefined) await writeMark(directory, former.mark);
   else await discard(join(directory, HOST_MARK_FILE));
-  if (left !== undefined) await writeMarker(directory, left.marker);
+  if (former !== undefined) await writeMarker(directory, former.marker);
   else await discard(join(directory, MARKER_FILE));
 }
 

@@ -1,6 +1,6 @@
 /**
  * Records a build's places, which are the images and shares where its guest keeps data. Prevents a guest from starting
- * with an empty place where it had data.
+ * with an empty place where it had data. The source of a share is its directory on the host.
  */
 import { join, relative } from 'node:path';
 import { locatePlaces } from '@n3x/core/guest/data-places';
@@ -17,28 +17,32 @@ import { bindMountOf } from '../../base/mounts.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import {
+  findMissingMount,
+  findSeparateMount,
+  findVmSharingPlace,
   guardedPath,
   hostPath,
   isVacant,
-  missingMount,
   mountOf,
-  otherUser,
-  separateMount,
 } from '../microvm/place-state.ts';
 import { changePlacesRecord, type PlacesRecord, readPlacesRecord } from '../microvm/places-file.ts';
-import { readSources } from '../microvm/virtiofs.ts';
+import { readShareSources } from '../microvm/virtiofs.ts';
 import { canMountShares } from '../storage/volumes/share-mounts.ts';
 
 /** The mode that microvm.nix's host module gives the source of a share. */
 const SOURCE_MODE = 0o775;
 
-const EMPTY = { share: 'an empty folder there', image: 'an empty image there with truncate and mkfs' };
+/** What to create for a place that should start empty, for messages. */
+const EMPTY_PLACE_TEXT = { share: 'an empty folder there', image: 'an empty image there with truncate and mkfs' };
 
 async function isThere(path: string): Promise<boolean> {
   return (await unlessMissing(stat(path))) !== undefined;
 }
 
-/** The images and shares that no volume serves, and that the runner expects to stay as they are. */
+/**
+ * Returns the images and shares that are not backed by a volume. It leaves out those that the runner's own `preStart`
+ * script handles.
+ */
 function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): DataPlace[] {
   return places.filter(
     (place) =>
@@ -54,32 +58,43 @@ function isInput(place: DataPlace): boolean {
   return place.readOnly === true && !isInVmDirectory(place) && place.path !== '/nix/store';
 }
 
-/** A place with the facts of this host, instead of those of the host that evaluated it. */
+/**
+ * Updates a place from an evaluation, perhaps on another host, with the facts of this host: whether something is at its
+ * path (`isOccupied`), and why it cannot become a volume (`obstacle`).
+ */
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
   const { isOccupied: _, obstacle: known, ...place } = evaluated;
   if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
   if (!isInVmDirectory(place)) return evaluated;
   const cannotMount = place.type === 'share' && !(await canMountShares());
+  // A share's obstacle depends on whether this host can mount. An image keeps the obstacle from the evaluation.
   const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
   const path = layout.path(name, place.path);
-  const isUsed =
-    (await separateMount(layout, name, place.path)) ??
+  const otherUse =
+    (await findSeparateMount(layout, name, place.path)) ??
     (await bindMountOf(path)) ??
-    (await otherUser(layout, name, place.path));
-  const isOccupied = isUsed !== undefined || !(await isVacant(path));
+    (await findVmSharingPlace(layout, name, place.path));
+  const isOccupied = otherUse !== undefined || !(await isVacant(path));
   return { ...place, ...(obstacle && { obstacle }), ...(isOccupied && { isOccupied }) };
 }
 
 /** Why a build would give its guest an empty image or share at a mount point where it has data now. */
-async function renameProblem(layout: Layout, vm: DriverVm, next: readonly DataPlace[]): Promise<string | undefined> {
+async function renameProblem(
+  layout: Layout,
+  vm: DriverVm,
+  nextPlaces: readonly DataPlace[],
+): Promise<string | undefined> {
   const { places = [], attached } = await readPlacesRecord(layout, vm.name);
   if (vm.restore !== undefined || vm.spec.disposable === true) return undefined;
   const emptied: string[] = [];
   const moves: string[] = [];
   for (const old of plainPlaces(vm, places)) {
-    const successor = next.find(({ mountPoint }) => mountPoint !== undefined && mountPoint === old.mountPoint);
+    const successor = nextPlaces.find(({ mountPoint }) => mountPoint !== undefined && mountPoint === old.mountPoint);
     const isDetached = attached.some(({ declared }) => declared.path === old.path);
-    if (successor === undefined || old.readOnly || isDetached || next.some((one) => isSamePlace(one, old))) continue;
+    // An old place matters only if it is writable, is gone from the new build, and has a successor at its mount point.
+    // One whose volume was detached is skipped.
+    if (successor === undefined || old.readOnly || isDetached || nextPlaces.some((one) => isSamePlace(one, old)))
+      continue;
     const from = await hostPath(layout, vm.name, old.path);
     const to = await hostPath(layout, vm.name, successor.path);
     if ((await isVacant(from)) || !(await isVacant(to))) continue;
@@ -93,14 +108,14 @@ async function renameProblem(layout: Layout, vm: DriverVm, next: readonly DataPl
 /** Why a build would give its guest the data of another VM. A flake with absolute paths does that under a second name. */
 async function foreignProblem(layout: Layout, name: string, places: readonly DataPlace[]): Promise<string | undefined> {
   for (const other of (await layout.names()).filter((one) => one !== name)) {
-    const near = places.filter(({ path }) => isBelow(path, layout.directory(other)));
-    if (near.length === 0) continue;
+    const inOtherDirectory = places.filter(({ path }) => isBelow(path, layout.directory(other)));
+    if (inOtherDirectory.length === 0) continue;
     const { places: theirs = [], attached } = await readPlacesRecord(layout, other);
     const owned = [
       ...theirs.filter(({ type, readOnly }) => type === 'image' && !readOnly),
       ...attached.map(({ declared }) => declared),
     ];
-    const taken = near.find(({ path }) => owned.some((one) => isBelow(path, layout.path(other, one.path))));
+    const taken = inOtherDirectory.find(({ path }) => owned.some((one) => isBelow(path, layout.path(other, one.path))));
     if (taken !== undefined)
       return `${dataPlaceText(taken)} belongs to VM ${other}: give ${name} a relative path in its configuration`;
   }
@@ -108,19 +123,19 @@ async function foreignProblem(layout: Layout, name: string, places: readonly Dat
 }
 
 /**
- * Rejects if this host lacks files that the guest needs from it. A move builds first, so the guest then keeps running
- * where it is. The host module of microvm.nix creates the sources of shares, so an empty source counts as missing if
- * the VM's former host had files there.
+ * Rejects if this host lacks files that the guest needs from it. It checks only when the first build arrives from
+ * another host. A move builds first, so the guest then keeps running where it is. The host module of microvm.nix
+ * creates the sources of shares, so an empty source counts as missing if the VM's former host had files there.
  */
 async function refuseMissingInputs(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
   const { places: installed } = await readPlacesRecord(layout, vm.name);
   if (installed !== undefined || vm.made === undefined) return;
   for (const place of plainPlaces(vm, places).filter((one) => isInput(one) || isOnSharedStorage(vm.spec, one))) {
-    const full = await hostPath(layout, vm.name, place.path);
-    const isEmptied = isInput(place) && place.isOccupied === true && (await isVacant(full));
+    const fullPath = await hostPath(layout, vm.name, place.path);
+    const isEmptied = isInput(place) && place.isOccupied === true && (await isVacant(fullPath));
     const why = isEmptied
-      ? `is missing or empty on this host: put its files at ${full}`
-      : await missingDataReason(vm, place, full);
+      ? `is missing or empty on this host: put its files at ${fullPath}`
+      : await missingDataReason(vm, place, fullPath);
     if (why !== undefined)
       throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${vm.name} ${why}`, true);
   }
@@ -155,7 +170,7 @@ async function placesIn(layout: Layout, name: string, runner: string): Promise<D
   const places = images.map(
     (path): DataPlace => ({ type: 'image', path, ...(path.endsWith('.qcow2') && { obstacle: 'format' }) }),
   );
-  for (const path of await readSources(runner))
+  for (const path of await readShareSources(runner))
     if (!path.startsWith('/nix/store')) places.push({ type: 'share', path });
   return places;
 }
@@ -179,9 +194,10 @@ export async function adoptPlaces(layout: Layout, vm: DriverVm, evaluated?: read
 async function noteSeen(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
   const seen: PlacesRecord['seen'] = [];
   for (const { path, type } of plainPlaces(vm, places)) {
-    const full = await hostPath(layout, vm.name, path);
-    const isNew = !(await isThere(full));
-    if (!isNew || type === 'image') seen.push({ path, mount: await mountOf(full), ...(isNew && { isNew }) });
+    const fullPath = await hostPath(layout, vm.name, path);
+    const isAbsent = !(await isThere(fullPath));
+    if (!isAbsent || type === 'image')
+      seen.push({ path, mount: await mountOf(fullPath), ...(isAbsent && { isNew: isAbsent }) });
   }
   await changePlacesRecord(layout, vm.name, { seen });
 }
@@ -203,18 +219,20 @@ export async function noteCreatedImages(layout: Layout, name: string): Promise<v
 async function missingDataReason(
   { name, spec, detachedPaths }: DriverVm,
   place: DataPlace,
-  full: string,
+  fullPath: string,
   seen?: PlacesRecord['seen'][number],
 ): Promise<string | undefined> {
-  const unmounted = await missingMount(full);
+  const unmounted = await findMissingMount(fullPath);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
-  if (seen !== undefined && seen.mount.length > (await mountOf(full)).length && (await isVacant(full)))
-    return `was on ${seen.mount}, which is not mounted: mount it, or copy the data to ${full}`;
-  if (detachedPaths?.includes(place.path) && (await isVacant(full)))
+  // The place was on a deeper mount at the last start, and is empty now, so that mount is missing.
+  if (seen !== undefined && seen.mount.length > (await mountOf(fullPath)).length && (await isVacant(fullPath)))
+    return `was on ${seen.mount}, which is not mounted: mount it, or copy the data to ${fullPath}`;
+  if (detachedPaths?.includes(place.path) && (await isVacant(fullPath)))
     return `has lost its volume, and would be empty: stop the VM, and run \`n3xctl volume attach UID ${name}\`, or take that path out of its configuration`;
+  // The place must exist if it did at the last start, or if only the host can provide it.
   const isExpected = (seen !== undefined && !seen.isNew) || isOnSharedStorage(spec, place) || isInput(place);
-  if (!isExpected || (await isThere(full))) return undefined;
-  return `is missing on this host: bring ${full} back, or create ${EMPTY[place.type === 'share' ? 'share' : 'image']}`;
+  if (!isExpected || (await isThere(fullPath))) return undefined;
+  return `is missing on this host: bring ${fullPath} back, or create ${EMPTY_PLACE_TEXT[place.type === 'share' ? 'share' : 'image']}`;
 }
 
 /**
@@ -237,6 +255,7 @@ async function createInShare(layout: Layout, outer: string, path: string): Promi
   }
 }
 
+/** Creates the source of a new share. */
 async function createSource(layout: Layout, name: string, place: DataPlace, all: readonly DataPlace[]): Promise<void> {
   const outer = all.find((one) => one !== place && one.type === 'share' && isBelow(place.path, one.path));
   if (outer !== undefined)
@@ -253,7 +272,7 @@ async function createSource(layout: Layout, name: string, place: DataPlace, all:
 async function refuseLostImages(layout: Layout, name: string, images: readonly string[]): Promise<void> {
   for (const image of images) {
     if (await exists(layout.path(name, image))) continue;
-    const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one: bring it back, or create ${EMPTY.image}`;
+    const message = `the volume image ${image} of ${name} is missing on this host, and a start would create an empty one: bring it back, or create ${EMPTY_PLACE_TEXT.image}`;
     throw new DriverFailure('VolumeMissing', message, false);
   }
 }
@@ -265,18 +284,19 @@ export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker
   if (places === undefined) return await refuseLostImages(layout, name, marker.volumes);
   // An outer share comes before those in it.
   const plain = plainPlaces(vm, places).sort((a, b) => a.path.length - b.path.length);
+  // An image of the marker counts if the build names it, or if the build has places that n3x cannot identify.
   const isUsed = (image: string) => plain.some(({ path }) => path === image) || places.some((one) => !isOnDisk(one));
   await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
   for (const place of plain) {
-    const full = await hostPath(layout, name, place.path);
+    const fullPath = await hostPath(layout, name, place.path);
     const why = await missingDataReason(
       vm,
       place,
-      full,
+      fullPath,
       seen.find(({ path }) => path === place.path),
     );
     if (why !== undefined) throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${name} ${why}`, true);
-    if (place.type === 'share' && !(await exists(full))) await createSource(layout, name, place, plain);
+    if (place.type === 'share' && !(await exists(fullPath))) await createSource(layout, name, place, plain);
   }
   await noteSeen(layout, vm, places);
 }

@@ -35,33 +35,38 @@ export interface MicrovmDriverOptions extends BuildSettings {
   readonly gcrootsDir: string;
   /** Directory of the units in the host's configuration. Default: the system's. */
   readonly systemUnits?: string;
+  /** What runs the VMs' processes: systemd, or n3xd directly. */
   readonly supervisor: 'auto' | SupervisorKind;
   /**
-   * Where VMs are registered with the fencing watchdog. Each membership has its own directory, so read this at each
-   * use.
+   * Where VMs are registered with the fencing watchdog. The directory changes each time that the host joins a cluster,
+   * so read this at each use.
    */
   readonly fence: FenceDirectory;
   readonly system: NixSystem;
-  /** Whether KVM works, which runners find in `N3X_KVM`, and the host's QEMU. Both may come late, so read them at each use. */
+  /**
+   * Whether KVM works, which runners learn from `N3X_KVM`, and the host's QEMU. Both may be detected only after the
+   * start, so read them at each use.
+   */
   readonly probes: Pick<HostProbes, 'kvm' | 'qemu'>;
   readonly journal: JournalPort;
   /** Hosts that may have a store path of a VM, the likeliest first. */
   readonly storePeers: (vm: string, path: string) => readonly StorePeer[];
-  /** Tells this host's VMs from VMs that others left. */
+  /** Gives this host's id and the cluster's state, which tell its VMs from VMs that others left. */
   readonly member?: MemberView;
   /** Wall time of the boot, the same for every n3xd of this boot; see `boot-wall.ts`. */
   readonly bootedAtMs?: number;
-  /** Recognises the disk of `stateDir`. */
+  /** Checks that the disk of `stateDir` is mounted. */
   readonly marks?: Pick<PoolMarks, 'checkStateDirectory'>;
   /** Prepares volumes for a start. */
   readonly volumes: Pick<
     VolumeDriver,
     'attach' | 'attachCopies' | 'observe' | 'imagePath' | 'store' | 'snapshots' | 'images'
   >;
-  /** For live migrations. */
+  /** What live migrations need of the cluster. */
   readonly cluster?: () => LiveCluster | undefined;
+  /** Gives guests their secrets. */
   readonly secrets?: SecretDisks;
-  /** The host's hardware, and the directory for the records of what VMs have of it. */
+  /** The host's hardware for passthrough, and the directory that records which VM has which device. */
   readonly devices?: DeviceHost & { readonly directory: string };
   /** Called when an action is done. */
   readonly onDone: (token: number, outcome: DriverOutcome) => void;

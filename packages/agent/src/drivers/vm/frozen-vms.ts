@@ -9,10 +9,10 @@ import type { Run } from '../microvm/marker.ts';
 const THAWS_MAX = 4;
 
 type Fence = Pick<FenceDirectory, 'hasFrozen' | 'thaw'>;
-/** Reads the current run of a VM. */
+/** Reads the current run of a VM, which is its process. Null without one. */
 type ReadRun = () => Promise<Pick<Run, 'id' | 'pid'> | null>;
 
-/** The freezes of one process. Times are in ms on the boot clock. */
+/** The freezes of one process. Times are in ms on the boot clock, which counts from the host's boot. */
 interface Freezes {
   readonly pid: number;
   /** When the current freeze was noticed; undefined while the process runs. */
@@ -26,6 +26,7 @@ interface Freezes {
 interface ThawRequest {
   /** The end of its lease, on the boot clock. */
   untilMs: number;
+  /** Whether a thaw has been attempted with this deadline. */
   isTried: boolean;
 }
 
@@ -46,14 +47,14 @@ export class FrozenVms {
     if (this.#freezes.get(name)?.pid !== pid) this.#freezes.delete(name);
     if (pid === undefined) return false;
     const isFrozen = (await readProcess(pid))?.state === 'T' && (await this.#fence().hasFrozen(name, pid));
-    const known = this.#freezes.get(name) ?? { pid, sinceMs: undefined, thawedAtMs: undefined, pastMs: 0 };
+    const freezes = this.#freezes.get(name) ?? { pid, sinceMs: undefined, thawedAtMs: undefined, pastMs: 0 };
     if (isFrozen) {
-      known.sinceMs ??= bootMs();
-      this.#freezes.set(name, known);
-    } else if (known.sinceMs !== undefined) {
-      known.thawedAtMs = bootMs();
-      known.pastMs += known.thawedAtMs - known.sinceMs;
-      known.sinceMs = undefined;
+      freezes.sinceMs ??= bootMs();
+      this.#freezes.set(name, freezes);
+    } else if (freezes.sinceMs !== undefined) {
+      freezes.thawedAtMs = bootMs();
+      freezes.pastMs += freezes.thawedAtMs - freezes.sinceMs;
+      freezes.sinceMs = undefined;
     }
     return isFrozen;
   }
@@ -68,8 +69,8 @@ export class FrozenVms {
     return this.#freezes.get(name)?.thawedAtMs;
   }
 
-  /** For how long its process has been frozen, in all. */
-  lostMs(name: string): number {
+  /** Returns the total time for which its process has been frozen. */
+  totalFrozenMs(name: string): number {
     const { pastMs = 0, sinceMs } = this.#freezes.get(name) ?? {};
     return pastMs + (sinceMs === undefined ? 0 : bootMs() - sinceMs);
   }
@@ -86,25 +87,26 @@ export class FrozenVms {
       underWay.isTried = false;
       return false;
     }
-    const asked = { untilMs, isTried: false };
-    this.#thawRequests.set(name, asked);
+    const request = { untilMs, isTried: false };
+    this.#thawRequests.set(name, request);
     try {
-      while (!asked.isTried) if (await this.#tryThaw(name, readRun, asked)) return true;
+      while (!request.isTried) if (await this.#tryThaw(name, readRun, request)) return true;
       return false;
     } finally {
       this.#thawRequests.delete(name);
     }
   }
 
-  async #tryThaw(name: string, readRun: ReadRun, asked: ThawRequest): Promise<boolean> {
-    asked.isTried = true;
+  async #tryThaw(name: string, readRun: ReadRun, request: ThawRequest): Promise<boolean> {
+    request.isTried = true;
     const run = await readRun();
     if (run?.pid == null) return false;
     const { id, pid } = run;
     return await this.#slots.run(async () => {
       if (!(await this.poll(name, pid))) return false;
-      asked.isTried = true;
-      return await this.#fence().thaw(name, { id, pid }, asked.untilMs);
+      // The deadline may have been renewed during the wait. This attempt uses the newest one.
+      request.isTried = true;
+      return await this.#fence().thaw(name, { id, pid }, request.untilMs);
     });
   }
 }

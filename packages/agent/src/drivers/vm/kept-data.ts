@@ -9,7 +9,7 @@ import { type HostFacts, SET_ASIDE_MAX } from '@n3x/core/model/host/host';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { openTree, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { mountPointsIn, refuseMounts } from '../../base/mounts.ts';
+import { assertNoMounts, mountPointsIn } from '../../base/mounts.ts';
 import { type SetAside, setAsideIn } from '../../base/set-aside.ts';
 import type { TreeEntry } from '../../base/tree.ts';
 import { Watcher } from '../../base/watcher.ts';
@@ -17,10 +17,11 @@ import type { Layout } from '../microvm/layout.ts';
 import type { VolumeStore } from '../storage/volumes/volume-store.ts';
 import type { Orphan } from './orphans.ts';
 
-/** Time in ms after which n3x notices that a user has taken data back. */
+/** Time in ms between two searches, by which n3x notices that a user has moved data away or deleted it. */
 const POLL_MS = 30_000;
-/** Maximum number of items in a list, and the time in ms for measuring all of them. */
+/** Maximum number of items in a list. */
 const LISTED_MAX = 1000;
+/** Time limit in ms for measuring all items. */
 const MEASURE_MS = 3000;
 const BLOCK_BYTES = 512;
 
@@ -34,6 +35,10 @@ export interface KeptDataOptions {
 
 type Size = Pick<SetAsideView, 'usedBytes' | 'mayBeLarger'>;
 
+/**
+ * Adds the disk usage of a tree to `size`. If the tree cannot be read in full, or not before `untilMs`, it sets
+ * `mayBeLarger`.
+ */
 async function addSize(entry: TreeEntry, size: Size, untilMs: number): Promise<void> {
   size.usedBytes += (entry.stats?.blocks ?? 0) * BLOCK_BYTES;
   if (entry.refusal() !== undefined) size.mayBeLarger = true;
@@ -59,7 +64,7 @@ export class KeptData {
     pollMs: POLL_MS,
   });
   #onChange = (): void => undefined;
-  /** Empty before the first search. */
+  /** The names of the set-aside data, which the host reports to the cluster. Empty before the first search. */
   facts: Pick<HostFacts, 'setAside'> = {};
 
   constructor(options: KeptDataOptions) {
@@ -106,13 +111,14 @@ export class KeptData {
 
   /** Deletes the data with this name or path. Undefined when there is none. Rejects with a `DriverFailure` or a system error. */
   async delete(what: string): Promise<Orphan | undefined> {
-    if ((await mountPointsIn(this.#options.stateDir)).includes(what)) await refuseMounts(what);
+    // `list` also shows mounted file systems. Refuse to delete one.
+    if ((await mountPointsIn(this.#options.stateDir)).includes(what)) await assertNoMounts(what);
     const [found, other] = (await this.#find()).filter(({ name, path }) => what === name || what === path);
     if (found === undefined) return undefined;
     if (other !== undefined) {
       throw new DriverFailure('Ambiguous', `name it by its path: ${found.path} or ${other.path}`, false);
     }
-    await refuseMounts(found.path);
+    await assertNoMounts(found.path);
     await rm(found.path, { recursive: true, force: true });
     this.refresh();
     return { kind: 'directory', what, why: `was set aside when ${found.owner} was removed`, ours: false };
@@ -120,7 +126,7 @@ export class KeptData {
 
   async #find(): Promise<SetAside[]> {
     const { stateDir, store } = this.#options;
-    // The volume driver reports a pool that fails.
+    // A pool that fails is skipped here. The volume driver reports it.
     const inPools = store.pools.map(({ name, path }) => store.reads.run(name, () => setAsideIn(path)).catch(() => []));
     const found = (await Promise.all([setAsideIn(stateDir), ...inPools])).flat();
     const distinct = new Map(found.map((one) => [one.path, one]));

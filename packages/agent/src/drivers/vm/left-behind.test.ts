@@ -92,7 +92,7 @@ t.test('a host that becomes a member of another cluster claims nothing that name
   const host = await place(t);
   await host.store(null).create(VOLUME);
   await rm(join(host.directory, 'data/default.named'));
-  await new PoolMarks(join(host.directory, 'data')).allNamed();
+  await new PoolMarks(join(host.directory, 'data')).disownAllUnnamed();
   const store = host.store();
   await store.list(() => t.fail('all can be read'));
   t.equal(await store.find(VOLUME), undefined);

@@ -1,38 +1,41 @@
 /**
- * MicroVMs and volumes that another cluster or host left on this host's disks, and volumes that its own cluster has
- * forgotten. n3x shows them and deletes them only by name.
+ * Finds and deletes leftovers: microVMs and volumes that another cluster or host left on this host's disks, and volumes
+ * that its own cluster has forgotten. n3x deletes them only when a user names them.
  */
 
 import { join } from 'node:path';
 import { markText } from '@n3x/core/host/marks';
 import { readdir, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
-import { refuseMounts } from '../../base/mounts.ts';
+import { assertNoMounts } from '../../base/mounts.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { SnapshotStore } from '../storage/snapshots/snapshot-store.ts';
-import type { LeftVolume, VolumeStore } from '../storage/volumes/volume-store.ts';
+import type { LeftoverVolume, VolumeStore } from '../storage/volumes/volume-store.ts';
 import type { Orphan } from './orphans.ts';
 
 /** A volume left by another cluster or host, and the microVM that still uses it. */
-export interface LeftBehind extends LeftVolume {
+export interface LeftBehind extends LeftoverVolume {
   /** Describes who left it. */
   readonly leftBy: string;
   /** The microVM of this host that uses its image. */
   readonly usedBy?: string;
 }
 
-function leftBy({ mark, isOwn }: LeftVolume): string {
+function leftBy({ mark, isOwn }: LeftoverVolume): string {
   return isOwn === true ? 'this host, but the cluster no longer knows it' : markText(mark);
 }
 
-/** Volumes, snapshots and images that other clusters or hosts left, or that the cluster has forgotten. */
+/**
+ * Lists the volumes, snapshots and images that other clusters or hosts left, or that the cluster has forgotten.
+ * `otherStores` are the stores of snapshots and images.
+ */
 export async function findLeftVolumes(
   layout: Layout,
   store: VolumeStore,
-  ...others: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
+  ...otherStores: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
 ): Promise<LeftBehind[]> {
-  const volumes = (await Promise.all([store, ...others].map((one) => one.left()))).flat();
+  const volumes = (await Promise.all([store, ...otherStores].map((one) => one.left()))).flat();
   if (volumes.length === 0) return [];
   const images = await linkedImages(layout);
   return volumes.map((volume) => {
@@ -55,47 +58,48 @@ async function linkedImages(layout: Layout): Promise<{ readonly vm: string; read
 }
 
 /**
- * Deletes one thing that others left, with its data: a microVM by its name, or a volume by its pool and directory, such
- * as `default/v5-0`. Rejects with a `DriverFailure` when it does not exist or is in use.
+ * Deletes one leftover with its data: a microVM by its name, or a volume, snapshot or image by its pool and directory,
+ * such as `default/v5-0`. Rejects with a `DriverFailure` when it does not exist or is in use.
  */
 export async function cleanLeft(
   layout: Layout,
   store: VolumeStore,
   what: string,
-  ...others: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
+  ...otherStores: readonly Pick<SnapshotStore, 'left' | 'erase'>[]
 ): Promise<Orphan> {
-  for (const other of others) {
+  for (const other of otherStores) {
     const found = (await other.left()).find((one) => one.what === what);
     if (found === undefined) continue;
-    await refuseMounts(found.path);
+    await assertNoMounts(found.path);
     await other.erase(found.pool, found.path);
     return { kind: 'image', what, why: `was left by ${leftBy(found)}`, ours: true };
   }
   if (what.includes('/')) {
     const volume = (await findLeftVolumes(layout, store)).find((one) => one.what === what);
-    if (volume === undefined) throw unknown(what);
+    if (volume === undefined) throw notFound(what);
     if (volume.usedBy !== undefined) {
       const message = `the microVM ${volume.usedBy} uses it: delete that microVM first, by its name, or adopt it with its volumes`;
       throw new DriverFailure('Collision', message, false);
     }
-    await refuseMounts(volume.path);
+    await assertNoMounts(volume.path);
     await store.erase(volume.pool, volume.path);
     return { kind: 'image', what, why: `was left by ${volume.leftBy}`, ours: true };
   }
-  if (!(await layout.names()).includes(what)) throw unknown(what);
+  if (!(await layout.names()).includes(what)) throw notFound(what);
   const claim = await layout.claim(what);
-  if (claim.kind !== 'foreign' || claim.left === undefined) throw unknown(what);
+  if (claim.kind !== 'foreign' || claim.left === undefined) throw notFound(what);
   const [running] = await findForeignProcesses(layout.directory(what));
   if (running !== undefined) {
     const message = `it is running as process ${running.pid}: stop it first, or adopt it and delete the VM`;
     throw new DriverFailure('StillRunning', message, false);
   }
-  await refuseMounts(layout.directory(what));
+  await assertNoMounts(layout.directory(what));
+  // The path `.` deletes everything in the directory.
   await layout.remove(what, ['.']);
   return { kind: 'directory', what, why: `was left by ${markText(claim.left.mark)}`, ours: true };
 }
 
-function unknown(what: string): DriverFailure {
+function notFound(what: string): DriverFailure {
   const message = `no other cluster or host left ${what} here: \`n3xctl host orphans\` lists what was left`;
   return new DriverFailure('NotFound', message, false);
 }

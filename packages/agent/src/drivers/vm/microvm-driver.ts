@@ -1,4 +1,8 @@
-/** The microVM driver of a host. It performs the loop's actions, one per VM at a time, and reports what it finds. */
+/**
+ * The microVM driver of a host. It builds, starts, stops and removes VMs for the daemon's loop, one action per VM at a
+ * time, and reports what it finds. A VM's marker is n3x's record in its directory. A supervisor runs its process:
+ * systemd, or n3xd directly.
+ */
 
 import { type Duplex, PassThrough, type Readable, type Writable } from 'node:stream';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -49,7 +53,7 @@ import { KeptData } from './kept-data.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
-import { closeOldFiles } from './old-files.ts';
+import { restrictOldFiles } from './old-files.ts';
 import { cleanOrphan, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
 import { bootStartMs } from './probes/guest-boot.ts';
@@ -72,17 +76,25 @@ export class MicrovmDriver implements DriverPort {
   readonly #options: MicrovmDriverOptions;
   readonly #layout: Layout;
   #actions: VmActions;
+  /** The same actions, in the directories for builds that are made in advance. */
   #standbyActions: VmActions;
   readonly standbyBuilds: StandbyBuilds;
   #settings: BuildSettings;
   readonly #observer: Observer;
+  /** The data that was set aside when VMs or volumes were removed. */
   readonly kept: KeptData;
+  /** Keeps the flake sources of the cluster's VMs in this host's Nix store. */
   readonly sources: SourceKeeper;
   readonly #frozen = new FrozenVms(() => this.#options.fence);
   readonly #queue = new KeyedQueue();
-  readonly #room = new BuildRoom(() => this.observeAgain());
-  /** The VM of each action, by the signal that its builds pass on. */
-  readonly #vmOf = new WeakMap<AbortSignal, string>();
+  /** Admits builds according to the host's free memory. */
+  readonly #buildRoom = new BuildRoom(() => this.observeAgain());
+  /**
+   * The name of the VM that an action is for, by the action's abort signal. A build has only that signal when it asks
+   * for memory.
+   */
+  readonly #vmBySignal = new WeakMap<AbortSignal, string>();
+  /** Aborts when n3xd ends or the host goes down. */
   readonly #abort = new AbortController();
   readonly #closing = new Promise<void>((resolve) => {
     this.#abort.signal.addEventListener('abort', () => resolve(), { once: true });
@@ -90,20 +102,25 @@ export class MicrovmDriver implements DriverPort {
   /** Abort controllers of running builds, by token. */
   readonly #builds = new Map<number, AbortController>();
   /** Resolves once the builds that an earlier n3xd left running have been ended. */
-  readonly #buildersGone: Promise<void>;
+  readonly #strayBuildsEnded: Promise<void>;
   readonly #direct: DirectSupervisor;
   readonly #systemd: SystemdSupervisor;
+  /** Passes PCI and USB devices to VMs. */
   readonly #devices: VmDevices | undefined;
+  /** Keeps systemd from stopping a VM out of order while the host shuts down. */
   readonly #barriers: StopBarriers | undefined;
   #watched: readonly DriverVm[] = [];
   #shutdownOrder: ShutdownOrder = { held: [], staysUp: false };
+  /** Which supervisor starts new processes, and why. */
   readonly choice: SupervisorChoice;
   readonly vmHost: VmHost;
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
+  /** The live migrations. */
   readonly transfers: Transfers;
+  /** Activates new NixOS systems in running guests, without a reboot. */
   readonly #switches: Switches;
-  #found: readonly ObservedVm[] = [];
+  #lastObserved: readonly ObservedVm[] = [];
   /** The processes of the managed VMs, as of the last check. */
   readonly processes = () => this.#observer.processes;
   /** Measures the host, and the VMs that n3x manages on it. */
@@ -114,7 +131,7 @@ export class MicrovmDriver implements DriverPort {
     this.#layout = layout;
     const { stateDir, gcrootsDir, journal, storePeers } = options;
     const checkStateDirectory = async () => await options.marks?.checkStateDirectory(stateDir);
-    const make: VmActions['make'] = (...args) => this.#buildersGone.then(() => this.#standbyActions.make(...args));
+    const make: VmActions['make'] = (...args) => this.#strayBuildsEnded.then(() => this.#standbyActions.make(...args));
     this.standbyBuilds = new StandbyBuilds({ stateDir, checkStateDirectory, make });
     this.sources = new SourceKeeper({
       stateDir,
@@ -129,9 +146,9 @@ export class MicrovmDriver implements DriverPort {
     this.choice = choice;
     this.vmHost = { layout, hasUnits: choice.kind === 'systemd' };
     this.#barriers = choice.kind === 'systemd' ? new StopBarriers(exec, journal) : undefined;
-    const lending = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
+    const deviceContext = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
-    this.#devices = options.devices && new VmDevices({ ...options.devices, ...lending, onChange });
+    this.#devices = options.devices && new VmDevices({ ...options.devices, ...deviceContext, onChange });
     this.agents = new GuestAgents(journal, () => this.#observer.refresh());
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker), this.agents);
     this.transfers = new Transfers({
@@ -140,8 +157,9 @@ export class MicrovmDriver implements DriverPort {
       volumes: options.volumes,
       cluster: () => options.cluster?.(),
       supervisorOf: (marker) => this.#supervisorOf(marker),
-      // A paused guest must not wait for a poll of all VMs.
-      onChange: () => this.#abort.signal.aborted || this.#report(this.#found),
+      // Report the last observation again with the new state, because a paused guest must not wait for a poll of all
+      // VMs.
+      onChange: () => this.#abort.signal.aborted || this.#report(this.#lastObserved),
     });
     this.#switches = new Switches({
       layout,
@@ -171,7 +189,7 @@ export class MicrovmDriver implements DriverPort {
       log,
     });
     this.#settings = options;
-    this.#buildersGone = endStrayBuilds(options.stateDir).then(
+    this.#strayBuildsEnded = endStrayBuilds(options.stateDir).then(
       (directories) => {
         if (directories.length > 0) options.journal.log('info', 'microvm.leftBuildsEnded', { directories });
       },
@@ -207,12 +225,14 @@ export class MicrovmDriver implements DriverPort {
     return new MicrovmDriver(options, layout, choice);
   }
 
+  /** Reports the VMs, with the state of their devices, builds and live migrations added. */
   #report(vms: readonly ObservedVm[]): void {
-    this.#found = vms;
-    const explained = vms.map((vm) => this.#room.explained(this.#devices?.explained(vm) ?? vm));
-    this.#options.onObserved(explained.map((vm) => this.transfers.explained(vm)));
+    this.#lastObserved = vms;
+    const explained = vms.map((vm) => this.#buildRoom.withWaitReason(this.#devices?.withLostDevice(vm) ?? vm));
+    this.#options.onObserved(explained.map((vm) => this.transfers.withTransfer(vm)));
   }
 
+  /** Creates the actions for this host's VMs and for builds in advance. Both share one limit of concurrent builds. */
   #makeActions(settings: BuildSettings): [own: VmActions, standby: VmActions] {
     const limits = [settings, new Slots(settings.maxBuilds)] as const;
     return [this.#actionsIn(this.#layout, ...limits), this.#actionsIn(this.standbyBuilds.layout, ...limits)];
@@ -250,7 +270,8 @@ export class MicrovmDriver implements DriverPort {
         fetchPath: (name, path, signal) => this.sources.fetch(name, path, signal, layout.directory(name)),
         standbyBuild: (name, runner) => this.standbyBuilds.find(name, runner),
         buildSlot: (work, signal) =>
-          slots.run(() => this.#room.run(this.#vmOf.get(signal) ?? '', work, signal), signal),
+          slots.run(() => this.#buildRoom.run(this.#vmBySignal.get(signal) ?? '', work, signal), signal),
+        /** Only the VMs whose builds this host may trust. */
         clusterVms: () => {
           const view = options.member?.();
           return view
@@ -264,7 +285,7 @@ export class MicrovmDriver implements DriverPort {
       system: this.#options.system,
       nixpkgs: settings.nixpkgs,
       microvm: settings.microvm,
-      buildersGone: this.#buildersGone,
+      buildersGone: this.#strayBuildsEnded,
     });
   }
 
@@ -304,13 +325,16 @@ export class MicrovmDriver implements DriverPort {
     await this.#observer.observe();
   }
 
-  /** Remains of deleted microVMs on this host. `interfaces` were assigned to VMs here by the cluster. */
+  /**
+   * Lists the remains of deleted microVMs on this host. `interfaces` names the network interfaces that the cluster has
+   * assigned to VMs here, which are not orphans.
+   */
   async findOrphans(interfaces: ReadonlySet<string>): Promise<Orphan[]> {
     return await findOrphans(this.#orphanContext(), this.#queue.keys(), interfaces);
   }
 
   /** Volumes that another cluster or host left on this host's disks. */
-  async findLeft(): Promise<LeftBehind[]> {
+  async findLeftovers(): Promise<LeftBehind[]> {
     const { store, snapshots, images } = this.#options.volumes;
     return await findLeftVolumes(this.#layout, store, snapshots, images);
   }
@@ -325,7 +349,10 @@ export class MicrovmDriver implements DriverPort {
     return cleaned;
   }
 
-  /** Removes the named things if they still have no owner. Returns what was removed, and why anything was not. */
+  /**
+   * Removes the orphans that `wanted` selects, if they still have no owner. Returns what was removed, and why anything
+   * was not.
+   */
   async cleanOrphans(
     interfaces: ReadonlySet<string>,
     wanted: (orphan: Orphan) => boolean,
@@ -362,18 +389,19 @@ export class MicrovmDriver implements DriverPort {
     });
   }
 
-  /** Reports all VMs on the host even if nothing has changed, because there is a new receiver. */
+  /** Reports all VMs on the host even if nothing has changed, for a new listener. */
   observeAgain(): void {
     this.#observer.observeAgain();
   }
 
   /** Starts to watch. The first report follows. */
   start(): void {
-    void closeOldFiles(this.#layout, this.#options.journal);
+    void restrictOldFiles(this.#layout, this.#options.journal);
     this.#recoverGuests();
     this.#observer.start();
   }
 
+  /** Resumes the guests that an interrupted snapshot or copy has left paused, or with frozen file systems. */
   #recoverGuests(): void {
     void this.guests.recover({ paused: resumeGuest, frozen: thawGuest }, this.#options.journal);
   }
@@ -383,18 +411,22 @@ export class MicrovmDriver implements DriverPort {
     if (this.#abort.signal.aborted && (action.type === 'build' || action.type === 'start')) return;
     const name = 'vm' in action ? action.vm.name : action.name;
     const cancelled = new AbortController();
+    // How often the fencing watchdog has fired so far. A fenced start fails if it fires again before the process runs.
     const { firings } = this.#options.fence;
     if (action.type === 'build') this.#builds.set(token, cancelled);
     void this.#queue.run(name, async () => {
       let outcome: DriverOutcome = { ok: true };
       try {
         const signal = AbortSignal.any([this.#abort.signal, cancelled.signal]);
-        this.#vmOf.set(signal, name);
+        this.#vmBySignal.set(signal, name);
         const act = async (): Promise<void> => {
+          // A build with `sourcesOnly` builds nothing, and only finds the exact versions of the VM's sources.
           if (action.type !== 'build' || action.sourcesOnly !== true)
             await this.#actions.perform(action, signal, firings);
           else outcome = { ok: true, found: await this.sources.pinsOf(action.vm, signal, action.needs) };
         };
+        // Actions other than builds also wait for work that holds the guest, such as a snapshot. An action that had to
+        // wait is skipped if n3xd is ending by then.
         const isQueued = action.type !== 'build' && this.guests.turns.keys().has(name);
         const inTurn = async () => (isQueued && this.#abort.signal.aborted ? undefined : await act());
         const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
@@ -428,7 +460,7 @@ export class MicrovmDriver implements DriverPort {
     const { journal } = this.#options;
     const thaw = async (): Promise<void> => {
       if (!(await this.#frozen.thaw(name, async () => (await this.#marker(name)).run, untilMs))) return;
-      journal.log('info', 'microvm.thawed', { vm: name, frozenMs: Math.round(this.#frozen.lostMs(name)) });
+      journal.log('info', 'microvm.thawed', { vm: name, frozenMs: Math.round(this.#frozen.totalFrozenMs(name)) });
       // A snapshot may have paused the guest just before the freeze, and given up waiting for it.
       this.#recoverGuests();
       await this.#observer.observe();
@@ -471,21 +503,21 @@ export class MicrovmDriver implements DriverPort {
     await checkLog(this.#layout.path(name, CONSOLE_LOG));
     const { input, output } = await this.#supervisorOf(marker).openConsole(name, signal);
     signal.addEventListener('abort', () => input?.destroy(), { once: true });
-    const passed = new PassThrough();
-    // The log may be refused later. The next attempt to open the console says why.
-    output.on('error', () => passed.end());
-    return { input, output: output.pipe(passed) };
+    const safeOutput = new PassThrough();
+    // If the log file is later refused as unsafe, the output just ends. The next attempt to open the console says why.
+    output.on('error', () => safeOutput.end());
+    return { input, output: output.pipe(safeOutput) };
   }
 
   /**
-   * A connection to a TCP port of a VM's guest, and the start time of its process. Rejects with `N3X_UNREACHABLE` when
-   * the VM is not running or cannot be reached.
+   * A connection to a TCP port of a VM's guest, and the time at which the guest's current boot began. Rejects with
+   * `N3X_UNREACHABLE` when the VM is not running or cannot be reached.
    */
   async openPort(
     vm: Pick<DriverVm, 'name' | 'spec' | 'allocation' | 'seenAddresses'>,
     port: number,
   ): Promise<{ stream: Duplex; startedAtMs: number }> {
-    const { pid, startedAtMs, booted } = await this.#running(vm.name);
+    const { pid, startedAtMs, booted } = await this.#requireRunning(vm.name);
     const context = { vm, directory: this.#layout.directory(vm.name), pid, runner: await readRunner(booted) };
     const staticAddresses = (await readGuest(this.#layout, vm.name))?.addresses;
     const bootedAtMs = Math.round((await bootStartMs(context.runner.hypervisor, pid)) ?? startedAtMs);
@@ -494,11 +526,11 @@ export class MicrovmDriver implements DriverPort {
 
   /** A connection to a VM's VNC server. Rejects with `N3X_UNREACHABLE` when the VM is not running. */
   async openScreen(name: string): Promise<Duplex> {
-    const { pid } = await this.#running(name);
+    const { pid } = await this.#requireRunning(name);
     return await (await import('./console/screen.ts')).connectScreen(name, this.#layout.directory(name), pid);
   }
 
-  async #running(name: string): Promise<{ pid: number; startedAtMs: number; booted: string }> {
+  async #requireRunning(name: string): Promise<{ pid: number; startedAtMs: number; booted: string }> {
     const marker = await this.#marker(name);
     const running = await this.#supervisorOf(marker).inspect(name, marker);
     const booted = await this.#layout.readLink(name, 'booted');
@@ -531,7 +563,7 @@ export class MicrovmDriver implements DriverPort {
     this.#abort.abort();
     this.#observer.stop();
     this.usage.close();
-    await this.#buildersGone;
+    await this.#strayBuildsEnded;
     await Promise.all([this.#queue.idle(), this.sources.idle(), this.transfers.close(), this.#switches.close()]);
     await this.#direct.close();
   }

@@ -23,11 +23,12 @@ export interface Runners {
   readonly isLinked: boolean;
 }
 
-/** Reads the links `current` and `booted`. */
+/** Reads the links `current`, to the installed runner, and `booted`, to the runner of the last start. */
 export async function readRunners(layout: Layout, name: string): Promise<Runners> {
   const linked = await layout.readLink(name, 'current');
   const bootedRunner = await layout.readLink(name, 'booted');
-  // After a reinstallation of the host, the directory may be back while the Nix store is a new one.
+  // The runner may be missing: after a reinstallation of the host, the directory may be back while the Nix store is a
+  // new one.
   const currentRunner = linked !== undefined && (await exists(linked)) ? linked : undefined;
   const links = {
     ...(currentRunner === undefined ? {} : { currentRunner }),
@@ -45,8 +46,10 @@ export async function readBuild(
 ): Promise<Pick<ObservedVm, 'evaluated' | 'built' | 'cdroms'>> {
   const built = isLinked ? (await readBuilt(layout, name))?.built : undefined;
   const guest = await readGuest(layout, name);
-  // A count of disks exists only if the guest's configuration includes Nix code from its user.
+  // Places are the images and shares in which the guest keeps data. They are only reported if the guest's configuration
+  // includes Nix code from its user, and only then does `disks` exist.
   const record = evaluated?.disks === undefined ? undefined : await readPlacesRecord(layout, name);
+  // The places count only if they were recorded for the current runner, or if there is no current runner.
   const places = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
   return {
     ...(evaluated === undefined
@@ -86,7 +89,10 @@ export async function readLastEnd(
   };
 }
 
-/** The identity and the counters in a VM's marker, with times on the boot clock. */
+/**
+ * The identity and the counters in a VM's marker, with times on the boot clock. `mark` names the cluster and host that
+ * own the VM. `again` has the times of restarts after its process had ended.
+ */
 export function managedOf({ marker, mark }: VmRecords, layout: Layout): NonNullable<ObservedVm['managed']> {
   const { uid, epoch, builtGeneration, restarts, startedGeneration, again } = marker;
   return {
@@ -100,6 +106,10 @@ export function managedOf({ marker, mark }: VmRecords, layout: Layout): NonNulla
   };
 }
 
+/**
+ * Converts a recorded exit. For an unhealthy guest, the recorded `signal` holds the state in which QEMU had stopped it,
+ * and is reported as `crashed`.
+ */
 function exitOf({ code, signal, atMs, unhealthy }: NonNullable<Marker['lastExit']>): LastExit {
   if (unhealthy && signal !== null) return { code, signal: null, atMs, unhealthy, crashed: signal };
   return { code, signal, atMs, ...(unhealthy === undefined ? {} : { unhealthy }) };

@@ -1,6 +1,7 @@
 /**
  * Finds the VMs on the host by inspecting it, runs their probes, and reports changes. A run is one process of a VM. The
- * current run is recorded in the VM's marker, n3x's file in its directory.
+ * current run is recorded in the VM's marker, n3x's file in its directory. A guest's condition is whether it is ready
+ * and healthy, and `said` is the last error text that explains it.
  */
 
 import { same } from '@n3x/core/machine/state/difference';
@@ -8,7 +9,7 @@ import { healthOf as healthSettings } from '@n3x/core/model/vm/care';
 import { sinceLastShutdown } from '@n3x/core/model/vm/console-signs';
 import type { Probe } from '@n3x/core/model/vm/health';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
-import { isUnderWay } from '@n3x/core/ports/live';
+import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { readProcess, ticksMs } from '../../base/process-identity.ts';
@@ -39,7 +40,7 @@ import { UsedVolumes } from './used-volumes.ts';
 const FULL_POLL_MS = 3000;
 const QUICK_POLL_MS = 250;
 /** Log sizes and QEMU's state of healthy guests are checked once per this many full checks. */
-const TEND_EVERY = 5;
+const UPKEEP_EVERY = 5;
 
 /** Bytes read of a command's output. */
 const COMMAND_OUTPUT_BYTES = 4096;
@@ -58,9 +59,10 @@ export interface ObserverOptions {
 }
 
 /** The function that inspects the VMs of each supervisor, cached for one check. */
-type Surveys = Map<Supervisor, Supervisor['inspect']>;
+type InspectorCache = Map<Supervisor, Supervisor['inspect']>;
 
-interface Probed {
+/** The probe loop of one run, and the VM's settings with which it was started. */
+interface ProbedRun {
   readonly runId: string;
   readonly vm: DriverVm;
   readonly loop: ProbeLoop;
@@ -70,6 +72,7 @@ interface Probed {
 interface Inspection {
   readonly claim: Claim;
   readonly process: RunningProcess | undefined;
+  /** What the VM reports about live migration, emulation and fencing. */
   readonly live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated' | 'fenceIndex'>;
 }
 
@@ -83,15 +86,16 @@ export class Observer {
     pollMs: FULL_POLL_MS,
   });
   #quickTimer: NodeJS.Timeout | undefined;
-  readonly #probes = new Map<string, Probed>();
+  readonly #probes = new Map<string, ProbedRun>();
+  /** Tracks the guests that QEMU has stopped executing, for example because their pool is full. */
   readonly #stalled = new StalledGuests(() => this.refresh());
-  /** By pid. */
+  /** What each guest shows by its console and its reboots, by pid. */
   readonly #signs = new Map<number, GuestSigns>();
   readonly #volumes: UsedVolumes;
   /** Pids at the last check, by VM. */
-  #running = new Map<string, number>();
+  #runningPids = new Map<string, number>();
   #watched = new Map<string, DriverVm>();
-  #polls = 0;
+  #pollCount = 0;
   /** The processes of managed VMs at the last check. */
   processes: readonly VmProcess[] = [];
 
@@ -128,12 +132,12 @@ export class Observer {
    * check reads the files of all VMs.
    */
   #refreshIfOutdated(before: ReadonlyMap<string, DriverVm>): void {
-    if ([...this.#running.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
+    if ([...this.#runningPids.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
   }
 
   /** Schedules a check that reports even without a change. */
   observeAgain(): void {
-    void this.#watcher.observeAgain();
+    void this.#watcher.observeAndReport();
   }
 
   /** The next check reads again which volumes the guests have. */
@@ -151,11 +155,11 @@ export class Observer {
     return this.#watcher.observe();
   }
 
-  /** Asks a probe once, outside of the periodic checks. */
+  /** Runs a probe once, outside of the periodic checks. */
   async ask({ name, pid }: GuestProcess, probe: Probe): Promise<Answer> {
     const vm = this.#watched.get(name);
     if (vm === undefined) return no('not asked yet');
-    return await ask(probe, vm, this.#context(name, pid), healthSettings(vm.spec).timeoutSeconds * 1000);
+    return await ask(probe, vm, this.#probeContext(name, pid), healthSettings(vm.spec).timeoutSeconds * 1000);
   }
 
   async #poll(): Promise<ObservedVm[]> {
@@ -163,9 +167,9 @@ export class Observer {
     const found: ObservedVm[] = [];
     const running = new Map<string, number>();
     const watched = this.#watched;
-    const surveys: Surveys = new Map();
-    this.#polls += 1;
-    if (this.#polls % TEND_EVERY === 0) this.#volumes.forget();
+    const surveys: InspectorCache = new Map();
+    this.#pollCount += 1;
+    if (this.#pollCount % UPKEEP_EVERY === 0) this.#volumes.forget();
     for (const name of await layout.names()) {
       const vm = await this.#observeVm(name, surveys);
       if (vm === undefined) continue;
@@ -179,7 +183,8 @@ export class Observer {
       probed.loop.stop();
       this.#probes.delete(name);
     }
-    this.#running = running;
+    this.#runningPids = running;
+    // The watch list may have changed during this check.
     this.#refreshIfOutdated(watched);
     this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
@@ -187,24 +192,26 @@ export class Observer {
     const pids = new Set(running.values());
     this.#stalled.keep(pids);
     for (const pid of this.#signs.keys()) if (!pids.has(pid)) this.#signs.delete(pid);
-    return this.#options.agents?.tend(found) ?? found;
+    return this.#options.agents?.processPoll(found) ?? found;
   }
 
-  async #observeVm(name: string, surveys: Surveys): Promise<ObservedVm | undefined> {
+  async #observeVm(name: string, surveys: InspectorCache): Promise<ObservedVm | undefined> {
     const { layout, frozen } = this.#options;
     const { claim, process, live } = await this.#inspect(name, surveys);
     const isFrozen = await frozen.poll(name, process?.pid);
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
     const { links, isLinked } = await readRunners(layout, name);
-    // Foreign VMs get no upkeep and no probes. Their owner decides about them.
+    // A foreign VM, which this host does not manage, gets no upkeep and no probes. `left` has its records if another
+    // cluster or host left it.
     if (claim.kind === 'foreign') {
       const { left } = claim;
       return { name, ...(left === undefined ? {} : { managed: managedOf(left, layout) }), ...links, ready: false };
     }
+    // A managed VM without a mark, which names its cluster and host, gets one now.
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
     const running = process ?? endingProcess(claim.marker);
-    const isReceiving = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
+    const isReceiving = live.transfer?.side === 'receiver' && isMigrationUnderWay(live.transfer);
     const condition =
       running === undefined || isReceiving ? UNPROBED : this.#condition(name, claim.marker, running.pid);
     // Read the console after the condition, so that the signs of a ready guest include all that it printed before it
@@ -230,6 +237,10 @@ export class Observer {
     };
   }
 
+  /**
+   * For a stopped VM, returns its previous runner. For a running one, returns its last switch to a new system without a
+   * reboot.
+   */
   async #otherRunners(name: string, pid: number | undefined): Promise<Pick<ObservedVm, 'oldRunner' | 'lastSwitch'>> {
     if (pid === undefined) {
       const oldRunner = await this.#options.layout.readLink(name, 'old');
@@ -240,7 +251,7 @@ export class Observer {
   }
 
   /** Finds out who owns a VM. For a managed one, it finds the process and does the periodic upkeep. */
-  async #inspect(name: string, surveys: Surveys): Promise<Inspection> {
+  async #inspect(name: string, surveys: InspectorCache): Promise<Inspection> {
     const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     if (claim.kind !== 'managed') return { claim, process: undefined, live: {} };
@@ -249,15 +260,17 @@ export class Observer {
     surveys.set(supervisor, inspect);
     const process = await inspect(name, claim.marker);
     const live = await observeLive(layout, name, process?.pid);
-    const isTended = this.#polls % TEND_EVERY === 0;
+    const isUpkeepDue = this.#pollCount % UPKEEP_EVERY === 0;
     // Asking QEMU may resume the guest, which must not happen during a freeze or a live migration.
-    if (process !== undefined && !frozen.has(name) && !isUnderWay(live.transfer)) {
-      // A stop must learn soon that its guest cannot shut down.
+    if (process !== undefined && !frozen.has(name) && !isMigrationUnderWay(live.transfer)) {
+      // Ask at every check while the guest is stopping or unhealthy, because a stop must learn soon that the guest
+      // cannot shut down.
       const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
-      if (isTended || isUrgent || !this.#stalled.executes(process.pid)) this.#askQemu(name, process.pid);
+      if (isUpkeepDue || isUrgent || !this.#stalled.isExecuting(process.pid)) this.#askQemu(name, process.pid);
     }
-    if (isTended) await supervisor.tend(name);
-    // The check itself may have found that a run has ended.
+    // This limits the size of the console's log.
+    if (isUpkeepDue) await supervisor.limitConsoleLog(name);
+    // Read the marker again, because the supervisor may just have recorded the end of a run.
     if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
     const fenceIndex = process && claim.kind === 'managed' && (await this.#keepFenced(name, claim.marker, process.pid));
     return { claim, process, live: fenceIndex ? { ...live, fenceIndex } : live };
@@ -278,13 +291,14 @@ export class Observer {
         consoleText: () => this.#consoleText(name),
       });
     this.#signs.set(pid, signs);
+    // Remember the count of reboots, to notice a new one.
     const { reboots } = signs;
     await signs.update(ready).catch(this.#options.onError);
     const probed = this.#probes.get(name);
     if (signs.reboots === reboots || probed === undefined) return;
     probed.loop.stop();
     this.#probes.delete(name);
-    await this.#store(name, probed.runId, UNPROBED);
+    await this.#storeCondition(name, probed.runId, UNPROBED);
     this.refresh();
   }
 
@@ -305,9 +319,11 @@ export class Observer {
   async #volumesOf(name: string, marker: Marker, process?: RunningProcess): Promise<Pick<ObservedVm, 'volumes'>> {
     const { uid, startedGeneration, run } = marker;
     if (startedGeneration === undefined) return {};
+    // The last argument is the key of a cache: the volumes are read again when it changes.
     return { volumes: await this.#volumes.of(name, process?.pid, `${uid}/${startedGeneration}/${run?.readySeen}`) };
   }
 
+  /** For a stopped VM, returns whether shares are still mounted. A running VM with a failed share is unhealthy. */
   async #sharesOf(
     name: string,
     process?: RunningProcess,
@@ -338,8 +354,9 @@ export class Observer {
   }
 
   /**
-   * Renews the VM's registration with the fencing watchdog, which may have been removed along with its directory.
-   * Returns the VM's `fenceIndex` once the registration matches it.
+   * Renews the VM's registration with the fencing watchdog, which may have been removed along with its directory. The
+   * VM has a `fenceIndex` while the cluster changes whether it is fenced. This returns that index as a confirmation,
+   * once the registration matches.
    */
   async #keepFenced(name: string, marker: Marker, pid: number): Promise<number | undefined> {
     const vm = this.#watched.get(name);
@@ -388,28 +405,29 @@ export class Observer {
     const { run } = marker;
     if (run === null) return UNPROBED;
     const last = this.#probes.get(name);
-    // An adoption declares its guest ready, perhaps after the probes have begun.
+    // An adoption declares its guest ready, perhaps after the probes have begun. Then the probe loop is outdated, and
+    // is ignored.
     const probed = run.readySeen && last?.loop.condition.ready === false ? undefined : last;
-    const known = probed?.runId === run.id ? probed.loop.condition : storedCondition(run);
+    const conditionSoFar = probed?.runId === run.id ? probed.loop.condition : storedCondition(run);
     const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid || this.#isSuspended(name, pid)) return known;
-    if (probed?.runId === run.id && probeSettings(probed.vm) === probeSettings(vm)) return known;
+    if (vm === undefined || vm.uid !== marker.uid || this.#isSuspended(name, pid)) return conditionSoFar;
+    if (probed?.runId === run.id && probeSettings(probed.vm) === probeSettings(vm)) return conditionSoFar;
     last?.loop.stop();
     const loop = new ProbeLoop({
       vm,
-      context: this.#context(name, pid),
-      from: known,
+      context: this.#probeContext(name, pid),
+      from: conditionSoFar,
       lacksConsole: async () => run.unmarked === true || (run.supervisor === 'systemd' && (await printsToJournal(pid))),
       isPaused: () => this.#options.layout.has(name, noteFile('paused')).catch(() => false),
       startedAtMs: this.#continuedAtMs(name, pid) ?? startOf(run, this.#options.layout),
-      onChange: (condition) => void this.#changed(name, run.id, condition),
+      onChange: (condition) => void this.#onConditionChanged(name, run.id, condition),
       onError: this.#options.onError,
     });
     this.#probes.set(name, { runId: run.id, vm, loop });
-    return known;
+    return conditionSoFar;
   }
 
-  #context(name: string, pid: number): ProbeContext {
+  #probeContext(name: string, pid: number): ProbeContext {
     const { layout, exec } = this.#options;
     return {
       consoleText: async () => {
@@ -436,17 +454,18 @@ export class Observer {
     };
   }
 
-  async #changed(name: string, runId: string, condition: Condition): Promise<void> {
+  async #onConditionChanged(name: string, runId: string, condition: Condition): Promise<void> {
     if (this.#probes.get(name)?.runId !== runId) return;
-    await this.#store(name, runId, condition);
+    await this.#storeCondition(name, runId, condition);
     await this.observe();
   }
 
   /** Stores the condition, so that a restarted daemon continues from it. */
-  async #store(name: string, runId: string, { ready, unhealthy, said }: Condition): Promise<void> {
+  async #storeCondition(name: string, runId: string, { ready, unhealthy, said }: Condition): Promise<void> {
     try {
       await this.#options.layout.updateMarker(name, (marker) => {
         if (marker.run?.id !== runId) return marker;
+        // While the guest stays unhealthy, the first error text is kept.
         const { unhealthySaid: before, ...run } = marker.run;
         const unhealthySaid = unhealthy ? (before ?? said ?? '') : undefined;
         const noted = { ...run, readySeen: ready, ...(unhealthySaid === undefined ? {} : { unhealthySaid }) };
@@ -463,15 +482,20 @@ export class Observer {
     return await this.#options.supervisorOf(claim.marker).consoleText(name, claim.marker);
   }
 
-  /** Notices quickly when a process has ended, even one that is not a child of this daemon, or was frozen. */
+  /**
+   * Notices quickly when a process has ended, even one that is not a child of this daemon, or when it was frozen or
+   * thawed.
+   */
   async #quickPoll(): Promise<void> {
     try {
       const { frozen } = this.#options;
-      for (const [name, pid] of this.#running) {
+      for (const [name, pid] of this.#runningPids) {
         const state = (await readProcess(pid))?.state;
         if (state === undefined) return this.refresh();
-        const was = frozen.has(name);
-        if (was !== (state === 'T') && was !== (await frozen.poll(name, pid))) return this.refresh();
+        const wasFrozen = frozen.has(name);
+        // The state `T` means stopped. If that disagrees with the last poll, ask whether the fencing watchdog's freeze
+        // has really changed.
+        if (wasFrozen !== (state === 'T') && wasFrozen !== (await frozen.poll(name, pid))) return this.refresh();
       }
     } catch (error) {
       this.#options.onError(error);

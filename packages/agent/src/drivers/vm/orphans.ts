@@ -1,19 +1,19 @@
 /**
- * Remains of deleted microVMs on a host. n3x finds them by searching and removes them only on request. Things that n3x
- * provably created are marked as such; the rest may belong to someone else.
+ * Finds and removes orphans: the remains of deleted microVMs on a host. n3x removes them only on request. Things that
+ * n3x provably created are marked as such; the rest may belong to someone else.
  */
 
 import { basename, join } from 'node:path';
 import { readFile, readlink, rm } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { exists, namesIn, unlessMissing } from '../../base/files.ts';
-import { refuseMounts } from '../../base/mounts.ts';
+import { assertNoMounts } from '../../base/mounts.ts';
 import { findStrayProcesses } from '../microvm/foreign-process.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { restoreUnit } from './supervise/unit-drop-in.ts';
 
-/** Kinds of remains. */
+/** Kinds of remains. `unitSettings` is n3x's drop-in for a VM's unit, and `root` is a garbage collection root. */
 export type OrphanKind = 'process' | 'unit' | 'unitSettings' | 'interface' | 'root' | 'directory' | 'image';
 
 /** A thing without an owner. */
@@ -46,11 +46,12 @@ const CALL_TIMEOUT_MS = 30_000;
 const OUR_INTERFACE = /^n3x[0-9a-z]+x\d+$/;
 /** Temporary directories that n3x makes while it creates or removes a VM. */
 const OUR_DIRECTORY = /^\.(.+)\.(?:new|removed)$/;
-const ROOT = /^(?:booted-|old-|\.source-|\.switched-\d+-)?(.+)$/;
+/** Matches the name of a garbage collection root, and captures the name of its VM. */
+const ROOT_NAME = /^(?:booted-|old-|\.source-|\.switched-\d+-)?(.+)$/;
 
 /**
- * Finds everything without an owner. Skips `busy`, the VMs with an action in progress, and `interfaces`, the ones that
- * the cluster has assigned to VMs of this host.
+ * Finds everything without an owner. Skips the VMs in `busy`, which have an action in progress, and the network
+ * interfaces in `interfaces`, which the cluster has assigned to VMs of this host.
  */
 export async function findOrphans(
   context: OrphanContext,
@@ -100,11 +101,11 @@ export async function cleanOrphan(context: OrphanContext, orphan: Orphan): Promi
 }
 
 /**
- * Removes a temporary directory of n3x, and rejects if it has mounts or foreign files. It may have those because
- * earlier builds renamed a VM's whole directory before they emptied it.
+ * Removes a temporary directory of n3x. Rejects if it has mounts, or files that n3x did not make, which are set aside.
+ * It may have those because earlier builds renamed a VM's whole directory before they emptied it.
  */
 async function cleanDirectory(layout: Layout, path: string): Promise<void> {
-  await refuseMounts(path);
+  await assertNoMounts(path);
   const kept = await layout.clear(OUR_DIRECTORY.exec(basename(path))?.[1] ?? 'vm', path);
   if (kept !== undefined) throw new Error(`it has files that n3x did not make, which are now set aside in ${kept}`);
 }
@@ -127,10 +128,10 @@ async function strayUnits({ layout, exec }: OrphanContext): Promise<Orphan[]> {
   );
   const orphans: Orphan[] = [];
   for (const line of listed.stdout.split('\n')) {
-    const [unit = '', , active] = line.trim().split(/\s+/);
+    const [unit = '', , activeState] = line.trim().split(/\s+/);
     const name = /^microvm@(.+)\.service$/.exec(unit)?.[1];
-    if (name === undefined || active === 'inactive' || (await hasDirectory(layout, name))) continue;
-    orphans.push({ kind: 'unit', what: unit, why: `is ${active}, but there is no microVM ${name}`, ours: false });
+    if (name === undefined || activeState === 'inactive' || (await hasDirectory(layout, name))) continue;
+    orphans.push({ kind: 'unit', what: unit, why: `is ${activeState}, but there is no microVM ${name}`, ours: false });
   }
   return orphans;
 }
@@ -141,6 +142,7 @@ async function strayUnitSettings({ layout, runtimeUnits }: OrphanContext): Promi
     const name = /^microvm@(.+)\.service\.d$/.exec(entry)?.[1];
     if (name === undefined || !(await exists(join(runtimeUnits, entry, '50-n3x.conf')))) continue;
     const claim = (await hasDirectory(layout, name)) ? await layout.claim(name) : { kind: 'free' as const };
+    // Skip a VM that n3x manages, or that another cluster or host has left (`left`).
     if (claim.kind === 'managed' || (claim.kind === 'foreign' && claim.left !== undefined)) continue;
     const why = `changes the unit of ${name}, which n3x does not manage`;
     orphans.push({ kind: 'unitSettings', what: `microvm@${name}.service`, why, ours: true });
@@ -151,20 +153,20 @@ async function strayUnitSettings({ layout, runtimeUnits }: OrphanContext): Promi
 /** Interfaces with a name from n3x that belong to no runner of this host. */
 async function strayInterfaces(
   { layout, interfacesDir }: OrphanContext,
-  given: ReadonlySet<string>,
+  assigned: ReadonlySet<string>,
 ): Promise<Orphan[]> {
   const names = (await namesIn(interfacesDir)).filter((name) => OUR_INTERFACE.test(name));
   if (names.length === 0) return [];
-  const owned = new Set(given);
+  const owned = new Set(assigned);
   for (const name of await layout.names()) {
     for (const link of ['current', 'booted', 'old'] as const) {
       const runner = await layout.readLink(name, link);
       if (runner !== undefined) for (const id of (await readRunner(runner)).interfaces) owned.add(id);
     }
   }
-  const free: string[] = [];
-  for (const name of names) if (!owned.has(name) && !(await hasCarrier(interfacesDir, name))) free.push(name);
-  return free.map((what) => ({
+  const unused: string[] = [];
+  for (const name of names) if (!owned.has(name) && !(await hasCarrier(interfacesDir, name))) unused.push(name);
+  return unused.map((what) => ({
     kind: 'interface',
     what,
     why: 'no microVM on this host has an interface with this name',
@@ -185,7 +187,7 @@ async function strayRoots({ gcrootsDir, stateDir }: OrphanContext): Promise<Orph
   for (const entry of await namesIn(gcrootsDir)) {
     const path = join(gcrootsDir, entry);
     const target = await unlessMissing(readlink(path), 'EINVAL');
-    const name = ROOT.exec(entry)?.[1] ?? entry;
+    const name = ROOT_NAME.exec(entry)?.[1] ?? entry;
     // A link that points elsewhere does not belong to this state directory.
     if (target === undefined || !target.startsWith(`${stateDir}/`) || (await exists(target))) continue;
     // n3x and microvm.nix's own command make the same links, so the origin is unknown.
@@ -194,6 +196,7 @@ async function strayRoots({ gcrootsDir, stateDir }: OrphanContext): Promise<Orph
   return orphans;
 }
 
+/** Temporary directories that an interruption has left, and the images of microVMs without a runner. */
 async function strayDirectories({ layout, stateDir }: OrphanContext, busy: ReadonlySet<string>): Promise<Orphan[]> {
   const orphans: Orphan[] = [];
   for (const entry of await namesIn(stateDir)) {
@@ -212,6 +215,7 @@ async function strayDirectories({ layout, stateDir }: OrphanContext, busy: Reado
     }
     if (!(await layout.names()).includes(entry) || busy.has(entry)) continue;
     const claim = await layout.claim(entry);
+    // Skip a VM that n3x manages, or that another cluster or host has left (`left`).
     if (claim.kind === 'managed' || (claim.kind === 'foreign' && claim.left !== undefined)) continue;
     if ((await exists(join(path, 'current'))) || (await layout.isDeclarative(entry))) continue;
     for (const image of (await namesIn(path)).filter((file) => file.endsWith('.img'))) {

@@ -14,10 +14,10 @@ import { BuildLog } from '../../nix/build-log.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { withControl } from '../guests/guest-pause.ts';
 import { handOverSockets } from '../microvm/guard-directory.ts';
-import { closeVmFiles, Layout } from '../microvm/layout.ts';
+import { Layout, makeVmFilesPrivate } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
-import { socketOf } from '../qmp/process-arguments.ts';
+import { processSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { VolumeStore } from '../storage/volumes/volume-store.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
@@ -130,7 +130,7 @@ for (const make of ['ln -s ../../private/text', 'ln -s ../../private', 'mkfifo',
     await layout.writeFile('web', 'definition/text', 'new');
     t.equal((await lstat(layout.path('web', 'definition'))).uid, 0);
     await (await BuildLog.begin(layout.path('web', 'build.log'))).end();
-    await closeVmFiles(layout, 'web');
+    await makeVmFilesPrivate(layout, 'web');
     const pid = await start();
     plant();
     t.equal(await supervisor.consoleText('web', MARKER), '');
@@ -171,7 +171,7 @@ t.test('root connects to no socket of another user', async (t) => {
     withControl({ name: 'web', pid, hypervisor: 'qemu' }, async () => undefined),
     { reason: 'FileRefused', message: /qmp.sock is not a socket/ },
   );
-  await t.rejects(Qmp.open(socketOf(pid, 'middle/socket')), REFUSED);
+  await t.rejects(Qmp.open(processSocket(pid, 'middle/socket')), REFUSED);
 });
 
 t.test('the user cannot make a foreign VM a managed one', async (t) => {

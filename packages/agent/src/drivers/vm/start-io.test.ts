@@ -141,7 +141,10 @@ for (const diskBus of ['virtio', 'scsi']) {
           iops: 70,
           group: 'n3x',
         });
-      t.equal(await qmp.human(`qom-get ${diskBus === 'scsi' ? 'scsi' : 'disk'}-v2-0 iothread`), '"/objects/n3x-io"');
+      t.equal(
+        await qmp.runMonitorLine(`qom-get ${diskBus === 'scsi' ? 'scsi' : 'disk'}-v2-0 iothread`),
+        '"/objects/n3x-io"',
+      );
       t.same(io, { uses: ['direct-io', 'io_uring', 'iothread'], fallbacks: [] });
     },
   );
@@ -152,9 +155,9 @@ t.test('the first revision gets direct I/O too, and no new device', async (t) =>
   await plug();
   for (const id of ['disk0', 'v2-0']) t.has(await drive(id), { cache: { direct: true } });
   const devices = /(?<=\()(?:virtio-balloon-pci|i6300esb|vmgenid|hpet)(?=\))/g;
-  t.same((await qmp.human('info qom-tree')).match(devices), ['hpet']);
+  t.same((await qmp.runMonitorLine('info qom-tree')).match(devices), ['hpet']);
   const newer = await start(t, {});
-  t.same((await newer.qmp.human('info qom-tree')).match(devices)?.sort(), [
+  t.same((await newer.qmp.runMonitorLine('info qom-tree')).match(devices)?.sort(), [
     'i6300esb',
     'virtio-balloon-pci',
     'vmgenid',

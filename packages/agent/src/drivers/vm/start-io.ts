@@ -13,20 +13,21 @@ import { readFile, readlink } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { unlessCode } from '../../base/files.ts';
 import { findBridgeHelper, imageSupport, whyNoIoUring, whyNoVhostNet } from '../host/io-support.ts';
-import { noteLive } from '../microvm/live-file.ts';
+import { updateLive } from '../microvm/live-file.ts';
 import type { MachineHost } from './boot/machines.ts';
 
 type Host = Pick<MachineHost, 'layout' | 'probes'> & { readonly system: NixSystem };
 
 /**
  * Finds which I/O features, such as direct I/O and io_uring, each disk among these volumes supports. Their images must
- * be linked. Rejects with a system error.
+ * already be linked into the VM's directory. Rejects with a system error.
  */
 export async function volumeSupport(
   { layout, probes }: Host,
   vm: string,
   volumes: readonly AttachedVolume[],
 ): Promise<VolumeSupport[]> {
+  // Skip the volumes for UEFI variables and the TPM, and those that the guest's own configuration declares.
   const disks = volumes.filter((one) => !isMachineVolume(one) && one.declared === undefined);
   const whyNotOnHost = disks.length === 0 ? undefined : await whyNoIoUring(probes.qemu?.qemu);
   const found: VolumeSupport[] = [];
@@ -37,12 +38,17 @@ export async function volumeSupport(
       resolve(layout.directory(vm), (await unlessCode(readlink(link), 'EINVAL')) ?? link),
     );
     const { whyNoDirectIo, isDevice = false } = image;
+    // A device that is not a mirror is in a pool on LVM or ZFS.
     const isThin = isDevice && mirror === undefined;
     found.push({ name, pool, whyNoDirectIo, whyNoIoUring: whyNotOnHost ?? image.whyNoIoUring, isThin });
   }
   return found;
 }
 
+/**
+ * Appends the I/O options to the VM's file of QEMU arguments. Returns the features that the guest uses and those that
+ * it lacks, or undefined if there is nothing to report.
+ */
 async function addArguments(host: Host, vm: DriverVm, runner: string): Promise<VmIo | undefined> {
   const { layout, system } = host;
   const { name, spec, volumes = [] } = vm;
@@ -78,5 +84,5 @@ async function addArguments(host: Host, vm: DriverVm, runner: string): Promise<V
  * `DriverFailure` or a system error.
  */
 export async function prepareIo(host: Host, vm: DriverVm, runner: string): Promise<void> {
-  await noteLive(host.layout, vm.name, { io: await addArguments(host, vm, runner) });
+  await updateLive(host.layout, vm.name, { io: await addArguments(host, vm, runner) });
 }

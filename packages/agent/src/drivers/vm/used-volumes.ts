@@ -16,7 +16,7 @@ import { placeOf } from '../storage/volumes/volume-places.ts';
 const FRESH_MS = 300_000;
 /** Maximum number of file descriptors of one process that are read. A hypervisor opens its disks early. */
 const DESCRIPTORS_MAX = 1024;
-/** Time in ms that a pool may hold up the check of all VMs, once. */
+/** Time in ms for which a hanging pool may delay the check of all VMs. It does so only once. */
 const POOL_ANSWER_MS = 1000;
 /** The devices of block pools. */
 const BLOCK_DEVICE = /^\/dev\/(?:dm-|zd|loop|mapper\/)/;
@@ -29,7 +29,7 @@ interface Link {
   readonly image: string;
 }
 
-interface Reading {
+interface CacheEntry {
   readonly key: string;
   readonly atMs: number;
   readonly volumes: readonly UsedVolume[];
@@ -66,7 +66,7 @@ export async function unlinkOthers(layout: Directories, vm: string, kept: readon
 async function openFiles(pid: number): Promise<string[]> {
   const descriptors = ((await unlessGone(namesIn(`/proc/${pid}/fd`))) ?? []).map(Number).sort((a, b) => a - b);
   const files: string[] = [];
-  // One at a time, because the writes of the log need the same threads.
+  // Read one at a time, because the writes of the Raft log need the same thread pool.
   for (const fd of descriptors.slice(0, DESCRIPTORS_MAX))
     files.push((await unlessGone(readlink(`/proc/${pid}/fd/${fd}`))) ?? '');
   return files;
@@ -76,28 +76,28 @@ async function openFiles(pid: number): Promise<string[]> {
 export class UsedVolumes {
   readonly #layout: Directories;
   readonly #reads = new PoolReads(POOL_ANSWER_MS);
-  readonly #last = new Map<string, Reading>();
+  readonly #cache = new Map<string, CacheEntry>();
 
   constructor(layout: Directories) {
     this.#layout = layout;
   }
 
   /**
-   * Returns the volumes of a VM, from a cache. Reads them again when `pid` or `run` has changed, or after
-   * {@link forget}.
+   * Returns the volumes of a VM, from a cache. Reads them again when `pid` or `run`, which identifies one start of the
+   * VM, has changed, or after {@link forget}.
    */
   async of(vm: string, pid: number | undefined, run: string): Promise<readonly UsedVolume[]> {
     const key = `${pid}/${run}`;
-    const last = this.#last.get(vm);
+    const last = this.#cache.get(vm);
     if (last?.key === key) return last.volumes;
     const volumes = await this.#read(vm, pid);
-    this.#last.set(vm, { key, volumes, atMs: performance.now() });
+    this.#cache.set(vm, { key, volumes, atMs: performance.now() });
     return volumes;
   }
 
-  /** Forgets the readings that are older than `ageMs`. */
+  /** Drops the cached lists that are older than `ageMs`. */
   forget(ageMs = FRESH_MS): void {
-    for (const [vm, { atMs }] of this.#last) if (performance.now() - atMs >= ageMs) this.#last.delete(vm);
+    for (const [vm, { atMs }] of this.#cache) if (performance.now() - atMs >= ageMs) this.#cache.delete(vm);
   }
 
   async #read(vm: string, pid: number | undefined): Promise<UsedVolume[]> {
@@ -112,6 +112,7 @@ export class UsedVolumes {
       const isOpen = open.has(uid) || (devices.length > 0 && devices.includes(await this.#deviceOf(image)));
       volumes.set(uid, { uid, name, ...(isOpen && { isOpen }) });
     }
+    // Add the volumes that serve images and shares of the guest's own configuration.
     for (const { uid, name, declared } of (await readPlacesRecord(this.#layout, vm)).attached)
       volumes.set(uid, { uid, name, declared, ...(pid !== undefined && { isOpen: true }) });
     return [...volumes.values()];

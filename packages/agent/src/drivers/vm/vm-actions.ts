@@ -1,4 +1,11 @@
-/** The driver's actions on one VM: build, start, insert, keys, plug, switch, keep, send, resume, stop, remove. Each may be repeated. */
+/**
+ * Performs the driver's actions on one VM: build, start, insert (CD-ROMs), keys (ssh), plug (disks), switch (to a new
+ * NixOS system without a reboot), keep (that system), send and resume (for a live migration), stop, remove. Each may be
+ * repeated.
+ *
+ * A VM's directory has its marker, n3x's file with the VM's local state, and links to its runners: `current`, `booted`
+ * and `old`.
+ */
 
 import { createHash } from 'node:crypto';
 import type { NixSystem } from '@n3x/core/model/names';
@@ -43,14 +50,14 @@ export const ADDRESSES = 'addresses.json';
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
   readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'imagePath' | 'store'>;
-  /** Whether VMs have units. */
+  /** Whether systemd runs the VMs, as units. */
   readonly hasUnits: boolean;
   readonly transfers: Transfers;
   readonly switches?: Switches;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
   readonly agents?: Pick<GuestAgents, 'beginKeys'>;
-  /** The directory of the fencing watchdog for the host's present membership. */
+  /** The directory of the fencing watchdog, for the cluster that the host now belongs to. */
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
   readonly checkStateDirectory: () => Promise<void>;
@@ -61,7 +68,7 @@ export interface ActionContext extends MachineHost {
   readonly supervisorOf: (marker: Marker) => Supervisor;
   /** The VM as the cluster wants it now. */
   readonly wanted: (uid: string) => DriverVm | undefined;
-  readonly frozen: Pick<FrozenVms, 'has' | 'lostMs'>;
+  readonly frozen: Pick<FrozenVms, 'has' | 'totalFrozenMs'>;
   readonly system: NixSystem;
   /** Flake references for the guest flakes that n3x writes. */
   readonly nixpkgs: string;
@@ -73,7 +80,7 @@ export interface ActionContext extends MachineHost {
 /** The actions on VMs of one host. All reject with a `DriverFailure` or a system error. */
 export class VmActions {
   readonly #context: ActionContext;
-  readonly #claims = new KeyedQueue();
+  readonly #launchQueue = new KeyedQueue();
 
   constructor(context: ActionContext) {
     this.#context = context;
@@ -91,7 +98,7 @@ export class VmActions {
       case 'start':
         return await this.#start(action, firings);
       case 'insert':
-        return await this.#insert(action);
+        return await this.#insertCdroms(action);
       case 'keys':
         return this.#context.agents?.beginKeys(action);
       case 'plug':
@@ -112,7 +119,7 @@ export class VmActions {
 
   async #build(vm: DriverVm, signal: AbortSignal): Promise<void> {
     const { layout } = this.#context;
-    const marker = await this.#claim(vm);
+    const marker = await this.#ensureMarker(vm);
     await layout.guard(vm.name);
     const inputHash = this.inputHash(vm);
     if (vm.allocation.addresses !== undefined) {
@@ -120,7 +127,7 @@ export class VmActions {
     }
     // Other changes, such as power, need no new runner and must not cause one.
     const isBuilt = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
-    if (isBuilt && !(await this.#hasOtherSources(vm))) {
+    if (isBuilt && !(await this.#usedOtherSources(vm))) {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
       return;
     }
@@ -138,7 +145,7 @@ export class VmActions {
       epoch: vm.epoch,
       builtGeneration: vm.generation,
       inputHash,
-      ...(resources === undefined ? {} : { evaluated: withoutTaps(resources) }),
+      ...(resources === undefined ? {} : { evaluated: markerResources(resources) }),
     }));
   }
 
@@ -161,10 +168,13 @@ export class VmActions {
    * Whether this host's build used different source versions from the build in the log. If a VM moves during its build,
    * both hosts build it, and the build in the log wins.
    */
-  async #hasOtherSources({ name, made, claimed }: DriverVm): Promise<boolean> {
+  async #usedOtherSources({ name, made, claimed }: DriverVm): Promise<boolean> {
+    // `made` is the build in the log. `claimed` replaces it if only an agent host vouches for that build.
     const wanted = made ?? claimed;
     const own = wanted && (await readBuilt(this.#context.layout, name))?.built;
     if (wanted === undefined || own === undefined) return false;
+    // A pin is the exact version of one source, and `stored` is its copy in the Nix store. Compare only the pins that
+    // have a copy in both builds.
     return wanted.pins.some(
       (pin) => pin.stored !== undefined && (pinFor(pin, own.pins)?.stored ?? pin.stored) !== pin.stored,
     );
@@ -177,10 +187,12 @@ export class VmActions {
     if (boot === undefined) return await this.#context.builder.make(vm, signal);
     const { makeRunner } = await import('./boot/machines.ts');
     const built = await makeRunner(this.#context, vm, boot, signal);
-    // Another version of n3xd may have written the runner that the guest has booted with.
-    const other = vm.isExact === true && vm.made?.runner !== built.runner ? vm.made : undefined;
-    const isHere = other !== undefined && (await this.#context.builder.obtain(vm.name, other.runner, signal));
-    return { built: isHere ? asBuilt(other) : built, resources: { vcpu, memoryMib } };
+    // A live migration (`isExact`) needs the very runner that the guest has booted with, and another version of n3xd
+    // may have written that one.
+    const originalBuild = vm.isExact === true && vm.made?.runner !== built.runner ? vm.made : undefined;
+    const hasOriginal =
+      originalBuild !== undefined && (await this.#context.builder.obtain(vm.name, originalBuild.runner, signal));
+    return { built: hasOriginal ? asBuilt(originalBuild) : built, resources: { vcpu, memoryMib } };
   }
 
   /**
@@ -198,7 +210,7 @@ export class VmActions {
     await writeGuest(layout, vm.name, restore.evaluated?.guest);
     await this.#install(vm.name, restore.runner);
     await layout.updateMarker(vm.name, ({ evaluated, ...before }) => {
-      const known = restore.evaluated === undefined ? evaluated : withoutTaps(restore.evaluated);
+      const known = restore.evaluated === undefined ? evaluated : markerResources(restore.evaluated);
       return {
         ...before,
         epoch: vm.epoch,
@@ -214,7 +226,7 @@ export class VmActions {
    * Returns the VM's marker, the file that marks its directory as managed by n3x. Creates the directory and the marker
    * of a new VM.
    */
-  async #claim(vm: DriverVm): Promise<Marker> {
+  async #ensureMarker(vm: DriverVm): Promise<Marker> {
     const { layout, checkStateDirectory } = this.#context;
     await checkStateDirectory();
     const claim = await layout.claim(vm.name);
@@ -228,7 +240,7 @@ export class VmActions {
       volumes: [],
       run: null,
     };
-    if (claim.hasDirectory) await layout.occupy(vm.name, marker);
+    if (claim.hasDirectory) await layout.createInExistingDirectory(vm.name, marker);
     else await layout.create(vm.name, marker);
     return marker;
   }
@@ -241,14 +253,15 @@ export class VmActions {
     const input =
       source.kind === 'flake' ? [source] : [source, vcpu, memoryMib, vm.allocation, nixpkgs, microvm, system];
     // A restored build differs from a new one from the same spec, because flake references may have moved on.
-    const asked = vm.rebuilds === 0 && vm.restore === undefined ? [] : [vm.rebuilds, vm.restore?.runner ?? null];
-    const disk = source.kind === 'inline' && vm.spec.secrets !== undefined ? ['secrets'] : [];
+    const rebuildInputs =
+      vm.rebuilds === 0 && vm.restore === undefined ? [] : [vm.rebuilds, vm.restore?.runner ?? null];
+    const secretsDisk = source.kind === 'inline' && vm.spec.secrets !== undefined ? ['secrets'] : [];
     return createHash('sha256')
-      .update(JSON.stringify([vm.uid, ...input, ...asked, ...disk]))
+      .update(JSON.stringify([vm.uid, ...input, ...rebuildInputs, ...secretsDisk]))
       .digest('hex');
   }
 
-  async #insert({ name, uid, cdroms }: Extract<DriverAction, { type: 'insert' }>): Promise<void> {
+  async #insertCdroms({ name, uid, cdroms }: Extract<DriverAction, { type: 'insert' }>): Promise<void> {
     const marker = await this.#context.layout.managed(name, uid);
     const running = await this.#context.supervisorOf(marker).inspect(name, marker);
     const { changeCdroms } = await import('./boot/cdroms.ts');
@@ -267,12 +280,15 @@ export class VmActions {
   }
 
   async #switch(action: SwitchAction): Promise<void> {
-    const guest = await this.#guest(action);
+    const guest = await this.#runningGuest(action);
     if (guest !== undefined) await this.#context.switches?.perform(action, guest);
   }
 
   /** The name and pid of a VM's running process. Undefined if it does not run. */
-  async #guest({ name, uid }: Pick<DriverVm, 'name' | 'uid'>): Promise<{ name: string; pid: number } | undefined> {
+  async #runningGuest({
+    name,
+    uid,
+  }: Pick<DriverVm, 'name' | 'uid'>): Promise<{ name: string; pid: number } | undefined> {
     const marker = await this.#context.layout.managed(name, uid);
     const running = await this.#context.supervisorOf(marker).inspect(name, marker);
     return running && { name, pid: running.pid };
@@ -310,7 +326,7 @@ export class VmActions {
         await volumes.attach(vm, linkOf);
         return await this.#prepareAndLaunch(action, runner, firings);
       } catch (error) {
-        // No stop follows a start that has left no process.
+        // Unmount the shares here, because no stop will follow a start that has left no process.
         if ((await layout.managed(vm.name, vm.uid)).run === null) await unmountShares(this.#context, vm.name);
         throw error;
       }
@@ -318,8 +334,8 @@ export class VmActions {
     await transfers.receive(vm, incoming, async () => {
       const copies = await volumes.attachCopies(vm, incoming, linkOf);
       await this.#prepareAndLaunch(action, runner, firings);
-      const guest = runner === current ? undefined : await this.#guest(vm);
-      if (guest !== undefined) await switches?.arrive(guest, current, vm.generation);
+      const guest = runner === current ? undefined : await this.#runningGuest(vm);
+      if (guest !== undefined) await switches?.recordArrival(guest, current, vm.generation);
       return copies;
     });
   }
@@ -346,8 +362,8 @@ export class VmActions {
   async #launch(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
     const { vm, restarts, again = false } = action;
     const { layout } = this.#context;
-    // Check and claim in one step, so that two simultaneous starts see each other.
-    await this.#claims.run('host', async () => {
+    // Check for collisions and set `booted` in one step, so that two simultaneous starts see each other.
+    await this.#launchQueue.run('host', async () => {
       await refuseCollisions(layout, vm.name, runner);
       await layout.setLink(vm.name, 'booted', runner);
     });
@@ -369,9 +385,9 @@ export class VmActions {
     try {
       await supervisor.start(name, runner, cause);
     } catch (error) {
-      await layout.noteMarker(name, (marker) => withoutStart(marker, before));
+      await layout.updateMarkerEvenIfFull(name, (marker) => withoutStart(marker, before));
       // If the watchdog fired meanwhile, that is the real cause, whatever the error says.
-      if (cause.fenced && (await fence.wentOffSince(firings))) {
+      if (cause.fenced && (await fence.hasFiredSince(firings))) {
         throw new DriverFailure(NO_LEASE, noLeaseText(name), true, error);
       }
       throw error;
@@ -387,21 +403,24 @@ export class VmActions {
   }: Extract<DriverAction, { type: 'stop' }>): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
+    // For a VM that n3x does not manage, this throws `NotManaged`.
     if (claim.kind === 'foreign') await layout.managed(name, uid);
     // The VM no longer exists, or another VM has the name. So nothing of this one runs here.
     if (claim.kind !== 'managed' || claim.marker.uid !== uid) return;
-    // Do this before the stop, so that whoever sees it stopped also sees why.
-    await layout.noteMarker(name, ({ lastExit: _, ...marker }) =>
+    // Record an unhealthy guest before the stop, so that whoever sees it stopped also sees why. Any other stop clears
+    // `again`, the times of automatic restarts.
+    await layout.updateMarkerEvenIfFull(name, ({ lastExit: _, ...marker }) =>
       unhealthy === true
         ? { ...marker, lastExit: { code: null, signal: crashed ?? null, atMs: layout.markerMs(), unhealthy } }
         : { ...marker, again: [] },
     );
     const { frozen, wanted } = this.#context;
-    const lostMs = frozen.lostMs(name);
+    const frozenBeforeMs = frozen.totalFrozenMs(name);
     const beganMs = performance.now();
     let heldMs = 0;
     let hasExpired = false;
-    // Time in a freeze does not count, unless the VM was given away meanwhile and will never be thawed.
+    // The current time limit of the stop. It is 0 once the stop has `expired`, and starts anew after it was `held`.
+    // Time in a freeze does not count, unless the VM was given to another host meanwhile and will never be thawed.
     const limitMs = (): number => {
       const vm = wanted(uid);
       hasExpired ||= vm?.stopLimit === 'expired';
@@ -409,7 +428,9 @@ export class VmActions {
       if (vm?.stopLimit === 'held') heldMs = performance.now() - beganMs;
       if (frozen.has(name) && vm?.epoch !== claim.marker.epoch) return 0;
       return (
-        (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 + heldMs + Math.max(0, frozen.lostMs(name) - lostMs)
+        (vm?.spec.stopTimeoutSeconds ?? timeoutSeconds) * 1000 +
+        heldMs +
+        Math.max(0, frozen.totalFrozenMs(name) - frozenBeforeMs)
       );
     };
     await this.#context.transfers.stop({ name, uid }, () =>
@@ -425,6 +446,7 @@ export class VmActions {
   async #remove({ name, uid, discard }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
+    // For a VM that n3x does not manage, this throws `NotManaged`.
     if (claim.kind === 'foreign') await layout.managed(name, uid);
     // What is in the directory was never this VM's, or was put there after its removal.
     if (claim.kind === 'free' && claim.hasDirectory) return;
@@ -441,7 +463,7 @@ export class VmActions {
 }
 
 /** Returns the evaluated resources without the fields that markers do not store: taps, guest and places. */
-export function withoutTaps({
+export function markerResources({
   taps: _,
   guest: _guest,
   places: _places,

@@ -13,9 +13,9 @@ import { answerProbe, PROBE_PROTOCOL } from '../../transport/probe.ts';
 import { loopbackNode, TEST_CLUSTER } from '../../transport/test-loopback.ts';
 import { spaceVerdicts, syncVerdict } from './checks/disks.ts';
 import { CHECKS, examinationOf, type Pending, runChecks } from './examine.ts';
-import { bad, word } from './survey/check-result.ts';
+import { bad, shellWord } from './survey/check-result.ts';
 import type { Peer } from './survey/peers.ts';
-import { marksOf, type Subject } from './survey/subject.ts';
+import { identityHashes, type Subject } from './survey/subject.ts';
 import { Survey } from './survey/survey.ts';
 
 /** A host of files in a directory, with microvm.nix's units and a running VM `web`. `shown` is the output of `systemctl show`. */
@@ -175,7 +175,7 @@ t.test('checks of files and units', async (t) => {
 
 t.test('checks against other hosts', async (t) => {
   const host = await hostOf(t, { 'etc/machine-id': 'a', 'proc/sys/kernel/random/boot_id': 'b' });
-  const marks = await marksOf(host);
+  const marks = await identityHashes(host);
   t.match(await finding(host, 'clone', { hello: { marks } }), /^ok/, 'two daemons on one machine');
   t.match(await finding(host, 'clone', { hello: { marks: { ...marks, boot: 'c' } } }), /^warn: .*machine id/);
   t.match(await finding(host, 'clock', { aheadMs: 600_000 }), /^bad: the clock is 600 s behind n2/);
@@ -232,7 +232,7 @@ t.test('texts hide VMs of others, and quote the words of commands', async (t) =>
     JSON.stringify(examinationOf('n1', [['x', [bad('shop.db', 'fix shop.db', 'shop.db')]]], () => false)),
     'shop',
   );
-  t.equal(word("it's $x"), "'it'\\''s $x'");
+  t.equal(shellWord("it's $x"), "'it'\\''s $x'");
 });
 
 t.test('the manual lists every check', async (t) => {

@@ -43,7 +43,7 @@ export type Verdicts = readonly (readonly [id: string, verdicts: readonly CheckR
 /** Checks that still run. A check that hangs on a dead disk must not start again, because each run would take a thread. */
 export type Pending = Map<string, Promise<CheckResult[]>>;
 
-async function attempt(check: Check, survey: Survey): Promise<CheckResult[]> {
+async function runOneCheck(check: Check, survey: Survey): Promise<CheckResult[]> {
   try {
     return await check(survey);
   } catch (error) {
@@ -61,13 +61,16 @@ export async function runChecks(
   limitMs = LIMIT_MS,
 ): Promise<Verdicts> {
   const survey = new Survey(subject);
-  const late = Promise.withResolvers<CheckResult[]>();
-  const timer = setTimeout(() => late.resolve([unknown(`the check did not end within ${limitMs / 1000} s`)]), limitMs);
+  const timeout = Promise.withResolvers<CheckResult[]>();
+  const timer = setTimeout(
+    () => timeout.resolve([unknown(`the check did not end within ${limitMs / 1000} s`)]),
+    limitMs,
+  );
   const started: Promise<Verdicts[number]>[] = [];
   for (const [id, check] of Object.entries(checks)) {
-    const work = pending.get(id) ?? attempt(check, survey).finally(() => pending.delete(id));
+    const work = pending.get(id) ?? runOneCheck(check, survey).finally(() => pending.delete(id));
     pending.set(id, work);
-    started.push(Promise.race([work, late.promise]).then((verdicts) => [id, verdicts]));
+    started.push(Promise.race([work, timeout.promise]).then((verdicts) => [id, verdicts]));
     // Starting a program holds the event loop for some milliseconds.
     await nextTurn();
   }
@@ -77,15 +80,15 @@ export async function runChecks(
 }
 
 /**
- * Builds the report from the worst result of each check. A result that names a VM which `sees` rejects loses its
+ * Builds the report from the worst result of each check. A result that names a VM which `maySee` rejects loses its
  * message and its remedy.
  */
-export function examinationOf(host: string, all: Verdicts, sees: (vm: string) => boolean = () => true): Examination {
+export function examinationOf(host: string, all: Verdicts, maySee: (vm: string) => boolean = () => true): Examination {
   const findings = all.flatMap(([id, verdicts]): Finding[] => {
     const [worst, ...rest] = verdicts.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status));
     if (worst === undefined) return [];
     const { status, message, remedy, vms } = worst;
-    if (!vms.every(sees)) return [{ id, status, message: 'this concerns a VM that you may not see', remedy: '' }];
+    if (!vms.every(maySee)) return [{ id, status, message: 'this concerns a VM that you may not see', remedy: '' }];
     const more = rest.filter((one) => one.status === 'bad' || one.status === 'warn').length;
     const text = message.slice(0, TEXT_MAX) + (more === 0 ? '' : ` (and ${more} more)`);
     // Drop a remedy that is too long, because a truncated command could do harm.

@@ -10,9 +10,9 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 
 /** Up to this many VMs, the coverage is recomputed after every change of the state. */
-const SMALL_VMS = 100;
+const UNCACHED_VMS_MAX = 100;
 /** Time in ms per VM for which a larger cluster caches its coverage: a minute for 10,000 VMs. */
-const KEPT_MS_PER_VM = 6;
+const CACHE_MS_PER_VM = 6;
 
 /** The queue of all forecasts. */
 export const inSlices = slicedQueue();
@@ -30,27 +30,27 @@ const CACHE = new WeakMap<ClusterState, CachedCoverage>();
 function compute(state: ClusterState): CachedCoverage {
   const snapshot = snapshotOf(state, Date.now());
   const forecasts = inSlices(forecastDeaths(snapshot));
-  const kept: CachedCoverage = {
+  const entry: CachedCoverage = {
     index: snapshot.index,
     atMs: snapshot.atMs,
     forecasts,
     untilMs: Number.POSITIVE_INFINITY,
   };
   void Promise.allSettled([forecasts]).then(() => {
-    kept.untilMs = performance.now() + state.vmCount * KEPT_MS_PER_VM;
+    entry.untilMs = performance.now() + state.vmCount * CACHE_MS_PER_VM;
   });
-  CACHE.set(state, kept);
-  return kept;
+  CACHE.set(state, entry);
+  return entry;
 }
 
 /**
- * What the death of any one host would cost. All callers share one computation. `state` must have a cluster. `sees`
+ * What the death of any one host would cost. All callers share one computation. `state` must have a cluster. `isCounted`
  * chooses the VMs that count. Default: all.
  */
-export async function readCoverage(state: ClusterState, sees?: (vm: string) => boolean): Promise<Coverage> {
+export async function readCoverage(state: ClusterState, isCounted?: (vm: string) => boolean): Promise<Coverage> {
   const last = CACHE.get(state);
-  const isRecent = state.vmCount > SMALL_VMS && performance.now() < (last?.untilMs ?? 0);
+  const isRecent = state.vmCount > UNCACHED_VMS_MAX && performance.now() < (last?.untilMs ?? 0);
   const { index, atMs, forecasts } = last && (last.index === state.index || isRecent) ? last : compute(state);
   const basis = { index, atMs: index === state.index ? Date.now() : atMs, stale: false };
-  return coverageView(await forecasts, basis, sees);
+  return coverageView(await forecasts, basis, isCounted);
 }

@@ -15,9 +15,9 @@ import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';
 
 /** Time limit in ms for a read. It leaves a margin within the time that a requesting host waits. */
-const READ_MS = 2_500;
+const READ_TIMEOUT_MS = 2_500;
 /** Time limit in ms for other work on one file. */
-const WORK_MS = 20_000;
+const WORK_TIMEOUT_MS = 20_000;
 
 /** The file name of the host's own archive. */
 export const HOST_FILE = 'host';
@@ -43,6 +43,7 @@ export class HistoryFiles {
   readonly #directory: string;
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #disk = new Slots(1);
+  /** The buffered minutes of each archive. A step holds the samples of one minute. */
   readonly #unsaved = new Map<string, readonly Step[]>();
   /** A buffer that all writes reuse, so that a save creates no garbage. Only one write runs at a time. */
   #scratch: Uint8Array | undefined;
@@ -64,7 +65,7 @@ export class HistoryFiles {
   }
 
   /** An archive with its latest minutes. Rejects if the disk fails. */
-  async whole(name: string, limitMs = WORK_MS): Promise<Archive> {
+  async whole(name: string, limitMs = WORK_TIMEOUT_MS): Promise<Archive> {
     return await this.#onDisk(async () => {
       await using file = await unlessMissing(open(join(this.#directory, name), 'r'));
       return this.#withUnsaved(name, await load(file, new Uint8Array(ARCHIVE_BYTES)));
@@ -75,7 +76,7 @@ export class HistoryFiles {
   async read(name: string): Promise<Reading> {
     const problems = this.#failure === undefined ? [] : [`cannot save its history: ${this.#failure}`];
     try {
-      return { archive: await this.whole(name, READ_MS), problems };
+      return { archive: await this.whole(name, READ_TIMEOUT_MS), problems };
     } catch (error) {
       const archive = this.#withUnsaved(name, new Archive());
       return { archive, problems: [`cannot read its history: ${describeError(error)}`] };
@@ -120,11 +121,13 @@ export class HistoryFiles {
   async #saveOne(name: string): Promise<void> {
     const minutes = this.#unsaved.get(name);
     if (minutes === undefined) return;
-    const presentMs = startOf(Date.now(), MINUTE_MS);
+    const currentMinuteMs = startOf(Date.now(), MINUTE_MS);
     await this.#write(name, { minutes }, false);
-    // Keep the current minute buffered: it will get more samples, and a merge would keep only the fuller of its two
-    // parts.
-    const rest = (this.#unsaved.get(name) ?? []).filter((step) => step.atMs === presentMs || !minutes.includes(step));
+    // Keep the current minute buffered, because it will get more samples. If it were saved in two parts, the file would
+    // keep only the part with more samples.
+    const rest = (this.#unsaved.get(name) ?? []).filter(
+      (step) => step.atMs === currentMinuteMs || !minutes.includes(step),
+    );
     if (rest.length === 0) this.#unsaved.delete(name);
     else this.#unsaved.set(name, rest);
   }
@@ -146,12 +149,12 @@ export class HistoryFiles {
    * Queues a disk operation, with a time limit. One that has not begun by then is dropped, so nothing piles up behind a
    * call that hangs.
    */
-  async #onDisk<T>(work: () => Promise<T>, limitMs = WORK_MS): Promise<T> {
-    const late = new AbortController();
+  async #onDisk<T>(work: () => Promise<T>, limitMs = WORK_TIMEOUT_MS): Promise<T> {
+    const timeout = new AbortController();
     try {
-      return await withDeadline(this.#disk.run(work, late.signal), limitMs, 'the disk', () => undefined);
+      return await withDeadline(this.#disk.run(work, timeout.signal), limitMs, 'the disk', () => undefined);
     } catch (error) {
-      late.abort();
+      timeout.abort();
       throw error;
     }
   }

@@ -20,7 +20,7 @@ export interface SamplerParts {
 /** The sampler of one host. */
 export class Sampler {
   readonly #parts: SamplerParts;
-  #before: Sample | undefined;
+  #previousSample: Sample | undefined;
   #poolsAtMs: number | undefined;
 
   constructor(parts: SamplerParts) {
@@ -34,18 +34,18 @@ export class Sampler {
 
   async #takeCounters(wallMs: number): Promise<void> {
     const { files, meter, vms } = this.#parts;
-    const now = await meter.sample();
-    const before = this.#before;
-    this.#before = now;
-    if (before === undefined || !isRecent(now.atMs - before.atMs)) return;
-    const host = hostRates([before, now]);
+    const sample = await meter.sample();
+    const before = this.#previousSample;
+    this.#previousSample = sample;
+    if (before === undefined || !isRecent(sample.atMs - before.atMs)) return;
+    const host = hostRates([before, sample]);
     files.record(
       HOST_FILE,
       wallMs,
       HOST_METRICS.map((metric) => host[metric]),
     );
     for (const vm of vms()) {
-      const rates = vmRates([before, now], vm);
+      const rates = vmRates([before, sample], vm);
       if (rates === undefined) continue;
       const { memoryBytes, perSecond } = rates;
       const values = {

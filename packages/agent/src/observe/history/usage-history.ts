@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { SAMPLES_PER_SAVE, untilSampleMs } from '@n3x/core/history/schedule';
-import { rm, separateDisk } from '../../base/disk.ts';
+import { registerDisk, rm } from '../../base/disk.ts';
 import { exec } from '../../base/exec.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
@@ -18,7 +18,7 @@ import { HistoryFiles, type Reading } from './history-files.ts';
 import { Sampler } from './sampler.ts';
 
 /** Time in ms for which a stopping n3xd waits for the disk. */
-const STOP_MS = 3_000;
+const STOP_TIMEOUT_MS = 3_000;
 
 /** What the history needs. */
 export interface HistoryParts extends Omit<HandOverParts, 'files' | 'pools'> {
@@ -35,7 +35,7 @@ export class UsageHistory {
   /** Separate from the meter of `top`, whose rates would otherwise begin at the history's last sample. */
   readonly #meter: UsageMeter;
   readonly #watcher: Watcher<never>;
-  #samples = 0;
+  #sampleCount = 0;
   #isSaving = false;
   #failure: string | undefined;
   #stopped: Promise<void> | undefined;
@@ -44,7 +44,7 @@ export class UsageHistory {
     const { config, shell, hostId, journal } = parts;
     this.#parts = parts;
     this.#directory = join(config.dataDir, 'usage');
-    separateDisk(this.#directory);
+    registerDisk(this.#directory);
     this.#files = new HistoryFiles(this.#directory, journal);
     this.handOvers = new HandOvers({ ...parts, files: this.#files, pools: config.pools.map(({ name }) => name) });
     this.#meter = new UsageMeter(parts.processes);
@@ -57,8 +57,8 @@ export class UsageHistory {
     });
     this.#watcher = new Watcher<never>({
       inspect: async () => {
-        this.#samples += 1;
-        await sampler.take(Date.now()).finally(() => this.#samples % SAMPLES_PER_SAVE === 0 && void this.#save());
+        this.#sampleCount += 1;
+        await sampler.take(Date.now()).finally(() => this.#sampleCount % SAMPLES_PER_SAVE === 0 && void this.#save());
         this.#failure = undefined;
         return undefined;
       },
@@ -90,7 +90,8 @@ export class UsageHistory {
   stop(): Promise<void> {
     this.#stopped ??= this.#withinStopLimit(() => {
       this.handOvers.stop();
-      // A sample in progress may start the meter's shell again.
+      // Close the meter now, and again once the watcher has stopped: a sample in progress may restart the meter's
+      // helper shell.
       void this.#watcher.stop().then(() => this.#meter.close());
       this.#meter.close();
       return this.#files.save();
@@ -113,7 +114,7 @@ export class UsageHistory {
   }
 
   async #withinStopLimit(work: () => Promise<void>): Promise<void> {
-    await withDeadline(work(), STOP_MS, 'the disk', () => undefined).catch((error: unknown) =>
+    await withDeadline(work(), STOP_TIMEOUT_MS, 'the disk', () => undefined).catch((error: unknown) =>
       this.#parts.journal.log('warn', 'history.notSaved', {
         directory: this.#directory,
         message: describeError(error),

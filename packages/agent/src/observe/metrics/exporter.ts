@@ -7,8 +7,8 @@ import { exec } from '../../base/exec.ts';
 import type { Pool } from '../../drivers/storage/pools/pool.ts';
 import type { VmSample } from '../../drivers/usage/counters.ts';
 import { readCoverage } from '../forecast/reader.ts';
-import { expose, type Families, type Series } from './exposition.ts';
-import { clusterFigures, hostFigures, leads, type MeteredMember, vmFigures } from './figures.ts';
+import { type Families, renderMetrics, type Series } from './exposition.ts';
+import { clusterFigures, hostFigures, isLeaderWithQuorum, type MeteredMember, vmFigures } from './figures.ts';
 import { Histogram } from './histogram.ts';
 import { Measurement } from './measurement.ts';
 import { PoolMeter } from './pool-meter.ts';
@@ -31,7 +31,7 @@ async function directoryBytes(path: string): Promise<number> {
 }
 
 /** Open file descriptors of this process. The descriptor for listing them does not count. */
-async function openFiles(): Promise<number> {
+async function countOpenFiles(): Promise<number> {
   return (await readdir('/proc/self/fd')).length - 1;
 }
 
@@ -45,19 +45,24 @@ function processMetrics(files: number | undefined): Families {
   ];
 }
 
-/** A forecast costs more than the rest of a scrape, so larger clusters keep it for longer. */
+/**
+ * Time in ms for which a failover forecast is reused: per VM, and the maximum. A forecast costs more than the rest of a
+ * scrape, so larger clusters keep it for longer.
+ */
 const FORECAST_MS_PER_VM = 2_000;
 const FORECAST_MS_MAX = 300_000;
 
 /** A host at the time of a scrape. */
-export interface Scraped {
+export interface ScrapedHost {
   readonly name: string;
   readonly version: string;
   readonly wallMs: number;
   /** Undefined while it belongs to no cluster. */
   readonly member: MeteredMember | undefined;
   readonly fenceWorks: boolean;
+  /** Bytes of volumes that this host has sent to other hosts. */
   readonly copiedBytes: number;
+  /** Counts of tracing spans. */
   readonly spans?: { readonly sent: number; readonly dropped: number };
   readonly pools: readonly Pool[];
   readonly space: Pick<SpaceMeter, 'measure'>;
@@ -68,22 +73,22 @@ export interface Scraped {
 
 /** The metrics of one host. */
 export class Exporter implements HostMetrics {
-  readonly #host: () => Scraped;
-  /** By tag, then by status. */
+  readonly #host: () => ScrapedHost;
+  /** The durations of API requests: by the tag of their route, then by HTTP status. */
   readonly #requests = new Map<string, Map<number, Histogram>>();
-  readonly #number: Measurement<number>;
+  readonly #numberMeasurement: Measurement<number>;
   readonly #pools: PoolMeter;
   readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
   /**
-   * The number of uncovered hosts in the last forecast. It is reported while a new forecast of a large cluster takes
-   * longer than a scrape.
+   * The number of uncovered hosts, whose VMs would not all find capacity elsewhere, in the last forecast. It is
+   * reported while a new forecast of a large cluster takes longer than a scrape.
    */
   #uncovered: number | undefined;
   #forecastAtMs = 0;
 
-  constructor(host: () => Scraped, journal: Pick<JournalPort, 'log'>) {
+  constructor(host: () => ScrapedHost, journal: Pick<JournalPort, 'log'>) {
     this.#host = host;
-    this.#number = new Measurement(journal);
+    this.#numberMeasurement = new Measurement(journal);
     this.#pools = new PoolMeter(exec, journal);
     this.#usage = new Measurement(journal);
   }
@@ -107,45 +112,45 @@ export class Exporter implements HostMetrics {
   async text(scope: Scope): Promise<Buffer> {
     const host = this.#host();
     const parts = await Promise.all([
-      scope.host ? this.#ofHost(host) : [],
-      scope.host ? this.#ofCluster(host) : [],
-      this.#ofVms(host, scope),
-      scope.host && scope.process ? this.#number.of('open files', openFiles).then(processMetrics) : [],
+      scope.host ? this.#hostMetrics(host) : [],
+      scope.host ? this.#clusterMetrics(host) : [],
+      this.#vmMetrics(host, scope),
+      scope.host && scope.process ? this.#numberMeasurement.of('open files', countOpenFiles).then(processMetrics) : [],
     ]);
-    return expose(host.name, chain(...parts));
+    return renderMetrics(host.name, chain(...parts));
   }
 
-  async #ofHost(host: Scraped): Promise<Families> {
+  async #hostMetrics(host: ScrapedHost): Promise<Families> {
     const { version, member, fenceWorks, copiedBytes, spans, pools, space, databasePath } = host;
-    const [storeBytes, rooms, fileSystems] = await Promise.all([
-      this.#number.of('the store', () => directoryBytes(databasePath)),
+    const [storeBytes, poolUsages, fileSystems] = await Promise.all([
+      this.#numberMeasurement.of('the store', () => directoryBytes(databasePath)),
       this.#pools.measure(pools),
       space.measure(),
     ]);
-    const ofPools = (part: 'sizeBytes' | 'freeBytes'): Series[] => rooms.map((room) => [room[part], room.name]);
-    const ofPlaces = (resource: 'bytes' | 'inodes', part: 'size' | 'free'): Series[] =>
+    const poolSeries = (part: 'sizeBytes' | 'freeBytes'): Series[] => poolUsages.map((room) => [room[part], room.name]);
+    const fileSystemSeries = (resource: 'bytes' | 'inodes', part: 'size' | 'free'): Series[] =>
       fileSystems.flatMap((one) => one.places.map((place): Series => [one[resource][part], place]));
     const own: Families = [
       ['n3x_build_info', [[1, version]]],
       ['n3x_api_request_duration_seconds', this.#requestSeries()],
       ['n3x_store_size_bytes', storeBytes],
-      ['n3x_pool_size_bytes', ofPools('sizeBytes')],
-      ['n3x_pool_free_bytes', ofPools('freeBytes')],
-      ['n3x_filesystem_size_bytes', ofPlaces('bytes', 'size')],
-      ['n3x_filesystem_free_bytes', ofPlaces('bytes', 'free')],
-      ['n3x_filesystem_inodes', ofPlaces('inodes', 'size')],
-      ['n3x_filesystem_free_inodes', ofPlaces('inodes', 'free')],
+      ['n3x_pool_size_bytes', poolSeries('sizeBytes')],
+      ['n3x_pool_free_bytes', poolSeries('freeBytes')],
+      ['n3x_filesystem_size_bytes', fileSystemSeries('bytes', 'size')],
+      ['n3x_filesystem_free_bytes', fileSystemSeries('bytes', 'free')],
+      ['n3x_filesystem_inodes', fileSystemSeries('inodes', 'size')],
+      ['n3x_filesystem_free_inodes', fileSystemSeries('inodes', 'free')],
       ['n3x_volume_copy_bytes_total', copiedBytes],
       ['n3x_trace_spans_total', (['sent', 'dropped'] as const).map((result) => [spans?.[result] ?? 0, result])],
     ];
     return member === undefined ? own : chain(own, hostFigures(member, fenceWorks));
   }
 
-  async #ofCluster({ member, wallMs }: Scraped): Promise<Families> {
-    if (member === undefined || !leads(member)) return [];
+  async #clusterMetrics({ member, wallMs }: ScrapedHost): Promise<Families> {
+    if (member === undefined || !isLeaderWithQuorum(member)) return [];
     const { state } = member.loop;
     if (Math.abs(wallMs - this.#forecastAtMs) >= Math.min(state.vmCount * FORECAST_MS_PER_VM, FORECAST_MS_MAX)) {
-      await this.#number.of('uncovered hosts', async () => {
+      await this.#numberMeasurement.of('uncovered hosts', async () => {
         this.#uncovered = (await readCoverage(state)).uncovered.length;
         this.#forecastAtMs = wallMs;
         return this.#uncovered;
@@ -154,7 +159,7 @@ export class Exporter implements HostMetrics {
     return chain([['n3x_hosts_uncovered', this.#uncovered]], clusterFigures(member, wallMs));
   }
 
-  async #ofVms({ member, usage, wallMs }: Scraped, scope: Scope): Promise<Families> {
+  async #vmMetrics({ member, usage, wallMs }: ScrapedHost, scope: Scope): Promise<Families> {
     if (member === undefined || member.loop.state.indexes.onHost(member.hostId).size === 0) return [];
     const samples = usage && (await this.#usage.of('the usage of VMs', async () => (await usage.sample()).vms));
     return vmFigures(member, scope.vm, samples, wallMs);

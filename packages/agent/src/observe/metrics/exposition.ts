@@ -8,7 +8,10 @@ const SLICE_MS = 0.4;
 /** Characters between two polls of the clock. */
 const PIECE_LENGTH = 4096;
 
-/** A value with the values of its labels, in the table's order. Without a value, the series is left out. */
+/**
+ * A value with the values of its labels, in the order of `METRICS` (`table.ts`). Without a value, the series is left
+ * out.
+ */
 export type Series = readonly [value: number | Histogram | null | undefined, ...labels: string[]];
 
 /** A metric with its series, or with its only value. */
@@ -37,19 +40,24 @@ function isList(given: Family[1]): given is readonly Series[] {
   return Array.isArray(given);
 }
 
+/**
+ * Yields the text of one metric, in pieces of about {@link PIECE_LENGTH} characters. A metric without values yields no
+ * header.
+ */
 function* piecesOf(hostLabel: string, [name, given]: Family): Generator<string> {
   const { type, help, labels: keys } = METRICS[name];
-  const openings = keys.map((key) => `,${key}="`);
-  let head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+  const labelPrefixes = keys.map((key) => `,${key}="`);
+  let header = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
   let text = '';
   for (const series of isList(given) ? given : [[given] as const]) {
     const value = series[0];
     if (value === undefined || value === null) continue;
     let labels = hostLabel;
-    for (let at = 0; at < keys.length; at++) labels += `${openings[at]}${escaped(String(series[at + 1]))}"`;
+    for (let at = 0; at < keys.length; at++) labels += `${labelPrefixes[at]}${escaped(String(series[at + 1]))}"`;
     const shown = value === Number.POSITIVE_INFINITY ? '+Inf' : value;
-    text += head + (typeof shown === 'object' ? histogramLines(name, labels, shown) : `${name}{${labels}} ${shown}\n`);
-    head = '';
+    text +=
+      header + (typeof shown === 'object' ? histogramLines(name, labels, shown) : `${name}{${labels}} ${shown}\n`);
+    header = '';
     if (text.length < PIECE_LENGTH) continue;
     yield text;
     text = '';
@@ -58,7 +66,7 @@ function* piecesOf(hostLabel: string, [name, given]: Family): Generator<string> 
 }
 
 /** The text of a scrape. It works in short slices, so that heartbeats are not delayed. */
-export async function expose(host: string, families: Families): Promise<Buffer> {
+export async function renderMetrics(host: string, families: Families): Promise<Buffer> {
   const hostLabel = `host="${escaped(host)}"`;
   const pieces: Buffer[] = [];
   await nextTurn();

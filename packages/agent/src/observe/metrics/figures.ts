@@ -16,7 +16,7 @@ import type { LoopMeter, MeteredLoop } from './loop-meter.ts';
 
 const MIB = 1_048_576;
 /** VMs that are counted without a pause. */
-const BATCH = 250;
+const BATCH_SIZE = 250;
 
 /** The values of the label `state` of `n3x_hosts`. */
 export const HOST_STATES = ['ready', 'joining', 'cordoned', 'draining', 'leaving', 'unreachable'] as const;
@@ -32,7 +32,7 @@ export interface MeteredMember {
  * Whether this member is the leader and has a quorum, and so reports the cluster's metrics. A leader without a quorum
  * may already have a successor.
  */
-export function leads({ loop: { status } }: MeteredMember): boolean {
+export function isLeaderWithQuorum({ loop: { status } }: MeteredMember): boolean {
   return status.role === 'leader' && status.hasQuorum;
 }
 
@@ -54,7 +54,7 @@ export function* hostFigures(member: MeteredMember, fenceWorks: boolean): Famili
   const { hostId, loop, meter } = member;
   const { status, lease, state } = loop;
   yield ['n3x_raft_has_leader', Number(status.hasQuorum)];
-  yield ['n3x_raft_is_leader', Number(leads(member))];
+  yield ['n3x_raft_is_leader', Number(isLeaderWithQuorum(member))];
   yield ['n3x_raft_leader_changes_total', meter.counts.leaderChanges];
   yield ['n3x_raft_commit_index', status.commitIndex];
   yield ['n3x_raft_applied_index', status.appliedIndex];
@@ -98,6 +98,7 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   const states = tally(HOST_STATES);
   for (const host of hosts) states.add(stateOf(host));
   const lagOf = (id: number): number | undefined => {
+    // The last index that the host has confirmed: to the leader, or for an agent to its relay.
     const match = raft.progress.get(id)?.match ?? loop.relayed.get(id);
     return match === undefined ? undefined : raft.lastIndex - match;
   };
@@ -125,8 +126,9 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
 function* batchesOf(state: ClusterState): Generator<Vm[]> {
   for (let from: string | undefined = ''; from !== undefined; ) {
     const batch: Vm[] = [];
-    for (const vm of state.vms(from)) if (batch.push(vm) > BATCH) break;
-    from = batch.length > BATCH ? batch.pop()?.name : undefined;
+    // Read one VM too many. Its name is where the next batch begins.
+    for (const vm of state.vms(from)) if (batch.push(vm) > BATCH_SIZE) break;
+    from = batch.length > BATCH_SIZE ? batch.pop()?.name : undefined;
     yield batch;
   }
 }
@@ -164,17 +166,17 @@ function ageOf(copy: Copy | undefined): number | undefined {
 }
 
 /**
- * Yields the metrics of those VMs of this host that `sees` accepts. Without `usage`, it yields only the metrics for
+ * Yields the metrics of those VMs of this host that `isVisible` accepts. Without `usage`, it yields only the metrics for
  * alerts.
  */
 export function* vmFigures(
   { hostId, loop, meter }: MeteredMember,
-  sees: (vm: string) => boolean,
+  isVisible: (vm: string) => boolean,
   usage: ReadonlyMap<string, VmSample> | undefined,
   wallMs: number,
 ): Families {
   const rows = [...loop.state.vmsOnHost(hostId)]
-    .filter(({ name }) => sees(name))
+    .filter(({ name }) => isVisible(name))
     .map((vm) => {
       const sample = usage?.get(vm.name);
       const used = sample?.uid === vm.uid ? sample : undefined;
@@ -186,24 +188,31 @@ export function* vmFigures(
         name: localName(vm.name),
       };
     });
-  const each = (read: (row: (typeof rows)[number]) => Series[0], direction = ''): Series[] =>
+  // One series for each VM. `direction` is ignored by metrics without that label.
+  const perVm = (read: (row: (typeof rows)[number]) => Series[0], direction = ''): Series[] =>
     rows.map((row) => [read(row), row.project, row.name, direction]);
-  const flow = (counter: keyof VmSample['total'], direction?: string): Series[] =>
-    each(({ used }) => used?.total[counter], direction);
-  yield ['n3x_vm_up', each(({ vm }) => upOf(vm, meter))];
-  yield ['n3x_vm_restarts_total', each(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
-  yield ['n3x_vm_ready_hosts', each(({ vm }) => standbyView(loop.state, vm)?.ready.length)];
-  yield ['n3x_vm_replica_age_seconds', each(({ replica }) => ageOf(replica))];
-  yield ['n3x_vm_replica_interval_seconds', each(({ vm }) => replicaPlan(loop.state, vm)?.everySeconds)];
-  yield ['n3x_vm_snapshots_failing', each(({ snapshot }) => snapshot?.asked?.failures)];
-  yield ['n3x_vm_backup_age_seconds', each(({ backup }) => ageOf(backup))];
-  yield ['n3x_vm_backup_failing', each(({ backup }) => backup?.asked?.failures)];
+  const counterSeries = (counter: keyof VmSample['total'], direction?: string): Series[] =>
+    perVm(({ used }) => used?.total[counter], direction);
+  yield ['n3x_vm_up', perVm(({ vm }) => upOf(vm, meter))];
+  yield ['n3x_vm_restarts_total', perVm(({ vm }) => meter.restarts.get(vm.uid) ?? 0)];
+  yield ['n3x_vm_ready_hosts', perVm(({ vm }) => standbyView(loop.state, vm)?.ready.length)];
+  yield ['n3x_vm_replica_age_seconds', perVm(({ replica }) => ageOf(replica))];
+  yield ['n3x_vm_replica_interval_seconds', perVm(({ vm }) => replicaPlan(loop.state, vm)?.everySeconds)];
+  yield ['n3x_vm_snapshots_failing', perVm(({ snapshot }) => snapshot?.asked?.failures)];
+  yield ['n3x_vm_backup_age_seconds', perVm(({ backup }) => ageOf(backup))];
+  yield ['n3x_vm_backup_failing', perVm(({ backup }) => backup?.asked?.failures)];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
   yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];
-  yield ['n3x_vm_cpu_seconds_total', flow('cpuSeconds')];
-  yield ['n3x_vm_memory_bytes', each(({ used }) => used?.memoryBytes)];
-  yield ['n3x_vm_disk_bytes_total', [...flow('diskReadBytes', 'read'), ...flow('diskWrittenBytes', 'write')]];
-  const network = [...flow('networkReceivedBytes', 'receive'), ...flow('networkSentBytes', 'transmit')];
+  yield ['n3x_vm_cpu_seconds_total', counterSeries('cpuSeconds')];
+  yield ['n3x_vm_memory_bytes', perVm(({ used }) => used?.memoryBytes)];
+  yield [
+    'n3x_vm_disk_bytes_total',
+    [...counterSeries('diskReadBytes', 'read'), ...counterSeries('diskWrittenBytes', 'write')],
+  ];
+  const network = [
+    ...counterSeries('networkReceivedBytes', 'receive'),
+    ...counterSeries('networkSentBytes', 'transmit'),
+  ];
   yield ['n3x_vm_network_bytes_total', network];
 }

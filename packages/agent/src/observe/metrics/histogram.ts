@@ -1,9 +1,9 @@
 /** Counts durations in fixed buckets. */
 
 /** Upper bounds in seconds for requests, writes and messages. The alert for slow disks needs 0.1. */
-const SHORT = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
+const SHORT_BOUNDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
 /** Upper bounds in seconds for builds. */
-export const LONG = [1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600];
+export const LONG_BOUNDS = [1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600];
 
 /** A histogram of durations. */
 export class Histogram {
@@ -13,7 +13,7 @@ export class Histogram {
   readonly counts: number[];
   sumSeconds = 0;
 
-  constructor(bounds: readonly number[] = SHORT) {
+  constructor(bounds: readonly number[] = SHORT_BOUNDS) {
     this.bounds = bounds;
     this.counts = new Array<number>(bounds.length + 1).fill(0);
   }

@@ -35,7 +35,7 @@ export interface ListenerHost {
 type Answer = readonly [status: number, body: string | Buffer, headers?: OutgoingHttpHeaders];
 
 /** Reads the token from its file. This happens for each request, so the file may appear or change at any time. */
-async function tokenIn(file: string): Promise<string> {
+async function readToken(file: string): Promise<string> {
   const text = await readFile(file, 'utf8').catch((cause: unknown) => {
     throw new N3xError('N3X_CONFIG', `metrics.token_file: cannot read ${file}`, { cause });
   });
@@ -44,13 +44,17 @@ async function tokenIn(file: string): Promise<string> {
   throw new N3xError('N3X_CONFIG', `metrics.token_file: ${file} must contain ${wanted}`);
 }
 
+/** Returns the answer for a request that may not read the metrics, or undefined if it may. */
 async function refusalOf(host: ListenerHost, { headers, socket }: IncomingMessage): Promise<Answer | undefined> {
   const challenge = { 'www-authenticate': 'Bearer realm="n3x metrics"' };
   const file = host.tokenFile();
   if (file !== null) {
     const given = /^bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '';
-    const isRight = timingSafeEqual(hash('sha256', given, 'buffer'), hash('sha256', await tokenIn(file), 'buffer'));
-    return isRight
+    const isTokenValid = timingSafeEqual(
+      hash('sha256', given, 'buffer'),
+      hash('sha256', await readToken(file), 'buffer'),
+    );
+    return isTokenValid
       ? undefined
       : [401, 'send the token of metrics.token_file as "Authorization: Bearer TOKEN"', challenge];
   }
@@ -80,8 +84,8 @@ async function answerOf(host: ListenerHost, request: IncomingMessage): Promise<A
 
 function send(response: ServerResponse, [status, content, headers]: Answer): void {
   const body = typeof content === 'string' ? Buffer.from(`${content}\n`) : content;
-  const always = { 'content-length': body.length, 'x-content-type-options': 'nosniff', connection: 'close' };
-  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...always, ...headers }).end(body);
+  const commonHeaders = { 'content-length': body.length, 'x-content-type-options': 'nosniff', connection: 'close' };
+  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...commonHeaders, ...headers }).end(body);
 }
 
 /** Opens the port, and returns the function that closes it. Rejects with `N3X_CONFIG`. */

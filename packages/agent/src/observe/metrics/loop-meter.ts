@@ -1,4 +1,7 @@
-/** Counts and times what passes between a loop and its ports. The caller provides the clock, so it also runs in the simulator. */
+/**
+ * Counts and times what passes between a host's main loop and its ports: storage, transport and VM driver. The caller
+ * provides the clock, so it also runs in the simulator.
+ */
 import type { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -7,7 +10,7 @@ import type { Ports } from '@n3x/core/ports/ports';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { MsgHeartbeat, MsgHeartbeatResp } from '@n3x/core/raft/types';
 import { UNPLACEABLE_REASONS } from '@n3x/core/scheduler/feasible';
-import { Histogram, LONG } from './histogram.ts';
+import { Histogram, LONG_BOUNDS } from './histogram.ts';
 
 /** Maximum number of writes that are timed at the same time. */
 const TIMED_MAX = 1024;
@@ -31,6 +34,7 @@ class OrderedWork {
     if (this.#open.length < TIMED_MAX) this.#open.push({ number, atMs });
   }
 
+  /** Ends all open operations up to and including `number`, and records their durations. */
   endThrough(number: number, nowMs: number): void {
     for (let first = this.#open[0]; first !== undefined && first.number <= number; first = this.#open[0]) {
       this.durations.add(nowMs - first.atMs);
@@ -69,7 +73,8 @@ export class LoopMeter {
   frozenVms = 0;
   readonly placements = { placed: 0, unplaceable: 0 };
   readonly builds = { ok: 0, failed: 0, cancelled: 0 };
-  readonly buildDurations = new Histogram(LONG);
+  readonly buildDurations = new Histogram(LONG_BOUNDS);
+  /** Durations of the loop's turns, in each of which it acts on its waiting inputs. */
   readonly turns = new Histogram();
   readonly syncs = new OrderedWork();
   readonly commits = new OrderedWork();
@@ -78,10 +83,11 @@ export class LoopMeter {
   /** By the uid of a VM. */
   readonly restarts = new Map<string, number>();
   readonly #nowMs: () => number;
-  /** Start times by token. */
+  /** The start times of running builds, by the token of their action. */
   readonly #building = new Map<number, number>();
   #fenced: ReadonlySet<string> = new Set();
-  #ledTerm = 0;
+  /** The last term in which a leader was known. */
+  #lastLeaderTerm = 0;
   #hadLease = false;
 
   /** `nowMs` is a monotonic clock. */
@@ -90,12 +96,12 @@ export class LoopMeter {
   }
 
   /** Wraps the ports, so that this meter sees their calls. */
-  around<P extends Pick<Ports, 'storage' | 'transport' | 'driver'>>(ports: P): P {
+  wrapPorts<P extends Pick<Ports, 'storage' | 'transport' | 'driver'>>(ports: P): P {
     const { storage, transport, driver } = ports;
     const metered: Pick<Ports, 'storage' | 'transport' | 'driver'> = {
       storage: {
         write: (write) => {
-          this.#writing(write);
+          this.#onWrite(write);
           storage.write(write);
         },
       },
@@ -126,10 +132,10 @@ export class LoopMeter {
 
   /** Call it with every input of the loop. */
   input(input: LoopInput, loop: MeteredLoop): void {
-    if (input.type === 'tick') this.#inspect(loop);
+    if (input.type === 'tick') this.#onTick(loop);
     else if (input.type === 'stored') this.syncs.endThrough(input.token, this.#nowMs());
-    else if (input.type === 'driverDone') this.#done(input.token, input.outcome);
-    else if (input.type === 'observed') this.#observed(input.vms);
+    else if (input.type === 'driverDone') this.#onActionDone(input.token, input.outcome);
+    else if (input.type === 'observed') this.#onObserved(input.vms);
     else if (input.type === 'received' && input.message.type === 'raft') {
       const { message } = input.message;
       if (message.type === 'MsgHeartbeatResp') this.roundTrips.get(input.from)?.answered(message, this.#nowMs());
@@ -148,19 +154,19 @@ export class LoopMeter {
     }
   }
 
-  #inspect({ status, lease }: MeteredLoop): void {
+  #onTick({ status, lease }: MeteredLoop): void {
     // Some entries change no object.
     this.commits.endThrough(status.appliedIndex, this.#nowMs());
-    if (status.leaderId !== 0 && status.term !== this.#ledTerm) {
-      if (this.#ledTerm !== 0) this.counts.leaderChanges++;
-      this.#ledTerm = status.term;
+    if (status.leaderId !== 0 && status.term !== this.#lastLeaderTerm) {
+      if (this.#lastLeaderTerm !== 0) this.counts.leaderChanges++;
+      this.#lastLeaderTerm = status.term;
     }
     const hasLease = lease !== undefined && lease.untilMs > lease.nowMs;
     if (this.#hadLease && lease !== undefined && !hasLease) this.counts.leaseLosses++;
     this.#hadLease = hasLease;
   }
 
-  #writing({ token, sync, entries }: StorageWrite): void {
+  #onWrite({ token, sync, entries }: StorageWrite): void {
     const nowMs = this.#nowMs();
     const last = entries?.at(-1);
     if (sync) this.syncs.begin(token, nowMs);
@@ -179,7 +185,7 @@ export class LoopMeter {
     }
   }
 
-  #done(token: number, outcome: DriverOutcome): void {
+  #onActionDone(token: number, outcome: DriverOutcome): void {
     const beganMs = this.#building.get(token);
     if (beganMs === undefined) return;
     this.#building.delete(token);
@@ -194,7 +200,7 @@ export class LoopMeter {
     return this.#fenced.has(name);
   }
 
-  #observed(vms: readonly ObservedVm[]): void {
+  #onObserved(vms: readonly ObservedVm[]): void {
     const fenced = new Set(vms.filter((vm) => vm.leaseLost === true || vm.frozen === true).map(({ name }) => name));
     for (const name of fenced) if (!this.#fenced.has(name)) this.counts.fencedStops++;
     this.#fenced = fenced;

@@ -4,7 +4,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { withDeadline } from '../../base/waiting.ts';
 
 /** Time limit in ms for each measurement. Prometheus waits 10 s by default. */
-const MEASURE_MS = 3_000;
+const MEASURE_TIMEOUT_MS = 3_000;
 
 type Log = Pick<JournalPort, 'log'>;
 
@@ -21,6 +21,7 @@ export class Measurement<T> {
     this.#journal = journal;
   }
 
+  /** Runs the measurement named `what`, or shares its result if it is already running. */
   of(what: string, measure: () => Promise<T>): Promise<T | undefined> {
     const result = this.#running.get(what) ?? this.#run(what, measure);
     this.#running.set(what, result);
@@ -30,7 +31,7 @@ export class Measurement<T> {
   async #run(what: string, measure: () => Promise<T>): Promise<T | undefined> {
     try {
       const work = measure().finally(() => this.#running.delete(what));
-      const value = await withDeadline(work, MEASURE_MS, `measuring ${what}`, () => undefined);
+      const value = await withDeadline(work, MEASURE_TIMEOUT_MS, `measuring ${what}`, () => undefined);
       this.#failing.delete(what);
       return value;
     } catch (error) {

@@ -9,18 +9,18 @@ import { EVERYTHING, type HostMetrics } from './scope.ts';
 import { keepTextfile } from './textfile.ts';
 
 /** Time in ms for which the listener caches an answer. That limits the work that its readers can cause. */
-const FRESH_MS = 500;
+const CACHE_MS = 500;
 
-type Wanted = Omit<MetricsConfig, 'vmUsage' | 'history'>;
+type OutletConfig = Omit<MetricsConfig, 'vmUsage' | 'history'>;
 
 /** The listener and the textfile of one host. */
 export class MetricsOutlets {
   readonly #exporter: Pick<HostMetrics, 'text'>;
   readonly #host: ListenerHost;
   #tokenFile: string | null = null;
-  #port: { readonly at: Wanted['listen']; close(): void } | undefined;
+  #listener: { readonly at: OutletConfig['listen']; close(): void } | undefined;
   #file: { readonly path: string; close(): Promise<void> } | undefined;
-  #fresh: Promise<Buffer> | undefined;
+  #cachedText: Promise<Buffer> | undefined;
   #changing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -30,7 +30,7 @@ export class MetricsOutlets {
   }
 
   /** Applies a configuration. Rejects with `N3X_CONFIG` if it cannot listen. The old port and token then stay. */
-  configure(wanted: Wanted): Promise<void> {
+  configure(wanted: OutletConfig): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     const change = this.#changing.then(() => this.#apply(wanted));
     this.#changing = Promise.allSettled([change]);
@@ -44,8 +44,8 @@ export class MetricsOutlets {
     return closing;
   }
 
-  async #apply({ listen: at, tokenFile, textfile: path }: Wanted): Promise<void> {
-    const before = this.#port?.at ?? null;
+  async #apply({ listen: at, tokenFile, textfile: path }: OutletConfig): Promise<void> {
+    const before = this.#listener?.at ?? null;
     try {
       if (!isDeepStrictEqual(at, before)) await this.#moveTo(at);
     } catch (error) {
@@ -61,17 +61,17 @@ export class MetricsOutlets {
   }
 
   /** Moves the listener to a new address. It closes the old one first, because both may use the same port. */
-  async #moveTo(at: Wanted['listen']): Promise<void> {
-    this.#port?.close();
-    this.#port = undefined;
-    if (at !== null) this.#port = { at, close: await listen(this.#host, at) };
+  async #moveTo(at: OutletConfig['listen']): Promise<void> {
+    this.#listener?.close();
+    this.#listener = undefined;
+    if (at !== null) this.#listener = { at, close: await listen(this.#host, at) };
   }
 
   #text(): Promise<Buffer> {
     const forget = (): void => {
-      this.#fresh = undefined;
+      this.#cachedText = undefined;
     };
-    this.#fresh ??= this.#exporter.text(EVERYTHING).finally(() => setTimeout(forget, FRESH_MS).unref());
-    return this.#fresh;
+    this.#cachedText ??= this.#exporter.text(EVERYTHING).finally(() => setTimeout(forget, CACHE_MS).unref());
+    return this.#cachedText;
   }
 }

@@ -21,12 +21,12 @@ export class PoolMeter {
 
   /** Returns the size and free space of each pool, and omits a pool that fails or hangs. */
   async measure(pools: readonly Pool[]): Promise<PoolUsage[]> {
-    const rooms = pools.map((pool) =>
+    const usages = pools.map((pool) =>
       this.#measurement.of(`pool ${pool.name}`, async () => {
         const { sizeBytes, freeBytes } = await poolDriver(pool, this.#exec).room();
         return { name: pool.name, sizeBytes, freeBytes };
       }),
     );
-    return (await Promise.all(rooms)).filter((room) => room !== undefined);
+    return (await Promise.all(usages)).filter((room) => room !== undefined);
   }
 }

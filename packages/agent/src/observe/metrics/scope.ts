@@ -9,6 +9,7 @@ export interface Scope {
   readonly host: boolean;
   /** Whether these include `process_*`. */
   readonly process: boolean;
+  /** Whether the reader gets the metrics of this VM. */
   vm(name: string): boolean;
 }
 

@@ -1,4 +1,7 @@
-/** Watches the file systems that a host needs besides its pools, for its metrics and its facts. */
+/**
+ * Watches the free space of the file systems that a host needs besides its pools. The results go into its metrics, and
+ * into the facts that it reports to the cluster. A shortage is a lack of bytes or inodes.
+ */
 import { describeError } from '@n3x/core/base/errors';
 import type { HostFacts } from '@n3x/core/model/host/host';
 import { type FileSystemSpace, type Shortage, shortagesOf } from '@n3x/core/model/host/space';
@@ -55,8 +58,8 @@ export class SpaceMeter {
   async poll(): Promise<Pick<HostFacts, 'shortages'>> {
     const all = await this.measure();
     const measured = new Set(all.flatMap(({ places }) => places));
-    const unknown = this.#shortages.filter(({ places }) => !places.some((place) => measured.has(place)));
-    this.#shortages = [...all.flatMap((space) => shortagesOf(space, this.#shortages)), ...unknown];
+    const unmeasured = this.#shortages.filter(({ places }) => !places.some((place) => measured.has(place)));
+    this.#shortages = [...all.flatMap((space) => shortagesOf(space, this.#shortages)), ...unmeasured];
     return this.facts;
   }
 

@@ -7,13 +7,13 @@ export interface Metric {
   readonly labels: readonly string[];
 }
 
-const of =
+const metricOfType =
   (type: Metric['type']) =>
   (help: string, ...labels: string[]): Metric => ({ type, help, labels });
-const counter = of('counter');
-const gauge = of('gauge');
-const histogram = of('histogram');
-const VM = ['project', 'vm'];
+const counter = metricOfType('counter');
+const gauge = metricOfType('gauge');
+const histogram = metricOfType('histogram');
+const VM_LABELS = ['project', 'vm'];
 
 /** The metrics by name. Names and labels are stable, because users' dashboards depend on them. */
 export const METRICS = {
@@ -72,25 +72,31 @@ export const METRICS = {
   n3x_builds_total: counter('Builds of VMs that were ok, failed or cancelled.', 'result'),
   n3x_build_duration_seconds: histogram('Time of a successful build, with its wait in the queue.'),
 
-  n3x_vm_up: gauge('1 if the VM is ready and healthy. Absent while it should not run.', ...VM),
-  n3x_vm_restarts_total: counter('Restarts after the VM had exited or was unhealthy.', ...VM),
-  n3x_vm_ready_hosts: gauge('Other hosts that hold its runner. Absent for a VM that cannot fail over.', ...VM),
-  n3x_vm_replica_age_seconds: gauge("Writes that a failover would lose now. Without a replica, the VM's age.", ...VM),
-  n3x_vm_replica_interval_seconds: gauge('Planned time between two replicas. Absent for a VM without them.', ...VM),
+  n3x_vm_up: gauge('1 if the VM is ready and healthy. Absent while it should not run.', ...VM_LABELS),
+  n3x_vm_restarts_total: counter('Restarts after the VM had exited or was unhealthy.', ...VM_LABELS),
+  n3x_vm_ready_hosts: gauge('Other hosts that hold its runner. Absent for a VM that cannot fail over.', ...VM_LABELS),
+  n3x_vm_replica_age_seconds: gauge(
+    "Writes that a failover would lose now. Without a replica, the VM's age.",
+    ...VM_LABELS,
+  ),
+  n3x_vm_replica_interval_seconds: gauge(
+    'Planned time between two replicas. Absent for a VM without them.',
+    ...VM_LABELS,
+  ),
   n3x_vm_snapshots_failing: gauge(
     'Volumes whose scheduled snapshots fail or are late. Absent without a schedule.',
-    ...VM,
+    ...VM_LABELS,
   ),
   n3x_vm_backup_age_seconds: gauge(
     'Time since the last successful scheduled backup. Absent without a schedule.',
-    ...VM,
+    ...VM_LABELS,
   ),
-  n3x_vm_backup_failing: gauge('1 if the last backup to the target of a schedule has failed.', ...VM),
-  n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM, 'hypervisor'),
-  n3x_vm_cpu_seconds_total: counter('CPU time of the VM and its hypervisor.', ...VM),
-  n3x_vm_memory_bytes: gauge('Memory of the host that the VM and its hypervisor occupy.', ...VM),
-  n3x_vm_disk_bytes_total: counter('Disk traffic of the VM: read or write.', ...VM, 'direction'),
-  n3x_vm_network_bytes_total: counter('Network traffic of the guest: receive or transmit.', ...VM, 'direction'),
+  n3x_vm_backup_failing: gauge('1 if the last backup to the target of a schedule has failed.', ...VM_LABELS),
+  n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM_LABELS, 'hypervisor'),
+  n3x_vm_cpu_seconds_total: counter('CPU time of the VM and its hypervisor.', ...VM_LABELS),
+  n3x_vm_memory_bytes: gauge('Memory of the host that the VM and its hypervisor occupy.', ...VM_LABELS),
+  n3x_vm_disk_bytes_total: counter('Disk traffic of the VM: read or write.', ...VM_LABELS, 'direction'),
+  n3x_vm_network_bytes_total: counter('Network traffic of the guest: receive or transmit.', ...VM_LABELS, 'direction'),
 
   process_cpu_seconds_total: counter('CPU time of n3xd.'),
   process_resident_memory_bytes: gauge('Resident memory of n3xd.'),

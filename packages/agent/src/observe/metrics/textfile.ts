@@ -7,7 +7,7 @@ import { replaceFile } from '../../base/atomic-file.ts';
 import { rm } from '../../base/disk.ts';
 
 /** Time in ms between two versions of the file. */
-const EVERY_MS = 15_000;
+const INTERVAL_MS = 15_000;
 
 /**
  * Rewrites the file periodically. The returned function stops that and removes the file, because stale values would
@@ -18,7 +18,7 @@ export function keepTextfile(
   text: () => Promise<Buffer>,
   journal: Pick<JournalPort, 'log'>,
 ): () => Promise<void> {
-  const end = new AbortController();
+  const abort = new AbortController();
   let lastProblem = '';
   const report = (error: unknown): void => {
     const message = describeError(error);
@@ -33,11 +33,11 @@ export function keepTextfile(
   };
   const writing = (async () => {
     do await write().catch(report);
-    while (await sleep(EVERY_MS, true, { signal: end.signal }).catch(() => false));
+    while (await sleep(INTERVAL_MS, true, { signal: abort.signal }).catch(() => false));
     await rm(path, { force: true }).catch(report);
   })();
   return () => {
-    end.abort();
+    abort.abort();
     return writing;
   };
 }

@@ -1,4 +1,7 @@
-/** Collects this host's part of a support bundle. */
+/**
+ * Collects this host's part of a support bundle: logs, versions and diagnostics for a bug report, with all known
+ * secrets removed.
+ */
 import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type { Examination } from '@n3x/core/api/doctor-routes';
@@ -18,26 +21,30 @@ import { addClusterSecrets, addHostSecrets, exposedIn, inSlices } from './known-
 import { endOfFile, journal, processes, units, versions } from './sources.ts';
 
 /** Time limit of one source in ms. */
-const SOURCE_MS = 7_500;
+const SOURCE_TIMEOUT_MS = 7_500;
+/** Maximum number of build logs, and the bytes that are read from the end of a build log and of a console log. */
 const BUILDS_MAX = 16;
 const BUILD_BYTES = 32_768;
 const CONSOLE_BYTES = 131_072;
 
 /** What to collect. */
-export interface Collection {
+export interface CollectOptions {
   readonly subject: Subject;
   /** The configuration in use. */
   readonly values: ConfigFile;
   readonly examination: Promise<Examination>;
   /** VMs whose consoles are wanted. */
   readonly logs: readonly string[];
+  /** Whether the caller may see a VM. */
   readonly sees: (vm: string) => boolean;
   /** Absent without a running n3xd. */
   readonly daemon?: { readonly raft: unknown; keyring(): Promise<Keyring> };
 }
 
+/** One file of the bundle: its name, the function that reads its content, and the VM that it is about. */
 type Source = readonly [name: string, read: () => unknown, vm?: string];
 
+/** The names of this host and of the cluster's objects, by kind. */
 function namesOf({ running, config }: Subject, vms: readonly string[]): SupportPart['names'] {
   const names: SupportPart['names'] = { host: [config.name, hostname(), ...config.remote.names], vm: [...vms] };
   for (const object of running?.state?.objects() ?? []) {
@@ -49,12 +56,14 @@ function namesOf({ running, config }: Subject, vms: readonly string[]): SupportP
   return names;
 }
 
-async function learnSecrets(redactor: Redactor, { subject, daemon, values }: Collection): Promise<void> {
+/** Tells the redactor all secrets that the cluster's state, the configuration and this host's files hold. */
+async function learnSecrets(redactor: Redactor, { subject, daemon, values }: CollectOptions): Promise<void> {
   const { config, running } = subject;
   if (running?.state !== undefined && daemon !== undefined)
     await addClusterSecrets(redactor, running.state, daemon.keyring);
   if (config.file !== null) {
     const { values: onDisk, dropped } = await salvageConfig(config.file);
+    // The result is not needed: this call also registers the private values with the redactor.
     allowedFields(onDisk, redactor);
     redactor.addPrivate(dropped.join('\n'));
   }
@@ -66,7 +75,7 @@ async function learnSecrets(redactor: Redactor, { subject, daemon, values }: Col
  * state, because the secrets to redact are then unknown.
  */
 function vmSources(
-  { subject: { running }, logs, sees }: Collection,
+  { subject: { running }, logs, sees }: CollectOptions,
   layout: Layout,
   missing: SupportPart['missing'],
 ): Source[] {
@@ -75,6 +84,7 @@ function vmSources(
     return [];
   }
   const vms = [...running.state.vmsOnHost(running.local.hostId)].filter(({ name }) => sees(name));
+  // Take the VMs that have failed, whose latest revision is not ready, or that are building with a reported reason.
   const failed = vms.filter(
     ({ status, revision }) =>
       status.phase === 'failed' ||
@@ -99,7 +109,7 @@ function vmSources(
  * Truncates the log lines about a VM or rollout whose spec is unknown or hidden from the caller. The secrets in such a
  * spec are unknown too, so they could not be redacted.
  */
-function withoutUnknown(log: string, { subject, sees }: Collection): string {
+function truncateUnredactable(log: string, { subject, sees }: CollectOptions): string {
   const state = subject.running?.state;
   return log.replaceAll(/^.*?[ "](vm|rollout)(?:":"?|=)([\w.-]+).*/gm, (line, kind: string, name: string) => {
     const isKnown = kind === 'vm' ? state?.vm(name) !== undefined && sees(name) : state !== undefined;
@@ -120,12 +130,12 @@ async function redacted(content: unknown, redactor: Redactor): Promise<unknown> 
 }
 
 /** Collects the part. A source that fails or is late appears in `missing`. */
-export async function collectPart(collection: Collection): Promise<SupportPart> {
+export async function collectPart(collection: CollectOptions): Promise<SupportPart> {
   const { subject, examination, daemon } = collection;
   const layout = new Layout({ ...subject.config.microvm, owner: undefined });
   const missing: SupportPart['missing'] = [];
   const attempt = <T>(what: string, work: () => T | Promise<T>) =>
-    withDeadline(Promise.resolve().then(work), SOURCE_MS, 'it', () => undefined).catch((error: unknown) => {
+    withDeadline(Promise.resolve().then(work), SOURCE_TIMEOUT_MS, 'it', () => undefined).catch((error: unknown) => {
       missing.push({ what, why: describeError(error) });
       return undefined;
     });
@@ -140,13 +150,14 @@ export async function collectPart(collection: Collection): Promise<SupportPart> 
     ['versions.json', () => versions(subject)],
     ['config.json', () => config],
     ['raft.json', () => daemon?.raft ?? Promise.reject(new Error('n3xd does not answer'))],
-    ['n3xd.log', async () => withoutUnknown(await journal(subject), collection)],
+    ['n3xd.log', async () => truncateUnredactable(await journal(subject), collection)],
     ['units.txt', () => units(subject)],
     ['processes.txt', () => processes(subject)],
     ...vmSources(collection, layout, missing),
   ];
   const reading = sources.map(async ([name, read, vm]) => {
     const content = await attempt(vm === undefined ? name : `${name} of ${vm}`, read);
+    // A log is left out unless all secrets could be learned.
     const isSafe = (await learning) === true || !name.endsWith('.log');
     return content === undefined || !isSafe ? [] : [{ name, vm, content: await redacted(content, redactor) }];
   });

@@ -18,42 +18,45 @@ const SLICE_MS = 2;
 
 /** Calls `work` for each item, and lets other work run in between. */
 export async function inSlices<T>(items: Iterable<T>, work: (item: T) => unknown): Promise<void> {
-  let end = performance.now() + SLICE_MS;
+  let sliceEndMs = performance.now() + SLICE_MS;
   for (const item of [...items]) {
     await work(item);
-    if (performance.now() < end) continue;
+    if (performance.now() < sliceEndMs) continue;
     await nextTurn();
-    end = performance.now() + SLICE_MS;
+    sliceEndMs = performance.now() + SLICE_MS;
   }
 }
 
 /** Adds the secrets in files and in the environment. Rejects if such a file exists and cannot be read. */
 export async function addHostSecrets(redactor: Redactor, { config, root }: Subject, file: ConfigFile): Promise<void> {
   const { dataDir, nix, api } = config;
-  const values = (text: string | undefined, form: RegExp) =>
+  const captures = (text: string | undefined, form: RegExp) =>
     [...(text ?? '').matchAll(form)].map(([, value = '']) => value);
   addEnvironment(redactor, process.env);
-  for (const key of values(await textOf(dataDir, 'identity.json'), /"privateKey": *"([^"]+)/g)) {
+  for (const key of captures(await textOf(dataDir, 'identity.json'), /"privateKey": *"([^"]+)/g)) {
     // The seed follows a header of four bytes.
     for (const secret of [key, Buffer.from(key, 'base64').subarray(4, 36)]) redactor.addSecret(secret);
   }
-  const named = values(JSON.stringify(file), /"(?!certificate|ca_)\w+_file":"([^"]+)/g).map((path) =>
+  // The files that the configuration names with a `*_file` setting, except for public certificates.
+  const configuredFiles = captures(JSON.stringify(file), /"(?!certificate|ca_)\w+_file":"([^"]+)/g).map((path) =>
     resolve(dirname(config.file ?? ''), path),
   );
-  for (const path of [join(dataDir, 'seal-keys.txt'), join(dataDir, TLS_KEYS_FILE), ...named]) {
+  for (const path of [join(dataDir, 'seal-keys.txt'), join(dataDir, TLS_KEYS_FILE), ...configuredFiles]) {
     // The last word of each line: a key, a token, or the value of a header.
-    for (const word of values(await textOf(path), /^(?!#|-----)(?:.*[ \t])?(\S{6,})\s*$/gm)) redactor.addSecret(word);
+    for (const word of captures(await textOf(path), /^(?!#|-----)(?:.*[ \t])?(\S{6,})\s*$/gm)) redactor.addSecret(word);
   }
   const settings = [await textOf(root, 'etc/nix/nix.conf'), process.env['NIX_CONFIG'], nix.extraConfig].join('\n');
   redactor.addCredentials(settings);
-  const tokens = values(settings, /access-tokens *=(.*)/g).join(' ');
-  for (const token of values(tokens, /=(?:\w+:)?(\S+)/g)) redactor.addSecret(token);
-  for (const path of [join(root, 'etc/nix/netrc'), ...values(settings, /netrc-file *= *(\S+)/g)]) {
-    for (const password of values(await textOf(path), /password\s+"?([^\s"]+)/g)) redactor.addSecret(password);
+  const tokens = captures(settings, /access-tokens *=(.*)/g).join(' ');
+  for (const token of captures(tokens, /=(?:\w+:)?(\S+)/g)) redactor.addSecret(token);
+  for (const path of [join(root, 'etc/nix/netrc'), ...captures(settings, /netrc-file *= *(\S+)/g)]) {
+    for (const password of captures(await textOf(path), /password\s+"?([^\s"]+)/g)) redactor.addSecret(password);
   }
-  const delivered = join(dirname(api.socket), 'secrets');
-  for (const entry of (await exists(`${delivered}/`)) ? await readdir(delivered, { withFileTypes: true }) : []) {
-    if (entry.isFile()) redactor.addSecret(await readFile(join(delivered, entry.name)));
+  const secretsDirectory = join(dirname(api.socket), 'secrets');
+  for (const entry of (await exists(`${secretsDirectory}/`))
+    ? await readdir(secretsDirectory, { withFileTypes: true })
+    : []) {
+    if (entry.isFile()) redactor.addSecret(await readFile(join(secretsDirectory, entry.name)));
   }
 }
 

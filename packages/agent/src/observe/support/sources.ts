@@ -12,7 +12,7 @@ const JOURNAL_BYTES = 2 * 1_048_576;
 const PROCESSES_MAX = 4096;
 
 /** Drops the partial first line of a truncated text, because the tail of a secret there could not be recognised. */
-function fromWholeLine(text: string): string {
+function dropFirstLine(text: string): string {
   return text.replace(/^[^\n]*/, '[earlier lines are left out]');
 }
 
@@ -24,7 +24,7 @@ export async function endOfFile(path: string, bytes: number): Promise<string> {
     position: Math.max(0, size - bytes),
   });
   const text = buffer.toString('utf8', 0, bytesRead);
-  return size > bytes ? fromWholeLine(text) : text;
+  return size > bytes ? dropFirstLine(text) : text;
 }
 
 /** The log of n3xd: the file that it writes to, or the last day of its journal. */
@@ -42,7 +42,7 @@ export async function journal({ exec, config, running }: Subject): Promise<strin
   ] as const;
   const { code, stdout } = await exec(argv, { timeoutMs: 6_000, keepBytes: JOURNAL_BYTES });
   if (code !== 0 || stdout === '') throw new Error('journalctl shows no lines of n3xd.service');
-  return Buffer.byteLength(stdout) >= JOURNAL_BYTES ? fromWholeLine(stdout) : stdout;
+  return Buffer.byteLength(stdout) >= JOURNAL_BYTES ? dropFirstLine(stdout) : stdout;
 }
 
 /** Names and states of units. A description may be a command line, so it is left out. */
@@ -77,9 +77,9 @@ export async function processes({ root }: Subject): Promise<string> {
 
 /** Versions of n3x and of the software that it runs on. */
 export async function versions({ exec, config, root }: Subject): Promise<Record<string, string>> {
-  const of = async (program: string) =>
+  const versionOf = async (program: string) =>
     (await exec([program, '--version'], { timeoutMs: 5_000 })).stdout.split('\n')[0] || 'missing';
-  const [nix, systemd] = await Promise.all([of(config.nix.binary), of('systemctl')]);
+  const [nix, systemd] = await Promise.all([versionOf(config.nix.binary), versionOf('systemctl')]);
   const system = /^PRETTY_NAME="?([^"\n]*)/m.exec((await textOf(root, 'etc/os-release')) ?? '')?.[1] ?? 'unknown';
   return {
     n3xd: N3X_VERSION,

@@ -1,4 +1,7 @@
-/** The spans of this host's work on VMs and volumes. Work outside a VM's trace gets a separate trace. */
+/**
+ * Creates the tracing spans of this host's actions on VMs and volumes. An action belongs to the open trace of its VM.
+ * If there is none, it gets a trace of its own.
+ */
 import { randomUUID } from 'node:crypto';
 import type { DriverAction, DriverOutcome, ObservedVm } from '@n3x/core/ports/driver';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
@@ -9,6 +12,7 @@ import type { VmTraces } from './vm-traces.ts';
 export class ActionSpans {
   readonly #sink: SpanSink;
   readonly #vms: VmTraces;
+  /** The spans of running actions: by the input that will end them, then by the action's token. */
   readonly #running = { driverDone: new Map<number, Span>(), volumeDone: new Map<number, Span>() };
   /** The open `ready` spans, which last from a VM's start until it is ready, by the VM's name. */
   readonly #booting = new Map<string, Span>();
@@ -38,10 +42,11 @@ export class ActionSpans {
     if (span.name !== 'start' || !outcome.ok) return;
     const ids = { spanId: newSpanId(), parentSpanId: span.parentSpanId ?? span.spanId };
     this.#booting.set(String(span.attributes['n3x.vm']), { ...span, ...ids, name: 'ready', startMs: endMs });
-    // The driver reports the effect of a start before the start ends, so check the last observation now.
+    // The driver reports the effect of a start before the start itself ends, so check the last observation now.
     this.observed(this.#observed);
   }
 
+  /** Ends the `ready` span of each VM that has become ready or unhealthy, or has lost its process. */
   observed(vms: readonly ObservedVm[]): void {
     this.#observed = vms;
     for (const [name, span] of this.#booting) {
@@ -52,12 +57,13 @@ export class ActionSpans {
     }
   }
 
+  /** Creates the span of an action. Undefined if its trace is not sampled. */
   #begin(name: string, vm: string | undefined, more: Attributes): Span | undefined {
     const trace = vm === undefined ? undefined : this.#vms.of(vm);
     const startMs = performance.now();
     const attributes = { 'n3x.vm': vm, ...more };
     if (trace !== undefined) return trace.root && childOf(trace.root, name, [startMs, startMs], attributes);
-    const own = rootOf(randomUUID(), this.#sink.config.sampleChanges);
-    return own && { ...own, name, startMs, endMs: startMs, attributes };
+    const ownRoot = rootOf(randomUUID(), this.#sink.config.sampleChanges);
+    return ownRoot && { ...ownRoot, name, startMs, endMs: startMs, attributes };
   }
 }

@@ -12,6 +12,7 @@ const WRITES_MAX = 1024;
 /** A write of entries to this host's log. */
 export interface LogWrite {
   readonly token: number;
+  /** The indexes of its first and last entry. */
   readonly first: number;
   readonly last: number;
   readonly startMs: number;
@@ -20,11 +21,14 @@ export interface LogWrite {
   readonly waiting: SpanContext[];
 }
 
-/** Makes the spans `sync`, `commit` and `apply`. */
+/**
+ * Makes the spans of an entry: `sync` (its write to disk), `commit` (from the start of that write until it is applied)
+ * and `apply`.
+ */
 export class EntrySpans {
   readonly #sink: SpanSink;
   #writes: LogWrite[] = [];
-  #applied = 0;
+  #appliedIndex = 0;
 
   constructor(sink: SpanSink) {
     this.#sink = sink;
@@ -33,7 +37,7 @@ export class EntrySpans {
   writing({ token, entries = [] }: StorageWrite): void {
     const first = entries[0]?.index;
     if (first === undefined) return;
-    this.#writes = this.#writes.filter(({ last, endMs }) => last > this.#applied || endMs === undefined);
+    this.#writes = this.#writes.filter(({ last, endMs }) => last > this.#appliedIndex || endMs === undefined);
     if (this.#writes.length >= WRITES_MAX) this.#writes.shift();
     this.#writes.push({ token, first, last: first + entries.length - 1, startMs: performance.now(), waiting: [] });
   }
@@ -42,12 +46,12 @@ export class EntrySpans {
     const write = this.#writes.find((one) => one.token === token);
     if (write === undefined) return;
     write.endMs = performance.now();
-    for (const root of write.waiting.splice(0)) this.#sync(root, write);
+    for (const root of write.waiting.splice(0)) this.#addSyncSpan(root, write);
   }
 
   /** The write of an applied entry. Undefined if an earlier n3xd wrote it, which may have sent its spans too. */
   take(index: number): LogWrite | undefined {
-    this.#applied = index;
+    this.#appliedIndex = index;
     return this.#writes.findLast(({ first, last }) => first <= index && index <= last);
   }
 
@@ -59,13 +63,13 @@ export class EntrySpans {
     times: readonly [number, number],
     role: string,
   ): void {
-    this.#sync(root, write);
+    this.#addSyncSpan(root, write);
     this.#sink.add(childOf(root, 'commit', [write.startMs, times[0]], { 'n3x.index': index, 'n3x.role': role }));
     const code = result.ok ? undefined : result.error.code;
     this.#sink.add(childOf(root, 'apply', times, { 'n3x.command': proposal.command.type, 'n3x.code': code }));
   }
 
-  #sync(root: SpanContext, { first, last, startMs, endMs, waiting }: LogWrite): void {
+  #addSyncSpan(root: SpanContext, { first, last, startMs, endMs, waiting }: LogWrite): void {
     if (endMs === undefined) waiting.push(root);
     else this.#sink.add(childOf(root, 'sync', [startMs, endMs], { 'n3x.entries': last - first + 1 }));
   }

@@ -6,7 +6,14 @@ import { post } from './collector.ts';
 import { exportRequest, rejectedSpans } from './otlp.ts';
 import type { Attributes, Span, SpanSink } from './span.ts';
 
-/** Numbers of spans, and times in ms. */
+/**
+ * The limits of an exporter. `queue` and `batch` are numbers of spans. The rest are times in ms:
+ * - `gatherMs`: the wait for a batch to fill.
+ * - `answerMs`: the time limit of a request.
+ * - `pauseMaxMs`: the maximum pause before a retry.
+ * - `closeMs`: the time limit for sending the last spans.
+ * - `warnEveryMs`: the minimum time between two warnings.
+ */
 export const EXPORT_LIMITS = {
   queue: 2048,
   batch: 512,
@@ -17,7 +24,7 @@ export const EXPORT_LIMITS = {
   warnEveryMs: 60_000,
 };
 /** OTLP allows another attempt only after these answers. */
-const RETRIED: ReadonlySet<number> = new Set([429, 502, 503, 504]);
+const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 
 /** The surroundings of an exporter. */
 export interface ExporterParts {
@@ -99,10 +106,10 @@ export class Exporter implements SpanSink {
     this.#request = request;
     const limit = setTimeout(() => request.abort(), this.#limits.answerMs);
     try {
-      const json = JSON.stringify(exportRequest(this.#parts.resource(), batch, this.#origin()));
+      const json = JSON.stringify(exportRequest(this.#parts.resource(), batch, this.#timeOrigin()));
       const { status, retryAfterMs, body } = await post(this.#config, json, request.signal);
-      if (RETRIED.has(status)) this.#retry(`the collector answered with status ${status}`, retryAfterMs);
-      else this.#settle(batch.length, status, body);
+      if (RETRIABLE_STATUSES.has(status)) this.#retry(`the collector answered with status ${status}`, retryAfterMs);
+      else this.#finishBatch(batch.length, status, body);
     } catch (error) {
       this.#retry(request.signal.aborted ? 'the collector did not answer in time' : describeError(error), 0);
     } finally {
@@ -110,7 +117,8 @@ export class Exporter implements SpanSink {
     }
   }
 
-  #settle(count: number, status: number, body: string): void {
+  /** Handles a final answer: counts the batch's spans as sent or dropped, and removes them from the queue. */
+  #finishBatch(count: number, status: number, body: string): void {
     const rejected = status < 300 ? Math.min(count, rejectedSpans(body)) : count;
     this.#parts.counts.sent += count - rejected;
     this.#parts.counts.dropped += rejected;
@@ -138,7 +146,7 @@ export class Exporter implements SpanSink {
    * Returns the wall-clock time at which `performance.now()` was 0, and follows jumps of the wall clock. That clock has
    * only whole ms, so differences of up to 2 ms are ignored.
    */
-  #origin(): number {
+  #timeOrigin(): number {
     const measured = Date.now() - performance.now();
     if (Math.abs(measured - this.#originMs) > 2) this.#originMs = measured;
     return this.#originMs;

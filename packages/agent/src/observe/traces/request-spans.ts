@@ -1,4 +1,4 @@
-/** The spans of the host that answers a request. */
+/** Creates the tracing spans of an API request, on the host that answers it. */
 import { randomUUID } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import type { Route } from '@n3x/core/api/route';
@@ -15,13 +15,17 @@ interface Attempt {
   readonly startMs: number;
   readonly links: SpanContext[];
   root?: SpanContext | undefined;
+  /** The request id from which the trace's id is derived. */
   key?: string;
+  /** When the loop received the command. */
   askedMs?: number;
+  /** When the loop passed the command to a leader. */
   proposedMs?: number;
-  /** Set if the command took effect during this attempt. */
+  /** The log index of the command. Set if the command took effect during this attempt. */
   index?: number;
   /** Whether the entry that took effect came from this host. */
   isOwn?: boolean;
+  /** The error code of the answer. */
   code?: string;
 }
 
@@ -44,18 +48,18 @@ export class RequestSpans {
     const attempt: Attempt = { route, principal, startMs, links: client === undefined ? [] : [client] };
     this.#byAnswer.set(answer, attempt);
     // Reads and early refusals keep this trace.
-    this.#join(answer, attempt, rootOf(randomUUID(), share));
+    this.#setTrace(answer, attempt, rootOf(randomUUID(), share));
     answer.once('close', () => this.#end(answer, attempt));
   }
 
   /** Moves the request to the trace derived from `requestId`, the id that its command will have in the log. */
-  identify(answer: ServerResponse, requestId: string): void {
+  setRequestId(answer: ServerResponse, requestId: string): void {
     const attempt = this.#byAnswer.get(answer);
     if (attempt === undefined || answer.headersSent) return;
     this.#forget(attempt);
     attempt.key = keyOf(requestId);
     this.#byKey.set(attempt.key, attempt);
-    this.#join(answer, attempt, rootOf(attempt.key, this.#sink.config.sampleChanges));
+    this.#setTrace(answer, attempt, rootOf(attempt.key, this.#sink.config.sampleChanges));
   }
 
   /** Records the error code of the answer. */
@@ -79,7 +83,7 @@ export class RequestSpans {
     attempt.links.push(...links.slice(0, LINKS_MAX));
   }
 
-  #join(answer: ServerResponse, attempt: Attempt, root: SpanContext | undefined): void {
+  #setTrace(answer: ServerResponse, attempt: Attempt, root: SpanContext | undefined): void {
     attempt.root = root;
     if (root === undefined) answer.removeHeader(TRACE_ID_HEADER);
     else answer.setHeader(TRACE_ID_HEADER, root.traceId);
@@ -97,13 +101,13 @@ export class RequestSpans {
     const endMs = performance.now();
     // Only one attempt may use the root's span id, which the other hosts name as their parent: the attempt whose host
     // proposed the entry. Seeing the entry take effect is not enough, because a retry on a lagging host sees that too.
-    const own = attempt.isOwn === true ? root : { traceId: root.traceId, spanId: newSpanId() };
+    const context = attempt.isOwn === true ? root : { traceId: root.traceId, spanId: newSpanId() };
     const status = answer.headersSent ? answer.statusCode : undefined;
     // By OpenTelemetry's conventions, a client's mistake is no error of the server's span.
     const failure = answer.statusCode >= 500 ? code : undefined;
     this.#sink.add({
-      traceId: own.traceId,
-      spanId: own.spanId,
+      traceId: context.traceId,
+      spanId: context.spanId,
       name: `${route.method} ${route.path}`,
       isServer: true,
       startMs,
@@ -121,6 +125,6 @@ export class RequestSpans {
       },
     });
     if (askedMs === undefined) return;
-    this.#sink.add(childOf(own, 'wait for leader', [askedMs, Math.max(askedMs, attempt.proposedMs ?? endMs)], {}));
+    this.#sink.add(childOf(context, 'wait for leader', [askedMs, Math.max(askedMs, attempt.proposedMs ?? endMs)], {}));
   }
 }

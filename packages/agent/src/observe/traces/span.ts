@@ -70,7 +70,7 @@ export function childOf(
 /** Reads a `traceparent` header. W3C Trace Context says to ignore an invalid one. */
 export function parseTraceparent(header: unknown): SpanContext | undefined {
   const form = /^(?!ff)([\da-f]{2})-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-[\da-f]{2}(-|$)/;
-  const [, version, traceId, spanId, more] = form.exec(String(header)) ?? [];
-  if (traceId === undefined || spanId === undefined || (version === '00' && more !== '')) return undefined;
+  const [, version, traceId, spanId, suffix] = form.exec(String(header)) ?? [];
+  if (traceId === undefined || spanId === undefined || (version === '00' && suffix !== '')) return undefined;
   return { traceId, spanId };
 }

@@ -44,7 +44,7 @@ t.test('a retry on a host that lags behind gets its own root span', async (t) =>
     const { spans, tracer, apply, nextRequestId } = host('follower', 1, name);
     const answer = new ServerResponse(new IncomingMessage(new Socket()));
     tracer.requests.begin(answer, ROUTES.createVm, 'socket', 0);
-    tracer.requests.identify(answer, nextRequestId());
+    tracer.requests.setRequestId(answer, nextRequestId());
     apply(CREATE);
     answer.emit('close');
     return { root: spans.find(({ isServer }) => isServer), parent: spans[0]?.parentSpanId };

@@ -1,4 +1,4 @@
-/** Turns the steps of one loop into spans. */
+/** Turns the steps of a host's main loop into tracing spans. */
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { TracedEntry, TracePort } from '@n3x/core/ports/trace';
@@ -8,7 +8,7 @@ import { RequestSpans } from './request-spans.ts';
 import { keyOf, rootOf, type SpanSink } from './span.ts';
 import { VmTraces } from './vm-traces.ts';
 
-/** The tracer of one membership. */
+/** The tracer of one loop. A host that joins another cluster gets a new loop, and a new tracer. */
 export class Tracer implements TracePort {
   readonly requests: RequestSpans;
   readonly actions: ActionSpans;
@@ -17,7 +17,7 @@ export class Tracer implements TracePort {
   readonly #sink: SpanSink;
   readonly #name: () => string;
   readonly #role: () => string;
-  #applyingMs = 0;
+  #applyStartMs = 0;
 
   /** `name` gives this host's name, and `role` its current role in Raft. */
   constructor(sink: SpanSink, name: () => string, role: () => string) {
@@ -55,20 +55,21 @@ export class Tracer implements TracePort {
   }
 
   applying(): void {
-    this.#applyingMs = performance.now();
+    this.#applyStartMs = performance.now();
   }
 
   applied(entry: TracedEntry): void {
-    const times = [this.#applyingMs, performance.now()] as const;
+    const times = [this.#applyStartMs, performance.now()] as const;
     const { index, proposal, result, changes } = entry;
     const write = this.#entries.take(index);
+    // Skip an entry that an earlier n3xd wrote, and a repeated command, whose result is that of an earlier entry.
     if (write === undefined || result.index !== index) return;
     // Only requests to the API have an action.
     const isTraced = proposal.by?.action !== undefined && proposal.command.type !== 'lockRenew';
     const root = isTraced ? rootOf(keyOf(proposal.requestId), this.#sink.config.sampleChanges) : undefined;
-    const begun = changes.flatMap((change) => this.#vms.changed(change, root) ?? []);
+    const vmTraceRoots = changes.flatMap((change) => this.#vms.changed(change, root) ?? []);
     if (root === undefined) return;
     this.#entries.record(root, write, entry, times, this.#role());
-    this.requests.applied(proposal.requestId, index, proposal.by?.host === this.#name(), begun);
+    this.requests.applied(proposal.requestId, index, proposal.by?.host === this.#name(), vmTraceRoots);
   }
 }

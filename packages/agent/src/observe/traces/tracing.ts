@@ -15,7 +15,7 @@ export interface TracedHost {
   readonly member: { readonly shell: { readonly status: LoopStatus; readonly state: ClusterState } } | null;
 }
 
-type Watched = Pick<Ports, 'storage' | 'driver' | 'volumes' | 'trace'>;
+type TracedPorts = Pick<Ports, 'storage' | 'driver' | 'volumes' | 'trace'>;
 
 /** The traces of one daemon. */
 export class Tracing {
@@ -53,7 +53,7 @@ export class Tracing {
   }
 
   /** Wraps the ports for a new loop, so that they report their calls to the tracer. */
-  watch({ storage, driver, volumes }: Watched): Watched {
+  watch({ storage, driver, volumes }: TracedPorts): TracedPorts {
     this.#tracer = this.#tracer?.successor();
     return {
       storage: {

@@ -14,9 +14,11 @@ interface VmTrace {
   /** Undefined if it is not sampled. */
   readonly root: SpanContext | undefined;
   readonly cause: string;
+  /** The root span of the request that caused it. */
   readonly request: SpanContext | undefined;
   readonly startMs: number;
   vm: Vm;
+  /** Since when the VM has been without a host. The span `decide` begins there. */
   unassignedMs: number;
 }
 
@@ -41,6 +43,7 @@ function hasFailed({ status }: Vm): boolean {
   return status.phase === 'failed' || status.phase === 'unhealthy';
 }
 
+/** Whether the VM has reached the state that was asked for, or has failed to. */
 function hasSettled(vm: Vm): boolean {
   const { status, power } = vm;
   if (vm.deleting || vm.moving !== undefined) return false;
@@ -87,8 +90,8 @@ export class VmTraces {
     const cause = causeOf(before?.kind === 'vm' ? before : undefined, vm);
     const root = cause === undefined ? undefined : rootOf(`${vm.uid}/${index}`, this.#sink.config.sampleChanges);
     if (cause !== undefined) {
-      const isUndone = cause === 'rollback' && vm.revisions?.at(-1)?.outcome === 'failed';
-      this.#end(name, 'superseded', isUndone ? 'RolledBack' : undefined);
+      const followsFailure = cause === 'rollback' && vm.revisions?.at(-1)?.outcome === 'failed';
+      this.#end(name, 'superseded', followsFailure ? 'RolledBack' : undefined);
       if (this.#open.size >= OPEN_MAX) this.#end(this.#open.keys().next().value ?? '', 'unfinished');
       const startMs = performance.now();
       this.#open.set(name, { root, cause, request, startMs, vm, unassignedMs: startMs });

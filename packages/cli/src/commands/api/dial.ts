@@ -14,16 +14,16 @@ const CONNECT_MS = 10_000;
 const STREAMS_MAX = 256;
 
 /**
- * Tries each local socket in turn, and returns the first connection or the error for the user. `start` replaces the
+ * Tries each local socket in turn, and returns the first connection or the error for the user. `messagePrefix` replaces the
  * beginning of the error message.
  */
-async function open(dialer: SocketDialer, start?: string): Promise<Duplex | ConnectionError> {
+async function connectLocally(dialer: SocketDialer, messagePrefix?: string): Promise<Duplex | ConnectionError> {
   for (let tried = 1; ; tried++) {
     try {
       return (await dialer.connect(AbortSignal.timeout(CONNECT_MS))).stream;
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      if (tried >= dialer.count) return dialer.unreached(error, start);
+      if (tried >= dialer.count) return dialer.unreached(error, messagePrefix);
       dialer.moveOn();
     }
   }
@@ -33,7 +33,7 @@ async function open(dialer: SocketDialer, start?: string): Promise<Duplex | Conn
 async function proxyStream(dialer: SocketDialer, stream: ServerHttp2Stream): Promise<void> {
   stream.on('error', () => stream.destroy());
   // Use an empty prefix: the n3xctl at the other end adds the beginning of the error message.
-  const socket = await open(dialer, '');
+  const socket = await connectLocally(dialer, '');
   const isGone = stream.destroyed || stream.closed;
   if (socket instanceof ConnectionError) {
     const problem = encodeURIComponent(`${socket.message}; ${socket.hint}`);
@@ -78,7 +78,7 @@ export async function dial(
   );
   if (flags.multiplex === true) await multiplex(dialer, terminal);
   else {
-    const socket = await open(dialer);
+    const socket = await connectLocally(dialer);
     if (socket instanceof ConnectionError) throw socket;
     stdin.pipe(socket).pipe(stdout, { end: false });
     await new Promise((resolve) => socket.once('close', resolve));

@@ -16,8 +16,11 @@ import { readInput } from '../../terminal/text-input.ts';
 
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE'] as const;
 
-async function readBody({ terminal }: Context, given: string): Promise<string> {
-  const text = given === '-' || given.startsWith('@') ? await readInput(terminal, given.replace(/^@/, '')) : given;
+async function readBody({ terminal }: Context, bodyArgument: string): Promise<string> {
+  const text =
+    bodyArgument === '-' || bodyArgument.startsWith('@')
+      ? await readInput(terminal, bodyArgument.replace(/^@/, ''))
+      : bodyArgument;
   if (parseJson(text) === undefined)
     throw new UsageError('the body is not JSON: give JSON, @FILE, or - for standard input');
   return text;
@@ -33,21 +36,25 @@ async function* watchLines({ body }: HttpAnswer): AsyncGenerator<string> {
 }
 
 /** Prints the answer as it arrives. A stream has no time limit, unless `--timeout` sets one. */
-export async function request(context: Context, [word = '', path = '', given]: readonly string[]): Promise<void> {
-  const method = parseChoice('method', word.toUpperCase(), METHODS);
+export async function request(
+  context: Context,
+  [methodName = '', path = '', bodyArgument]: readonly string[],
+): Promise<void> {
+  const method = parseChoice('method', methodName.toUpperCase(), METHODS);
   if (!/^\/[!-~]*$/.test(path))
     throw new UsageError('the path starts with / and is percent-encoded, for example /v1/vms');
-  if (method === 'GET' && given !== undefined) throw new UsageError('GET takes no body: put a query into the path');
+  if (method === 'GET' && bodyArgument !== undefined)
+    throw new UsageError('GET takes no body: put a query into the path');
   if (context.options.stale === true) throw new UsageError('--stale does not change the path: add ?consistency=stale');
-  const body = given === undefined ? {} : { body: await readBody(context, given) };
+  const body = bodyArgument === undefined ? {} : { body: await readBody(context, bodyArgument) };
   const { stdout, interrupted } = context.terminal;
   const { client, timeoutMs } = context;
   const answer = await client.request(
     { method, path, ...body },
     { deadline: context.requestDeadline(), signal: interrupted },
   );
-  const limit = timeoutMs === undefined ? undefined : new Deadline(timeoutMs).signal();
-  limit?.signal.addEventListener('abort', () => answer.body.destroy(new Error('the time is up')));
+  const timeLimit = timeoutMs === undefined ? undefined : new Deadline(timeoutMs).signal();
+  timeLimit?.signal.addEventListener('abort', () => answer.body.destroy(new Error('the time is up')));
   try {
     for await (const chunk of /^\/v1\/watch(\?|$)/.test(path) ? watchLines(answer) : answer.body) {
       if (!stdout.write(chunk)) await once(stdout, 'drain');
@@ -55,13 +62,13 @@ export async function request(context: Context, [word = '', path = '', given]: r
     if (answer.headers['content-type']?.startsWith('application/json')) context.write('\n');
   } catch (cause) {
     if (cause instanceof N3xError) throw cause;
-    if (limit?.signal.aborted)
+    if (timeLimit?.signal.aborted)
       throw new N3xError(ERROR_CODES.timeout, `stopped reading after ${context.options.timeout}`);
     throw new ConnectionError('the answer broke off: the connection was lost, or your access has ended', {
       connected: true,
       cause,
     });
   } finally {
-    limit?.stop();
+    timeLimit?.stop();
   }
 }

@@ -34,9 +34,9 @@ export interface AuditOptions {
 function queryOf(context: Context, { since, until, lines, ...filter }: AuditOptions): QueryValues {
   if (until !== undefined && filter.follow)
     throw new UsageError('--until and --follow exclude each other: leave one out');
-  const time = (flag: string, text: string): number => Math.max(0, parseSince(flag, text, Date.now()));
-  const sinceMs = since === undefined ? 0 : time('--since', since);
-  const untilMs = until === undefined ? undefined : time('--until', until);
+  const parseTime = (flag: string, text: string): number => Math.max(0, parseSince(flag, text, Date.now()));
+  const sinceMs = since === undefined ? 0 : parseTime('--since', since);
+  const untilMs = until === undefined ? undefined : parseTime('--until', until);
   if (untilMs !== undefined && untilMs < sinceMs) throw new UsageError('--until is before --since: swap them');
   const defaultLimit = since === undefined ? LINES : LINES_MAX;
   return {
@@ -48,6 +48,9 @@ function queryOf(context: Context, { since, until, lines, ...filter }: AuditOpti
   };
 }
 
+/**
+ * Prints the lines of the stream as they arrive. Structured output without `--follow` is collected into one document.
+ */
 async function print(context: Context, texts: AsyncIterable<string>, isFollowed: boolean): Promise<void> {
   const isDocument = context.structured && !isFollowed;
   const items: AuditLine[] = [];
@@ -70,13 +73,13 @@ async function print(context: Context, texts: AsyncIterable<string>, isFollowed:
 export async function list(context: Context, _args: readonly string[], options: AuditOptions): Promise<void> {
   const query = queryOf(context, options);
   const { interrupted } = context.terminal;
-  const limit = context.timeoutMs === undefined ? undefined : context.requestDeadline().signal();
-  const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
+  const timeLimit = context.timeoutMs === undefined ? undefined : context.requestDeadline().signal();
+  const signal = timeLimit === undefined ? interrupted : AbortSignal.any([interrupted, timeLimit.signal]);
   try {
     const { body } = await context.client.stream('getAudit', { query, signal });
     await print(context, readLines(body, SILENCE_MS), options.follow === true);
   } catch (error) {
-    if (limit?.signal.aborted === true) {
+    if (timeLimit?.signal.aborted === true) {
       throw new CommandFailure(ERROR_CODES.timeout, `stopped reading after ${context.options.timeout} (--timeout)`);
     }
     // n3xd cuts the stream when the caller loses permission. Send another request, which then fails with the real
@@ -87,6 +90,6 @@ export async function list(context: Context, _args: readonly string[], options: 
     }
     throw error;
   } finally {
-    limit?.stop();
+    timeLimit?.stop();
   }
 }

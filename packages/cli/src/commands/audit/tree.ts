@@ -43,7 +43,7 @@ export function addAudit(program: Command, terminal: Terminal): void {
     const [flag] = Object.keys(audit.opts());
     if (flag !== undefined) throw new UsageError(`audit verify always checks the whole log: leave out --${flag}`);
   });
-  // A word after `audit` is a mistyped verb. This comes last, because `verify` would inherit the setting.
+  // A word after `audit` is a mistyped verb. This setting comes last, because `verify` would otherwise inherit it.
   audit.allowExcessArguments().hook('preAction', (_, running) => {
     const [word] = audit.args;
     if (running === audit && word !== undefined) throw unknownCommand(audit, word);

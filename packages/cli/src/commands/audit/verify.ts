@@ -13,7 +13,9 @@ const COLUMNS: readonly Column<AuditVerdict>[] = [
   { head: 'HOST', cell: ({ host }) => host },
   { head: 'RESULT', cell: (one) => (one.problems.length > 0 ? 'failed' : isReached(one) ? 'ok' : 'not checked') },
   { head: 'CHANGES', cell: (one) => (isReached(one) ? String(one.changes) : '-') },
+  // `alone` counts the changes that no other host could confirm or contradict.
   { head: 'ONLY HERE', cell: (one) => (isReached(one) ? String(one.alone) : '-') },
+  // `chain` is a hash over the changes that all reached hosts have recorded.
   { head: 'CHAIN', cell: (one) => (isReached(one) ? one.chain.slice(0, 16) : '-') },
 ];
 
@@ -29,10 +31,11 @@ function remarks({ host, gaps, problems, unreached }: AuditVerdict): string[] {
 
 /** Throws if a log has problems, or if a host could not be checked. */
 export async function verify(context: Context): Promise<void> {
-  // A pinned call gets all the time in one attempt, which a large log needs.
+  // A pinned call stays on one host and gets all the time in one attempt, which a large log needs.
   const limits = { deadline: context.deadline(WAIT_TIMEOUT_MS), pinned: true, signal: context.terminal.interrupted };
-  const given = await context.call('verifyAudit', limits);
-  const answer = parseSanitised<typeof given>(JSON.stringify(given));
+  const rawAnswer = await context.call('verifyAudit', limits);
+  // Reparse the answer to make its texts safe for a terminal.
+  const answer = parseSanitised<typeof rawAnswer>(JSON.stringify(rawAnswer));
   const { hosts } = answer;
   const failed = hosts.filter(({ problems }) => problems.length > 0).map(({ host }) => host);
   const unreached = hosts.filter((one) => !isReached(one)).map(({ host }) => host);

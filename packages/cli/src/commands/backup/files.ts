@@ -22,7 +22,7 @@ import { nameInProject, vmNameIn } from '../../sdk/requests/project-name.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { startProgress } from '../../terminal/progress.ts';
 import { ByteReader } from '../import/byte-reader.ts';
-import { type Flags, newVmOf } from './flags.ts';
+import { type Flags, newVmFields } from './flags.ts';
 import { waitForJob } from './jobs.ts';
 
 /** Time limit in ms for cancelling a job. */
@@ -58,7 +58,7 @@ async function download(
   context.warn(started.notes);
   const progress = startProgress(terminal.stderr, context.hidesProgress);
   let bytes = 0;
-  const isWhole = await transferOrCancel(context, started.job, async () => {
+  const isComplete = await transferOrCancel(context, started.job, async () => {
     const { body } = await client.stream('getVmExport', {
       params: { name: started.job.name },
       signal: terminal.interrupted,
@@ -66,6 +66,7 @@ async function download(
     try {
       for await (const chunk of body) {
         await write(chunk);
+        // Update the progress once per 16 MiB.
         if ((bytes + chunk.length) >>> 24 !== bytes >>> 24) progress.update(`export of ${name}: ${formatBytes(bytes)}`);
         bytes += chunk.length;
       }
@@ -77,7 +78,7 @@ async function download(
   }).finally(() => progress.stop());
   // Wait for the job first: if the stream broke, the job's failure has the reason.
   const job = await waitForJob(context, started.job);
-  if (!isWhole) throw new ConnectionError('the connection broke during the export', { connected: true });
+  if (!isComplete) throw new ConnectionError('the connection broke during the export', { connected: true });
   return { job, bytes };
 }
 
@@ -111,18 +112,19 @@ export async function exportVm(
   if (found !== undefined && found.size > 0 && flags.force !== true) {
     throw new N3xError(ERROR_CODES.conflict, `${file} exists: choose another name, or add --force`);
   }
-  const beside = await openBeside(path);
+  // Write to a temporary file next to the destination, and rename that at the end.
+  const temporary = await openBeside(path);
   try {
-    await using output = beside.file;
-    const made = await download(context, name, flags, (bytes) => output.writeFile(bytes).catch(cannotWrite));
+    await using output = temporary.file;
+    const exported = await download(context, name, flags, (bytes) => output.writeFile(bytes).catch(cannotWrite));
     await output.sync().catch(cannotWrite);
-    await rename(beside.path, path).catch(cannotWrite);
+    await rename(temporary.path, path).catch(cannotWrite);
     await using directory = await open(dirname(path), 'r');
     await directory.sync();
-    const text = () => `vm ${name}: exported to ${file}, ${formatBytes(made.bytes)} with ${made.job.message}\n`;
-    await context.show({ name, file, ...made }, { names: [file], text });
+    const text = () => `vm ${name}: exported to ${file}, ${formatBytes(exported.bytes)} with ${exported.job.message}\n`;
+    await context.show({ name, file, ...exported }, { names: [file], text });
   } finally {
-    await rm(beside.path, { force: true });
+    await rm(temporary.path, { force: true });
   }
 }
 
@@ -139,9 +141,9 @@ async function* chunksOf(context: Context, file: string): AsyncGenerator<Uint8Ar
 async function peekManifest(reader: ByteReader, file: string): Promise<Manifest | undefined> {
   const header = readTarHeader(await reader.peek(TAR_BLOCK));
   if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) return undefined;
-  const head = await reader.peek(TAR_BLOCK + header.bytes);
+  const headerAndManifest = await reader.peek(TAR_BLOCK + header.bytes);
   try {
-    return manifestSchema.parse(JSON.parse(head.toString('utf8', TAR_BLOCK)));
+    return manifestSchema.parse(JSON.parse(headerAndManifest.toString('utf8', TAR_BLOCK)));
   } catch (cause) {
     throw new N3xError(
       ERROR_CODES.corrupt,
@@ -165,7 +167,7 @@ export async function importVm(context: Context, [file = '']: readonly string[],
   }
   const { client, terminal } = context;
   const params = { name: vmNameIn(context.project, flags.as ?? nameInProject(manifest.name)) };
-  const body = { manifest, ...newVmOf(flags) };
+  const body = { manifest, ...newVmFields(flags) };
   const { job: started, notes } = await context.call('importVm', { params, body });
   context.warn(notes);
   const signal = terminal.interrupted;

@@ -22,9 +22,9 @@ import { unpack, writeNew } from './unpack.ts';
 type FileQuery = ReturnType<typeof fileQueryOf>;
 
 /** Streams the content of the file or directory. It ends without an error only if the content is complete. */
-async function* download(context: Context, place: FileQuery, { source }: BackupFiles): AsyncGenerator<Uint8Array> {
+async function* download(context: Context, fileQuery: FileQuery, { source }: BackupFiles): AsyncGenerator<Uint8Array> {
   const { interrupted: signal, stderr } = context.terminal;
-  const query = { ...place, ...source };
+  const query = { ...fileQuery, ...source };
   const { body } = await context.client.stream('getBackupFile', {
     query,
     signal,
@@ -34,6 +34,7 @@ async function* download(context: Context, place: FileQuery, { source }: BackupF
   let bytes = 0;
   try {
     for await (const chunk of body) {
+      // Update the progress once per 4 MiB.
       if ((bytes + chunk.length) >>> 22 !== bytes >>> 22) progress.update(`copied ${formatBytes(bytes)}`);
       bytes += chunk.length;
       yield chunk;
@@ -57,17 +58,19 @@ async function* download(context: Context, place: FileQuery, { source }: BackupF
 /**
  * Returns the local path of the copy. As with cp, a destination that is an existing directory gets the copy inside it.
  */
-async function destinationOf(cwd: string, named: string, { path, backup }: FileQuery): Promise<string> {
-  const to = resolve(cwd, named);
+async function destinationOf(cwd: string, destination: string, { path, backup }: FileQuery): Promise<string> {
+  const to = resolve(cwd, destination);
   const isDirectory = (await stat(to).catch(() => undefined))?.isDirectory() === true;
-  if (!isDirectory && named.endsWith('/')) throw new UsageError(`${named} is not a directory: create it first`);
+  if (!isDirectory && destination.endsWith('/'))
+    throw new UsageError(`${destination} is not a directory: create it first`);
   return isDirectory ? join(to, posix.basename(posix.resolve('/', path)) || backup) : to;
 }
 
+/** Throws if `to` exists. With `--force`, a file may replace a file. `isDirectory` describes the copy. */
 async function refuseExisting(to: string, { force }: FileFlags, isDirectory = false): Promise<void> {
-  const there = await lstat(to).catch(() => undefined);
-  const isReplaceable = there?.isFile() === true && !isDirectory;
-  if (there === undefined || (isReplaceable && force)) return;
+  const existing = await lstat(to).catch(() => undefined);
+  const isReplaceable = existing?.isFile() === true && !isDirectory;
+  if (existing === undefined || (isReplaceable && force)) return;
   const hint = isReplaceable ? ', or add --force' : '. --force replaces only a file with a file';
   throw new N3xError(ERROR_CODES.conflict, `${printable(to)} exists: choose another name${hint}`);
 }
@@ -78,64 +81,67 @@ async function refuseExisting(to: string, { force }: FileFlags, isDirectory = fa
  */
 async function copy(
   context: Context,
-  place: FileQuery,
+  fileQuery: FileQuery,
   found: BackupFiles,
   to: string,
   flags: FileFlags,
 ): Promise<string[]> {
   const isDirectory = found.file.type === 'directory';
   await refuseExisting(to, flags, isDirectory);
-  const chunks = download(context, place, found);
+  const chunks = download(context, fileQuery, found);
   const reader = new ByteReader(chunks);
   using _cleanup = context.terminal.delayExit?.();
-  const stage = await mkdtemp(join(dirname(to), '.n3x-'));
-  const made = join(stage, 'copy');
+  const tempDirectory = await mkdtemp(join(dirname(to), '.n3x-'));
+  const tempCopy = join(tempDirectory, 'copy');
   try {
-    const leftOut = isDirectory ? await unpack(reader, made) : await writeNew(reader, made, found.file).then(() => []);
+    const leftOut = isDirectory
+      ? await unpack(reader, tempCopy)
+      : await writeNew(reader, tempCopy, found.file).then(() => []);
     // Read to the end: tar continues after a file that it cannot read, so the failure may come last.
     await reader.skip();
     await refuseExisting(to, flags, isDirectory);
-    await rename(made, to);
+    await rename(tempCopy, to);
     return leftOut;
   } finally {
     await chunks.return(undefined);
-    await rm(stage, { recursive: true, force: true });
+    await rm(tempDirectory, { recursive: true, force: true });
   }
 }
 
-async function save(context: Context, place: FileQuery, named: string, flags: FileFlags): Promise<void> {
-  const to = await destinationOf(context.terminal.cwd, named, place);
+async function save(context: Context, fileQuery: FileQuery, destination: string, flags: FileFlags): Promise<void> {
+  const to = await destinationOf(context.terminal.cwd, destination, fileQuery);
+  // Fail early if the parent directory is missing.
   await stat(dirname(to));
   await refuseExisting(to, flags);
-  const found = await lookUp(context, { ...place, limit: 0 });
+  const found = await lookUp(context, { ...fileQuery, limit: 0 });
   const { interrupted } = context.terminal;
-  const leftOut = await copy(context, place, found, to, flags).catch((error: unknown) => {
+  const leftOut = await copy(context, fileQuery, found, to, flags).catch((error: unknown) => {
     throw interrupted.aborted ? new Interrupted('stopped the copy', 'nothing of it remains') : error;
   });
   const { source, vm, atMs, file, notes } = found;
   notes.push(...leftOut);
-  const text = () => `${printable(`copied ${place.path} to ${to}, from ${sourceText(found)}`)}\n`;
+  const text = () => `${printable(`copied ${fileQuery.path} to ${to}, from ${sourceText(found)}`)}\n`;
   await context.show({ source, vm, atMs, file, destination: to, notes }, { names: [to], text });
   context.warn(notes.map(printable));
 }
 
-async function print(context: Context, place: FileQuery): Promise<void> {
+async function print(context: Context, fileQuery: FileQuery): Promise<void> {
   const { stdout } = context.terminal;
   if (stdout.isTTY === true)
     throw new UsageError("a guest's file could control your terminal: name a destination, or pipe it into less");
-  const found = await lookUp(context, { ...place, limit: 0 });
-  for await (const chunk of download(context, place, found)) if (!stdout.write(chunk)) await once(stdout, 'drain');
+  const found = await lookUp(context, { ...fileQuery, limit: 0 });
+  for await (const chunk of download(context, fileQuery, found)) if (!stdout.write(chunk)) await once(stdout, 'drain');
   for (const note of found.notes) context.note(`note: ${printable(note)}`);
 }
 
 /** `backup get BACKUP PATH [DESTINATION]`. */
 export async function get(context: Context, args: readonly string[], flags: FileFlags): Promise<void> {
-  const place = fileQueryOf(context, args, flags);
-  const named = args[2] ?? '.';
+  const fileQuery = fileQueryOf(context, args, flags);
+  const destination = args[2] ?? '.';
   try {
-    await (named === '-' ? print(context, place) : save(context, place, named, flags));
+    await (destination === '-' ? print(context, fileQuery) : save(context, fileQuery, destination, flags));
   } catch (cause) {
     if (!(cause instanceof Error && 'syscall' in cause)) throw cause;
-    throw new N3xError(ERROR_CODES.storage, printable(`cannot write to ${named}: ${reasonOf(cause)}`), { cause });
+    throw new N3xError(ERROR_CODES.storage, printable(`cannot write to ${destination}: ${reasonOf(cause)}`), { cause });
   }
 }

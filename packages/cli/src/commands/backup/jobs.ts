@@ -29,14 +29,14 @@ export function projectQuery(context: Context, { allProjects }: { readonly allPr
 }
 
 /** Waits until a job has ended. Rejects with its reason when it has failed. */
-export async function waitForJob(context: Context, first: JobView): Promise<JobView> {
-  const { name } = first;
-  let job = first;
+export async function waitForJob(context: Context, started: JobView): Promise<JobView> {
+  const { name } = started;
+  let job = started;
   const check = async () => {
     job = await context.call('getBackupJob', { params: { name } });
     return job.endedAtMs === undefined ? undefined : true;
   };
-  const waitStatus = () => ({ what: `${jobSubject(first)} (job ${name})`, show: 'n3xctl backup job list' });
+  const waitStatus = () => ({ what: `${jobSubject(started)} (job ${name})`, show: 'n3xctl backup job list' });
   const line = () => `${jobSubject(job)}: ${printable(progressText(job))}`;
   await pollWithProgress(context, context.deadline(JOB_MS), waitStatus, check, { line });
   if (job.state === 'done') return job;

@@ -12,15 +12,15 @@ import { ExitWith } from '../../output/exit-codes.ts';
 import { type Restored, restoreSummary } from '../../output/restore-text.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
-import { type Flags, newVmOf } from './flags.ts';
+import { type Flags, newVmFields } from './flags.ts';
 import { repositoryLimits, waitForJob } from './jobs.ts';
-import { awaitsBackup, dataVerdict, hostsOf, ownBackup } from './present-data.ts';
+import { awaitsBackup, backupOfVm, dataVerdict, hostsOf } from './present-data.ts';
 import {
+  backupsOfClusters,
   inRestoreOrder,
   type LastBackup,
-  lastOfEach,
+  lastBackupPerVm,
   namesakes,
-  ofClusters,
   type VmToRestore,
 } from './restore-choice.ts';
 
@@ -37,7 +37,8 @@ class Run {
   readonly missing: BackupView[] = [];
   readonly #context: Context;
   readonly #flags: Flags;
-  readonly #waiting: (() => Promise<void>)[] = [];
+  /** For each started job, a function that waits for its end and records the result. */
+  readonly #jobWaiters: (() => Promise<void>)[] = [];
 
   constructor(context: Context, flags: Flags) {
     this.#context = context;
@@ -68,17 +69,17 @@ class Run {
     this.note(backup, 'restoring', { job });
     if (this.#flags.wait === false) return;
     const wait = async () => this.note(backup, 'restored', { job: await waitForJob(this.#context, job) });
-    this.#waiting.push(() => this.attempt(backup, wait));
+    this.#jobWaiters.push(() => this.attempt(backup, wait));
   }
 
   /** Waits until at most this many jobs are left. */
-  async waitUntil(left: number): Promise<void> {
-    while (this.#waiting.length > left) await this.#waiting.shift()?.();
+  async waitUntilJobsLeft(maxJobs: number): Promise<void> {
+    while (this.#jobWaiters.length > maxJobs) await this.#jobWaiters.shift()?.();
   }
 
   /**
-   * Restores an existing VM in place at once, since it already has its addresses and its place. A VM that does not
-   * exist is queued in `missing`, to be restored in order later.
+   * Restores an existing VM in place at once, since it already has its addresses and its host. A VM that does not exist
+   * is queued in `missing`, to be restored in order later.
    */
   async plan(backup: BackupView, vm: VmView | undefined): Promise<void> {
     const { dryRun, to } = this.#flags;
@@ -88,13 +89,14 @@ class Run {
     const start = this.#flags.start !== false && !wasStopped;
     this.note(backup, 'planned');
     if (vm === undefined) this.missing.push(backup);
+    // `--to` applies only to a VM without a host.
     else if (!dryRun) await this.begin(backup, { inPlace: true, start, ...(to && vm.assignment === null && { to }) });
   }
 
   /** Restores VMs that do not exist. */
   async restore(backups: readonly BackupView[]): Promise<void> {
     const context = this.#context;
-    const coming: VmToRestore[] = [];
+    const toRestore: VmToRestore[] = [];
     const projects = new Set([DEFAULT_PROJECT, ...(await context.call('listProjects')).items.map(({ name }) => name)]);
     for (const backup of backups) {
       await this.attempt(backup, async () => {
@@ -106,10 +108,10 @@ class Run {
           projects.add(name);
           context.warn([`project ${name} was created, without its quotas, approvals and members`]);
         }
-        coming.push({ backup, spec });
+        toRestore.push({ backup, spec });
       });
     }
-    for (const { backup } of inRestoreOrder(coming)) {
+    for (const { backup } of inRestoreOrder(toRestore)) {
       await this.begin(backup, this.#flags);
     }
   }
@@ -117,9 +119,9 @@ class Run {
   /** Starts the job for one VM. */
   async begin(backup: BackupView, flags: Flags): Promise<void> {
     const context = this.#context;
-    await this.waitUntil(JOBS_MAX - 1);
+    await this.waitUntilJobsLeft(JOBS_MAX - 1);
     await this.attempt(backup, async () => {
-      const body = { backup: backup.id, target: backup.target, inPlace: flags.inPlace, ...newVmOf(flags) };
+      const body = { backup: backup.id, target: backup.target, inPlace: flags.inPlace, ...newVmFields(flags) };
       const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
       context.warn(notes.map((text) => `${backup.vm}: ${text}`));
       this.note(backup, 'restoring', { notes });
@@ -132,19 +134,19 @@ class Run {
 async function backupsOf(context: Context, { target, cluster, force }: Flags): Promise<BackupView[]> {
   const { items, problems } = await context.call('listBackups', { ...repositoryLimits(context), query: { target } });
   if (problems.length > 0 && !force) {
-    const wayOut = 'Choose a target with --target, or restore the listed backups with --force';
-    throw new N3xError(ERROR_CODES.driver, `the list of backups is not complete: ${problems.join('; ')}. ${wayOut}`);
+    const advice = 'Choose a target with --target, or restore the listed backups with --force';
+    throw new N3xError(ERROR_CODES.driver, `the list of backups is not complete: ${problems.join('; ')}. ${advice}`);
   }
   context.warn(problems.map((text) => `a VM or a newer backup may be missing: ${text}`));
-  if (items.length > 0) return ofClusters(items, cluster);
-  throw new N3xError(ERROR_CODES.notFound, await whyNone(context, target));
+  if (items.length > 0) return backupsOfClusters(items, cluster);
+  throw new N3xError(ERROR_CODES.notFound, await whyNoBackups(context, target));
 }
 
 /**
  * Explains why there are no backups. A mistyped address creates a new, empty repository, which must not look like lost
  * backups or a missing permission.
  */
-async function whyNone(context: Context, target: string | undefined): Promise<string> {
+async function whyNoBackups(context: Context, target: string | undefined): Promise<string> {
   if (!(await context.call('whoami')).grants.some(({ role }) => role === 'admin')) {
     return 'there are no backups that you may see: backups of other clusters are for admins';
   }
@@ -153,7 +155,7 @@ async function whyNone(context: Context, target: string | undefined): Promise<st
 }
 
 /** Refuses a mistyped host or pool once, before any project is created, and also in a dry run. */
-async function checkPlace(context: Context, { to, pool }: Flags): Promise<void> {
+async function checkHostAndPool(context: Context, { to, pool }: Flags): Promise<void> {
   if (to === undefined && pool === undefined) return;
   const { items } = await context.call('listPools');
   const check = (flag: string, given: string | undefined, known: readonly string[]): void => {
@@ -182,13 +184,13 @@ async function planRun(
   const hosts = hasVolumes ? await hostsOf(context) : [];
   for (const { backup: newest, isOld } of chosen) {
     const vm = vms.get(newest.vm);
-    const backup = (vm && ownBackup(vm, all)) ?? newest;
+    const backup = (vm && backupOfVm(vm, all)) ?? newest;
     const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
-    const data = vm && dataVerdict(vm, all, hosts, job);
-    if (data === 'there' && job !== undefined && !flags.dryRun) run.track(backup, job);
-    else if (data === 'there') run.note(backup, 'exists');
-    else if (isOld && data !== 'lost') run.note(backup, 'old');
-    else if (data instanceof N3xError) await run.attempt(backup, () => Promise.reject(data));
+    const verdict = vm && dataVerdict(vm, all, hosts, job);
+    if (verdict === 'there' && job !== undefined && !flags.dryRun) run.track(backup, job);
+    else if (verdict === 'there') run.note(backup, 'exists');
+    else if (isOld && verdict !== 'lost') run.note(backup, 'old');
+    else if (verdict instanceof N3xError) await run.attempt(backup, () => Promise.reject(verdict));
     else await run.plan(backup, vm);
   }
   return run;
@@ -204,7 +206,7 @@ export async function restoreChosen(
   const run = await planRun(context, flags, all, chosen);
   const { missing } = run;
   if (!flags.dryRun && missing.length > 0) await run.restore(missing);
-  await run.waitUntil(0);
+  await run.waitUntilJobsLeft(0);
   return { items: [...run.results.values()], missing };
 }
 
@@ -212,10 +214,10 @@ export async function restoreChosen(
 export function endWithFailures(
   context: Context,
   items: readonly Restored[],
-  ...further: (N3xError | undefined)[]
+  ...otherErrors: (N3xError | undefined)[]
 ): void {
   const failures = items.flatMap(({ vm, error }) => (error ? { ...error, message: `${vm}: ${error.message}` } : []));
-  for (const error of further) if (error !== undefined) failures.push(reportOf(error));
+  for (const error of otherErrors) if (error !== undefined) failures.push(reportOf(error));
   if (!context.structured) for (const { message } of failures) context.note(`n3xctl: ${message}`);
   if (failures.length > 0) throw new ExitWith(failures.reduce((highest, one) => Math.max(highest, one.exitCode), 0));
 }
@@ -225,11 +227,11 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   context.refuseStale();
   const { maxAge = '7d' } = flags;
   const maxAgeMs = maxAge === 'any' ? Number.POSITIVE_INFINITY : parseDuration('--max-age', maxAge);
-  await checkPlace(context, flags);
+  await checkHostAndPool(context, flags);
   const all = await backupsOf(context, flags);
-  // A default project must not make "all" mean less.
+  // Only an explicit `--project` limits the restore. The default project does not, since the user asked for all VMs.
   const { project } = context.options;
-  const chosen = lastOfEach(all, maxAgeMs, Date.now()).filter(
+  const chosen = lastBackupPerVm(all, maxAgeMs, Date.now()).filter(
     ({ backup }) => project === undefined || project === projectOf(backup.vm),
   );
   if (chosen.length === 0)

@@ -9,9 +9,10 @@ import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
 /** A backup dated more than this many ms in the future is assumed to come from a wrong clock. */
-const AHEAD_MS = 86_400_000;
+const MAX_FUTURE_MS = 86_400_000;
 
-function idOf({ clusterId, cluster }: BackupView): string {
+/** The id of the backup's cluster, or its name if the backup has no id. */
+function clusterIdOf({ clusterId, cluster }: BackupView): string {
   return clusterId ?? cluster;
 }
 
@@ -19,7 +20,9 @@ function idOf({ clusterId, cluster }: BackupView): string {
 function clustersText(clusters: readonly (readonly BackupView[])[]): string {
   return clusters
     .flatMap(([last]) => last ?? [])
-    .map((last) => printable(`${idOf(last).slice(0, 8)} (${last.cluster}, last backup ${formatTime(last.atMs)})`))
+    .map((last) =>
+      printable(`${clusterIdOf(last).slice(0, 8)} (${last.cluster}, last backup ${formatTime(last.atMs)})`),
+    )
     .join(', ');
 }
 
@@ -27,26 +30,27 @@ function clustersText(clusters: readonly (readonly BackupView[])[]): string {
  * The backups of the named clusters, or of the only one, in the order of `all`. A recovery gives a cluster a new id, so
  * a user may name several. Throws when a name is unknown or not unique.
  */
-export function ofClusters(all: readonly BackupView[], names: readonly string[] = []): BackupView[] {
-  const clusters = [...Map.groupBy(all, idOf).values()];
+export function backupsOfClusters(all: readonly BackupView[], names: readonly string[] = []): BackupView[] {
+  const clusters = [...Map.groupBy(all, clusterIdOf).values()];
   if (names.length === 0 && clusters.length > 1) {
     throw new UsageError(
       `the backups come from several clusters: choose with --cluster from ${clustersText(clusters)}`,
     );
   }
   const ids = names.map((name) => {
-    const isMeant = (one: BackupView) => one.cluster === name || (name.length >= 8 && idOf(one).startsWith(name));
-    const found = clusters.filter((backups) => backups.some(isMeant));
+    const matchesName = (one: BackupView) =>
+      one.cluster === name || (name.length >= 8 && clusterIdOf(one).startsWith(name));
+    const found = clusters.filter((backups) => backups.some(matchesName));
     const [[first] = []] = found;
     if (found.length > 1)
       throw new UsageError(`--cluster: ${name} matches several clusters: give an id from ${clustersText(found)}`);
-    if (first !== undefined) return idOf(first);
+    if (first !== undefined) return clusterIdOf(first);
     throw new N3xError(
       ERROR_CODES.notFound,
       `there is no backup from a cluster ${name}: choose from ${clustersText(clusters)}`,
     );
   });
-  return all.filter((one) => ids.length === 0 || ids.includes(idOf(one)));
+  return all.filter((one) => ids.length === 0 || ids.includes(clusterIdOf(one)));
 }
 
 /** The newest backup of one VM. */
@@ -60,10 +64,13 @@ export interface LastBackup {
 }
 
 /** The newest backup of each VM, by name. `backups` has the newest first. */
-export function lastOfEach(backups: readonly BackupView[], maxAgeMs: number, nowMs: number): LastBackup[] {
-  const endMs = backups.reduce((latest, { atMs }) => (atMs > nowMs + AHEAD_MS ? latest : Math.max(latest, atMs)), 0);
+export function lastBackupPerVm(backups: readonly BackupView[], maxAgeMs: number, nowMs: number): LastBackup[] {
+  const newestMs = backups.reduce(
+    (latest, { atMs }) => (atMs > nowMs + MAX_FUTURE_MS ? latest : Math.max(latest, atMs)),
+    0,
+  );
   return [...Map.groupBy(backups, ({ vm }) => vm).values()]
-    .flatMap(([backup]) => (backup === undefined ? [] : { backup, isOld: endMs - backup.atMs > maxAgeMs }))
+    .flatMap(([backup]) => (backup === undefined ? [] : { backup, isOld: newestMs - backup.atMs > maxAgeMs }))
     .sort((a, b) => (a.backup.vm < b.backup.vm ? -1 : 1));
 }
 
@@ -84,13 +91,16 @@ export interface VmToRestore {
   readonly spec: VmSpec;
 }
 
-/** Whether `vm` has an affinity to `other`. */
+/**
+ * Whether `vm` must be near a label that `other`, in the same project, has. A label that `vm` has itself does not
+ * count.
+ */
 function hasAffinityTo(vm: VmToRestore, other: VmToRestore): boolean {
-  const has = ({ spec }: VmToRestore, pair: string) =>
+  const hasLabel = ({ spec }: VmToRestore, pair: string) =>
     Object.entries(spec.labels).some((one) => one.join('=') === pair);
   const near = vm.spec.placement.near ?? [];
   return near.some(
-    (pair) => has(other, pair) && !has(vm, pair) && projectOf(vm.backup.vm) === projectOf(other.backup.vm),
+    (pair) => hasLabel(other, pair) && !hasLabel(vm, pair) && projectOf(vm.backup.vm) === projectOf(other.backup.vm),
   );
 }
 
@@ -100,7 +110,7 @@ function hasAffinityTo(vm: VmToRestore, other: VmToRestore): boolean {
  * VM comes after the VMs to which it has an affinity.
  */
 export function inRestoreOrder(vms: readonly VmToRestore[]): VmToRestore[] {
-  const left = vms.toSorted(
+  const remaining = vms.toSorted(
     ({ spec: a }, { spec: b }) =>
       Number(hasFixedAddress(b)) - Number(hasFixedAddress(a)) ||
       (b.priority ?? 0) - (a.priority ?? 0) ||
@@ -108,9 +118,10 @@ export function inRestoreOrder(vms: readonly VmToRestore[]): VmToRestore[] {
       a.memoryMib - b.memoryMib,
   );
   const ordered: VmToRestore[] = [];
-  while (left.length > 0) {
-    const free = left.findIndex((vm) => !left.some((other) => hasAffinityTo(vm, other)));
-    ordered.push(...left.splice(Math.max(0, free), 1));
+  while (remaining.length > 0) {
+    // Take the first VM that waits for no remaining one. If the affinities form a cycle, take the very first.
+    const nextIndex = remaining.findIndex((vm) => !remaining.some((other) => hasAffinityTo(vm, other)));
+    ordered.push(...remaining.splice(Math.max(0, nextIndex), 1));
   }
   return ordered;
 }

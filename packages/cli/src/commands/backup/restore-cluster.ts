@@ -19,9 +19,9 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import type { Flags, TargetFiles } from './flags.ts';
 import { JOB_MS, repositoryLimits } from './jobs.ts';
-import { ownBackup } from './present-data.ts';
+import { backupOfVm } from './present-data.ts';
 import { endWithFailures, restoreChosen } from './restore-all.ts';
-import { lastOfEach } from './restore-choice.ts';
+import { lastBackupPerVm } from './restore-choice.ts';
 
 /**
  * Time limits in ms: for the new cluster to have a leader, and for the hosts' reports after its start or after a
@@ -41,14 +41,14 @@ interface RestoreFlags extends TargetFiles, Pick<Flags, 'wait' | 'start' | 'dryR
 
 function restoreState(context: Context, flags: RestoreFlags): Promise<ClusterRestoreView> {
   const { cwd } = context.terminal;
-  const path = (given: string | undefined) => given && resolve(cwd, given);
+  const absolute = (given: string | undefined) => given && resolve(cwd, given);
   const from = {
     repository: flags.from.includes(':') ? flags.from : resolve(cwd, flags.from),
     keyFile: resolve(cwd, flags.keyFile),
-    credentialsFile: path(flags.credentialsFile),
-    caFile: path(flags.caFile),
-    sshKeyFile: path(flags.sshKeyFile),
-    knownHostsFile: path(flags.knownHostsFile),
+    credentialsFile: absolute(flags.credentialsFile),
+    caFile: absolute(flags.caFile),
+    sshKeyFile: absolute(flags.sshKeyFile),
+    knownHostsFile: absolute(flags.knownHostsFile),
   };
   const { cluster, state, stateOnly, dryRun } = flags;
   const body = { from, cluster, state, stateOnly, dryRun };
@@ -57,8 +57,8 @@ function restoreState(context: Context, flags: RestoreFlags): Promise<ClusterRes
 
 function stateText({ clusterName, state }: ClusterRestoreView, { dryRun }: RestoreFlags): string {
   if (state === undefined) return `cluster ${clusterName}: its state was restored before\n`;
-  const has = `VMs: ${state.vms}, secrets: ${state.secrets}`;
-  return `cluster ${clusterName}: ${dryRun ? 'would get' : 'has'} its state of ${formatTime(state.atMs)} (${has})\n`;
+  const contents = `VMs: ${state.vms}, secrets: ${state.secrets}`;
+  return `cluster ${clusterName}: ${dryRun ? 'would get' : 'has'} its state of ${formatTime(state.atMs)} (${contents})\n`;
 }
 
 /**
@@ -74,6 +74,7 @@ function settledVms(context: Context, what: string, isUnsettled: (vm: VmView) =>
   return pollWithProgress(context, context.deadline(LEADER_MS), () => ({ what, show: 'n3xctl cluster status' }), check);
 }
 
+/** Whether the VM's host has yet to report on one of its volumes. */
 function isUnreported({ assignment, volumes = [] }: VmView): boolean {
   // No host reports the usage of a mirror.
   return (
@@ -82,6 +83,10 @@ function isUnreported({ assignment, volumes = [] }: VmView): boolean {
   );
 }
 
+/**
+ * Whether the VM is lost and has no host, or is not disposable and has a volume that is missing or awaits a backup
+ * (`outside`).
+ */
 function lacksData({ volumes = [], spec, phase, assignment }: VmView): boolean {
   if (phase === 'lost' && assignment === null) return true;
   return !spec.disposable && volumes.some(({ origin, missing }) => origin?.type === 'outside' || missing);
@@ -93,14 +98,17 @@ function lacksData({ volumes = [], spec, phase, assignment }: VmView): boolean {
  */
 function backupsOfNewerVms(cluster: Cluster, vms: readonly VmView[], all: readonly BackupView[]): BackupView[] {
   const recoveries = cluster.recoveries?.slice(-1) ?? [];
-  const known = new Set(
+  // The uids of the existing VMs, and of the VMs from whose backups they were restored.
+  const knownUids = new Set(
     vms.flatMap((vm) => [
       vm.uid,
       all.find((one) => vm.restoredFrom !== undefined && idsOf(one).includes(vm.restoredFrom))?.vmUid,
     ]),
   );
+  // `order` is the log index of a backup's job. An index that the last recovery has lost is later than the restored
+  // state.
   const newer = all
-    .filter(({ vmUid, clusterId }) => !known.has(vmUid) && clusterId === recoveries[0]?.fromClusterId)
+    .filter(({ vmUid, clusterId }) => !knownUids.has(vmUid) && clusterId === recoveries[0]?.fromClusterId)
     .filter(({ order = 0 }) => isLostIndex({ ...cluster, recoveries }, order));
   return [...Map.groupBy(newer, ({ vmUid }) => vmUid).values()].flatMap(([last]) => last ?? []);
 }
@@ -123,10 +131,10 @@ async function restoreVms(
     (one) =>
       (one.clusterId !== undefined && lineage.includes(one.clusterId)) || idsOf(one).some((id) => sources.has(id)),
   );
-  const own = vms.flatMap((vm) => (!vm.spec.disposable && ownBackup(vm, all)) || []);
-  const newer = backupsOfNewerVms(cluster, vms, all);
-  const chosen = lastOfEach([...own, ...newer], Number.POSITIVE_INFINITY, Date.now());
-  for (const { vm, id } of newer.filter((one) => !chosen.some(({ backup }) => backup === one)))
+  const ofExistingVms = vms.flatMap((vm) => (!vm.spec.disposable && backupOfVm(vm, all)) || []);
+  const ofNewerVms = backupsOfNewerVms(cluster, vms, all);
+  const chosen = lastBackupPerVm([...ofExistingVms, ...ofNewerVms], Number.POSITIVE_INFINITY, Date.now());
+  for (const { vm, id } of ofNewerVms.filter((one) => !chosen.some(({ backup }) => backup === one)))
     context.warn([
       `a later VM was also called ${vm}: for its data, run \`n3xctl backup restore ${id.slice(0, 8)} --as NAME\``,
     ]);
@@ -135,15 +143,19 @@ async function restoreVms(
   return { items, withoutBackup: vms.filter((vm) => lacksData(vm) && !names.has(vm.name)).map(({ name }) => name) };
 }
 
-/** Waits for the templates, which a host restores by itself. Returns an error for those that it cannot restore now. */
+/**
+ * Waits for the templates (images made from VMs), which a host restores by itself. Returns an error for those that it
+ * cannot restore now.
+ */
 async function awaitTemplates(context: Context): Promise<N3xError | undefined> {
   const endMs = performance.now() + REPORT_MS;
   const check = async () => {
     const { items } = await context.call('listImages');
     const lost = items.filter(({ backups, hosts }) => backups?.length && !hosts.some((one) => one.isWhole));
-    const isComing = ({ hosts }: ImageView) =>
+    // A template is on its way if a host copies it without a problem, or if there is still time to find a host for it.
+    const isBeingRestored = ({ hosts }: ImageView) =>
       hosts.length === 0 ? performance.now() < endMs : hosts.some(({ problem }) => problem === null);
-    return lost.some(isComing) ? undefined : lost;
+    return lost.some(isBeingRestored) ? undefined : lost;
   };
   const waitStatus = () => ({ what: 'the templates', show: 'n3xctl image list -A' });
   const lost = await pollWithProgress(context, context.deadline(JOB_MS), waitStatus, check);
@@ -164,6 +176,7 @@ export async function restoreCluster(context: Context, _: readonly string[], fla
   const view = await restoreState(context, flags);
   context.warn(view.notes);
   const names = [view.clusterName];
+  // A dry run ends here too, unless the state was restored before.
   if (flags.stateOnly || (flags.dryRun && view.state !== undefined)) {
     await context.show(view, { names, text: () => stateText(view, flags) });
     if (!flags.dryRun) context.tell('join the other hosts, and then repeat this command without --state-only');
@@ -173,15 +186,15 @@ export async function restoreCluster(context: Context, _: readonly string[], fla
   const table = () => (items.length === 0 ? '' : restoreSummary(items, context.paint, Date.now()));
   await context.show({ ...view, items, withoutBackup }, { names, text: () => stateText(view, flags) + table() });
   const waits = flags.wait !== false && !flags.dryRun;
-  const ofTemplates = waits ? await awaitTemplates(context) : undefined;
+  const templateError = waits ? await awaitTemplates(context) : undefined;
   if (waits) await showWarnings(context);
   const [first] = withoutBackup;
   const remedies = `restore from another target with \`n3xctl backup restore ${first} --in-place --target TARGET\`, or give the data up with \`n3xctl vm recreate-volumes ${first}\` and start it`;
-  const lost = `target ${view.target} has no backup of ${firstFew(withoutBackup, NAMED_MAX)}: ${remedies}`;
+  const noBackupMessage = `target ${view.target} has no backup of ${firstFew(withoutBackup, NAMED_MAX)}: ${remedies}`;
   endWithFailures(
     context,
     items,
-    first === undefined ? undefined : new N3xError(ERROR_CODES.notFound, lost),
-    ofTemplates,
+    first === undefined ? undefined : new N3xError(ERROR_CODES.notFound, noBackupMessage),
+    templateError,
   );
 }

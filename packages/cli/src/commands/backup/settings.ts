@@ -70,10 +70,14 @@ export async function removeTarget(context: Context, [name = '']: readonly strin
   );
 }
 
-async function showChange(context: Context, answer: RouteResult<'addBackupSchedule'>, deed: string): Promise<void> {
+async function showChange(
+  context: Context,
+  answer: RouteResult<'addBackupSchedule'>,
+  changeWord: string,
+): Promise<void> {
   const { name, nextAtMs } = answer.schedule;
   const text = () =>
-    `backup schedule ${name}: ${answer.changed ? deed : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
+    `backup schedule ${name}: ${answer.changed ? changeWord : 'unchanged'}; it runs next at ${formatTime(nextAtMs)}\n`;
   await context.show(answer, { names: [name], text });
   context.showNotes(answer);
 }

@@ -13,17 +13,18 @@ const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as co
 const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m keeps 7 daily, 4 weekly and 12 monthly backups'] as const;
 const KEY_FILE = ['--key-file <path>', 'the password that encrypts the repository'] as const;
 const NO_SECRETS = ['--no-secrets', "do not let its key open the cluster's secrets"] as const;
+/** For verbs that start a job. They wait for its end by default. */
 const JOB = { until: 'the job has ended', waits: true } as const;
-const FULL_COPY = 'A share on ext4, and a mirror of a stopped VM, need free space in the pool for a full copy.';
-const NEW_VM = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
+const FULL_COPY_NOTE = 'A share on ext4, and a mirror of a stopped VM, need free space in the pool for a full copy.';
+const NEW_VM_NOTE = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
 put it back.`;
-const IN_PLACE = `--in-place gives the existing VM the data instead. It keeps running until the data is restored, and then restarts. It keeps its
+const IN_PLACE_NOTE = `--in-place gives the existing VM the data instead. It keeps running until the data is restored, and then restarts. It keeps its
 settings, addresses and rules, and its old volumes stay until you delete them.`;
-const FOREIGN_VM = `From another manager:
+const FOREIGN_VM_NOTE = `From another manager:
 Shut the original down first. The VM keeps its disks, MACs and firmware, and stays stopped without --start. The options
 from --from on are for these files. See "n3xctl manual import".`;
-const ALL_VMS = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
+const ALL_VMS_NOTE = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
 you can repeat it. --project limits it to one project.`;
 
 function withPlacementOptions(command: Command): Command {
@@ -38,7 +39,7 @@ function withNewVmOptions(command: Command): Command {
     .option('--strict', 'fail instead of leaving a setting out');
 }
 
-function withLogin(command: Command): Command {
+function withCredentialOptions(command: Command): Command {
   return command
     .option('--credentials-file <path>', 'lines of NAME=VALUE for S3 or REST')
     .option('--ca-file <path>', 'the CA certificate of the server')
@@ -63,7 +64,7 @@ VMs lose the rules that this host alone cannot keep, and a note says how to put 
   })
     .requiredOption('--from <repository>', 'the repository of the target')
     .requiredOption(...KEY_FILE);
-  withLogin(restore)
+  withCredentialOptions(restore)
     .option('--cluster <cluster>', 'name or id of the cluster, if several share the repository')
     .option('--state <id>', 'an earlier state, which --dry-run lists')
     .option('--state-only', 'restore no data and keep all rules, so that more hosts can join first')
@@ -88,7 +89,7 @@ function addTargets(add: AddVerb): void {
     .requiredOption(...KEY_FILE)
     .option('--secrets', "let its key open the cluster's secrets (default)")
     .option(...NO_SECRETS);
-  withLogin(create);
+  withCredentialOptions(create);
   const set = add({
     name: 'set',
     description: 'change the files of a target, or whether its key opens the secrets',
@@ -102,7 +103,7 @@ function addTargets(add: AddVerb): void {
     .option(...KEY_FILE)
     .option('--secrets', "let its key open the cluster's secrets")
     .option(...NO_SECRETS);
-  withLogin(set);
+  withCredentialOptions(set);
   add({
     name: 'list',
     description: 'list the backup targets',
@@ -133,7 +134,7 @@ function addSchedules(add: AddVerb): void {
     name: 'create',
     description: 'back up VMs of a project every day',
     examples: ['n3xctl backup schedule create nightly --select tier=prod --at 02:30 --keep 7d,4w,12m'],
-    notes: FULL_COPY,
+    notes: FULL_COPY_NOTE,
     load: async () => (await import('./settings.ts')).addSchedule,
   })
     .argument('<name>', 'name of the schedule')
@@ -185,7 +186,7 @@ function addSchedules(add: AddVerb): void {
   }).argument('<schedule>', 'name of the schedule');
 }
 
-function addReading(add: AddVerb): void {
+function addRestoreVerifyAndTest(add: AddVerb): void {
   withNewVmOptions(
     add({
       name: 'restore',
@@ -198,7 +199,7 @@ function addReading(add: AddVerb): void {
         'n3xctl backup restore 3f9a01c2 --as web-old --to n2 --no-start',
         'n3xctl backup restore --all',
       ],
-      notes: `${NEW_VM}\n\n${IN_PLACE}\n\n${ALL_VMS}`,
+      notes: `${NEW_VM_NOTE}\n\n${IN_PLACE_NOTE}\n\n${ALL_VMS_NOTE}`,
       load: async () => (await import('./verbs.ts')).restore,
     }).argument('[backup]', BACKUP[1]),
   )
@@ -240,7 +241,7 @@ function fromBackupOrSnapshot(command: Command): Command {
     .option('--filesystem <name>', 'read only this file system, like root:2; the list of / names them');
 }
 
-function addSingleFiles(add: AddVerb): void {
+function addFilesAndGet(add: AddVerb): void {
   fromBackupOrSnapshot(
     add({
       name: 'files',
@@ -274,7 +275,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     description: 'back up a VM with all its volumes',
     work: JOB,
     examples: ['n3xctl backup create web'],
-    notes: `${FULL_COPY} No retention deletes this backup.`,
+    notes: `${FULL_COPY_NOTE} No retention deletes this backup.`,
     load: async () => (await import('./verbs.ts')).now,
   })
     .argument('<vm>', 'name of the VM')
@@ -290,8 +291,8 @@ export function addBackups(program: Command, terminal: Terminal): void {
     .argument('[vm]', 'list only the backups of this VM')
     .option(...TARGET)
     .option(...ALL);
-  addSingleFiles(add);
-  addReading(add);
+  addFilesAndGet(add);
+  addRestoreVerifyAndTest(add);
   add({
     name: 'delete',
     description: 'delete one backup',
@@ -335,7 +336,7 @@ export function addVmFiles(add: AddVerb): void {
     name: 'export',
     description: 'write a VM with its volumes to a file',
     examples: ['n3xctl vm export web web.tar'],
-    notes: `${FULL_COPY} The file is not encrypted.`,
+    notes: `${FULL_COPY_NOTE} The file is not encrypted.`,
     load: async () => (await import('./files.ts')).exportVm,
   })
     .argument('<vm>', 'name of the VM')
@@ -350,7 +351,7 @@ export function addVmFiles(add: AddVerb): void {
         'n3xctl vm import web.tar --as web2',
         'n3xctl vm import 101.conf --from proxmox --disk scsi0=disk.raw --net network=backend',
       ],
-      notes: `From \`vm export\`:\n${NEW_VM}\n\n${FOREIGN_VM}`,
+      notes: `From \`vm export\`:\n${NEW_VM_NOTE}\n\n${FOREIGN_VM_NOTE}`,
       load: async () => (await import('./files.ts')).importVm,
     }).argument('<path>', 'the file, or - for standard input'),
   )

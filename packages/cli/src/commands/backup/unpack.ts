@@ -15,7 +15,7 @@ const PERMISSIONS = 0o777;
 /** The tar types of character devices, block devices and pipes. */
 const SPECIAL_TYPES = ['3', '4', '6'];
 /** ntfs-3g shows a file that it cannot read as a link with this target. */
-const PLACEHOLDER = 'unsupported reparse ';
+const NTFS_PLACEHOLDER = 'unsupported reparse ';
 
 type Attributes = Pick<GuestFile, 'bytes' | 'mode' | 'modifiedAtMs'>;
 
@@ -29,9 +29,10 @@ export async function writeNew(reader: ByteReader, path: string | Buffer, attrib
   await using file = await open(path, 'wx', 0o600);
   let offset = 0;
   for await (const piece of reader.pieces(bytes)) {
+    // A piece is all zeros if it starts with a zero and equals itself shifted by one byte.
     const isZeros = piece[0] === 0 && Buffer.compare(piece.subarray(1), piece.subarray(0, -1)) === 0;
-    for (let done = 0; !isZeros && done < piece.length; )
-      done += (await file.write(piece, done, piece.length - done, offset + done)).bytesWritten;
+    for (let written = 0; !isZeros && written < piece.length; )
+      written += (await file.write(piece, written, piece.length - written, offset + written)).bytesWritten;
     offset += piece.length;
   }
   if (offset < bytes) throw damaged('ends too early');
@@ -49,21 +50,22 @@ async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
 }
 
 /** Creates a hard link. A symbolic link is copied instead, because `link` would follow it on some systems. */
-async function linkAgain(from: Buffer, to: Buffer): Promise<void> {
+async function hardLink(from: Buffer, to: Buffer): Promise<void> {
   if ((await lstat(from)).isSymbolicLink()) await symlink(await readlink(from, 'buffer'), to);
   else await link(from, to);
 }
 
 /**
- * Creates the directory `top` from an archive of `.`. The parent of `top` must be private. Returns notes about the
+ * Creates the directory `root` from an archive of `.`. The parent of `root` must be private. Returns notes about the
  * entries that were left out.
  */
-export async function unpack(reader: ByteReader, top: string): Promise<string[]> {
+export async function unpack(reader: ByteReader, root: string): Promise<string[]> {
   const directories = new Map<string, TarEntry>();
   const leftOut = new Set<string>();
   let placeholders = 0;
-  const pathOf = (name: string): Buffer => {
-    if (name === '.') return Buffer.from(top);
+  // Returns the local path of an entry. Throws unless its name is plain and its directory has been unpacked before.
+  const safePathOf = (name: string): Buffer => {
+    if (name === '.') return Buffer.from(root);
     const isPlain =
       name.startsWith('./') &&
       name
@@ -71,12 +73,12 @@ export async function unpack(reader: ByteReader, top: string): Promise<string[]>
         .split('/')
         .every((part) => !['', '.', '..'].includes(part));
     if (!isPlain || !directories.has(posix.dirname(name))) throw damaged('has a file outside of its directory');
-    return Buffer.concat([Buffer.from(top), Buffer.from(name.slice(1), 'latin1')]);
+    return Buffer.concat([Buffer.from(root), Buffer.from(name.slice(1), 'latin1')]);
   };
   for (let entry = await nextEntry(reader); entry !== undefined; entry = await nextEntry(reader)) {
     const { type, target, bytes } = entry;
     const name = entry.path.replace(/\/$/, '');
-    const path = pathOf(name);
+    const path = safePathOf(name);
     if (type === TAR_TYPE.directory) {
       await mkdir(path, 0o700);
       directories.set(name, entry);
@@ -84,20 +86,21 @@ export async function unpack(reader: ByteReader, top: string): Promise<string[]>
       await writeNew(reader, path, entry);
       await reader.skip(tarPadding(bytes));
     } else if (SPECIAL_TYPES.includes(type) || (type === TAR_TYPE.hardLink && leftOut.has(target))) leftOut.add(name);
-    else if (type === TAR_TYPE.link && target.startsWith(PLACEHOLDER)) {
+    else if (type === TAR_TYPE.link && target.startsWith(NTFS_PLACEHOLDER)) {
       leftOut.add(name);
       placeholders += 1;
     } else if (type === TAR_TYPE.link) {
       await symlink(Buffer.from(target, 'latin1'), path);
       await lutimes(path, new Date(), new Date(entry.modifiedAtMs));
-    } else if (type === TAR_TYPE.hardLink) await linkAgain(pathOf(target), path);
+    } else if (type === TAR_TYPE.hardLink) await hardLink(safePathOf(target), path);
     else throw damaged('has an unknown kind of file');
   }
   if (!directories.has('.')) throw damaged('is not a directory');
+  // Set the modes and times of directories last, because unpacking into a directory changes its time.
   for (const [name, { mode, modifiedAtMs }] of directories) {
-    // Its owner must be able to move and delete it.
-    await chmod(pathOf(name), (mode & PERMISSIONS) | 0o700);
-    await utimes(pathOf(name), new Date(), new Date(modifiedAtMs));
+    // The owner of the copy must be able to move and delete each directory.
+    await chmod(safePathOf(name), (mode & PERMISSIONS) | 0o700);
+    await utimes(safePathOf(name), new Date(), new Date(modifiedAtMs));
   }
   const notes: string[] = [];
   if (leftOut.size > placeholders)

@@ -8,23 +8,31 @@ import { backupTable, jobLine } from '../../output/backup-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { showList } from '../../verbs/listing.ts';
-import { type Flags, newVmOf } from './flags.ts';
+import { type Flags, newVmFields } from './flags.ts';
 import { projectQuery, repositoryLimits, waitForJob } from './jobs.ts';
 import { restoreAll } from './restore-all.ts';
 
 /** Starts a job, waits for it unless `--no-wait` is given, and shows it. */
-async function run(context: Context, flags: Flags, start: () => Promise<RouteResult<'createBackup'>>): Promise<void> {
+async function runJob(
+  context: Context,
+  flags: Flags,
+  start: () => Promise<RouteResult<'createBackup'>>,
+): Promise<void> {
   context.refuseStale();
   const { job: started, notes } = await start();
   context.warn(notes);
   const job = flags.wait === false ? started : await waitForJob(context, started);
-  const made =
+  // What the job has produced: the short id of a backup, or the name of a restored VM.
+  const resultName =
     job.type === 'backup'
       ? job.backup?.slice(0, 8)
       : job.type === 'restore'
         ? (job.creates ?? job.replaces)?.name
         : undefined;
-  await context.show({ job, notes }, { names: [(job.state === 'done' && made) || job.name], text: () => jobLine(job) });
+  await context.show(
+    { job, notes },
+    { names: [(job.state === 'done' && resultName) || job.name], text: () => jobLine(job) },
+  );
 }
 
 /** The request fields that select a backup. */
@@ -35,7 +43,7 @@ function backupSelection(context: Context, [backup = '']: readonly string[], { t
 /** `backup create VM`. */
 export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
-  return run(context, flags, () => context.call('createBackup', { params: { name }, body }));
+  return runJob(context, flags, () => context.call('createBackup', { params: { name }, body }));
 }
 
 /** `backup list [VM]`. It shows what it has found, and fails if a target could not be read. */
@@ -67,31 +75,31 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
     throw new UsageError('--cluster, --max-age, --dry-run and --force go only with --all');
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
-  const body = { ...backupSelection(context, args, flags), as, inPlace: flags.inPlace, ...newVmOf(flags) };
-  return run(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
+  const body = { ...backupSelection(context, args, flags), as, inPlace: flags.inPlace, ...newVmFields(flags) };
+  return runJob(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
 }
 
 /** `backup test BACKUP`. */
 export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const body = { ...backupSelection(context, args, flags), host: flags.to, pool: flags.pool };
-  return run(context, flags, () => context.call('testBackup', { ...repositoryLimits(context), body }));
+  return runJob(context, flags, () => context.call('testBackup', { ...repositoryLimits(context), body }));
 }
 
 /**
  * Returns the request options for the target of `--target`, or for the only target. Without either, throws a usage
  * error with the given message.
  */
-async function targetRequest(context: Context, { target }: Flags, otherwise: string) {
+async function targetRequest(context: Context, { target }: Flags, usageMessage: string) {
   const deadline = context.requestDeadline();
   if (target !== undefined) return { deadline, params: { name: target } };
   const [only, ...others] = (await context.client.call('listBackupTargets', { deadline })).items;
-  if (only === undefined || others.length > 0) throw new UsageError(otherwise);
+  if (only === undefined || others.length > 0) throw new UsageError(usageMessage);
   return { deadline, params: { name: only.name } };
 }
 
 /** `backup verify [BACKUP]`. */
 export function verify(context: Context, args: readonly string[], flags: Flags): Promise<void> {
-  return run(context, flags, async () => {
+  return runJob(context, flags, async () => {
     const { client } = context;
     if (args.length > 0)
       return await client.call('verifyBackup', {
@@ -105,7 +113,7 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
 
 /** `backup prune`. */
 export function prune(context: Context, _: readonly string[], flags: Flags): Promise<void> {
-  return run(context, flags, async () =>
+  return runJob(context, flags, async () =>
     context.call('pruneBackupTarget', await targetRequest(context, flags, 'name a target with --target')),
   );
 }
@@ -115,7 +123,7 @@ export async function remove(context: Context, args: readonly string[], flags: F
   const [id = ''] = args;
   // Ask only on a terminal, because scripts written for earlier releases do not pass --yes.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
-  return run(context, flags, () =>
+  return runJob(context, flags, () =>
     context.call('deleteBackup', { ...repositoryLimits(context), body: backupSelection(context, args, flags) }),
   );
 }

@@ -14,18 +14,19 @@ export class Checks implements Disposable {
   readonly results: Result[] = [];
   /** The context for the checks' requests. Its `--timeout` restarts with each check. */
   readonly context: Context;
-  readonly #user: Context;
+  readonly #userContext: Context;
   readonly #stop: AbortSignal;
   readonly #lostHosts = new Set<string>();
-  #signal: AbortSignal;
+  /** Ends the waits of the current check. Between checks, it is the signal that stops the test. */
+  #checkSignal: AbortSignal;
   #progress: Progress | undefined;
 
-  /** `user` shows the progress, and `stop` ends the test. */
+  /** `user` is the context of the command, which shows the progress. `stop` ends the test. */
   constructor(user: Context, stop: AbortSignal, settings: Omit<WorkSettings, 'signal'>) {
-    this.#user = user;
+    this.#userContext = user;
     this.#stop = stop;
-    this.#signal = stop;
-    this.context = workContext(user, { ...settings, signal: () => this.#signal });
+    this.#checkSignal = stop;
+    this.context = workContext(user, { ...settings, signal: () => this.#checkSignal });
   }
 
   /** Records a result that needed no work. */
@@ -35,13 +36,13 @@ export class Checks implements Disposable {
 
   /** Says what comes next. */
   announce(text: string): void {
-    if (!this.#user.quiet && !this.#user.structured) this.#user.note(text);
+    if (!this.#userContext.quiet && !this.#userContext.structured) this.#userContext.note(text);
   }
 
   /** Tells the user what to do, also with `--quiet`. */
   instruct(text: string): void {
     this.#endProgress();
-    this.#user.note(text);
+    this.#userContext.note(text);
   }
 
   /**
@@ -53,24 +54,26 @@ export class Checks implements Disposable {
     if (this.#lostHosts.has(host)) return false;
     const ended = new AbortController();
     const signal = AbortSignal.any([this.#stop, ended.signal]);
-    this.#signal = signal;
+    this.#checkSignal = signal;
     this.context.restartClock();
-    this.#progress = startProgress(this.#user.terminal.stderr, this.#user.hidesProgress);
+    this.#progress = startProgress(this.#userContext.terminal.stderr, this.#userContext.hidesProgress);
     this.#progress.update(`${host}: ${subject.check} ${objectOf(subject)}`.trimEnd());
-    const watch = subject.check === 'failover' ? undefined : this.#untilLost(host, signal).then(() => ended.abort());
+    // Watch for the loss of the host, except in the failover check, which expects it.
+    const lossWatch =
+      subject.check === 'failover' ? undefined : this.#untilLost(host, signal).then(() => ended.abort());
     try {
       const outcome = await check().catch((error: unknown) => {
         if (!isClusterError(error) && !signal.aborted) throw error;
         return failed(error instanceof Error ? error.message : '');
       });
       if (this.#stop.aborted) throw new Interrupted('stopped the test', 'the table shows the checks that had finished');
-      const isLost = this.#lostHosts.has(host);
-      this.add(subject, isLost ? failed('the host became unreachable: see its console and its journal') : outcome);
-      return !isLost && outcome.result === 'ok';
+      const isHostLost = this.#lostHosts.has(host);
+      this.add(subject, isHostLost ? failed('the host became unreachable: see its console and its journal') : outcome);
+      return !isHostLost && outcome.result === 'ok';
     } finally {
       ended.abort();
-      await watch;
-      this.#signal = this.#stop;
+      await lossWatch;
+      this.#checkSignal = this.#stop;
       this.#endProgress();
     }
   }

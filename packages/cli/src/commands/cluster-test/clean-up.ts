@@ -19,7 +19,7 @@ function ignoreNotFound(error: unknown): undefined {
 
 /**
  * Creates the project, unless an earlier test has left it behind. Returns the highest number in the names of its VMs
- * and images.
+ * and images, such as 3 for `guest-3`.
  */
 export async function createProject(context: Context): Promise<number> {
   await context.call('createProject', { body: params });
@@ -34,12 +34,14 @@ export async function checkProject(context: Context): Promise<void> {
   if (!(await hasProject(context))) await context.call('createProject', { body: params, dryRun: true });
 }
 
-/** Whether the project exists. Rejects with `N3X_CONFLICT` if a user has made it. */
+/**
+ * Whether the test's project exists. Rejects with `N3X_CONFLICT` if it lacks the test's annotation, and so is a user's.
+ */
 export async function hasProject(context: Context): Promise<boolean> {
   const project = await context.call('getProject', { params }).catch(ignoreNotFound);
   if (project === undefined || project.annotations?.[PROJECT_MARK] !== undefined) return project !== undefined;
-  const wayOut = `delete it with \`n3xctl project delete ${TEST_PROJECT}\``;
-  throw new N3xError(ERROR_CODES.conflict, `the test needs the name of the project ${TEST_PROJECT}: ${wayOut}`);
+  const advice = `delete it with \`n3xctl project delete ${TEST_PROJECT}\``;
+  throw new N3xError(ERROR_CODES.conflict, `the test needs the name of the project ${TEST_PROJECT}: ${advice}`);
 }
 
 /** Cancels the test's running jobs, and returns the targets that may hold a backup of the test. */
@@ -49,6 +51,7 @@ async function endJobs(context: Context): Promise<Set<string>> {
   );
   const isActive = ({ endedAtMs }: JobView) => endedAtMs === undefined;
   for (const { name } of jobs.filter(isActive)) await context.call('cancelBackupJob', { params: { name } });
+  // `starts` counts how often a host has begun the job.
   return new Set(jobs.flatMap(({ type, starts, target = [] }) => (type === 'backup' && starts > 0 ? target : [])));
 }
 
@@ -71,7 +74,7 @@ async function deleteBackups(context: Context, target: string): Promise<string[]
 }
 
 /** What the clean-up has asked to be deleted, and is still there. */
-interface Remains {
+interface Leftovers {
   /** Describes the first VM or volume whose deletion is worth waiting for. */
   readonly awaited: string | undefined;
   /** A VM on an unreachable host. */
@@ -79,7 +82,7 @@ interface Remains {
 }
 
 /** Asks for the deletion of the VMs and their former volumes. */
-async function deleteVms(context: Context): Promise<Remains> {
+async function deleteVms(context: Context): Promise<Leftovers> {
   const vms = (await context.call('listVms', { query })).items.filter(({ name }) => isTestName(name));
   for (const { name } of vms.filter(({ deleting }) => !deleting)) {
     await context.call('deleteVm', { params: { name }, query: {} }).catch(ignoreNotFound);
@@ -94,9 +97,9 @@ async function deleteVms(context: Context): Promise<Remains> {
   const vm = vms.find(({ phase }) => phase !== 'lost');
   if (vm !== undefined) return { lost, awaited: `the deletion of VM ${vm.name} (${stateText(vm)})` };
   // n3x removes a volume on a lost host or in a failed pool after the repair, and needs no project for that.
-  const failed = (await context.call('listPools')).items.filter(({ failure }) => failure !== undefined);
+  const failedPools = (await context.call('listPools')).items.filter(({ failure }) => failure !== undefined);
   const volume = volumes.find(
-    ({ reachable, host, pool }) => reachable && !failed.some((one) => one.host === host && one.name === pool),
+    ({ reachable, host, pool }) => reachable && !failedPools.some((one) => one.host === host && one.name === pool),
   );
   return { lost, awaited: volume && `the deletion of volume ${volume.uid} on ${volume.host}` };
 }
@@ -122,6 +125,7 @@ export async function cleanUp(context: Context, onNotes: (notes: readonly string
   });
   await pollWithProgress(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
     remains = await deleteVms(context);
+    // Polling continues while the result is undefined.
     return remains.awaited === undefined || undefined;
   });
   const { lost } = remains;

@@ -40,18 +40,18 @@ export class GuestConsole {
     const id = randomBytes(4).toString('hex');
     const answer = new RegExp(`n3x-test ${id} (ok|failed) (.*) ;`);
     const answered = new AbortController();
-    let found: string[] = [];
+    let match: string[] = [];
     this.#onOutput = () => {
-      found = answer.exec(this.#output) ?? found;
-      if (found.length > 0) answered.abort();
+      match = answer.exec(this.#output) ?? match;
+      if (match.length > 0) answered.abort();
     };
     let problem = '';
-    while (found.length === 0 && !deadline.passed && !interrupted.aborted) {
+    while (match.length === 0 && !deadline.passed && !interrupted.aborted) {
       problem = await this.#send(`${id} ${request}\n`);
       await pause(Math.min(REPEAT_MS, deadline.remainingMs()), AbortSignal.any([answered.signal, interrupted]));
-      if (found.length === 0 && !deadline.passed && !interrupted.aborted) await onSilence?.();
+      if (match.length === 0 && !deadline.passed && !interrupted.aborted) await onSilence?.();
     }
-    const [, result, text = ''] = found;
+    const [, result, text = ''] = match;
     const [verb] = request.split(' ');
     if (result === 'ok') return text.split(' ').filter((word) => word !== '');
     if (result === 'failed') throw new N3xError(ERROR_CODES.driver, `"${verb}" failed in the guest: ${text.trim()}`);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Terminal } from '../../terminal/terminal.ts';
 
+/** Time limit in ms for building the image. */
 const MAKE_MS = 120_000;
 
 /** A file from which the test guest boots. */

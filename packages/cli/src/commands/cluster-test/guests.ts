@@ -26,10 +26,10 @@ const DATA_MIB = 32;
 /** Time in ms for the deletion of a VM between two checks. The clean-up at the end waits longer. */
 const DISCARD_MS = 30_000;
 
-const ENDED: readonly VmView['phase'][] = ['stopped', 'failed', 'lost'];
+const ENDED_PHASES: readonly VmView['phase'][] = ['stopped', 'failed', 'lost'];
 
 /** Where a test guest runs. */
-export interface Place {
+export interface GuestLocation {
   readonly host: string;
   readonly pool: string;
   readonly network?: string;
@@ -84,7 +84,7 @@ export class Guest {
 
   /** Shuts it down. */
   async stop(): Promise<void> {
-    this.hangUp();
+    this.closeConsole();
     const { vm } = await this.#context.call('stopVm', { params: this.params });
     this.vm = await waitForVm(this.#context, { goal: 'stopped', vm, deadline: this.#deadline });
   }
@@ -104,7 +104,7 @@ export class Guest {
 
   /** Migrates the guest, live if possible. Returns the reason if it migrated offline, and otherwise undefined. */
   async migrate(host: string): Promise<string | undefined> {
-    this.hangUp();
+    this.closeConsole();
     const { vm } = await this.#context.call('migrateVm', { params: this.params, body: { host } });
     const move = vm.moving !== undefined && 'step' in vm.moving ? vm.moving : undefined;
     this.vm = await waitForMove(this.#context, vm, this.#deadline);
@@ -112,7 +112,7 @@ export class Guest {
   }
 
   /** Closes its console. */
-  hangUp(): void {
+  closeConsole(): void {
     this.#console.close();
   }
 
@@ -121,7 +121,7 @@ export class Guest {
    * them.
    */
   async discard(): Promise<void> {
-    this.hangUp();
+    this.closeConsole();
     if (this.#context.terminal.interrupted.aborted) return;
     const deadline = new Deadline(DISCARD_MS);
     try {
@@ -136,11 +136,11 @@ export class Guest {
 
   async #throwIfEnded(): Promise<void> {
     const vm = await this.#context.call('getVm', { params: this.params });
-    if (ENDED.includes(vm.phase)) throw new N3xError(ERROR_CODES.driver, `the guest is ${stateText(vm)}`);
+    if (ENDED_PHASES.includes(vm.phase)) throw new N3xError(ERROR_CODES.driver, `the guest is ${stateText(vm)}`);
   }
 }
 
-function specOf({ pool, network }: Place, image: string, { firmware }: GuestImage): Spec {
+function specOf({ pool, network }: GuestLocation, image: string, { firmware }: GuestImage): Spec {
   return {
     memoryMib: MEMORY_MIB,
     priority: TEST_PRIORITY,
@@ -193,13 +193,14 @@ export class Guests {
     return guest;
   }
 
-  /** Boots a test guest. `more` replaces parts of its spec. */
-  async boot(place: Place, more: Partial<Spec> = {}): Promise<Guest> {
+  /** Boots a test guest. `overrides` replaces parts of its spec. */
+  async boot(place: GuestLocation, overrides: Partial<Spec> = {}): Promise<Guest> {
     if (this.#imageFile === undefined) throw new N3xError(ERROR_CODES.internal, 'the test guest has no image');
     const image = { name: testName(this.#imageNumber), from: this.#imageFile.path };
+    // `spares: false` gives the image to other hosts only when a VM needs it there.
     if (!this.#hasImage) await uploadImage(this.#context, { ...image, format: 'raw', spares: false });
     this.#hasImage = true;
-    const spec = { ...specOf(place, localTestName(this.#imageNumber), this.#imageFile), ...more };
+    const spec = { ...specOf(place, localTestName(this.#imageNumber), this.#imageFile), ...overrides };
     const guest = await this.#create({ name: this.nextName(), spec, power: 'stopped' });
     return await this.#placeAndBoot(guest, place.host, () => guest.start());
   }
@@ -211,8 +212,8 @@ export class Guests {
   }
 
   /** Closes all consoles. */
-  hangUp(): void {
-    for (const guest of this.#all) guest.hangUp();
+  closeConsoles(): void {
+    for (const guest of this.#all) guest.closeConsole();
   }
 
   async #create(body: VmCreateRequest): Promise<Guest> {
@@ -221,7 +222,7 @@ export class Guests {
 
   /**
    * Places the guest on `host` and boots it, or deletes it on failure. Manual placement fails at once, with a reason,
-   * if the host does not fit. A pinned VM would wait instead, and could not migrate.
+   * if the host does not fit. A VM whose spec names its host would wait instead, and could not migrate.
    */
   async #placeAndBoot(guest: Guest, host: string, boot: () => Promise<void>): Promise<Guest> {
     try {

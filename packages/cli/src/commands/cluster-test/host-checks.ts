@@ -1,37 +1,41 @@
-/** The checks of one host and its pools: boot, KVM, disk, snapshot, backup and migration. */
+/**
+ * The checks that `cluster test` makes on one host and its pools: boot, KVM, disk, snapshot, backup and migration. Test
+ * guests answer `write` and `read` with the checksum of their test data, and `boot` with their boot id and hypervisor.
+ */
 import type { HostView, PoolView } from '@n3x/core/api/schemas';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { arrivalOf } from '../../sdk/texts/move-text.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
 import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
-import type { Guest, Place } from './guests.ts';
+import type { Guest, GuestLocation } from './guests.ts';
 import { TEST_PROJECT } from './names.ts';
 import { failed, type Outcome, ok, type Subject, secondsText, skipped } from './results.ts';
 import { hostsAfter, type Part, poolObstacle, poolsOf } from './scope.ts';
-import type { Trial } from './trial.ts';
+import type { TestRun } from './trial.ts';
 
-/** The parts that need a guest in each pool. */
-const PARTS: readonly Part[] = ['boot', 'disk', 'snapshot', 'backup', 'migration'];
+/** The parts of the test, as `--only` names them, that need a guest in each pool. */
+const POOL_PARTS: readonly Part[] = ['boot', 'disk', 'snapshot', 'backup', 'migration'];
 
-async function checkKvm({ scope }: Trial, host: HostView, guest: Guest): Promise<Outcome> {
+async function checkKvm({ scope }: TestRun, host: HostView, guest: Guest): Promise<Outcome> {
   const [, hypervisor] = await guest.ask('boot');
   if (hypervisor === 'kvm') return ok('the guest has found KVM');
   if (scope.flags.withoutKvm) return skipped('the guest is emulated');
+  // `doubt` says why a probe of the host, such as its test of KVM, gives no answer.
   const why = host.facts?.doubt?.message ?? 'KVM does not work on this host: enable virtualization in its firmware';
   return failed(`the guest is emulated, because ${why}, or add --without-kvm`);
 }
 
 async function checkDisk(guest: Guest): Promise<Outcome> {
-  const written = await guest.askWord('write');
+  const checksum = await guest.askWord('write');
   const [writeBytesPerSecond = 0, readBytesPerSecond = 0] = (await guest.ask('disk_speed')).map(Number);
-  if ((await guest.askWord('read')) !== written)
+  if ((await guest.askWord('read')) !== checksum)
     return failed('the data that the guest reads differs from what it wrote');
   const details = `writes ${formatBytes(writeBytesPerSecond)}/s, reads ${formatBytes(readBytesPerSecond)}/s`;
   return ok(details, { writeBytesPerSecond, readBytesPerSecond });
 }
 
-async function checkSnapshot({ context }: Trial, { can }: PoolView, guest: Guest): Promise<Outcome> {
+async function checkSnapshot({ context }: TestRun, { can }: PoolView, guest: Guest): Promise<Outcome> {
   const { params } = guest;
   const before = await guest.askWord('write');
   const { snapshot } = await context.call('snapshotVm', { params, body: {} });
@@ -46,13 +50,18 @@ async function checkSnapshot({ context }: Trial, { can }: PoolView, guest: Guest
   return failed(`the restored disk has ${found === after ? 'the data from after the snapshot' : 'damaged data'}`);
 }
 
-async function checkBackup({ context, guests }: Trial, place: Place, target: string, guest: Guest): Promise<Outcome> {
+async function checkBackup(
+  { context, guests }: TestRun,
+  place: GuestLocation,
+  target: string,
+  guest: Guest,
+): Promise<Outcome> {
   // Skip the check while another job uses the target. The test would have to wait for that job, and its restore would
-  // cancel a scheduled check.
+  // cancel a scheduled check of the repository.
   const { items: jobs } = await context.call('listBackupJobs', { query: {} });
   const other = jobs.find((one) => [one.target, one.source].includes(target) && one.endedAtMs === undefined);
   if (other !== undefined) return skipped(`a ${other.type} job is using the target: repeat the test later`);
-  const written = await guest.askWord('write');
+  const checksum = await guest.askWord('write');
   const { job } = await context.call('createBackup', { params: guest.params, body: { target } });
   const { backup = '' } = await waitForJob(context, job);
   const as = guests.nextName();
@@ -61,37 +70,40 @@ async function checkBackup({ context, guests }: Trial, place: Place, target: str
   const restored = guests.adopt(await context.call('getVm', { params: { name: as } }));
   try {
     await restored.boots(restored.vm);
-    const isWhole = (await restored.askWord('read')) === written;
-    return isWhole ? ok('restored as a new VM with its data') : failed('the restored VM has different data');
+    const hasSameData = (await restored.askWord('read')) === checksum;
+    return hasSameData ? ok('restored as a new VM with its data') : failed('the restored VM has different data');
   } finally {
     await restored.discard();
   }
 }
 
-/** `hosts` are the possible targets, with the preferred target first. */
+/**
+ * Migrates the guest and checks its data. `hosts` are the possible targets, with the preferred target first. A guest
+ * with a mirror goes to the mirror's second host.
+ */
 async function checkMigration(hosts: readonly string[], guest: Guest): Promise<Outcome> {
   const to = (await guest.peer()) ?? hosts[0] ?? '';
   if (!hosts.includes(to)) return skipped(`its mirror is on ${to}, which runs no guests of this test`);
   const bootId = await guest.askWord('boot');
-  const written = await guest.askWord('write');
+  const checksum = await guest.askWord('write');
   const whyOffline = await guest.migrate(to);
-  if ((await guest.askWord('read')) !== written) return failed(`the disk has different data on ${to}`);
+  if ((await guest.askWord('read')) !== checksum) return failed(`the disk has different data on ${to}`);
   if (whyOffline !== undefined) return ok(`offline to ${to}, because ${whyOffline}`);
   if ((await guest.askWord('boot')) !== bootId) return failed(`the guest has rebooted in the live migration to ${to}`);
-  if ((await guest.askWord('memory')) !== written) return failed(`the guest's memory has different data on ${to}`);
+  if ((await guest.askWord('memory')) !== checksum) return failed(`the guest's memory has different data on ${to}`);
   const pauseMs = arrivalOf(guest.vm)?.pauseMs;
   return pauseMs === undefined ? ok(`live to ${to}`) : ok(`live to ${to}, paused for ${pauseMs} ms`, { pauseMs });
 }
 
 /** The checks of one pool. They share a guest, until one of them fails and may have left it stopped or damaged. */
 class PoolChecks {
-  readonly #trial: Trial;
+  readonly #trial: TestRun;
   readonly #host: HostView;
   readonly #pool: PoolView;
-  readonly #place: Place;
+  readonly #place: GuestLocation;
   #guest: Guest | undefined;
 
-  constructor(trial: Trial, host: HostView, pool: PoolView) {
+  constructor(trial: TestRun, host: HostView, pool: PoolView) {
     this.#trial = trial;
     this.#host = host;
     this.#pool = pool;
@@ -130,7 +142,7 @@ class PoolChecks {
   }
 
   /** Checks migration. Call this last, because the guest ends up on another host. */
-  async migration(): Promise<void> {
+  async testMigration(): Promise<void> {
     if (!this.#wants('migration')) return;
     const subject = { check: 'migration', pool: this.#pool.name } as const;
     const hosts = hostsAfter(this.#trial.scope, this.#host, this.#pool.name).map(({ name }) => name);
@@ -161,6 +173,7 @@ class PoolChecks {
     this.#trial.checks.add({ host: this.#host.name, ...subject }, skipped(reason));
   }
 
+  /** Runs a check with the shared guest, and returns whether it passed. After a failure, it deletes the guest. */
   async #check(subject: Omit<Subject, 'host'>, check: (guest: Guest) => Promise<Outcome>): Promise<boolean> {
     const { checks } = this.#trial;
     const hasPassed = await checks.run({ host: this.#host.name, ...subject }, async () =>
@@ -172,12 +185,12 @@ class PoolChecks {
 }
 
 /** Whether any of these checks is wanted. */
-export function checksHosts(parts: readonly Part[]): boolean {
-  return PARTS.some((part) => parts.includes(part));
+export function wantsHostChecks(parts: readonly Part[]): boolean {
+  return POOL_PARTS.some((part) => parts.includes(part));
 }
 
 /** Checks each pool of a host. KVM and backups are checked once, with the first pool that works for them. */
-export async function checkHost(trial: Trial, host: HostView): Promise<void> {
+export async function checkHost(trial: TestRun, host: HostView): Promise<void> {
   const { scope, checks } = trial;
   let needsKvmCheck = true;
   let needsBackupCheck = true;
@@ -194,8 +207,9 @@ export async function checkHost(trial: Trial, host: HostView): Promise<void> {
     needsKvmCheck = false;
     await poolChecks.storage();
     if (needsBackupCheck && poolChecks.hasSnapshots) await poolChecks.backups();
+    // A backup needs snapshots, so a pool without them leaves the check to a later pool.
     needsBackupCheck &&= !poolChecks.hasSnapshots;
-    await poolChecks.migration();
+    await poolChecks.testMigration();
     await poolChecks.discard();
   }
 }

@@ -9,21 +9,21 @@ import type { Context } from '../../invocation/context.ts';
 const SCRIPT = 'read -r _ && exit; rm -rf "$1"; shift; exec "$@"';
 
 /** The n3xctl of this installation, or else the one on PATH. */
-function ownCommand(): string[] {
-  const own = import.meta.dirname.replace(/^(.*\/packages\/cli)\/.*/, '$1/bin/n3xctl.mjs');
-  return own.endsWith('.mjs') && existsSync(own) ? [process.execPath, own] : ['n3xctl'];
+function n3xctlCommand(): string[] {
+  const script = import.meta.dirname.replace(/^(.*\/packages\/cli)\/.*/, '$1/bin/n3xctl.mjs');
+  return script.endsWith('.mjs') && existsSync(script) ? [process.execPath, script] : ['n3xctl'];
 }
 
 /**
- * Starts the janitor in a separate session. If n3xctl dies, the janitor deletes `scratch` and runs the clean-up under
- * the lock of `holder`. Disposing of the result stops the janitor.
+ * Starts the janitor in a separate session. If n3xctl dies, the janitor deletes the directory `scratch`, takes over the
+ * test's lock as `holder`, and runs the clean-up. Disposing of the result stops the janitor.
  */
 export function startJanitor({ terminal, options }: Context, holder: string, scratch: string): Disposable {
-  const cluster = [
+  const clusterFlags = [
     ...(options.socket === undefined ? [] : ['--socket', options.socket]),
     ...(options.context === undefined ? [] : ['--context', options.context]),
   ];
-  const command = [...ownCommand(), ...cluster, 'cluster', 'test', '--clean', '--holder', holder];
+  const command = [...n3xctlCommand(), ...clusterFlags, 'cluster', 'test', '--clean', '--holder', holder];
   const { env, cwd } = terminal;
   const janitor = spawn('sh', ['-c', SCRIPT, 'n3x-test-janitor', scratch, ...command], {
     env,

@@ -16,6 +16,7 @@ import type { Scope } from './scope.ts';
 /** Parts of a repository's address that only name its protocol, and so need no placeholder. */
 const REPOSITORY_KINDS = /^(?:sftp|s3|rest|https?)$/;
 
+/** Registers each name and path of the cluster that needs a placeholder. */
 function standInsOf({ cluster, networks, targets }: Scope): StandIns {
   const standIns = new StandIns();
   for (const { name } of cluster.hosts) standIns.add('host', name);
@@ -38,15 +39,15 @@ function standInsOf({ cluster, networks, targets }: Scope): StandIns {
 }
 
 /** The hardware of a host, without serial numbers and MACs. */
-function hostText({ name, facts, pools }: HostView, shown: (text: string) => string): string {
+function hostText({ name, facts, pools }: HostView, redact: (text: string) => string): string {
   const { model, cpu, disks = [] } = facts?.hardware ?? {};
   const fields = renderFields([
-    ['Host', shown(name)],
+    ['Host', redact(name)],
     ['Model', model],
     ['CPU', facts && `${cpu || facts.system}, ${facts.vcpu} threads`],
     ['Memory', facts && formatMemory(facts.memoryMib)],
     ['Disks', disks.map((disk) => `${disk.model} ${formatMemory(disk.sizeMib)}`.trim()).join(', ')],
-    ['Pools', pools.map((pool) => `${shown(pool.name)} on ${pool.can?.backend ?? 'unknown'}`).join(', ')],
+    ['Pools', pools.map((pool) => `${redact(pool.name)} on ${pool.can?.backend ?? 'unknown'}`).join(', ')],
     ['Kernel', facts?.kernel],
     ['QEMU', facts?.qemu?.newest],
     ['n3xd', facts?.n3xVersion],
@@ -55,23 +56,23 @@ function hostText({ name, facts, pools }: HostView, shown: (text: string) => str
   return fields.split('\n').map(printable).join('\n');
 }
 
-/** The text of the report. `isWhole` is false if the test was stopped. */
-export function reportText(scope: Scope, results: readonly Result[], isWhole: boolean): string {
+/** The text of the report. The last argument is false if the test was stopped before its end. */
+export function reportText(scope: Scope, results: readonly Result[], ranToEnd: boolean): string {
   const standIns = standInsOf(scope);
   const redactor = new Redactor();
-  const shown = (text: string) => standIns.text(redactor.clean(text));
+  const redact = (text: string) => standIns.text(redactor.clean(text));
   const rows = results.map(({ host, pool, network, target, details, ...rest }) => ({
     ...rest,
-    host: shown(host),
-    details: shown(details),
-    ...(pool !== undefined && { pool: shown(pool) }),
-    ...(network !== undefined && { network: shown(network) }),
-    ...(target !== undefined && { target: shown(target) }),
+    host: redact(host),
+    details: redact(details),
+    ...(pool !== undefined && { pool: redact(pool) }),
+    ...(network !== undefined && { network: redact(network) }),
+    ...(target !== undefined && { target: redact(target) }),
   }));
   const day = new Date().toISOString().slice(0, 10);
   return [
-    `n3xctl cluster test, version ${ownVersion()}, on ${day}${isWhole ? '' : ', stopped before its end'}\n`,
-    ...scope.hosts.map((host) => hostText(host, shown)),
+    `n3xctl cluster test, version ${ownVersion()}, on ${day}${ranToEnd ? '' : ', stopped before its end'}\n`,
+    ...scope.hosts.map((host) => hostText(host, redact)),
     resultsText(rows, painter(false)),
   ].join('\n');
 }

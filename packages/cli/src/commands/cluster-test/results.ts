@@ -5,7 +5,7 @@ import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import type { Paint } from '../../terminal/terminal.ts';
 
-/** What is checked. */
+/** Identifies a check: its host, its kind, and the pool, network or backup target that it concerns. */
 export interface Subject {
   readonly host: string;
   readonly check:

@@ -55,8 +55,8 @@ function partsOf({ only, nixos, failover }: ScopeFlags): Part[] {
   const named = only?.split(',').map((word) => parseChoice('--only', word, TEST_PARTS));
   if (named?.includes('failover') && failover === undefined)
     throw new UsageError('--only failover: name the host with --failover');
-  const usual = named ?? TEST_PARTS.filter((part) => part !== 'nixos' && part !== 'failover');
-  return nixos ? [...usual, 'nixos'] : usual;
+  const selected = named ?? TEST_PARTS.filter((part) => part !== 'nixos' && part !== 'failover');
+  return nixos ? [...selected, 'nixos'] : selected;
 }
 
 /** Reads the cluster, and changes nothing. Rejects if a flag names something that it lacks. */
@@ -78,15 +78,19 @@ export async function readScope(context: Context, flags: ScopeFlags): Promise<Sc
   };
 }
 
-/** Why a host gets no VM of the test. Undefined if it does. */
+/** Why a host gets no VM of the test, as the outcome to report. Undefined if nothing is in the way. */
 export function hostObstacle({ reachable, membership, cordonedSinceMs, drain }: HostView): Outcome | undefined {
   if (!reachable) return failed('it is unreachable: start it, or choose the other hosts with --host');
+  // Any other `membership` means that the host is joining or leaving, or was lost in a recovery.
   if (membership !== 'voter' && membership !== 'learner') return skipped(`it is ${membership}`);
   if (drain !== undefined) return skipped('it is drained');
   return cordonedSinceMs === undefined ? undefined : skipped('it is cordoned');
 }
 
-/** Why a host cannot run the test guest, which is an image-based VM. Undefined if it can. */
+/**
+ * Why a host cannot run the test guest, which is an image-based VM. Undefined if it can. `facts.doubt` is set while a
+ * probe of the host, such as its test of KVM, gives no answer.
+ */
 export function guestObstacle(host: HostView): Outcome | undefined {
   const obstacle = hostObstacle(host);
   if (obstacle !== undefined || host.facts?.qemu !== undefined) return obstacle;
@@ -112,7 +116,7 @@ export function isMirrored({ settings }: HostView, pool: string): boolean {
 /** Why a guest cannot boot from a pool. Undefined if it can. */
 export function poolObstacle(host: HostView, { name, failure, can }: PoolView): Outcome | undefined {
   if (failure !== undefined) return failed(`the pool has failed: ${failure.message}`);
-  // A mirror takes images once all hosts have the build that also copies it.
+  // A mirrored pool cannot store images, and reports no snapshots, until all hosts run an n3xd that also copies them.
   return isMirrored(host, name) && can?.snapshots === 'none'
     ? skipped(can.note ?? 'it cannot store images')
     : undefined;
@@ -125,7 +129,7 @@ export function bootPools(scope: Scope, host: HostView): string[] {
 }
 
 /** The pools of {@link bootPools} without mirrors. */
-export function plainPools(scope: Scope, host: HostView): string[] {
+export function unmirroredPools(scope: Scope, host: HostView): string[] {
   return bootPools(scope, host).filter((pool) => !isMirrored(host, pool));
 }
 

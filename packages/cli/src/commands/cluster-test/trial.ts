@@ -5,7 +5,7 @@ import type { Guests } from './guests.ts';
 import type { Scope } from './scope.ts';
 
 /** One run of the test. */
-export interface Trial {
+export interface TestRun {
   /** For requests and waits. It prints nothing. */
   readonly context: Context;
   readonly scope: Scope;

@@ -16,7 +16,7 @@ import { checkProject, cleanUp, createProject, hasProject } from './clean-up.ts'
 import { checkFailover, failoverHost, waitForReturn } from './failover-check.ts';
 import { type GuestImage, makeGuestImage } from './guest-image.ts';
 import { Guests } from './guests.ts';
-import { checkHost, checksHosts } from './host-checks.ts';
+import { checkHost, wantsHostChecks } from './host-checks.ts';
 import { startJanitor } from './janitor.ts';
 import { takeLock } from './lock.ts';
 import { TEST_PROJECT } from './names.ts';
@@ -25,7 +25,7 @@ import { checkNixos } from './nixos-check.ts';
 import { reportText } from './report.ts';
 import { isClusterError, type Result, resultsText } from './results.ts';
 import { guestHosts, guestObstacle, hostObstacle, type Part, readScope, type Scope, type ScopeFlags } from './scope.ts';
-import type { Trial } from './trial.ts';
+import type { TestRun } from './trial.ts';
 import { workContext } from './work-context.ts';
 
 /** Flags of `cluster test`. */
@@ -34,7 +34,7 @@ export interface TestFlags extends ScopeFlags {
   readonly clean?: true;
   /** For n3x's own tests: boots with BIOS, because the UEFI firmware takes half of the time of an emulated boot. */
   readonly bios?: true;
-  /** Set by the janitor: the holder of the killed test's lock. */
+  /** Set by the janitor, the process that cleans up after a killed n3xctl: the holder of the killed test's lock. */
   readonly holder?: string;
 }
 
@@ -42,17 +42,17 @@ export interface TestFlags extends ScopeFlags {
 const TIMEOUTS = { check: '5m', nixos: '30m', cleanUp: '2m' } as const;
 
 /** Cleans up, unless `signal` aborts first. Returns an error that says what remains, or undefined on success. */
-async function tryCleanUp(user: Context, signal: AbortSignal): Promise<CommandFailure | undefined> {
-  const context = workContext(user, { timeout: TIMEOUTS.cleanUp, signal: () => signal });
+async function tryCleanUp(userContext: Context, signal: AbortSignal): Promise<CommandFailure | undefined> {
+  const context = workContext(userContext, { timeout: TIMEOUTS.cleanUp, signal: () => signal });
   try {
-    await cleanUp(context, (notes) => user.warn(notes.map(printable)));
+    await cleanUp(context, (notes) => userContext.warn(notes.map(printable)));
     return undefined;
   } catch (cause) {
     if (!isClusterError(cause)) throw cause;
     const message = `project ${TEST_PROJECT} stays: ${cause.message}`;
     const hint = 'repair that, and run: n3xctl cluster test --clean';
     // After Ctrl-C, n3xctl prints no other kind of error.
-    if (user.terminal.interrupted.aborted) return new Interrupted(message, hint);
+    if (userContext.terminal.interrupted.aborted) return new Interrupted(message, hint);
     return new CommandFailure(ERROR_CODES.driver, message, { hint, cause });
   } finally {
     context.close();
@@ -63,8 +63,8 @@ async function tryCleanUp(user: Context, signal: AbortSignal): Promise<CommandFa
 async function clean(context: Context, holder: string): Promise<void> {
   await using lock = await takeLock(context, holder);
   const changed = await hasProject(context);
-  const leftover = await tryCleanUp(context, lock.lost);
-  if (leftover !== undefined) throw leftover;
+  const failure = await tryCleanUp(context, lock.lost);
+  if (failure !== undefined) throw failure;
   const text = () => `${changed ? `project ${TEST_PROJECT}: deleted` : 'nothing to clean up'}\n`;
   await context.show({ changed }, { names: [], text });
 }
@@ -90,12 +90,12 @@ function refuseEmpty(scope: Scope): void {
   throw new N3xError(ERROR_CODES.refused, `no host can be tested: ${scope.hosts[0]?.name}: ${obstacles[0]?.details}`);
 }
 
-async function runChecks(trial: Trial): Promise<void> {
+async function runChecks(trial: TestRun): Promise<void> {
   const { scope, checks } = trial;
   for (const host of scope.hosts) {
     const obstacle = guestObstacle(host);
     if (obstacle !== undefined) checks.add({ host: host.name, check: 'host' }, obstacle);
-    if (obstacle !== undefined || !checksHosts(scope.parts)) continue;
+    if (obstacle !== undefined || !wantsHostChecks(scope.parts)) continue;
     checks.announce(`testing host ${host.name}`);
     await checkHost(trial, host);
   }
@@ -103,8 +103,8 @@ async function runChecks(trial: Trial): Promise<void> {
     checks.announce(`testing network ${network.name}`);
     await checkNetwork(trial, network);
   }
-  const open = scope.hosts.filter((one) => hostObstacle(one) === undefined);
-  for (const host of scope.parts.includes('nixos') ? open : []) {
+  const usableHosts = scope.hosts.filter((one) => hostObstacle(one) === undefined);
+  for (const host of scope.parts.includes('nixos') ? usableHosts : []) {
     checks.announce(`testing a NixOS guest on ${host.name}`);
     await checks.run({ host: host.name, check: 'nixos' }, () => checkNixos(trial, host));
   }
@@ -116,48 +116,57 @@ async function runChecks(trial: Trial): Promise<void> {
 }
 
 /** How a test has ended. `error` is what has stopped it, or its clean-up. */
-interface Ending {
+interface TestOutcome {
   readonly results: readonly Result[];
+  /** Whether all checks ran. */
   readonly isWhole: boolean;
   readonly error: Error | undefined;
 }
 
-async function runTest(user: Context, scope: Scope, holder: string, firmware: GuestImage['firmware']): Promise<Ending> {
+async function runTest(
+  userContext: Context,
+  scope: Scope,
+  holder: string,
+  firmware: GuestImage['firmware'],
+): Promise<TestOutcome> {
   const scratch = await mkdtemp(join(tmpdir(), 'n3x-test-'));
   await using _files = { [Symbol.asyncDispose]: () => rm(scratch, { recursive: true, force: true }) };
-  using _janitor = startJanitor(user, holder, scratch);
+  // The janitor is a separate process that cleans up if n3xctl is killed.
+  using _janitor = startJanitor(userContext, holder, scratch);
   const needsImage = scope.parts.some((part) => part !== 'nixos') || scope.flags.failover !== undefined;
   const image =
-    !needsImage || guestHosts(scope).length === 0 ? undefined : await makeGuestImage(user.terminal, scratch, firmware);
-  await using lock = await takeLock(user, holder);
-  const stops = AbortSignal.any([user.terminal.interrupted, lock.lost]);
+    !needsImage || guestHosts(scope).length === 0
+      ? undefined
+      : await makeGuestImage(userContext.terminal, scratch, firmware);
+  await using lock = await takeLock(userContext, holder);
+  const stopSignal = AbortSignal.any([userContext.terminal.interrupted, lock.lost]);
   const timeout = scope.parts.includes('nixos') ? TIMEOUTS.nixos : TIMEOUTS.check;
-  using checks = new Checks(user, stops, { timeout, stateDirectory: scratch });
+  using checks = new Checks(userContext, stopSignal, { timeout, stateDirectory: scratch });
   const { context } = checks;
-  if (await hasProject(user)) {
+  if (await hasProject(userContext)) {
     checks.announce('cleaning up after an earlier test');
     // Ignore a failure: leftovers do not hinder this test, and its final clean-up reports them.
-    await tryCleanUp(user, stops);
+    await tryCleanUp(userContext, stopSignal);
   }
   context.restartClock();
   const guests = new Guests(context, image, await createProject(context));
-  const stop = await runChecks({ context, scope, checks, guests, scratch }).then(
+  const stopError = await runChecks({ context, scope, checks, guests, scratch }).then(
     () => undefined,
     (error: unknown) => (error instanceof Error ? error : new Error(String(error))),
   );
-  guests.hangUp();
-  const ending = { results: checks.results, isWhole: stop === undefined };
+  guests.closeConsoles();
+  const ending = { results: checks.results, isWhole: stopError === undefined };
   if (lock.lost.aborted) {
     const hint = 'see "n3xctl cluster status", and run: n3xctl cluster test --clean';
     return { ...ending, error: new CommandFailure(ERROR_CODES.lockLost, 'the test has lost its lock', { hint }) };
   }
-  if (stop instanceof Interrupted) user.note('cleaning up; another Ctrl-C leaves that to the background');
+  if (stopError instanceof Interrupted) userContext.note('cleaning up; another Ctrl-C leaves that to the background');
   else checks.announce('cleaning up');
-  return { ...ending, error: (await tryCleanUp(user, lock.lost)) ?? stop };
+  return { ...ending, error: (await tryCleanUp(userContext, lock.lost)) ?? stopError };
 }
 
 /** The error for a check that `--only` names, and that was always skipped. */
-function untested({ flags, parts }: Scope, results: readonly Result[]): N3xError | undefined {
+function untestedPartError({ flags, parts }: Scope, results: readonly Result[]): N3xError | undefined {
   const hasRun = (part: Part) => results.some(({ check, result }) => check === part && result !== 'skipped');
   const part = flags.only === undefined ? undefined : parts.find((one) => !hasRun(one));
   return part && new N3xError(ERROR_CODES.refused, `--only ${part}: this check could not run on any host`);
@@ -178,16 +187,16 @@ export async function test(context: Context, _: readonly string[], flags: TestFl
   using _exit = context.terminal.delayExit?.();
   const { results, isWhole, error } = await runTest(context, scope, holder, flags.bios ? 'bios' : 'uefi');
   // The report comes first, because n3xctl ends at once if the reader of its output has gone.
-  const unwritten = await writeFile(path, reportText(scope, results, isWhole)).catch(
+  const reportError = await writeFile(path, reportText(scope, results, isWhole)).catch(
     (cause: unknown) =>
       new N3xError(ERROR_CODES.storage, `cannot write the report ${path}: ${reasonOf(cause)}`, { cause }),
   );
   const failures = results.filter(({ result }) => result === 'failed');
   const names = [...new Set(failures.map(({ host }) => host))];
-  const problem = error ?? unwritten ?? (failures.length === 0 ? untested(scope, results) : undefined);
+  const problem = error ?? reportError ?? (failures.length === 0 ? untestedPartError(scope, results) : undefined);
   const passed = failures.length === 0 && problem === undefined;
   await context.show({ passed, results, report: path }, { names, text: () => resultsText(results, context.paint) });
-  if (!unwritten)
+  if (!reportError)
     context.tell(`${flags.report} is a report that you can share, with placeholders for your names and addresses`);
   if (problem !== undefined) throw problem;
   if (!passed) throw new ExitWith(EXIT_CODES.failed);

@@ -16,14 +16,14 @@ export function workContext(
   { terminal, options }: Context,
   { timeout, signal, stateDirectory }: WorkSettings,
 ): Context {
-  const own = {
+  const workTerminal = {
     ...terminal,
     env: { ...terminal.env, ...(stateDirectory !== undefined && { XDG_STATE_HOME: stateDirectory }) },
     get interrupted() {
       return signal();
     },
   };
-  const context = new Context(own, { timeout, ...options, output: 'json', quiet: true });
+  const context = new Context(workTerminal, { timeout, ...options, output: 'json', quiet: true });
   context.restartClock();
   return context;
 }

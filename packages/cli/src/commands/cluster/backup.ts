@@ -24,7 +24,7 @@ interface BackupView extends BackupHeader {
   readonly records: number;
 }
 
-async function show(context: Context, view: BackupView, done: string): Promise<void> {
+async function show(context: Context, view: BackupView, stateText: string): Promise<void> {
   const nowMs = Date.now();
   const fields = renderFields([
     ['File', view.file],
@@ -33,7 +33,7 @@ async function show(context: Context, view: BackupView, done: string): Promise<v
     ['Made', `${formatTime(view.madeAtMs)} on ${view.madeOn} (${formatAge(view.madeAtMs, nowMs)} ago)`],
     ['Holds', `${view.hosts} hosts, ${view.vms} VMs, ${view.records} records, ${view.bytes} bytes`],
     ['n3x', `${view.n3xVersion}, commands of format ${view.commandFormat}`],
-    ['State', done],
+    ['State', stateText],
   ]);
   await context.show(view, { names: [view.file], text: () => fields });
 }
@@ -107,10 +107,10 @@ export async function backup(context: Context, [name = '']: readonly string[]): 
   }
   const { path, replace } = await destination(resolve(context.terminal.cwd, name));
   const target = replace ? await openBeside(path) : { file: await openForWriting(path, 'w'), path };
-  let made: Omit<BackupView, 'file'>;
+  let received: Omit<BackupView, 'file'>;
   try {
     try {
-      made = await receive(context, name, async (bytes) => {
+      received = await receive(context, name, async (bytes) => {
         await target.file.writeFile(bytes).catch((cause: unknown) => {
           throw new N3xError(ERROR_CODES.storage, `cannot write ${target.path}: ${reasonOf(cause)}`, { cause });
         });
@@ -128,7 +128,7 @@ export async function backup(context: Context, [name = '']: readonly string[]): 
     await using directory = await open(dirname(path), 'r');
     await directory.sync();
   }
-  await show(context, { file: name, ...made }, 'whole');
+  await show(context, { file: name, ...received }, 'whole');
 }
 
 /** `cluster verify-backup FILE`. Needs no n3xd. A `-` reads from standard input. */

@@ -15,14 +15,14 @@ export async function rebalance(
   _args: readonly string[],
   options: { readonly dryRun?: true; readonly max?: string; readonly wait?: boolean },
 ): Promise<void> {
-  const isDry = options.dryRun === true;
-  if (!isDry) context.refuseStale();
+  const isDryRun = options.dryRun === true;
+  if (!isDryRun) context.refuseStale();
   const max = options.max === undefined ? undefined : parseWholeNumber('--max', options.max, 1, PLAN_MAX);
   const plan = await context.call('planRebalance', {
     query: { ...context.consistency, ...(max === undefined ? {} : { max: String(max) }) },
   });
   const names = plan.moves.map(({ name }) => name);
-  if (isDry || plan.moves.length === 0) {
+  if (isDryRun || plan.moves.length === 0) {
     return await context.show({ plan }, { names, text: () => planText(plan), mark: plan });
   }
   const moves = plan.moves.map(({ name, uid, epoch, targetId }) => ({ name, uid, epoch, targetId }));
@@ -30,12 +30,13 @@ export async function rebalance(
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   for (const { name, epoch } of options.wait ? moves : []) {
     const vm = await context.call('getVm', { deadline, params: { name } });
-    // Skip a VM that was left out, and so has no move. A VM with a new epoch may already have reached its new host.
+    // Skip a VM that was left out, and so has no move. A VM with a new epoch may already have reached its new host, so
+    // the wait gets the epoch from the plan.
     if (vm.assignment === null || (vm.assignment.epoch === epoch && vm.moving === undefined)) continue;
     await waitForMove(context, { ...vm, assignment: { ...vm.assignment, epoch } }, deadline);
   }
-  const left = answer.left === 0 ? '' : `, ${answer.left} left out: ${printable(answer.reason ?? '')}`;
+  const leftOutText = answer.left === 0 ? '' : `, ${answer.left} left out: ${printable(answer.reason ?? '')}`;
   const text = () =>
-    `${planText(plan)}\ncluster: ${answer.moved} VM${answer.moved === 1 ? '' : 's'} ${options.wait ? 'moved' : 'on the move'}${left}\n`;
+    `${planText(plan)}\ncluster: ${answer.moved} VM${answer.moved === 1 ? '' : 's'} ${options.wait ? 'moved' : 'on the move'}${leftOutText}\n`;
   await context.show({ plan, ...answer }, { names, text });
 }

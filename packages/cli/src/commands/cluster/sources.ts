@@ -22,6 +22,7 @@ export async function updateSources(
     if (ref !== undefined) body[role] = parseWholeFlake(`--${role}`, ref, context.pathBase);
   }
   const answer = await context.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
+  // Formats one line for each source. A `pin` is the exact version to which the source is fixed.
   const text = (): string => {
     const lines = SOURCE_ROLES.flatMap((role) => {
       const before = answer.before[role];

@@ -5,7 +5,7 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addClusterRestore } from '../backup/tree.ts';
 
-const SETTINGS = `Settings:
+const SETTINGS_HELP = `Settings:
   voters=N                  number of voting hosts: 1, 3, 5 or 7
   replace-after=DURATION    let another host vote when a voter is unreachable this long, 5s to 7d
   strategy=STRATEGY         how to choose hosts for VMs: ${STRATEGIES.join(', ')}
@@ -29,7 +29,7 @@ export function addCluster(program: Command, terminal: Terminal): void {
     name: 'set',
     description: 'change settings of the cluster',
     examples: ['n3xctl cluster set voters=5', 'n3xctl cluster set strategy=least-available replace-after=5m'],
-    notes: SETTINGS,
+    notes: SETTINGS_HELP,
     load: async () => (await import('./verbs.ts')).set,
   }).argument('<setting...>', 'KEY=VALUE');
   add({
@@ -70,6 +70,7 @@ The VMs that ran start again by themselves when the hosts are back.`,
   addClusterRestore(add);
 }
 
+/** Adds `cluster init`, `join`, `status` and `leave`. */
 function addMembership(add: AddVerb): void {
   add({
     name: 'init',

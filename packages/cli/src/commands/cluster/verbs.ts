@@ -15,8 +15,8 @@ import { waitUntilGone } from '../../wait/gone-wait.ts';
 /** Longest token, in characters, that is read from standard input. */
 const TOKEN_LENGTH_MAX = 2048;
 
-async function showMembership(context: Context, done: string, answer: RouteResult<'initCluster'>): Promise<void> {
-  const text = () => `host ${answer.name} ${done} cluster ${answer.clusterName} (${answer.clusterId})\n`;
+async function showMembership(context: Context, verb: string, answer: RouteResult<'initCluster'>): Promise<void> {
+  const text = () => `host ${answer.name} ${verb} cluster ${answer.clusterName} (${answer.clusterId})\n`;
   await context.show(answer, { names: [answer.clusterName], text });
 }
 
@@ -27,6 +27,7 @@ export async function init(
   options: { readonly name: string },
 ): Promise<void> {
   context.refuseStale();
+  // `pinned` keeps retries on the host that was reached first, since the request is about that host.
   const answer = await context.call('initCluster', { body: { name: options.name }, pinned: true });
   await showMembership(context, 'created', answer);
 }
@@ -89,9 +90,9 @@ const LOCAL_MS = 2_000;
  */
 async function explainNoQuorum(context: Context, error: unknown): Promise<never> {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum) throw error;
-  const asked = context.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
+  const localStatus = context.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
   // Without an answer, the first error says enough.
-  const meanwhile = await asked.then(withoutQuorumText, () => undefined);
+  const meanwhile = await localStatus.then(withoutQuorumText, () => undefined);
   if (meanwhile === undefined) throw error;
   const hint = `${meanwhile}; ${NO_QUORUM_ADVICE}`;
   throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
@@ -137,19 +138,20 @@ export async function leave(
   if (host === undefined && context.client.via === 'tls') {
     throw new UsageError('any host may answer a remote command: name the host to remove', 'n3xctl cluster leave HOST');
   }
-  if (host === undefined && context.client.socketCount > 1) {
+  if (host === undefined && context.client.hostCount > 1) {
     throw new UsageError(
       'several n3xd run here: name the host to remove',
       'n3xctl cluster leave HOST, or choose an n3xd with --socket',
     );
   }
-  const awaited = wait && (host ?? (await context.call('getLocal')).name);
+  // With `--wait`, the name of the host to wait for. Look it up now, while this host is still a member.
+  const awaitedHost = wait && (host ?? (await context.call('getLocal')).name);
   const answer = await context.call('leaveCluster', {
     body: host === undefined ? {} : { host },
     pinned: host === undefined,
   });
   context.showNotes(answer);
-  if (awaited) await waitUntilGone(context, 'host', awaited);
+  if (awaitedHost) await waitUntilGone(context, 'host', awaitedHost);
   const who = host === undefined ? 'this host' : `host ${host}`;
   const text = () => `${who}: ${wait ? 'has left the cluster' : answer.changed ? 'leaves the cluster' : 'unchanged'}\n`;
   await context.show(

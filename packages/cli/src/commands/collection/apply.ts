@@ -16,13 +16,17 @@ import { type Files, readFiles } from './files.ts';
 interface DiffOptions {
   readonly file?: readonly string[];
   readonly flake?: string;
+  /** Also compare the NixOS systems of the flake's guests. */
   readonly guests?: boolean;
   readonly collection?: string;
+  /** Delete the members of the collection that are no longer declared. */
   readonly prune?: true;
+  /** Take declared objects into the collection that already exist outside it. */
   readonly take?: true;
 }
 
 interface ApplyOptions extends DiffOptions {
+  /** Apply only the plan with this id, from `diff`. */
   readonly plan?: string;
   readonly yes?: true;
   readonly wait?: boolean;
@@ -34,11 +38,12 @@ async function makePlan(context: Context, files: Files, options: DiffOptions) {
     body: { objects: files.objects, prune: options.prune === true, take: options.take === true },
   };
   const plan = await context.call('planCollection', request);
-  const [foreign, ...more] = plan.objects.filter(({ action, notes }) => action === 'none' && notes.length > 0);
-  if (foreign !== undefined) {
+  // An object that needs no action but has a note exists as declared, outside this collection.
+  const [outsider, ...more] = plan.objects.filter(({ action, notes }) => action === 'none' && notes.length > 0);
+  if (outsider !== undefined) {
     const which = more.length === 0 ? 'is' : `and ${more.length} more are`;
     context.tell(
-      `${foreign.kind} ${foreign.name} ${which} as declared, but not in this collection: --take changes that`,
+      `${outsider.kind} ${outsider.name} ${which} as declared, but not in this collection: --take changes that`,
     );
   }
   return { files, request, plan };
@@ -46,12 +51,12 @@ async function makePlan(context: Context, files: Files, options: DiffOptions) {
 
 /**
  * Makes a plan for each collection. The result's `id` is a hash of all plan ids, or the plan's own id if there is only
- * one.
+ * one. Its `names` are the objects that differ. `applies` is true for `apply`, and false for `diff`.
  */
 async function makePlans(context: Context, options: DiffOptions, applies: boolean) {
   if (context.options.stale === true) throw new UsageError('a plan needs the current state: leave out --stale');
   const { flake, collection, guests = false } = options;
-  const ofFlake =
+  const fromFlake =
     flake === undefined
       ? undefined
       : await (await import('./flake/for-plans.ts')).readFlakeCollections(context, {
@@ -60,13 +65,13 @@ async function makePlans(context: Context, options: DiffOptions, applies: boolea
           guests,
           applies,
         });
-  const { all = [], notCompared = [] } = ofFlake ?? {};
+  const { all = [], notCompared = [] } = fromFlake ?? {};
   const parts = [];
-  for (const files of ofFlake?.chosen ?? [await readFiles(context, options.file ?? [], collection)]) {
+  for (const files of fromFlake?.chosen ?? [await readFiles(context, options.file ?? [], collection)]) {
     parts.push(await makePlan(context, files, options));
   }
-  for (const { plan } of parts) checkMoves(plan, all);
-  for (const [at, { unused }] of (ofFlake?.chosen ?? []).entries()) {
+  for (const { plan } of parts) refusePruningMoved(plan, all);
+  for (const [at, { unused }] of (fromFlake?.chosen ?? []).entries()) {
     // Warn of options without effect, unless the plan already has a note on them. The plan has one only if the value
     // changes.
     const noted = parts[at]?.plan.objects.filter(({ noteCodes }) => noteCodes?.includes('SizeFromFlake')) ?? [];
@@ -75,20 +80,20 @@ async function makePlans(context: Context, options: DiffOptions, applies: boolea
     }
   }
   if (notCompared.length > 0) {
-    const wayOut = applies ? 'leave out --no-guests' : 'add --guests';
+    const advice = applies ? 'leave out --no-guests' : 'add --guests';
     context.tell(
-      `the systems of ${firstFew(notCompared, 5)} were not compared, and stay as they are in this plan: ${wayOut}`,
+      `the systems of ${firstFew(notCompared, 5)} were not compared, and stay as they are in this plan: ${advice}`,
     );
   }
   const ids = parts.map(({ plan }) => plan.id).join('');
   const id = parts.length === 1 ? ids : createHash('sha256').update(ids).digest('hex').slice(0, 14);
   /** Builds the structured output from the results of the collections. */
-  const document = (collections: readonly object[]) => (ofFlake ? { id, collections, notCompared } : collections[0]);
-  return { parts, id, document, names: parts.flatMap(({ plan }) => differing(plan)) };
+  const document = (collections: readonly object[]) => (fromFlake ? { id, collections, notCompared } : collections[0]);
+  return { parts, id, document, names: parts.flatMap(({ plan }) => differingNames(plan)) };
 }
 
 /** Throws if the plan would prune an object that has moved to another collection of the flake. */
-function checkMoves({ objects }: PlanView, all: readonly Files[]): void {
+function refusePruningMoved({ objects }: PlanView, all: readonly Files[]): void {
   for (const { kind, name } of objects.filter(({ action }) => action === 'delete')) {
     const newCollection = all.find(({ places }) => places.has(`${kind} ${name}`))?.collection;
     if (newCollection === undefined) continue;
@@ -97,7 +102,7 @@ function checkMoves({ objects }: PlanView, all: readonly Files[]): void {
   }
 }
 
-function differing({ objects }: PlanView): string[] {
+function differingNames({ objects }: PlanView): string[] {
   return objects.flatMap(({ kind, name, action }) => (action === 'none' ? [] : `${kind}/${name}`));
 }
 
@@ -123,11 +128,11 @@ export async function diff(context: Context, _args: readonly string[], options: 
 }
 
 /**
- * Asks for confirmation before guests are interrupted or copies may be deleted. Without a terminal, confirmation is
- * required only if the whole collection is deleted.
+ * Asks for confirmation before objects are deleted, guests are interrupted, or backups or snapshots may be deleted.
+ * Without a terminal, confirmation is required only if the whole collection is deleted.
  */
 async function confirm(context: Context, plan: PlanView, files: Files): Promise<void> {
-  const interrupted = plan.objects.filter(
+  const disruptive = plan.objects.filter(
     ({ action, restarts, fields }) =>
       action === 'delete' ||
       restarts ||
@@ -139,11 +144,11 @@ async function confirm(context: Context, plan: PlanView, files: Files): Promise<
           (one.path === 'replicas' && Number(one.new) < Number(one.old)),
       ),
   );
-  if (interrupted.length === 0) return;
+  if (disruptive.length === 0) return;
   if (files.objects.length === 0) {
     return await agree(context, `this deletes everything in collection ${plan.collection}`, 'yes', false);
   }
-  const count = `${interrupted.length} object${interrupted.length === 1 ? '' : 's'}`;
+  const count = `${disruptive.length} object${disruptive.length === 1 ? '' : 's'}`;
   await agree(
     context,
     `This restarts, stops or deletes ${count}, or changes which copies are kept.`,
@@ -161,25 +166,25 @@ export async function apply(context: Context, _args: readonly string[], options:
   if (!context.structured && !context.quiet) for (const { plan } of parts) context.write(planText(plan, context.paint));
   for (const { plan, files } of parts) checkRefusals(plan, files);
   if ((options.plan ?? id) !== id) {
-    const again = options.flake !== undefined && options.guests ? 'n3xctl diff --guests' : 'n3xctl diff';
-    const message = `plan ${options.plan} is no longer valid, because the cluster, the files or the flags have changed: nothing was done. Run "${again}" again`;
+    const diffCommand = options.flake !== undefined && options.guests ? 'n3xctl diff --guests' : 'n3xctl diff';
+    const message = `plan ${options.plan} is no longer valid, because the cluster, the files or the flags have changed: nothing was done. Run "${diffCommand}" again`;
     throw new N3xError(ERROR_CODES.conflict, message);
   }
   if (options.yes !== true && options.plan === undefined)
     for (const { plan, files } of parts) await confirm(context, plan, files);
-  const done = [];
+  const applied = [];
   try {
     for (const { request, plan } of parts) {
       const body = { ...request.body, plan: plan.id };
-      done.push({ plan, ...(await context.call('applyCollection', { ...request, body })) });
+      applied.push({ plan, ...(await context.call('applyCollection', { ...request, body })) });
     }
   } catch (error) {
-    for (const { plan } of done) context.note(`note: this was applied before the error: ${planSummary(plan, true)}`);
+    for (const { plan } of applied) context.note(`note: this was applied before the error: ${planSummary(plan, true)}`);
     throw error;
   }
-  const summaries = done.map(({ plan }) => `${planSummary(plan, true)}\n`);
-  await context.show(document(done), { names, text: () => summaries.join('') });
+  const summaries = applied.map(({ plan }) => `${planSummary(plan, true)}\n`);
+  await context.show(document(applied), { names, text: () => summaries.join('') });
   if (options.wait !== true) return;
   const deadline = new Deadline(context.timeoutMs ?? WAIT_TIMEOUT_MS);
-  for (const { plan, index } of done) await waitForCollection(context, plan, index, deadline);
+  for (const { plan, index } of applied) await waitForCollection(context, plan, index, deadline);
 }

@@ -14,13 +14,13 @@ const ALIAS_HINT = 'an alias works only within its document: to share settings, 
 /** One object from a file: a YAML document, or an item if the document is a list. */
 export interface ParsedObject {
   readonly value: unknown;
-  /** `FILE:LINE` of a field, or of its nearest parent that exists. */
+  /** `FILE:LINE` of the field at the path `steps`, or of its nearest parent that exists. */
   place(steps?: readonly (string | number)[]): string;
   /** The text of that line. */
   line?(steps: readonly (string | number)[]): string;
 }
 
-const PROBLEMS: { readonly [Code in YAMLError['code']]?: string } = {
+const YAML_ERROR_TEXTS: { readonly [Code in YAMLError['code']]?: string } = {
   TAB_AS_INDENT: 'this line is indented with a tab, which YAML does not allow: use spaces',
   DUPLICATE_KEY: 'this key appears twice: remove one, or put a line with --- between two objects',
   NON_STRING_KEY: 'a key must be plain text: if this is a template with {{ }}, fill it in first',
@@ -28,6 +28,7 @@ const PROBLEMS: { readonly [Code in YAMLError['code']]?: string } = {
     'this is not valid YAML: check the indentation of the next line, and put text with ": " in quotes',
 };
 
+/** The offset in the text of the field at the path `steps`, or of its nearest parent that exists. */
 function offsetOf(document: Document.Parsed, steps: readonly (string | number)[]): number {
   let node: unknown = document.contents;
   let offset = document.contents?.range[0] ?? 0;
@@ -51,14 +52,14 @@ function refuseToml(file: string, text: string): void {
 /** The objects of a text. Throws `UsageError` with file and line. */
 export function documentsIn(file: string, text: string): ParsedObject[] {
   const lineCounter = new LineCounter();
-  const at = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
+  const placeAt = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
   const lineAt = (offset: number): string => text.split('\n')[lineCounter.linePos(offset).line - 1] ?? '';
   const refusal = ({ code, pos: [offset], message }: YAMLError): UsageError => {
-    const pasted = pasteHint(lineAt(offset));
-    const known = pasted === undefined ? PROBLEMS[code] : undefined;
+    const pasteAdvice = pasteHint(lineAt(offset));
+    const knownText = pasteAdvice === undefined ? YAML_ERROR_TEXTS[code] : undefined;
     const what =
-      known ?? `this is not valid YAML or JSON: ${pasted ?? printable(withoutSecrets(message).slice(0, 200))}`;
-    return new UsageError(`${at(offset)}: ${what}`, code === 'BAD_ALIAS' ? ALIAS_HINT : undefined);
+      knownText ?? `this is not valid YAML or JSON: ${pasteAdvice ?? printable(withoutSecrets(message).slice(0, 200))}`;
+    return new UsageError(`${placeAt(offset)}: ${what}`, code === 'BAD_ALIAS' ? ALIAS_HINT : undefined);
   };
   refuseToml(file, text);
   let documents: Document.Parsed[];
@@ -70,18 +71,20 @@ export function documentsIn(file: string, text: string): ParsedObject[] {
   return documents.flatMap((document) => {
     const [warning] = document.warnings;
     if (warning !== undefined) throw refusal(warning);
-    const found = (value: unknown, ...prefix: number[]): ParsedObject => ({
+    const parsedObject = (value: unknown, ...prefix: number[]): ParsedObject => ({
       value,
-      place: (steps = []) => at(offsetOf(document, [...prefix, ...steps])),
+      place: (steps = []) => placeAt(offsetOf(document, [...prefix, ...steps])),
       line: (steps) => lineAt(offsetOf(document, [...prefix, ...steps])),
     });
-    let whole: unknown;
+    let content: unknown;
     try {
-      whole = document.toJS();
+      content = document.toJS();
     } catch (error) {
-      throw new UsageError(`${found(null).place()}: ${printable(describeError(error))}`);
+      throw new UsageError(`${parsedObject(null).place()}: ${printable(describeError(error))}`);
     }
-    if (whole === null) return [];
-    return Array.isArray(whole) ? whole.map((value, position) => found(value, position)) : [found(whole)];
+    if (content === null) return [];
+    return Array.isArray(content)
+      ? content.map((value, position) => parsedObject(value, position))
+      : [parsedObject(content)];
   });
 }

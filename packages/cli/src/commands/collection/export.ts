@@ -22,12 +22,14 @@ function forExport(object: Declaration, withDefaults: boolean): unknown {
   if (withDefaults) return ordered;
   // Without `power`, a later apply does not start a VM that somebody has stopped.
   if ('power' in ordered && ordered.power === 'running') delete ordered.power;
+  // Drop each field whose default gives the same object back.
   return withoutDefaults(ordered, (short) =>
     isDeepStrictEqual(declarationSchema.safeParse(normalized(short)).data, ordered),
   );
 }
 
-async function read(context: Context, project?: string) {
+/** Fetches the declarations of the cluster or a project, each with its collection. */
+async function fetchDeclarations(context: Context, project?: string) {
   const answer = await context.call('exportObjects', { query: { ...context.consistency, project } });
   const all = [...answer.items, ...(answer.more ?? [])];
   return {
@@ -66,16 +68,19 @@ export async function exportObjects(
   options: { readonly collection?: string; readonly defaults?: true; readonly nix?: true },
 ): Promise<void> {
   if (options.nix && context.structured) throw new UsageError('--nix is the form of the output: leave out -o');
-  const only = options.collection === undefined ? undefined : collectionFlag(context, options.collection);
+  const onlyCollection = options.collection === undefined ? undefined : collectionFlag(context, options.collection);
   // A collection can reach into other projects. A file with only a part of it would prune the rest.
-  const project = only === undefined ? context.chosenProject : undefined;
-  const answer = await read(context, project);
-  const known = [...new Set(answer.items.flatMap(({ collection }) => collection ?? []))];
-  if (only !== undefined && !known.includes(only)) {
-    const others = known.length === 0 ? 'leave out --collection' : `choose one of ${known.slice(0, 8).join(', ')}`;
-    throw new N3xError(ERROR_CODES.notFound, `collection ${only} has no objects: ${others}`);
+  const project = onlyCollection === undefined ? context.chosenProject : undefined;
+  const answer = await fetchDeclarations(context, project);
+  const knownCollections = [...new Set(answer.items.flatMap(({ collection }) => collection ?? []))];
+  if (onlyCollection !== undefined && !knownCollections.includes(onlyCollection)) {
+    const others =
+      knownCollections.length === 0
+        ? 'leave out --collection'
+        : `choose one of ${knownCollections.slice(0, 8).join(', ')}`;
+    throw new N3xError(ERROR_CODES.notFound, `collection ${onlyCollection} has no objects: ${others}`);
   }
-  const chosen = answer.items.filter(({ collection }) => (only ?? collection) === collection);
+  const chosen = answer.items.filter(({ collection }) => (onlyCollection ?? collection) === collection);
   // Leave out only images that belong to no collection. Applying a file that lacks a member would prune that member.
   const leftOut = chosen.filter(({ collection, object }) => collection === null && hasNoSource(object));
   const objects = chosen.flatMap((one) => (leftOut.includes(one) ? [] : one.object));
@@ -85,20 +90,24 @@ export async function exportObjects(
       `images from uploads or signed URLs are left out: add ${firstFew(names, 5)} to another cluster by hand`,
     );
   }
-  if (only === undefined) for (const note of answer.notes ?? []) context.tell(note);
-  const [sole] = known.length === 1 && project === undefined ? known : [];
-  const collection = only ?? sole ?? vmNameIn(context.project, 'cluster');
-  if (only === undefined && known.some((one) => one !== collection)) {
-    context.tell(`some objects belong to the collections ${known.join(', ')}: --collection exports one of them`);
+  if (onlyCollection === undefined) for (const note of answer.notes ?? []) context.tell(note);
+  // The file names the requested collection, or else the cluster's only one, or else one called `cluster`.
+  const [soleCollection] = knownCollections.length === 1 && project === undefined ? knownCollections : [];
+  const collection = onlyCollection ?? soleCollection ?? vmNameIn(context.project, 'cluster');
+  if (onlyCollection === undefined && knownCollections.some((one) => one !== collection)) {
+    context.tell(
+      `some objects belong to the collections ${knownCollections.join(', ')}: --collection exports one of them`,
+    );
   }
-  const members = ({ items }: typeof answer): number => items.filter((one) => one.collection === collection).length;
-  const isPart = project !== undefined && members(await read(context)) > members(answer);
-  if (isPart && options.nix) {
+  const memberCount = ({ items }: typeof answer): number => items.filter((one) => one.collection === collection).length;
+  // The export is partial if the collection has members outside the chosen project.
+  const isPartial = project !== undefined && memberCount(await fetchDeclarations(context)) > memberCount(answer);
+  if (isPartial && options.nix) {
     throw new UsageError(
       `project ${project} has only a part of collection ${collection}: add --collection ${collection}`,
     );
   }
-  if (isPart) context.tell(`this is only a part of collection ${collection}, so the file names no collection`);
+  if (isPartial) context.tell(`this is only a part of collection ${collection}, so the file names no collection`);
   if (objects.length > DECLARED_MAX) context.tell(`a collection has at most ${DECLARED_MAX} objects: split this file`);
   const names = objects.map(({ kind, name }) => `${kind}/${name}`);
   if (options.nix) {
@@ -112,12 +121,12 @@ export async function exportObjects(
     return await context.show(undefined, { names, text: () => moduleText(collection, values), mark: answer });
   }
   // When another project is selected, `apply` would read a bare name as part of that project. So add `default.`.
-  const inFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);
+  const nameInFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);
   const documents = [
-    ...(isPart ? [] : [{ collection: inFile(collection) }]),
+    ...(isPartial ? [] : [{ collection: nameInFile(collection) }]),
     ...objects.map((object) => ({
       ...Object(forExport(object, options.defaults === true)),
-      name: isNamedInProject(object.kind) ? inFile(object.name) : object.name,
+      name: isNamedInProject(object.kind) ? nameInFile(object.name) : object.name,
     })),
   ];
   await context.show(documents, {

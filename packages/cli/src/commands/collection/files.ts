@@ -69,14 +69,14 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
     if (++entries > ENTRIES_MAX)
       throw new UsageError(`the directories have over ${ENTRIES_MAX} entries: name a smaller one`);
     const full = resolve(cwd, path);
-    const kind = await stat(full);
+    const stats = await stat(full);
     // A pipe, as from `<(nix eval)`, has no real path.
-    if (!kind.isDirectory() && !kind.isFile()) return isNamed ? [path] : [];
-    if (kind.isFile() && !isNamed && !YAML_OR_JSON.test(path)) return [];
+    if (!stats.isDirectory() && !stats.isFile()) return isNamed ? [path] : [];
+    if (stats.isFile() && !isNamed && !YAML_OR_JSON.test(path)) return [];
     const real = await realpath(full);
     if (seen.has(real)) return [];
     seen.add(real);
-    if (kind.isFile()) return [path];
+    if (stats.isFile()) return [path];
     const found: string[] = [];
     for (const name of (await readdir(full)).sort()) {
       if (!(await isSkipped(full, name))) found.push(...(await list(join(path, name), false)));
@@ -96,7 +96,7 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
 }
 
 /** Validates an object against a schema. Throws `UsageError` with the file, the line and the first problem. */
-function checked<Schema extends z.ZodType>(
+function validated<Schema extends z.ZodType>(
   schema: Schema,
   { value, place, line: lineOf }: ParsedObject,
 ): z.output<Schema> {
@@ -106,12 +106,12 @@ function checked<Schema extends z.ZodType>(
   // A misspelt field is reported as both unknown and missing. Prefer "unknown", which shows the typo.
   const [first] = [...issues.filter(({ unknownField }) => unknownField), ...issues];
   const line = printable(issueLine(first === undefined ? [] : [first]));
-  const wayOut = first && (pasteHint(lineOf?.(first.steps) ?? '') ?? typeHint(first));
-  throw new UsageError(`${place(first?.steps)}: ${line}${wayOut === undefined ? '' : `: ${wayOut}`}`);
+  const advice = first && (pasteHint(lineOf?.(first.steps) ?? '') ?? typeHint(first));
+  throw new UsageError(`${place(first?.steps)}: ${line}${advice === undefined ? '' : `: ${advice}`}`);
 }
 
 /** Returns the object with the name in `field` qualified by the selected project. */
-function qualified(project: string, found: ParsedObject, field: string): ParsedObject {
+function withQualifiedName(project: string, found: ParsedObject, field: string): ParsedObject {
   const fields: Record<string, unknown> = Object(found.value);
   const name = fields[field];
   return typeof name === 'string' ? { ...found, value: { ...fields, [field]: vmNameIn(project, name) } } : found;
@@ -120,18 +120,26 @@ function qualified(project: string, found: ParsedObject, field: string): ParsedO
 /** The name of a collection as the API takes it. */
 export function collectionFlag(context: Context, collection: string): string {
   const value = vmNameIn(context.project, collection);
-  return checked(collectionNameSchema, { value, place: () => '--collection' });
+  return validated(collectionNameSchema, { value, place: () => '--collection' });
 }
 
 /** Reads and checks all files. Names without a project belong to the selected one. Throws `UsageError`. */
-export async function readFiles(context: Context, paths: readonly string[], flag: string | undefined): Promise<Files> {
+export async function readFiles(
+  context: Context,
+  paths: readonly string[],
+  collectionOption: string | undefined,
+): Promise<Files> {
   const { terminal, project } = context;
   if (paths.length === 0)
     throw new UsageError(
       'name your files with -f PATH, or a flake with --flake REF',
       '"n3xctl export" prints a first one',
     );
-  let named = flag === undefined ? undefined : { collection: collectionFlag(context, flag), by: '--collection' };
+  // The collection, and what named it first: the flag, or a place in a file.
+  let namedCollection =
+    collectionOption === undefined
+      ? undefined
+      : { collection: collectionFlag(context, collectionOption), by: '--collection' };
   const objects: Declaration[] = [];
   const places: string[] = [];
   let bytes = 0;
@@ -144,15 +152,15 @@ export async function readFiles(context: Context, paths: readonly string[], flag
             `${found.place(['collection'])}: "collection" needs its own document: put a line with --- after it`,
           );
         }
-        const { collection } = checked(headerSchema, qualified(project, found, 'collection'));
-        named ??= { collection, by: found.place() };
-        if (named.collection === collection) continue;
+        const { collection } = validated(headerSchema, withQualifiedName(project, found, 'collection'));
+        namedCollection ??= { collection, by: found.place() };
+        if (namedCollection.collection === collection) continue;
         throw new UsageError(
-          `${found.place()}: names collection ${collection}, but ${named.by} names ${named.collection}: apply one at a time`,
+          `${found.place()}: names collection ${collection}, but ${namedCollection.by} names ${namedCollection.collection}: apply one at a time`,
         );
       }
-      const declared = isNamedInProject(kind) ? qualified(project, found, 'name') : found;
-      const object = checked(declarationSchema, { ...declared, value: normalized(declared.value) });
+      const declared = isNamedInProject(kind) ? withQualifiedName(project, found, 'name') : found;
+      const object = validated(declarationSchema, { ...declared, value: normalized(declared.value) });
       bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
       if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
         throw new UsageError(
@@ -162,18 +170,18 @@ export async function readFiles(context: Context, paths: readonly string[], flag
       places.push(found.place(['name']));
     }
   }
-  const twins = firstDuplicate(objects);
-  if (twins !== undefined) {
-    const [first, second] = twins;
+  const duplicate = firstDuplicate(objects);
+  if (duplicate !== undefined) {
+    const [first, second] = duplicate;
     throw new UsageError(
       `${places[second]}: the name ${objects[second]?.name} is already used at ${places[first]}: rename or remove one`,
     );
   }
-  if (named === undefined) {
+  if (namedCollection === undefined) {
     throw new UsageError(
       'the files name no collection: begin one with "collection: NAME" and "---", or add --collection NAME',
     );
   }
   const byName = objects.map(({ kind, name }, at) => [`${kind} ${name}`, places[at] ?? ''] as const);
-  return { collection: named.collection, objects, places: new Map(byName) };
+  return { collection: namedCollection.collection, objects, places: new Map(byName) };
 }

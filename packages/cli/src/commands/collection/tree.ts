@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
 
-const FORMAT = `Files are YAML or JSON. One document names the collection, and each other one declares an object:
+const FORMAT_HELP = `Files are YAML or JSON. One document names the collection, and each other one declares an object:
   collection: shop
   ---
   kind: vm                 # or vmset, network, project, image, device, backuptarget, backupschedule
@@ -11,7 +11,7 @@ const FORMAT = `Files are YAML or JSON. One document names the collection, and e
   spec: { source: { kind: flake, ref: "github:acme/vms", attribute: web } }
 A flake declares its collections in the output n3x: see "n3xctl manual flake".`;
 
-function withFiles(verb: Command): Command {
+function withInputOptions(verb: Command): Command {
   return verb
     .usage('(-f <path> | --flake <ref>) [options]')
     .addOption(repeated('-f, --file <path...>', 'files, directories with files, or - for standard input'))
@@ -24,7 +24,7 @@ function withFiles(verb: Command): Command {
 /** Adds `diff`, `apply` and `export`. */
 export function addCollections(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
-  withFiles(
+  withInputOptions(
     add({
       name: 'diff',
       description: 'show how the cluster differs from your files',
@@ -33,20 +33,20 @@ export function addCollections(program: Command, terminal: Terminal): void {
         'n3xctl diff -f cluster/ --prune -o json',
         'n3xctl diff --flake . --guests',
       ],
-      notes: `${FORMAT}\n\nThe exit code is 0 without differences, 11 with differences, and 7 if the cluster would refuse them.`,
+      notes: `${FORMAT_HELP}\n\nThe exit code is 0 without differences, 11 with differences, and 7 if the cluster would refuse them.`,
       load: async () => (await import('./apply.ts')).diff,
     }),
   ).addOption(
     new Option('--guests', 'with --flake: evaluate the guests, to find those whose system changes').conflicts('file'),
   );
-  withFiles(
+  withInputOptions(
     add({
       name: 'apply',
       description: 'reconcile the cluster with your files, completely or not at all',
       destructive: true,
       work: { until: 'the VMs are ready' },
       examples: ['n3xctl apply -f cluster/', 'n3xctl apply -f cluster/ --prune --yes --wait', 'n3xctl apply --flake .'],
-      notes: FORMAT,
+      notes: FORMAT_HELP,
       load: async () => (await import('./apply.ts')).apply,
     }),
   )

@@ -1,4 +1,7 @@
-/** `login` and `logout`. */
+/**
+ * `login` exchanges an invitation for an API key, and saves that in a context. `logout` revokes the key, and removes
+ * the context.
+ */
 import { hostname } from 'node:os';
 import { parseKey } from '@n3x/core/api/key-text';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -13,13 +16,16 @@ import { grantsText } from '../../output/access-text.ts';
 import { isDenial } from '../../sdk/client/answers.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { readInput } from '../../terminal/text-input.ts';
-import { introduced, type ReachFlags, withFlags } from './settings.ts';
+import { type ConnectionFlags, withFlags, withWhoami } from './settings.ts';
 import { showChange, warnIfOverridden } from './verbs.ts';
 
 /** Maximum number of unanswered logins whose keys are kept. */
 const PENDING_MAX = 16;
 
-/** The context of an earlier login of this user to this cluster. The new login replaces it. */
+/**
+ * The context of an earlier login of this user to this cluster. The new login replaces it. With `name`, only the
+ * context of that name counts.
+ */
 function formerLogin(file: ContextFile, { cluster, user }: Invitation, name?: string): SavedContext | undefined {
   return file.contexts.find(
     (one) =>
@@ -43,15 +49,15 @@ function freeName({ contexts }: ContextFile, wanted: string): string {
  */
 async function prepareKey(context: Context, invitation: Invitation, name: string | undefined) {
   const { id } = keySecret(invitation.secret);
-  const known = (file: ContextFile) => [...file.contexts, ...file.pending].find((one) => one.invitation === id)?.key;
-  const fresh = keySecret().text;
+  const savedKey = (file: ContextFile) => [...file.contexts, ...file.pending].find((one) => one.invitation === id)?.key;
+  const newKey = keySecret().text;
   const after = await changeContexts(context.terminal.env, (file) => {
     if (name !== undefined && formerLogin(file, invitation, name) === undefined) requireFreeName(file, name);
-    if (known(file) !== undefined) return file;
-    return { ...file, pending: [...file.pending, { invitation: id, key: fresh }].slice(-PENDING_MAX) };
+    if (savedKey(file) !== undefined) return file;
+    return { ...file, pending: [...file.pending, { invitation: id, key: newKey }].slice(-PENDING_MAX) };
   });
-  const key = keySecret(parseKey(known(after) ?? fresh)?.secret);
-  return { key, isRepeated: key.text !== fresh };
+  const key = keySecret(parseKey(savedKey(after) ?? newKey)?.secret);
+  return { key, isRepeated: key.text !== newKey };
 }
 
 /**
@@ -64,19 +70,19 @@ async function redeem(context: Context, saved: SavedContext, bearer: KeySecret, 
     hostname()
       .replaceAll(/[^\w.-]/g, '-')
       .slice(0, 64) || 'unknown';
-  const invited = context.clientFor({ ...saved, key: bearer.text });
+  const invitationClient = context.clientFor({ ...saved, key: bearer.text });
   try {
-    const me = await invited.call('login', { deadline, body: { secretHash: key.secretHash, device } });
-    return { me, lastUrl: invited.answeredBy };
+    const me = await invitationClient.call('login', { deadline, body: { secretHash: key.secretHash, device } });
+    return { me, lastUrl: invitationClient.answeredBy };
   } catch (error) {
-    const isOver = isDenial(error) || (error instanceof N3xError && error.code === ERROR_CODES.tokenExpired);
-    if (!isRepeated || !isOver) throw error;
+    const isRejected = isDenial(error) || (error instanceof N3xError && error.code === ERROR_CODES.tokenExpired);
+    if (!isRepeated || !isRejected) throw error;
     // The earlier attempt may have succeeded while the invitation was valid.
-    const own = context.clientFor({ ...saved, key: key.text });
-    const me = await own.call('whoami', { deadline }).catch((second: unknown) => {
+    const keyClient = context.clientFor({ ...saved, key: key.text });
+    const me = await keyClient.call('whoami', { deadline }).catch((second: unknown) => {
       throw isDenial(second) ? error : second;
     });
-    return { me, lastUrl: own.answeredBy };
+    return { me, lastUrl: keyClient.answeredBy };
   }
 }
 
@@ -84,31 +90,34 @@ async function redeem(context: Context, saved: SavedContext, bearer: KeySecret, 
 export async function login(
   context: Context,
   [text = '']: readonly string[],
-  flags: ReachFlags & { readonly name?: string },
+  flags: ConnectionFlags & { readonly name?: string },
 ): Promise<void> {
   context.refuseStale();
   const { terminal } = context;
   const invitation = parseInvitation(text === '-' ? await readInput(terminal, '-', 'invitation') : text);
   const bearer = keySecret(invitation.secret);
-  const wanted = flags.name ?? context.options.context;
-  const bare = { name: '', pins: [], endpoints: invitation.endpoints, invitation: bearer.id, refreshedAtMs: 0 };
-  const invited = withFlags(context, bare, { url: flags.url, caFile: flags.caFile ?? caFileOf(terminal) });
-  const { key, isRepeated } = await prepareKey(context, invitation, wanted);
-  const { me, lastUrl } = await redeem(context, invited, bearer, key, isRepeated);
+  const wantedName = flags.name ?? context.options.context;
+  const baseContext = { name: '', pins: [], endpoints: invitation.endpoints, invitation: bearer.id, refreshedAtMs: 0 };
+  const invitedContext = withFlags(context, baseContext, {
+    url: flags.url,
+    caFile: flags.caFile ?? caFileOf(terminal),
+  });
+  const { key, isRepeated } = await prepareKey(context, invitation, wantedName);
+  const { me, lastUrl } = await redeem(context, invitedContext, bearer, key, isRepeated);
   let former: SavedContext | undefined;
   const after = await changeContexts(terminal.env, (file) => {
-    former = formerLogin(file, { ...invitation, cluster: me.cluster.id, user: me.principal }, wanted);
-    const name = former?.name ?? freeName(file, wanted ?? me.cluster.name);
-    const saved = introduced(context, { ...invited, name, key: key.text }, me, lastUrl);
+    former = formerLogin(file, { ...invitation, cluster: me.cluster.id, user: me.principal }, wantedName);
+    const name = former?.name ?? freeName(file, wantedName ?? me.cluster.name);
+    const saved = withWhoami(context, { ...invitedContext, name, key: key.text }, me, lastUrl);
     const pending = file.pending.filter((one) => one.invitation !== bearer.id);
     return { ...withContext(file, saved), current: name, pending };
   });
   const { name, project } = findContext(after, after.current ?? '');
   const roles = `${grantsText(me.grants)}${project === undefined ? '' : `; default project ${project}`}`;
   await showChange(context, after, name, `logged in to cluster ${me.cluster.name} as ${me.principal} (${roles})`);
-  const replaced = parseKey(former?.key ?? '')?.id ?? key.id;
-  if (replaced !== key.id)
-    context.tell(`this replaces an earlier login, but does not revoke it: n3xctl key revoke ${replaced}`);
+  const formerKeyId = parseKey(former?.key ?? '')?.id ?? key.id;
+  if (formerKeyId !== key.id)
+    context.tell(`this replaces an earlier login, but does not revoke it: n3xctl key revoke ${formerKeyId}`);
   warnIfOverridden(context, name);
 }
 
@@ -123,7 +132,7 @@ export async function logout(context: Context): Promise<void> {
   }
   let isRevoked = true;
   try {
-    // Never the key in N3X_TOKEN: other programs may need it.
+    // Revoke the context's own key, never the one in N3X_TOKEN: other programs may need that.
     const client = context.clientFor({ ...saved, caFile: saved.caFile ?? caFileOf(context.terminal) });
     await client.call('logout', { deadline: context.requestDeadline() });
   } catch (error) {
@@ -131,8 +140,8 @@ export async function logout(context: Context): Promise<void> {
     isRevoked = false;
   }
   await changeContexts(context.terminal.env, (file) => withoutContext(file, name));
-  const done = isRevoked
+  const outcomeText = isRevoked
     ? `logged out of cluster ${saved.cluster?.name}, and removed`
     : 'removed; the cluster no longer accepts its key';
-  await context.show({ name, revoked: isRevoked }, { names: [name], text: () => `context ${name}: ${done}\n` });
+  await context.show({ name, revoked: isRevoked }, { names: [name], text: () => `context ${name}: ${outcomeText}\n` });
 }

@@ -14,25 +14,29 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { DEFAULT_PROJECT } from '../../sdk/requests/project-name.ts';
 import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../sdk/requests/remote.ts';
 import { readInput } from '../../terminal/text-input.ts';
-import { meantContext, showChange, warnIfOverridden } from './verbs.ts';
+import { selectedContext, showChange, warnIfOverridden } from './verbs.ts';
 
 /** Time limit in ms for the first connection with ssh, which may ask about the host's key. */
 const FIRST_SSH_MS = 120_000;
 /** Time limit in ms for checking a project. */
 const CHECK_MS = 5_000;
+/** The value that removes a setting. */
 const NONE = 'none';
 
-/** Flags that say how to reach a cluster. */
-export interface ReachFlags {
+/**
+ * Flags that say how to reach a cluster. A pin is the hash of a host's TLS key, which n3xctl trusts instead of a CA.
+ */
+export interface ConnectionFlags {
   readonly url?: string | undefined;
   readonly pin?: string | undefined;
   readonly caFile?: string | undefined;
 }
 
 /** The context with the flags and `--project` applied. Throws `UsageError`. */
-export function withFlags(context: Context, before: SavedContext, { url, pin, caFile }: ReachFlags): SavedContext {
+export function withFlags(context: Context, before: SavedContext, { url, pin, caFile }: ConnectionFlags): SavedContext {
   let saved = before;
   if (url !== undefined) {
+    // A first URL inherits the pins of the cluster's known endpoints.
     const pins = before.url === undefined ? pinsOf(before.endpoints) : before.pins;
     saved = url === NONE ? { ...saved, url: undefined, pins: [] } : { ...saved, url: parseUrl('--url', url), pins };
   }
@@ -59,7 +63,7 @@ export function withFlags(context: Context, before: SavedContext, { url, pin, ca
 /**
  * Completes a new context with the cluster's answer to `whoami`: the cluster, the principal and the default project.
  */
-export function introduced(
+export function withWhoami(
   context: Context,
   saved: SavedContext,
   me: Whoami,
@@ -78,12 +82,13 @@ async function readKey({ terminal }: Context): Promise<string> {
 export async function add(
   context: Context,
   [name = '', text = '']: readonly string[],
-  flags: ReachFlags,
+  flags: ConnectionFlags,
 ): Promise<void> {
   const { env } = context.terminal;
   requireFreeName(readContexts(env), name);
   const url = parseUrl('the URL', text);
   const isSsh = isSshUrl(url);
+  // Take the pin or CA file from the environment, unless a flag names one or ssh needs none.
   const hasTrust = isSsh || (flags.pin ?? flags.caFile) !== undefined;
   const trust = hasTrust ? flags : { pin: env.N3X_PIN || undefined, caFile: env.N3X_CA_FILE || undefined };
   let saved = withFlags(context, { name, url, pins: [], endpoints: [], refreshedAtMs: 0 }, trust);
@@ -93,7 +98,7 @@ export async function add(
     const me = await client.call('whoami', {
       deadline: isSsh ? context.deadline(FIRST_SSH_MS) : context.requestDeadline(),
     });
-    saved = introduced(context, saved, me, client.answeredBy);
+    saved = withWhoami(context, saved, me, client.answeredBy);
   } catch (error) {
     // Accept a host without a cluster, because `cluster init` can be run through the context.
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notInitialised) throw error;
@@ -121,20 +126,20 @@ async function checkProject(context: Context, saved: SavedContext): Promise<void
     return context.warn([`could not check that project ${project} exists: ${error.message}`]);
   }
   if (names.includes(project)) return;
-  const near = nearest(project, names);
-  const hint = near === undefined ? '"n3xctl project list" shows yours' : `did you mean ${near}?`;
+  const suggestion = nearest(project, names);
+  const hint = suggestion === undefined ? '"n3xctl project list" shows yours' : `did you mean ${suggestion}?`;
   throw new N3xError(ERROR_CODES.notFound, `project ${project} does not exist, or you may not see it: ${hint}`);
 }
 
 /** `context set [NAME]`. */
-export async function set(context: Context, [given]: readonly string[], flags: ReachFlags): Promise<void> {
+export async function set(context: Context, [given]: readonly string[], flags: ConnectionFlags): Promise<void> {
   if ((flags.url ?? flags.pin ?? flags.caFile ?? context.options.project) === undefined) {
     throw new UsageError('nothing to set: give --project, --url, --pin or --ca-file');
   }
-  const before = meantContext(context, readContexts(context.terminal.env), given);
+  const before = selectedContext(context, readContexts(context.terminal.env), given);
   await checkProject(context, withFlags(context, before, flags));
   const after = await changeContexts(context.terminal.env, (file) =>
-    withContext(file, withFlags(context, meantContext(context, file, given), flags)),
+    withContext(file, withFlags(context, selectedContext(context, file, given), flags)),
   );
-  await showChange(context, after, meantContext(context, after, given).name, 'set');
+  await showChange(context, after, selectedContext(context, after, given).name, 'set');
 }

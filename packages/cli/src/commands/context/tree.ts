@@ -1,10 +1,13 @@
-/** The verbs of contexts, and of logins. */
+/**
+ * Defines the `context` verbs, and `login`, `logout` and `whoami`. A pin is the hash of a host's TLS key, which n3xctl
+ * trusts instead of a CA.
+ */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const CONTEXT = ['<context>', 'name of the context'] as const;
-const ANY_CONTEXT = ['[context]', 'name of the context (default: the current one)'] as const;
+const OPTIONAL_CONTEXT = ['[context]', 'name of the context (default: the current one)'] as const;
 const URL = ['--url <url>', 'try this URL first, for example of a proxy or of ssh -L'] as const;
 const CA_FILE = ['--ca-file <file>', 'check certificates against these CAs instead of pins'] as const;
 
@@ -72,7 +75,7 @@ export function addContexts(program: Command, terminal: Terminal): void {
     description: 'show a context, without its secret',
     examples: ['n3xctl context show home'],
     load: async () => (await import('./verbs.ts')).show,
-  }).argument(...ANY_CONTEXT);
+  }).argument(...OPTIONAL_CONTEXT);
   add({
     name: 'set',
     description: 'change the default project (--project) or the URL of a context',
@@ -80,7 +83,7 @@ export function addContexts(program: Command, terminal: Terminal): void {
     notes: 'The value none removes a URL, pin or CA file. --project default removes the default project.',
     load: async () => (await import('./settings.ts')).set,
   })
-    .argument(...ANY_CONTEXT)
+    .argument(...OPTIONAL_CONTEXT)
     .option(...URL)
     .addOption(pinOption())
     .option(...CA_FILE);

@@ -22,21 +22,22 @@ function viewOf(file: ContextFile, saved: SavedContext) {
 }
 
 /** The context that the user names, or else the current one. */
-export function meantContext({ options, terminal }: Context, file: ContextFile, given?: string): SavedContext {
+export function selectedContext({ options, terminal }: Context, file: ContextFile, given?: string): SavedContext {
   const name = given ?? options.context ?? (terminal.env.N3X_CONTEXT || file.current);
   if (name === undefined) throw new UsageError('no context is current: name one from "n3xctl context list"');
   return findContext(file, name);
 }
 
 /** Shows the result of a change. */
-export function showChange(context: Context, file: ContextFile, name: string, done: string): Promise<void> {
-  const text = () => `context ${name}: ${done}\n`;
+export function showChange(context: Context, file: ContextFile, name: string, outcomeText: string): Promise<void> {
+  const text = () => `context ${name}: ${outcomeText}\n`;
   return context.show(viewOf(file, findContext(file, name)), { names: [name], text });
 }
 
 /** Warns if an environment variable or a local n3xd will take precedence over the current context. */
 export function warnIfOverridden(context: Context, name: string): void {
   const { env, cwd } = context.terminal;
+  // Find a variable that chooses the cluster. N3X_CONTEXT does no harm if it names this context.
   const variable = TARGET_VARIABLES.find((one) => env[one] && (one !== 'N3X_CONTEXT' || env[one] !== name));
   if (variable !== undefined) context.tell(`${variable} overrides the current context: unset it`);
   else if (!env.N3X_CONTEXT && chooseTarget({ env: {}, cwd }, {}).type === 'local') {
@@ -66,7 +67,7 @@ export async function list(context: Context): Promise<void> {
 /** `context show [NAME]`. */
 export async function show(context: Context, [name]: readonly string[]): Promise<void> {
   const file = readContexts(context.terminal.env);
-  const view = viewOf(file, meantContext(context, file, name));
+  const view = viewOf(file, selectedContext(context, file, name));
   const fields = renderFields([
     ['Name', `${view.name}${view.current ? ' (current)' : ''}`],
     ['Cluster', view.cluster && `${view.cluster.name} (${view.cluster.id})`],

@@ -10,6 +10,7 @@ import { readingVerbs } from '../../verbs/listing.ts';
 type Grants = { readonly grant?: string[]; readonly revoke?: string[] };
 type Flags = Omit<MapRequest, 'projects'> & Grants & { readonly host: string; readonly dryRun?: true };
 
+/** Builds the request that maps the device to hardware or a folder on one host. Throws `UsageError`. */
 function requestOf(context: Context, { pci, rom, usb, serial, folder, grant, replace }: Flags): MapRequest {
   if ([pci, usb, folder].filter((one) => one !== undefined).length !== 1) {
     throw new UsageError('name one of --pci, --usb and --folder', '"n3xctl host devices HOST" shows the hardware');

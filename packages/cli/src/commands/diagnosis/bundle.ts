@@ -15,7 +15,7 @@ import type { Gathered } from './gather.ts';
  */
 const BYTES_MAX = 48_000_000;
 /** Maximum number of bytes that the archive adds to a file. */
-const OVERHEAD = 2048;
+const FILE_OVERHEAD_BYTES = 2048;
 
 /** The table of contents. */
 export interface Manifest {
@@ -29,7 +29,7 @@ export interface Manifest {
 
 /**
  * Returns a redactor that knows the secrets of the environment, of the saved contexts, and those that the hosts
- * reported.
+ * reported. Each of the `parts` is one host's contribution.
  */
 async function redactorOf({ parts }: Gathered, env: Terminal['env']): Promise<Redactor> {
   const redactor = new Redactor(parts.flatMap(({ names }) => Object.values(names).flat()));
@@ -59,7 +59,7 @@ export async function makeBundle(
 ): Promise<{ manifest: Manifest; files: Map<string, Buffer> }> {
   const { lists, parts } = gathered;
   const redactor = await redactorOf(gathered, env);
-  const found = [
+  const redacted = [
     ...[...lists].map(([name, list]) => ({
       host: undefined,
       vm: undefined,
@@ -68,20 +68,21 @@ export async function makeBundle(
     })),
     ...parts.flatMap(({ host, files }) => files.map((file) => ({ ...file, host }))),
   ].map((file) => ({ ...file, content: mapStrings(file.content, (text) => redactor.clean(text)) }));
+  // Stand-ins are the placeholders for names in an anonymous bundle. They must learn all names before any is replaced.
   const standIns = anonymous ? new StandIns() : undefined;
   for (const [kind, names] of parts.flatMap((part) => Object.entries(part.names)))
     for (const name of names) standIns?.add(kind, name);
-  for (const { content } of found) standIns?.learn(content);
+  for (const { content } of redacted) standIns?.learn(content);
   const sanitise = (text: string) => standIns?.text(redactor.clean(text)) ?? redactor.clean(text);
-  const ofHosts = parts.flatMap(({ host, missing }) =>
+  const missingOnHosts = parts.flatMap(({ host, missing }) =>
     missing.map(({ what, why }) => ({ what: `host ${host}: ${what}`, why })),
   );
-  const missing = [...gathered.missing, ...ofHosts].map(({ what, why }) => ({
+  const missing = [...gathered.missing, ...missingOnHosts].map(({ what, why }) => ({
     what: sanitise(what).slice(0, 256),
     why: sanitise(why).slice(0, 256),
   }));
   const files = new Map<string, Buffer>();
-  for (const { host, vm, name, content } of found) {
+  for (const { host, vm, name, content } of redacted) {
     const folder = [
       ...(host === undefined ? ['cluster'] : ['hosts', sanitise(host)]),
       ...(vm === undefined ? [] : ['vms', sanitise(vm)]),
@@ -90,9 +91,9 @@ export async function makeBundle(
   }
   // The cluster's lists have priority, and then small files.
   const rank = ([path, bytes]: [string, Buffer]) => bytes.length + (path.startsWith('cluster/') ? 0 : bytesMax);
-  let left = bytesMax;
+  let bytesLeft = bytesMax;
   for (const [path, { length }] of [...files].sort((a, b) => rank(a) - rank(b))) {
-    if (length + OVERHEAD <= left) left -= length + OVERHEAD;
+    if (length + FILE_OVERHEAD_BYTES <= bytesLeft) bytesLeft -= length + FILE_OVERHEAD_BYTES;
     else {
       files.delete(path);
       missing.push({ what: path, why: 'the bundle would be larger than 50 MB' });

@@ -1,6 +1,6 @@
 /** `doctor [HOST]`: checks hosts for common problems, and prints the findings. */
 import { type Examination, examinationSchema, type Finding } from '@n3x/core/api/doctor-routes';
-import { examinationText, isBad } from '@n3x/core/api/doctor-text';
+import { examinationText, hasBadFinding } from '@n3x/core/api/doctor-text';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
@@ -9,7 +9,7 @@ import { eachHost } from '../../sdk/client/each-host.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { readJoinToken } from '../cluster/verbs.ts';
-import { reachDaemon, runDoctor, withSilence } from './without-daemon.ts';
+import { reachDaemon, runDoctor, withSocketFailure } from './without-daemon.ts';
 
 interface Flags {
   readonly all?: true;
@@ -19,13 +19,16 @@ interface Flags {
 
 const TONES = { ok: 'good', warn: 'busy', bad: 'bad', unknown: 'faint' } as const;
 
-function limits({ timeoutMs, terminal }: Context) {
+function requestLimits({ timeoutMs, terminal }: Context) {
   return { deadline: new Deadline(timeoutMs ?? REQUEST_TIMEOUT_MS), pinned: true, signal: terminal.interrupted };
 }
 
+/**
+ * Examines one host. A host that does not answer becomes a finding. So does one that is too old, if it is one of many.
+ */
 async function examineHost(context: Context, name: string, isOneOfMany: boolean): Promise<Examination> {
   try {
-    return await context.call('examineHost', { ...limits(context), params: { name } });
+    return await context.call('examineHost', { ...requestLimits(context), params: { name } });
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
     if (isUnknownRoute(error)) {
@@ -46,9 +49,13 @@ async function examineHost(context: Context, name: string, isOneOfMany: boolean)
   }
 }
 
+/**
+ * Examines the requested hosts through n3xd. If the local n3xd does not answer, runs `n3xd doctor` for this host only.
+ */
 async function examine(context: Context, host: string | undefined, flags: Flags): Promise<Examination[]> {
   const token = flags.token === undefined ? undefined : await readJoinToken(context, flags.token);
   const daemon = await reachDaemon(context, flags.config);
+  // `why` is present only if n3xd does not answer.
   if ('why' in daemon) {
     const found = await runDoctor(
       context,
@@ -64,11 +71,12 @@ async function examine(context: Context, host: string | undefined, flags: Flags)
       });
     }
     if (flags.all === true) context.warn(['n3xd does not answer, so only this host was checked']);
-    return [withSilence(found, daemon)];
+    return [withSocketFailure(found, daemon)];
   }
-  if (token !== undefined) return [await context.call('examineJoin', { ...limits(context), body: { token } })];
+  if (token !== undefined) return [await context.call('examineJoin', { ...requestLimits(context), body: { token } })];
+  // An applied index of 0 means that this host has no cluster state, so it knows no other hosts.
   if (flags.all !== true || daemon.appliedIndex === 0) return [await examineHost(context, host ?? daemon.name, false)];
-  const { items } = await context.call('listHosts', { ...limits(context), query: { consistency: 'stale' } });
+  const { items } = await context.call('listHosts', { ...requestLimits(context), query: { consistency: 'stale' } });
   return await eachHost(
     items.map(({ name }) => name),
     (name) => examineHost(context, name, true),
@@ -91,5 +99,5 @@ export async function doctor(context: Context, [host]: readonly string[], flags:
     ),
     text: () => items.map((one) => examinationText(one, { hidesOk, paint })).join('\n'),
   });
-  if (items.some(isBad)) throw new ExitWith(EXIT_CODES.failed);
+  if (items.some(hasBadFinding)) throw new ExitWith(EXIT_CODES.failed);
 }

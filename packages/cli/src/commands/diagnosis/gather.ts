@@ -30,12 +30,13 @@ const LISTS = {
 export interface Gathered {
   /** Answers of the API by file name, still with all fields. */
   readonly lists: Map<string, unknown>;
+  /** The contribution of each host that has answered. */
   readonly parts: SupportPart[];
   readonly missing: SupportPart['missing'];
 }
 
 /** Gathers what this machine knows without its daemon. */
-export async function gatherAlone(context: Context, daemon: SilentDaemon): Promise<Gathered> {
+export async function gatherWithoutDaemon(context: Context, daemon: SilentDaemon): Promise<Gathered> {
   const part = await runDoctor(context, daemon, ['--support'], supportPartSchema);
   return {
     lists: new Map(),
@@ -70,12 +71,12 @@ function blankUncheckedMessages(
 ): void {
   const answered = new Set([null, ...parts.map(({ host }) => host)]);
   const checked = new Set(vms.filter(({ hostName }) => answered.has(hostName)).map(({ name }) => name));
-  const holders = [
+  const withMessages = [
     ...vms.flatMap(({ name, status, revision }) => (checked.has(name) ? [] : [status, status.halt, revision])),
     ...events.filter(({ about }) => about.kind === 'vm' && !checked.has(about.name)),
   ];
-  for (const holder of holders) if (holder !== undefined && 'message' in holder) holder.message = LEFT_OUT;
-  if (holders.length > 0)
+  for (const holder of withMessages) if (holder !== undefined && 'message' in holder) holder.message = LEFT_OUT;
+  if (withMessages.length > 0)
     missing.push({
       what: 'messages about deleted VMs and VMs on missing hosts',
       why: 'the secrets in them are unknown',
@@ -83,8 +84,8 @@ function blankUncheckedMessages(
 }
 
 /**
- * Gathers the cluster's lists and each host's files. Rejects if `logs` names an unknown VM, or if the caller lacks
- * permission.
+ * Gathers the cluster's lists and each host's files. `logs` names the VMs whose consoles are wanted, and `intervalMs`
+ * is the time between the two readings of the metrics. Rejects if a VM is unknown, or if the caller lacks permission.
  */
 export async function gather(
   context: Context,
@@ -95,30 +96,36 @@ export async function gather(
   const { client, timeoutMs = HOST_MS, terminal } = context;
   const gathered: Gathered = { lists: new Map(), parts: [], missing: [] };
   const limits = () => ({ deadline: new Deadline(timeoutMs), pinned: true, signal: terminal.interrupted });
-  const attempt = <T>(what: string, work: Promise<T>, isOwn = false) =>
+  // Records a failure as a missing file. Only Ctrl-C, or a refusal by the answering host itself, ends the gathering.
+  const orRecordMissing = <T>(what: string, work: Promise<T>, isAnsweringHost = false) =>
     work.catch((error: unknown) => {
-      if (terminal.interrupted.aborted || (isOwn && error instanceof N3xError && error.code === 'N3X_FORBIDDEN'))
+      if (
+        terminal.interrupted.aborted ||
+        (isAnsweringHost && error instanceof N3xError && error.code === 'N3X_FORBIDDEN')
+      )
         throw error;
       gathered.missing.push({ what, why: error instanceof N3xError ? error.message : describeError(error) });
       return undefined;
     });
-  const list = async <T>(name: string, work: Promise<T>) => {
-    const answer = await attempt(`${name}.json`, work);
+  const fetchList = async <T>(name: string, work: Promise<T>) => {
+    const answer = await orRecordMissing(`${name}.json`, work);
     if (answer !== undefined) gathered.lists.set(`${name}.json`, answer);
     return answer;
   };
   const query = { consistency: 'stale' } as const;
+  // Fail early for an unknown VM.
   for (const name of logs) await client.call('getVm', { ...limits(), params: { name }, query });
   // The lists come first, so that the hosts know every secret in them.
-  const cluster = await list('cluster', client.call('getCluster', { ...limits(), query }));
+  const cluster = await fetchList('cluster', client.call('getCluster', { ...limits(), query }));
   const events =
-    cluster && (await list('events', client.call('listEvents', { ...limits(), query: { ...query, limit: 4096 } })));
-  const vms = cluster && (await list('vms', client.call('listVms', { ...limits(), query })));
+    cluster &&
+    (await fetchList('events', client.call('listEvents', { ...limits(), query: { ...query, limit: 4096 } })));
+  const vms = cluster && (await fetchList('vms', client.call('listVms', { ...limits(), query })));
   for (const [name, operation] of cluster === undefined ? [] : Object.entries(LISTS))
-    await list(name, client.call(operation, { ...limits(), query }));
+    await fetchList(name, client.call(operation, { ...limits(), query }));
   const hosts = cluster?.hosts.map(({ name }) => name) ?? [local.name];
   const parts = await eachHost(hosts, (host) =>
-    attempt(
+    orRecordMissing(
       `host ${host}`,
       client.call('getSupportPart', { ...limits(), query: { host, logs: logs.join() } }),
       host === local.name,
@@ -129,15 +136,15 @@ export async function gather(
   for (const name of ['metrics-1.txt', 'metrics-2.txt']) {
     if (name === 'metrics-2.txt') await pause(intervalMs, terminal.interrupted);
     await eachHost(gathered.parts, async ({ host, files }) => {
-      const content = await attempt(`host ${host}: ${name}`, readMetrics(context, host, timeoutMs));
+      const content = await orRecordMissing(`host ${host}: ${name}`, readMetrics(context, host, timeoutMs));
       if (content !== undefined) files.push({ name, content });
     });
   }
   for (const vm of logs) {
-    const isThere = gathered.parts.some(({ files }) =>
+    const hasConsole = gathered.parts.some(({ files }) =>
       files.some((file) => file.vm === vm && file.name === 'console.log'),
     );
-    if (!isThere) gathered.missing.push({ what: `the console of ${vm}`, why: 'no host has delivered it' });
+    if (!hasConsole) gathered.missing.push({ what: `the console of ${vm}`, why: 'no host has delivered it' });
   }
   return gathered;
 }

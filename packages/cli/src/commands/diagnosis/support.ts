@@ -13,7 +13,7 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { archive } from './archive.ts';
 import { type Manifest, makeBundle } from './bundle.ts';
-import { gather, gatherAlone } from './gather.ts';
+import { gather, gatherWithoutDaemon } from './gather.ts';
 import { reachDaemon } from './without-daemon.ts';
 
 interface Flags {
@@ -37,16 +37,16 @@ async function checkDestination(path: string, { force }: Flags): Promise<void> {
 
 /** Writes the whole file, or nothing. */
 async function write(path: string, bytes: Buffer, flags: Flags): Promise<void> {
-  const beside = await openBeside(path);
+  const temporary = await openBeside(path);
   try {
-    await beside.file.writeFile(bytes).catch((cause: unknown) => {
+    await temporary.file.writeFile(bytes).catch((cause: unknown) => {
       throw new N3xError('N3X_STORAGE', `cannot write ${path}: ${reasonOf(cause)}`);
     });
     await checkDestination(path, flags);
-    await rename(beside.path, path);
+    await rename(temporary.path, path);
   } finally {
-    await beside.file.close();
-    await rm(beside.path, { force: true });
+    await temporary.file.close();
+    await rm(temporary.path, { force: true });
   }
 }
 
@@ -76,21 +76,24 @@ export async function support(context: Context, [file = '']: readonly string[], 
   const path = resolve(cwd, file);
   await checkDestination(path, flags);
   const daemon = await reachDaemon(context, flags.config);
-  const isDry = flags.dryRun === true;
-  if (!isDry && !('why' in daemon))
+  const isDryRun = flags.dryRun === true;
+  // `why` is present only if n3xd does not answer.
+  if (!isDryRun && !('why' in daemon))
     context.tell(`asking all hosts, and reading their metrics twice, ${flags.interval} apart`);
   const gathered =
-    'why' in daemon ? await gatherAlone(context, daemon) : await gather(context, daemon, logs, isDry ? 0 : intervalMs);
+    'why' in daemon
+      ? await gatherWithoutDaemon(context, daemon)
+      : await gather(context, daemon, logs, isDryRun ? 0 : intervalMs);
   const { manifest, files } = await makeBundle(gathered, env, flags.anonymous === true);
   if (!context.structured && !context.quiet) context.write(contentsText(manifest));
   const bytes = archive('n3x-support', files);
   interrupted.throwIfAborted();
-  if (!isDry) await write(path, bytes, flags);
-  const done = isDry
+  if (!isDryRun) await write(path, bytes, flags);
+  const outcomeText = isDryRun
     ? 'nothing was written'
     : `wrote ${file} (${kilobytes(bytes.length)}); read it before you share it`;
   await context.show(
-    { file, written: !isDry, bytes: bytes.length, ...manifest },
-    { names: isDry ? [] : [file], text: () => `\n${done}\n` },
+    { file, written: !isDryRun, bytes: bytes.length, ...manifest },
+    { names: isDryRun ? [] : [file], text: () => `\n${outcomeText}\n` },
   );
 }

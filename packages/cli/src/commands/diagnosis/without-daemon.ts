@@ -19,7 +19,9 @@ const PROGRAM_MS = 60_000;
 
 /** An n3xd on this machine that does not answer. */
 export interface SilentDaemon {
+  /** The path of its configuration file. */
   readonly config: string;
+  /** The error of the request that it did not answer. */
   readonly why: string;
 }
 
@@ -37,9 +39,13 @@ function configOf(socket = SYSTEM_SOCKET): string | undefined {
  * Returns the status of the answering host. If a local n3xd does not answer, returns its configuration file and the
  * reason instead. Rejects if no host answers and no such file is found.
  */
-export async function reachDaemon(context: Context, named: string | undefined): Promise<LocalStatus | SilentDaemon> {
-  const given = named === undefined ? undefined : resolve(context.terminal.cwd, named);
-  if (given !== undefined && !existsSync(given)) throw new UsageError(`--config: ${given} does not exist`);
+export async function reachDaemon(
+  context: Context,
+  configFlag: string | undefined,
+): Promise<LocalStatus | SilentDaemon> {
+  const configPath = configFlag === undefined ? undefined : resolve(context.terminal.cwd, configFlag);
+  if (configPath !== undefined && !existsSync(configPath))
+    throw new UsageError(`--config: ${configPath} does not exist`);
   const sockets = context.localSockets;
   try {
     const deadline = sockets === undefined ? context.requestDeadline() : context.deadline(ALIVE_MS);
@@ -47,7 +53,7 @@ export async function reachDaemon(context: Context, named: string | undefined): 
   } catch (error) {
     const isSilent = error instanceof ConnectionError || (error instanceof N3xError && error.code === 'N3X_TIMEOUT');
     if (!isSilent || sockets === undefined) throw error;
-    const config = given ?? configOf(sockets[0]);
+    const config = configPath ?? configOf(sockets[0]);
     if (config !== undefined) return { config, why: error.message };
     const hint =
       'start n3xd, or choose a cluster with --context. To check this machine without n3xd, name its configuration with --config';
@@ -69,12 +75,12 @@ export function runDoctor<T>(
   schema: z.ZodType<T>,
   input = '',
 ): Promise<T> {
-  const [program, ...first] = daemonCommand();
+  const [program, ...leadingArgs] = daemonCommand();
   const options = { env: terminal.env, timeout: PROGRAM_MS, signal: terminal.interrupted, maxBuffer: 16 * 1_048_576 };
   return new Promise((done, fail) => {
     const child = execFile(
       program,
-      [...first, '--config', config, 'doctor', ...flags],
+      [...leadingArgs, '--config', config, 'doctor', ...flags],
       options,
       (error, stdout, stderr) => {
         const parsed = schema.safeParse(parseJson(stdout));
@@ -88,7 +94,7 @@ export function runDoctor<T>(
 }
 
 /** Corrects the finding about the socket: a daemon that hangs still accepts connections. */
-export function withSilence(examination: Examination, { why }: SilentDaemon): Examination {
+export function withSocketFailure(examination: Examination, { why }: SilentDaemon): Examination {
   const silence: Finding = { id: 'socket', status: 'bad', message: why, remedy: 'systemctl restart n3xd' };
   return {
     ...examination,

@@ -28,9 +28,11 @@ interface Guess {
  */
 function addressOf(url: string): string {
   const [, scheme, rest = ''] = /^(?:git\+)?(ssh|https?|file):\/\/(.*)$/.exec(url) ?? [];
+  // Drop a password, and turn `HOST:PATH` into `HOST/PATH` unless a port follows the colon.
   if (scheme === 'ssh')
     return `git+ssh://${rest.replace(/^([^/:@]*):[^/]*@/, '$1@').replace(/^([^/:[]+):(?!\d+\/)\/?/, '$1/')}`;
   if (scheme !== undefined) return `git+${scheme}://${scheme === 'file' ? rest : rest.replace(/^[^/]*@/, '')}`;
+  // The short form `[USER@]HOST:PATH`. Without a user, the host must contain a dot.
   const [, user = '', host, path = ''] = /^([\w.-]+@|(?=[\w-]+\.))([\w.-]+):([^@]+)$/.exec(url) ?? [];
   if (host === undefined) return url.startsWith('/') ? `git+file://${url}` : '';
   // In the short form, a path is relative to the home directory. Forges, whose user is `git`, have no home directories.
@@ -53,6 +55,7 @@ function upstreamOf(path: string, { cwd, env }: Machine): Guess | undefined {
   return { address: addressOf(url), ref, dir: git('rev-parse', '--show-prefix')?.replace(/\/$/, '') };
 }
 
+/** Guesses the Git address from a URL, or from a forge reference such as `github:OWNER/REPO/BRANCH`. */
 function guessOf(address: string, query: URLSearchParams): Guess {
   const [, forge = '', repository, ref] = /^(\w+):([^/]+\/[^/]+)(?:\/(.+))?$/.exec(address) ?? [];
   if (!Object.hasOwn(FORGES, forge)) return { address: addressOf(address) };
@@ -65,27 +68,28 @@ function guessOf(address: string, query: URLSearchParams): Guess {
 export function parseBranch(text: string, machine: Machine): string {
   const problem = branchSchema.safeParse(text).error?.issues[0]?.message;
   const [address = '', parameters] = text.replace(/#.*/s, '').split(/\?(.*)/s);
-  // The schema cannot tell `git+ssh://HOST:PATH` from a port.
+  // The schema takes `git+ssh://HOST:PATH` for an address with a port. So also check that the address needs no
+  // correction.
   if (problem === undefined && addressOf(address) === address) return text;
   const query = new URLSearchParams(parameters);
   const path = /^(?:path:)?((?:[./]|~\/).*)/s.exec(address)?.[1];
   const guess = path === undefined ? guessOf(address, query) : upstreamOf(path, machine);
   const ref = query.get('ref') || guess?.ref;
-  const more = Object.entries({ dir: query.get('dir') ?? guess?.dir, submodules: query.get('submodules') });
-  const tail = more.map(([key, value]) => (value ? `&${key}=${value}` : '')).join('');
-  const meant = `${guess?.address}?ref=${ref ?? 'main'}${tail}`;
+  const otherParameters = Object.entries({ dir: query.get('dir') ?? guess?.dir, submodules: query.get('submodules') });
+  const tail = otherParameters.map(([key, value]) => (value ? `&${key}=${value}` : '')).join('');
+  const suggestion = `${guess?.address}?ref=${ref ?? 'main'}${tail}`;
   const what =
     path === undefined
       ? 'a follow needs a Git URL with a branch'
       : 'the hosts cannot fetch a directory of this machine';
   // A password that contains a slash looks like an invalid port. So never print a suggestion that does not parse.
-  if (!branchSchema.safeParse(meant).success || !URL.canParse(meant)) {
-    const push = `${what}: push it to a Git server, and write --flake 'git+ssh://git@HOST/PATH?ref=main'`;
-    throw new UsageError(`--flake: ${path === undefined ? (problem ?? what) : push}`);
+  if (!branchSchema.safeParse(suggestion).success || !URL.canParse(suggestion)) {
+    const pushAdvice = `${what}: push it to a Git server, and write --flake 'git+ssh://git@HOST/PATH?ref=main'`;
+    throw new UsageError(`--flake: ${path === undefined ? (problem ?? what) : pushAdvice}`);
   }
-  const overSsh = meant.replace(/^git\+https:\/\/([^/:]+\/)/, 'git+ssh://git@$1');
+  const overSsh = suggestion.replace(/^git\+https:\/\/([^/:]+\/)/, 'git+ssh://git@$1');
   throw new UsageError(
-    `--flake: ${what}: write --flake '${meant}'${ref === undefined ? ', if the branch is main' : ''}`,
-    overSsh === meant ? undefined : `for a private repository: --flake '${overSsh}'`,
+    `--flake: ${what}: write --flake '${suggestion}'${ref === undefined ? ', if the branch is main' : ''}`,
+    overSsh === suggestion ? undefined : `for a private repository: --flake '${overSsh}'`,
   );
 }

@@ -13,7 +13,7 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { parseBranch } from './branch-flag.ts';
 import { parseWindow } from './window-flag.ts';
 
-/** The settings of a follow, as written. */
+/** The flags of `follow create` and `follow set`, not yet parsed. `tree.ts` describes each. */
 export interface FollowFlags extends RolloutRuleFlags {
   readonly flake?: string;
   readonly window?: string;
@@ -51,13 +51,17 @@ function readSigners(file: string, { cwd, env }: Terminal): string {
   throw new UsageError(`--signers: ${path} is ${text === '' ? 'empty' : 'larger than 16 KiB'}`, hint);
 }
 
-/** Returns the new window: null to remove it, and undefined to leave it unchanged. */
+/**
+ * Returns the new maintenance window, in which hosts may reboot and guests may restart: null to remove it, and
+ * undefined to leave it unchanged.
+ */
 function windowOf({ window, timeZone }: FollowFlags, before: Window | undefined): Window | null | undefined {
   const given = window === undefined || window === NONE ? undefined : parseWindow(window);
   if (timeZone === undefined) {
     if (given === undefined) return window === NONE ? null : undefined;
     return { timeZone: before?.timeZone ?? localZone(), ...given };
   }
+  // `--time-zone` alone changes the zone of the present window.
   const hours = window === undefined ? before : given;
   if (hours === undefined) throw new UsageError('--time-zone is the zone of a window: name that with --window');
   if ((given?.timeZone ?? timeZone) !== timeZone)
@@ -70,6 +74,7 @@ function rollbackOf(value: string): Changes['rollback'] {
   throw new UsageError(`--rollback: "${value}" is unknown: write failed or all`);
 }
 
+/** Returns the values of a repeatable flag. `none` gives an empty list. */
 function listOf(flag: string, values: readonly string[]): readonly string[] {
   if (!values.includes(NONE)) return values;
   if (values.length > 1) throw new UsageError(`${flag}: "${NONE}" cannot be combined with other values`);
@@ -106,7 +111,7 @@ export function followChanges(flags: FollowFlags, terminal: Terminal, before?: W
   };
 }
 
-/** The request for a new follow. Throws `UsageError`. */
+/** The request for a new follow. It leaves out the settings that are turned off. Throws `UsageError`. */
 export function followRequest(flags: FollowFlags, terminal: Terminal): RouteBodyInput<'createFollow'> {
   const { flake = '', window, signers, take, skipsHosts, rollout, ...others } = followChanges(flags, terminal);
   return {

@@ -8,6 +8,7 @@ import { withHostRules } from '../rollout/tree.ts';
 const FOLLOW = ['[follow]', 'name of the follow (default: the only one)'] as const;
 const FLAKE = ['--flake <flake>', 'the repository and its branch, like git+ssh://git@HOST/PATH?ref=main'] as const;
 
+/** Tells the help what `--wait` waits for. */
 const DEPLOYED = { until: 'the head of the branch is deployed, or cannot go on' };
 const WAIT_NOTE = `--wait has no time limit, unless you set --timeout. It ends with exit code 1 if the commit fails or the follow is blocked.
 It ends with 6 if the commit waits for the window, an approval, a resume or another rollout.`;

@@ -16,7 +16,7 @@ import { followFailure, waitForFollow } from '../../wait/follow-wait.ts';
 import { type FollowFlags, followChanges, followRequest } from './settings.ts';
 
 type Args = readonly string[];
-type Change = RouteResult<'pauseFollow'>;
+type ChangeAnswer = RouteResult<'pauseFollow'>;
 
 interface Wait {
   readonly wait?: boolean;
@@ -38,8 +38,14 @@ async function followName(context: Context, [given]: Args): Promise<string> {
  * Prints the result of a change. With `wait`, also waits until the follow has finished or cannot continue, and prints
  * or throws that outcome.
  */
-async function showChange(context: Context, name: string, answer: Change, done: string, wait = false): Promise<void> {
-  const line = `follow ${name}: ${answer.changed ? done : 'unchanged'}\n`;
+async function showChange(
+  context: Context,
+  name: string,
+  answer: ChangeAnswer,
+  outcomeText: string,
+  wait = false,
+): Promise<void> {
+  const line = `follow ${name}: ${answer.changed ? outcomeText : 'unchanged'}\n`;
   if (!wait) return await context.show({ name, ...answer }, { names: [name], text: () => line });
   if (!context.structured && !context.quiet) context.write(line);
   const follow = await waitForFollow(context, name);
@@ -53,8 +59,8 @@ export async function create(context: Context, [name = '']: Args, flags: FollowF
   context.refuseStale();
   const body = followRequest(flags, context.terminal);
   const answer = await context.call('createFollow', { params: { name }, body });
-  const done = `created${body.window ? `, with the window ${windowText(body.window)}` : ''}`;
-  await showChange(context, name, answer, done, flags.wait);
+  const outcomeText = `created${body.window ? `, with the window ${windowText(body.window)}` : ''}`;
+  await showChange(context, name, answer, outcomeText, flags.wait);
   if (answer.changed && !flags.wait)
     context.tell(`it deploys the head of the branch now: see "n3xctl follow show ${name}"`);
 }
@@ -65,12 +71,13 @@ export async function set(context: Context, args: Args, { wait, ...flags }: Foll
   if (Object.keys(flags).length === 0)
     throw new UsageError('say what to change, for example --window "Sun 03:00-05:00"');
   const name = await followName(context, args);
-  // The request replaces the whole window, so one flag alone needs the other half.
-  const isHalf = (flags.window === undefined) !== (flags.timeZone === undefined);
-  const before = isHalf ? await context.call('getFollow', { params: { name } }) : undefined;
+  // The request replaces the whole window. So if only one of `--window` and `--time-zone` is given, fetch the other
+  // part.
+  const needsStoredWindow = (flags.window === undefined) !== (flags.timeZone === undefined);
+  const before = needsStoredWindow ? await context.call('getFollow', { params: { name } }) : undefined;
   const body = followChanges(flags, context.terminal, before?.settings.window);
-  const done = `changed${body.window ? `, with the window ${windowText(body.window)}` : ''}`;
-  await showChange(context, name, await context.call('setFollow', { params: { name }, body }), done, wait);
+  const outcomeText = `changed${body.window ? `, with the window ${windowText(body.window)}` : ''}`;
+  await showChange(context, name, await context.call('setFollow', { params: { name }, body }), outcomeText, wait);
 }
 
 /** `follow list`. */
@@ -101,7 +108,11 @@ export async function resume(context: Context, args: Args, { wait }: Wait): Prom
   await showChange(context, name, await context.call('resumeFollow', { params: { name } }), 'resumed', wait);
 }
 
-function notWaiting({ name, state, approval, waitsOn }: FollowDetail, wanted: string | undefined): CommandFailure {
+/** The error when no commit waits for an approval, or another one than `wanted`. */
+function nothingToApprove(
+  { name, state, approval, waitsOn }: FollowDetail,
+  wanted: string | undefined,
+): CommandFailure {
   const why =
     waitsOn === 'window'
       ? `to skip the window, run "n3xctl follow set ${name} --window none"`
@@ -126,15 +137,16 @@ export async function approve(
   const name = await followName(context, args);
   const follow = await context.call('getFollow', { params: { name } });
   const { approval, change, deployed, outcomes, index } = follow;
-  // A script may repeat its approval.
+  // A script may repeat its approval. So accept a commit that is already being deployed, or has been.
   if (approval === null && wanted !== undefined && (change ?? deployed)?.commit.startsWith(wanted))
     return await showChange(context, name, { changed: false, index }, '', flags.wait);
-  if (approval === null || !approval.commit.startsWith(wanted ?? '')) throw notWaiting(follow, wanted);
+  if (approval === null || !approval.commit.startsWith(wanted ?? '')) throw nothingToApprove(follow, wanted);
   const { commit } = approval;
-  const named = [change, ...outcomes].find((one) => one?.commit === commit) ?? { commit, subject: '' };
-  const warning = [`Commit ${commitText(named)}`, ...approvalText(follow).map((line) => `  ${printable(line)}`)].join(
-    '\n',
-  );
+  const commitInfo = [change, ...outcomes].find((one) => one?.commit === commit) ?? { commit, subject: '' };
+  const warning = [
+    `Commit ${commitText(commitInfo)}`,
+    ...approvalText(follow).map((line) => `  ${printable(line)}`),
+  ].join('\n');
   if (flags.yes && !context.structured && !context.quiet) context.note(warning);
   await agree(context, warning, name, flags.yes === true);
   const answer = await context.call('approveFollow', { params: { name }, body: { commit } });

@@ -29,13 +29,13 @@ export interface EventsOptions {
 function eventLine(context: Context, event: ClusterEvent): string {
   const tone = event.severity === 'error' ? 'bad' : event.severity === 'warning' ? 'busy' : 'faint';
   const about = `${event.about.kind}/${event.about.name}`;
-  const wide = context.options.output === 'wide' ? `${event.index}.${event.ordinal}  ` : '';
+  const position = context.options.output === 'wide' ? `${event.index}.${event.ordinal}  ` : '';
   const severity = context.paint(tone, event.severity.padEnd(7));
-  // On a cluster without users, every line would name the socket.
+  // Name the socket only in wide output. On a cluster without users, every line would name it.
   const who = event.by?.principal;
-  const by = who === undefined || (who === SOCKET_PRINCIPAL && wide === '') ? '' : ` (by ${printable(who)})`;
+  const by = who === undefined || (who === SOCKET_PRINCIPAL && position === '') ? '' : ` (by ${printable(who)})`;
   const text = `${printable(event.reason)}: ${printable(event.message)}${by}`;
-  return `${formatTime(event.atMs)}  ${wide}${severity}  ${about.padEnd(20)}  ${text}\n`;
+  return `${formatTime(event.atMs)}  ${position}${severity}  ${about.padEnd(20)}  ${text}\n`;
 }
 
 /**
@@ -79,10 +79,11 @@ export async function events(context: Context, _args: readonly string[], given: 
   await follow(context, options, answer);
 }
 
+/** Prints new events from the index of `list` on, until Ctrl-C or `--timeout`. */
 async function follow(context: Context, options: EventsOptions, list: RouteResult<'listEvents'>): Promise<void> {
-  const limit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
+  const timeLimit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
   const { interrupted } = context.terminal;
-  const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
+  const signal = timeLimit === undefined ? interrupted : AbortSignal.any([interrupted, timeLimit.signal]);
   let from = list.index;
   try {
     while (!signal.aborted) {
@@ -93,6 +94,7 @@ async function follow(context: Context, options: EventsOptions, list: RouteResul
         onConnection: (connected) => context.note(connected ? 'n3xctl: connected again' : 'n3xctl: connection lost'),
       });
       for await (const line of changes) {
+        // `relist` means that the watch cannot continue from its index. Start a new one at the present index.
         if (line.type === 'relist') break;
         if (line.type !== 'changed' || !isEvent(line.object)) continue;
         const event = line.object;
@@ -106,9 +108,9 @@ async function follow(context: Context, options: EventsOptions, list: RouteResul
       from = (await context.call('listEvents', { query })).index;
     }
   } finally {
-    limit?.stop();
+    timeLimit?.stop();
   }
-  if (limit?.signal.aborted === true && !interrupted.aborted) {
+  if (timeLimit?.signal.aborted === true && !interrupted.aborted) {
     throw new CommandFailure(ERROR_CODES.timeout, `stopped following after ${context.options.timeout} (--timeout)`);
   }
 }

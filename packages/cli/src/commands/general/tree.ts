@@ -46,7 +46,7 @@ export function addGeneral(program: Command, terminal: Terminal): void {
     name: 'help',
     description: 'show the help of a command',
     examples: ['n3xctl help vm create'],
-    load: async () => async (_context, words) => helpOf(program, words).outputHelp(),
+    load: async () => async (_context, words) => commandAt(program, words).outputHelp(),
   }).argument('[command...]', 'the command');
   program
     .command('__complete', { hidden: true })
@@ -57,7 +57,7 @@ export function addGeneral(program: Command, terminal: Terminal): void {
     });
 }
 
-function helpOf(program: Command, words: readonly string[]): Command {
+function commandAt(program: Command, words: readonly string[]): Command {
   return words.reduce((command, word) => {
     const next = commandNamed(command, word);
     if (next === undefined) throw unknownCommand(command, word);

@@ -15,7 +15,10 @@ export const FILES_CHANGED = 45;
  * - `compare` walks both trees, and runs its third argument on each link that is in the way. cp would write through
  *   such links.
  * - `place` moves or copies one source.
- * - `each` runs `check` or `place` for every source.
+ * - `each` runs `check` or `place` for every source, with `$from` and `$to` set.
+ *
+ * They use variables of {@link RECEIVE}: `$stage` has the unpacked files, `$into` is the directory that receives them,
+ * and `$count` is the number of sources.
  */
 const MERGING = `
 compare() {
@@ -66,8 +69,9 @@ command -v tar >/dev/null || fail 1 'the guest has no tar: add pkgs.gnutar to it
 export TAR_OPTIONS=--no-unquote`;
 
 /**
- * Unpacks next to the target, and changes the target only when everything has arrived. Arguments: the target, the last
- * member of the archive, and for each source its member and its name.
+ * Receives a tar archive on standard input. It unpacks next to the target, and changes the target only when everything
+ * has arrived. Arguments: the target, the path of the archive's last entry, which proves that it is complete, and for
+ * each source its path in the archive and its name in the target.
  */
 export const RECEIVE = `${COMMON}${MERGING}
 target=$1 last=$2

@@ -13,9 +13,9 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { FILES_CHANGED, NO_SUCH_PATH, RECEIVE, SEND } from './copy-scripts.ts';
-import { type Amount, place, sanitiseFiles, survey } from './local-files.ts';
-import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
-import { finished, type Program, start } from './programs.ts';
+import { type CopySize, measureSources, place, sanitiseFiles } from './local-files.ts';
+import { type LoginOptions, UNATTENDED_FLAGS, withLogin } from './login.ts';
+import { type Program, start, waitForPrograms } from './programs.ts';
 import { scriptLine } from './shell-text.ts';
 
 /**
@@ -48,8 +48,11 @@ function nameOf(path: string): string {
   return ['', '..'].includes(basename(path)) ? '.' : basename(path);
 }
 
-/** Connects the output of one program to the input of another, and shows the progress. */
-async function pump(context: Context, from: Program, to: Program, total: string): Promise<number[]> {
+/**
+ * Connects the output of one program to the input of another, shows the progress, and returns both exit codes. `total`
+ * is the text after the number of bytes.
+ */
+async function pipeWithProgress(context: Context, from: Program, to: Program, total: string): Promise<number[]> {
   const { terminal } = context;
   const output = from.child.stdout;
   const input = to.child.stdin;
@@ -60,7 +63,7 @@ async function pump(context: Context, from: Program, to: Program, total: string)
   output?.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
   });
-  // The exit code of the receiver tells why it has stopped reading.
+  // Ignore a broken pipe: the exit code of the receiver tells why it has stopped reading.
   if (input !== null) output?.pipe(input).on('error', () => input.destroy());
   to.child.once('close', (code) => (code === 0 ? output?.resume() : output?.destroy()));
   const timer = setInterval(() => {
@@ -70,13 +73,14 @@ async function pump(context: Context, from: Program, to: Program, total: string)
     terminal.stderr.write(`\r\x1b[Kcopying: ${formatBytes(bytes)}${total}`);
   }, PROGRESS_MS);
   try {
-    return await finished(terminal, [from, to]);
+    return await waitForPrograms(terminal, [from, to]);
   } finally {
     clearInterval(timer);
     if (hasDrawn) terminal.stderr.write('\r\x1b[K');
   }
 }
 
+/** One run of tar on each side. */
 interface Transfer {
   readonly guest: GuestPath;
   /** The command for the guest. */
@@ -84,8 +88,8 @@ interface Transfer {
   /** Arguments and directory of the local tar. */
   readonly tar: readonly string[];
   readonly cwd: string;
-  /** Set for a copy to the guest. */
-  readonly sends?: Amount;
+  /** The size of the sources. Set only for a copy to the guest. */
+  readonly sends?: CopySize;
 }
 
 async function transfer(
@@ -95,11 +99,11 @@ async function transfer(
 ): Promise<void> {
   let problem: string | undefined;
   const code = await withLogin(context, guest.vm, options, async (login) => {
-    const ssh = start(context.terminal, 'ssh', login.argumentsFor([...UNATTENDED, '-T'], [line]), {});
+    const ssh = start(context.terminal, 'ssh', login.argumentsFor([...UNATTENDED_FLAGS, '-T'], [line]), {});
     const tar = start(context.terminal, 'tar', local.tar, { cwd: local.cwd, env: TAR_ENV });
     const codes = await (sends === undefined
-      ? pump(context, ssh, tar, '')
-      : pump(context, tar, ssh, ` of ${formatBytes(sends.bytes)}`));
+      ? pipeWithProgress(context, ssh, tar, '')
+      : pipeWithProgress(context, tar, ssh, ` of ${formatBytes(sends.bytes)}`));
     const sshCode = await ssh.ended;
     if (sshCode === FILES_CHANGED && sends === undefined && (await tar.ended) === 0) {
       context.warn([`files changed during the copy: ${ssh.said()}`]);
@@ -120,39 +124,44 @@ async function upload(
   options: LoginOptions,
   sources: readonly string[],
   guest: GuestPath,
-): Promise<Amount> {
+): Promise<CopySize> {
   const names = sources.map(nameOf);
-  const twice = names.find((name, at) => name !== '.' && names.indexOf(name) < at);
-  if (twice !== undefined)
-    throw new UsageError(`two sources have the name ${printable(twice)}: copy them to different targets`);
-  const real = sources.map((path) => realpathSync(resolve(context.terminal.cwd, path)));
-  const outermost = [...new Set(real)].filter((path) => !real.some((other) => path.startsWith(`${other}/`)));
-  const sends = survey(outermost);
-  // tar accepts an archive that breaks off between two files. So the guest looks for this last member.
-  const last = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-copy-')));
+  const duplicateName = names.find((name, at) => name !== '.' && names.indexOf(name) < at);
+  if (duplicateName !== undefined)
+    throw new UsageError(`two sources have the name ${printable(duplicateName)}: copy them to different targets`);
+  const realPaths = sources.map((path) => realpathSync(resolve(context.terminal.cwd, path)));
+  const outermost = [...new Set(realPaths)].filter((path) => !realPaths.some((other) => path.startsWith(`${other}/`)));
+  const sends = measureSources(outermost);
+  // tar accepts an archive that breaks off between two files. So the archive ends with an empty marker directory, which
+  // the guest looks for.
+  const endMarker = realpathSync(mkdtempSync(join(tmpdir(), 'n3x-copy-')));
   try {
-    const line = scriptLine(RECEIVE, [guest.path, last, ...real.flatMap((path, at) => [path, names[at] ?? ''])]);
-    const tar = ['-cf', '-', ...[...outermost, last].map((path) => `.${path}`)];
+    const line = scriptLine(RECEIVE, [
+      guest.path,
+      endMarker,
+      ...realPaths.flatMap((path, at) => [path, names[at] ?? '']),
+    ]);
+    const tar = ['-cf', '-', ...[...outermost, endMarker].map((path) => `.${path}`)];
     await transfer(context, options, { guest, line, tar, cwd: '/', sends });
     return sends;
   } finally {
-    rmSync(last, { recursive: true });
+    rmSync(endMarker, { recursive: true });
   }
 }
 
-async function download(context: Context, options: LoginOptions, guest: GuestPath, given: string): Promise<Amount> {
+async function download(context: Context, options: LoginOptions, guest: GuestPath, given: string): Promise<CopySize> {
   const absolute = resolve(context.terminal.cwd, given);
   const target = existsSync(absolute) ? realpathSync(absolute) : absolute;
   const existing = statSync(target, { throwIfNoEntry: false });
   if (existing?.isDirectory() === false && !existing.isFile()) {
     throw new UsageError(`${given} is not a file or directory: use n3xctl vm exec ${guest.vm} -- cat FILE`);
   }
-  const isInto = existing?.isDirectory() === true || given.endsWith('/');
+  const isIntoDirectory = existing?.isDirectory() === true || given.endsWith('/');
   const name = nameOf(guest.path);
-  const stage = mkdtempSync(join(realpathSync(isInto ? target : dirname(target)), '.n3x-copy.'));
+  const tempDirectory = mkdtempSync(join(realpathSync(isIntoDirectory ? target : dirname(target)), '.n3x-copy.'));
   try {
     // Unpack into a subdirectory, because an archive can change the mode of the directory that it is unpacked in.
-    const cwd = join(stage, 'files');
+    const cwd = join(tempDirectory, 'files');
     mkdirSync(cwd);
     const line = scriptLine(SEND, [name === '.' ? guest.path : dirname(guest.path), name]);
     await transfer(context, options, { guest, line, tar: ['-xof', '-', '--no-same-permissions'], cwd });
@@ -160,11 +169,11 @@ async function download(context: Context, options: LoginOptions, guest: GuestPat
     const arrived = lstatSync(join(cwd, name), { throwIfNoEntry: false });
     if (arrived === undefined || arrived.isSymbolicLink())
       throw new UsageError(`${guest.vm}:${guest.path} is not a file or directory`);
-    place(join(cwd, name), isInto ? join(target, name) : target);
+    place(join(cwd, name), isIntoDirectory ? join(target, name) : target);
     return amount;
   } finally {
-    sanitiseFiles(stage);
-    rmSync(stage, { recursive: true });
+    sanitiseFiles(tempDirectory);
+    rmSync(tempDirectory, { recursive: true });
   }
 }
 
@@ -173,7 +182,7 @@ async function copyInOrOut(
   options: LoginOptions,
   sources: readonly string[],
   target: string,
-): Promise<Amount> {
+): Promise<CopySize> {
   const to = guestPath(context, target);
   const [from] = sources.flatMap((text) => guestPath(context, text) ?? []);
   if (from === undefined) {
@@ -187,7 +196,7 @@ async function copyInOrOut(
 }
 
 /** Converts an error of the local file system to a one-line `N3xError`. Other errors are returned unchanged. */
-function readable(error: NodeJS.ErrnoException): Error {
+function toReadableError(error: NodeJS.ErrnoException): Error {
   if (error.path === undefined || error.errno === undefined) return error;
   const path = printable(error.syscall === 'mkdtemp' ? dirname(error.path) : error.path);
   const message = `${path}: ${getSystemErrorMap().get(error.errno)?.[1] ?? error.code}`;
@@ -201,7 +210,7 @@ export async function copy(context: Context, args: readonly string[], options: L
   const sources = args.slice(0, -1);
   const target = args.at(-1) ?? '';
   const { files, bytes } = await copyInOrOut(context, options, sources, target).catch((error: Error) => {
-    throw readable(error);
+    throw toReadableError(error);
   });
   const text = () =>
     `copied ${files} ${files === 1 ? 'file' : 'files'} (${formatBytes(bytes)}) to ${printable(target)}\n`;

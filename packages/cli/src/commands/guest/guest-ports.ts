@@ -8,11 +8,11 @@ import { isDenial } from '../../sdk/client/answers.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { TUNNEL_UPGRADE } from '../../sdk/operations/operations.ts';
-import { OPEN_MS, UP } from './login.ts';
+import { OPEN_MS, UP_PHASES } from './login.ts';
 import { openSshPorts, type SshPorts, type SshPortsOptions } from './ssh-ports.ts';
 
 /** Time in ms that a connection waits for a VM that restarts or moves. */
-const HOLD_MS = 60_000;
+const CONNECT_WAIT_MS = 60_000;
 const RETRY_MS = 500;
 /** Maximum number of tunnels that are being opened at once. A host limits the TLS handshakes from one address. */
 const OPENING_MAX = 6;
@@ -21,8 +21,10 @@ const OPENING_MAX = 6;
  * Whether the error rules out later connections too, for example because the VM was deleted or the caller's access has
  * ended.
  */
-export function isFinal(error: unknown): boolean {
+export function isFatal(error: unknown): boolean {
+  // An error that comes neither from the cluster nor from the connection is a bug.
   if (!(error instanceof N3xError)) return !(error instanceof ConnectionError);
+  // A `notFound` for a VM that still has a `phase` does not mean that it was deleted.
   return (
     (error.code === ERROR_CODES.notFound && error.details?.['kind'] === 'vm' && !('phase' in error.details)) ||
     isDenial(error)
@@ -34,10 +36,12 @@ export function isFinal(error: unknown): boolean {
  * answer later.
  */
 function isClosedPort(error: unknown): boolean {
+  // `ways` in the details shows that n3xd has tried to reach the guest.
   return error instanceof N3xError && 'ways' in (error.details ?? {}) && error.details?.['silent'] !== true;
 }
 
-const bootOf = ({ uid, assignment, status }: VmView): string => `${uid} ${assignment?.epoch} ${status.pid}`;
+/** Identifies one boot of a VM. */
+const bootIdOf = ({ uid, assignment, status }: VmView): string => `${uid} ${assignment?.epoch} ${status.pid}`;
 
 /**
  * Connects to the ports of one VM: through ssh once {@link GuestPorts.logIn} has succeeded, and otherwise through the
@@ -48,9 +52,10 @@ export class GuestPorts {
   readonly #name: string;
   readonly #options: SshPortsOptions;
   #ssh: SshPorts | undefined;
-  #boot = '';
+  /** The boot that ssh is logged into. */
+  #loggedInBoot = '';
   readonly #closed = new AbortController();
-  /** The latest attempts to open a tunnel. A new one waits for the oldest. */
+  /** The last `OPENING_MAX` attempts to open a tunnel. A new one waits for the oldest. */
   readonly #opening: Promise<unknown>[] = [];
   #preparing: Promise<void> | undefined;
 
@@ -64,7 +69,7 @@ export class GuestPorts {
   async logIn(vm: VmView): Promise<void> {
     this.#ssh?.close();
     this.#ssh = await openSshPorts(this.#context, vm, this.#options);
-    this.#boot = bootOf(vm);
+    this.#loggedInBoot = bootIdOf(vm);
     if (this.#closed.signal.aborted) this.#ssh.close();
   }
 
@@ -73,7 +78,7 @@ export class GuestPorts {
    * false.
    */
   async connect(port: number, stillWanted: (why: unknown) => boolean): Promise<Duplex> {
-    const deadline = new Deadline(this.#context.timeoutMs ?? HOLD_MS);
+    const deadline = new Deadline(this.#context.timeoutMs ?? CONNECT_WAIT_MS);
     for (;;) {
       try {
         this.#preparing ??= this.#prepare().finally(() => {
@@ -83,7 +88,7 @@ export class GuestPorts {
         if (this.#ssh !== undefined) return await this.#ssh.connect(port);
         return await this.#tunnel(port, deadline);
       } catch (error) {
-        if (isClosedPort(error) || isFinal(error) || deadline.remainingMs() <= RETRY_MS || !stillWanted(error))
+        if (isClosedPort(error) || isFatal(error) || deadline.remainingMs() <= RETRY_MS || !stillWanted(error))
           throw error;
       }
       await pause(RETRY_MS);
@@ -96,8 +101,8 @@ export class GuestPorts {
       const options = { params: { name: this.#name }, query: { port }, signal: this.#closed.signal };
       return (await this.#context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options)).stream;
     };
-    const before = this.#opening.length < OPENING_MAX ? undefined : this.#opening.shift();
-    const opening = before?.then(open, open) ?? open();
+    const oldest = this.#opening.length < OPENING_MAX ? undefined : this.#opening.shift();
+    const opening = oldest?.then(open, open) ?? open();
     this.#opening.push(opening);
     return opening;
   }
@@ -119,7 +124,7 @@ export class GuestPorts {
       params: { name: this.#name },
       query: { consistency: 'stale' },
     });
-    if (!UP.has(vm.phase)) throw new N3xError(ERROR_CODES.refused, `vm ${vm.name} is ${vm.phase}`);
-    if (this.#ssh !== undefined && (!this.#ssh.isOpen() || this.#boot !== bootOf(vm))) await this.logIn(vm);
+    if (!UP_PHASES.has(vm.phase)) throw new N3xError(ERROR_CODES.refused, `vm ${vm.name} is ${vm.phase}`);
+    if (this.#ssh !== undefined && (!this.#ssh.isOpen() || this.#loggedInBoot !== bootIdOf(vm))) await this.logIn(vm);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Stores host keys of guests by the VM's uid, so that ssh does not warn about a new VM with an old name. A guest with its root in
- * memory makes new keys at each boot, so the boot is part of the name too. This is safe, because n3xd finds the guest by its
- * process and not by a name or address.
+ * Stores the ssh host keys of guests by the VM's uid, so that ssh does not warn about a new VM with an old name. A
+ * guest with its root in memory makes new keys at each boot, so the start time is part of the alias too. This is safe,
+ * because n3xd finds the guest by its process and not by a name or address.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

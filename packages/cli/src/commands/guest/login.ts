@@ -27,16 +27,16 @@ export interface LoginOptions {
 /** How long, in ms, one attempt to reach the guest may take. */
 export const OPEN_MS = 12_000;
 /** Time in ms after its start during which a guest's ssh server may not be up yet. */
-const YOUNG_MS = 60_000;
-/** Replaces `YOUNG_MS` for an image-based VM, which may count as running while it is still in its firmware. */
-const BOOT_MS = 300_000;
+const SSH_STARTUP_MS = 60_000;
+/** Replaces `SSH_STARTUP_MS` for an image-based VM, which may count as running while it is still in its firmware. */
+const IMAGE_BOOT_MS = 300_000;
 const RETRY_MS = 500;
 /** Phases from which a VM reaches `running` without the user's help. */
-const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting', 'stopping']);
+const TRANSITIONAL_PHASES: ReadonlySet<string> = new Set(['pending', 'building', 'starting', 'stopping']);
 /** Phases in which a guest may answer. */
-export const UP: ReadonlySet<string> = new Set(['running', 'unhealthy']);
-/** Flags for runs without a login shell. They override the user's settings, and notice a guest that has gone. */
-export const UNATTENDED = ['-e', 'none', '-o', 'RemoteCommand=none', '-o', 'ServerAliveInterval=15'];
+export const UP_PHASES: ReadonlySet<string> = new Set(['running', 'unhealthy']);
+/** Flags of ssh for runs without a login shell. They override the user's settings, and notice a guest that has gone. */
+export const UNATTENDED_FLAGS = ['-e', 'none', '-o', 'RemoteCommand=none', '-o', 'ServerAliveInterval=15'];
 
 /** A connection to the ssh server of a guest, for one run of ssh. */
 export interface Login {
@@ -51,7 +51,7 @@ function isImageBased({ spec: { source } }: VmView): boolean {
 
 /** The default time limit in ms for reaching the ssh server of a VM. */
 export function loginMs(vm: VmView): number {
-  return isImageBased(vm) ? BOOT_MS : REQUEST_TIMEOUT_MS;
+  return isImageBased(vm) ? IMAGE_BOOT_MS : REQUEST_TIMEOUT_MS;
 }
 
 /** Connects to the ssh server of a running VM. Rejects with a hint if it has none. */
@@ -61,7 +61,7 @@ export async function openLogin(
   options: LoginOptions,
   deadline: Deadline,
 ): Promise<Login> {
-  const { stream, startedAt } = await reach(context, vm, deadline);
+  const { stream, startedAt } = await connectToSshServer(context, vm, deadline);
   const known = knownGuest(context.terminal.env, vm.uid, startedAt);
   const proxy = await relay(stream);
   const settings = {
@@ -101,7 +101,7 @@ export async function withLogin(
     const exitCode = await run(login);
     if (exitCode === SSH_FAILED) {
       await throwIfRevoked(context.client, { action: 'vm.tunnel', name });
-      await tellKeys(context, vm, options);
+      await hintAcceptedKeys(context, vm, options);
     }
     return exitCode;
   } finally {
@@ -110,11 +110,11 @@ export async function withLogin(
 }
 
 /** After a failed login, prints which ssh keys the guest accepts, if the caller has none of them. */
-async function tellKeys(context: Context, { name, spec }: VmView, { identity }: LoginOptions): Promise<void> {
+async function hintAcceptedKeys(context: Context, { name, spec }: VmView, { identity }: LoginOptions): Promise<void> {
   const keys = spec.source.kind === 'inline' ? spec.source.sshKeys : undefined;
   if (keys === undefined || identity !== undefined || context.quiet) return;
-  const own = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
-  if (keys.some((key) => own.includes(sshKeyIdentity(key)))) return;
+  const ownKeys = (await callerKeys(context.terminal.env)).map(sshKeyIdentity);
+  if (keys.some((key) => ownKeys.includes(sshKeyIdentity(key)))) return;
   const update = `, or add yours: n3xctl vm update ${name} --add-ssh-key FILE`;
   context.note(`hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE)${update}`);
 }
@@ -124,23 +124,23 @@ export async function runningVm(context: Context, name: string): Promise<VmView>
   const found = await findEither(context, name, context.requestDeadline());
   if ('set' in found) throw notAVmError(name);
   const { vm } = found;
-  const wanted = vm.power === 'running' && !vm.deleting;
-  if (wanted && UP.has(vm.phase)) return vm;
+  const shouldRun = vm.power === 'running' && !vm.deleting;
+  if (shouldRun && UP_PHASES.has(vm.phase)) return vm;
   // A stopped VM is about to run if its host has not seen the start request yet, or is in the middle of a restart.
-  const isAsked = vm.status.observedGeneration < vm.generation || vm.status.observedRestarts < vm.restarts;
-  if (wanted && (ON_ITS_WAY.has(vm.phase) || (vm.phase === 'stopped' && isAsked))) {
-    // A VM may never get a host, and only a terminal has a progress line.
+  const hasPendingStart = vm.status.observedGeneration < vm.generation || vm.status.observedRestarts < vm.restarts;
+  if (shouldRun && (TRANSITIONAL_PHASES.has(vm.phase) || (vm.phase === 'stopped' && hasPendingStart))) {
+    // A VM may never get a host. Without a terminal there is no progress line, so say what the command waits for.
     if (vm.phase === 'pending' && context.terminal.stderr.isTTY !== true) {
       context.tell(`waiting for vm ${name}, which is ${stateText(vm)}`);
     }
     return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
   }
   throw new CommandFailure(ERROR_CODES.refused, `vm ${name} is not running: ${stateText(vm)}`, {
-    ...(vm.deleting ? {} : { hint: wanted ? `n3xctl vm logs ${name}` : `n3xctl vm start ${name} --wait` }),
+    ...(vm.deleting ? {} : { hint: shouldRun ? `n3xctl vm logs ${name}` : `n3xctl vm start ${name} --wait` }),
   });
 }
 
-interface Reached {
+interface SshConnection {
   readonly stream: Duplex;
   /** Tells one boot of the guest from another. */
   readonly startedAt: string;
@@ -150,21 +150,22 @@ interface Reached {
  * Opens a connection to the guest's ssh server, and waits for its greeting. Retries while the guest has only just
  * booted.
  */
-async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<Reached> {
+async function connectToSshServer(context: Context, vm: VmView, deadline: Deadline): Promise<SshConnection> {
   const { name, status } = vm;
   const { interrupted } = context.terminal;
   // An image-based guest can reboot without n3x noticing. So with `--timeout`, retry however long ago the VM started.
-  const youngMs = isImageBased(vm) ? (context.timeoutMs === undefined ? BOOT_MS : Infinity) : YOUNG_MS;
+  const startupMs = isImageBased(vm) ? (context.timeoutMs === undefined ? IMAGE_BOOT_MS : Infinity) : SSH_STARTUP_MS;
   for (let attempt = 1; ; attempt++) {
     let why: string;
     let lacksVsock = false;
     try {
       const options = { params: { name }, query: { port: 22 }, signal: interrupted };
       const { stream, headers } = await context.client.upgrade('openVmTunnel', TUNNEL_UPGRADE, options);
-      if (await speaks(stream)) return { stream, startedAt: String(headers[GUEST_STARTED_HEADER]) };
+      if (await sendsGreeting(stream)) return { stream, startedAt: String(headers[GUEST_STARTED_HEADER]) };
       stream.destroy();
       why = 'nothing answers on its port 22';
     } catch (error) {
+      // Retry only if n3xd has tried to reach the guest and failed, which `ways` in the details shows.
       if (
         !(error instanceof N3xError) ||
         error.code !== ERROR_CODES.unreachable ||
@@ -175,9 +176,9 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
       why = error.message;
       lacksVsock = error.details?.['lacksVsock'] === true;
     }
-    const isYoung = Date.now() - status.sinceMs < youngMs;
-    if (!isYoung || interrupted.aborted || deadline.remainingMs() <= RETRY_MS)
-      throw await noLogin(context, vm, why, lacksVsock);
+    const mayStillBeBooting = Date.now() - status.sinceMs < startupMs;
+    if (!mayStillBeBooting || interrupted.aborted || deadline.remainingMs() <= RETRY_MS)
+      throw await noSshServerError(context, vm, why, lacksVsock);
     if (attempt === 1 && isImageBased(vm))
       context.tell(`waiting for the ssh server of vm ${name}; to watch it boot: n3xctl vm screen ${name}`);
     await pause(RETRY_MS);
@@ -185,7 +186,7 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
 }
 
 /** Whether the other side sends something before it closes. The data stays in the stream. */
-function speaks(stream: Duplex): Promise<boolean> {
+function sendsGreeting(stream: Duplex): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => finish(false), OPEN_MS);
     const finish = (spoke: boolean) => {
@@ -211,21 +212,21 @@ function speaks(stream: Duplex): Promise<boolean> {
 }
 
 /** The error for a guest without a reachable ssh server, with a hint. */
-async function noLogin(
+async function noSshServerError(
   context: Context,
   { name, spec: { source }, allocation }: VmView,
   why: string,
   lacksVsock: boolean,
 ): Promise<CommandFailure> {
-  const hasOwnSystem = source.kind === 'inline' && source.boot !== undefined;
-  const meanwhile = `meanwhile: n3xctl vm ${hasOwnSystem ? 'screen' : 'console'} ${name}`;
+  const bootsFromImage = source.kind === 'inline' && source.boot !== undefined;
+  const meanwhile = `meanwhile: n3xctl vm ${bootsFromImage ? 'screen' : 'console'} ${name}`;
   const message = `cannot reach an ssh server in the guest of vm ${name}`;
   const details = { why };
   if (source.kind === 'inline') {
     const hint =
-      source.sshKeys === undefined && !hasOwnSystem
+      source.sshKeys === undefined && !bootsFromImage
         ? `n3xctl vm update ${name} --ssh-key FILE --wait restarts it with a login; ${meanwhile}`
-        : `${why}; ${hasOwnSystem ? 'it may still be booting: --timeout 10m waits longer; ' : ''}${meanwhile}`;
+        : `${why}; ${bootsFromImage ? 'it may still be booting: --timeout 10m waits longer; ' : ''}${meanwhile}`;
     return new CommandFailure(ERROR_CODES.unreachable, message, { hint, details });
   }
   const [key = 'ssh-ed25519 AAAA...'] = await callerKeys(context.terminal.env);

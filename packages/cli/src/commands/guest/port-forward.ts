@@ -11,7 +11,7 @@ import { parsePort } from '../../sdk/requests/network.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { throwIfForbidden } from '../../verbs/permission.ts';
 import { untilStopped } from '../../verbs/until-stopped.ts';
-import { GuestPorts, isFinal } from './guest-ports.ts';
+import { GuestPorts, isFatal } from './guest-ports.ts';
 import { type LoginOptions, runningVm } from './login.ts';
 
 /** Flags of `vm port-forward`. */
@@ -50,9 +50,9 @@ async function listen(server: Server, address: string, { localPort, guestPort }:
     await once(server.listen(localPort, address), 'listening');
   } catch (error) {
     const code = codeOf(error);
-    const other = `name another one as LOCAL:${guestPort}, or any free one as :${guestPort}`;
-    if (code === 'EADDRINUSE') throw new N3xError(ERROR_CODES.conflict, `local port ${localPort} is in use: ${other}`);
-    if (code === 'EACCES') throw new UsageError(`only root may listen on port ${localPort}: ${other}`);
+    const advice = `name another one as LOCAL:${guestPort}, or any free one as :${guestPort}`;
+    if (code === 'EADDRINUSE') throw new N3xError(ERROR_CODES.conflict, `local port ${localPort} is in use: ${advice}`);
+    if (code === 'EACCES') throw new UsageError(`only root may listen on port ${localPort}: ${advice}`);
     throw code === 'EADDRNOTAVAIL' ? new UsageError(`--address: this computer has no address ${address}`) : error;
   }
   const bound = server.address();
@@ -68,15 +68,15 @@ async function chooseTransport(
 ): Promise<'ssh' | 'network'> {
   if (via === 'network') return via;
   const { source } = vm.spec;
-  const insists = via === 'ssh' || identity !== undefined;
+  const requiresSsh = via === 'ssh' || identity !== undefined;
   let why = `vm ${vm.name} has no ssh login`;
   try {
-    if (insists || source.kind !== 'inline' || source.sshKeys !== undefined) {
+    if (requiresSsh || source.kind !== 'inline' || source.sshKeys !== undefined) {
       await ports.logIn(vm);
       return 'ssh';
     }
   } catch (error) {
-    if (insists || isFinal(error) || context.terminal.interrupted.aborted) throw error;
+    if (requiresSsh || isFatal(error) || context.terminal.interrupted.aborted) throw error;
     why = describeError(error).replace(/\.$/, '');
   }
   context.tell(`${why}. So the service must listen on the guest's network, and its firewall must allow the port`);
@@ -87,7 +87,7 @@ async function chooseTransport(
  * Returns a function that prints a note, unless it printed the same one recently. Many connections may fail for the
  * same reason.
  */
-function noter(context: Context): (text: string) => void {
+function throttledNotes(context: Context): (text: string) => void {
   const recent = new Set<string>();
   return (text) => {
     if (recent.has(text)) return;
@@ -108,15 +108,17 @@ export async function portForward(
   if (isIP(address) === 0) throw new UsageError(`--address: "${address}" is not an IP address, such as ::1 or 0.0.0.0`);
   const vm = await runningVm(context, name);
   await throwIfForbidden(context, { action: 'vm.tunnel', name });
-  const note = noter(context);
+  const note = throttledNotes(context);
   const ports = new GuestPorts(context, name, {
     ...options,
     ports: wanted.map(({ guestPort }) => guestPort),
     onRefused: (why) =>
       note(`the guest's localhost did not accept the connection (${why}): start the service, or try --via network`),
   });
-  const chosen = Promise.withResolvers<void>();
-  const failed = Promise.withResolvers<unknown>();
+  // The ports listen before the transport is chosen. Early connections wait for this.
+  const transportChosen = Promise.withResolvers<void>();
+  // Resolves with an error that ends the command.
+  const fatalError = Promise.withResolvers<unknown>();
   const servers: Server[] = [];
   const sockets = new Set<Socket>();
   const serve = async (socket: Socket, port: number): Promise<void> => {
@@ -126,10 +128,10 @@ export async function portForward(
       return !socket.destroyed;
     };
     try {
-      await chosen.promise;
+      await transportChosen.promise;
       splice(socket, await ports.connect(port, stillWanted));
     } catch (error) {
-      if (isFinal(error)) failed.resolve(error);
+      if (isFatal(error)) fatalError.resolve(error);
       else if (!socket.destroyed) note(`a connection failed: ${describeError(error)}`);
       socket.destroy();
     }
@@ -147,7 +149,7 @@ export async function portForward(
       server.on('error', (error) => note(`a connection failed: ${describeError(error)}`));
     }
     const via = await chooseTransport(context, vm, ports, options);
-    chosen.resolve();
+    transportChosen.resolve();
     if (!/^(127\.|::1$)/.test(address)) context.warn([`everyone who reaches ${address} can use these ports`]);
     const line = ({ localPort, guestPort }: Forward): string => {
       const local = `${isIP(address) === 6 ? `[${address}]` : address}:${localPort}`;
@@ -155,7 +157,7 @@ export async function portForward(
     };
     await untilStopped(context.terminal, async () => {
       await context.showItem({ vm: name, address, via, forwards }, () => forwards.map(line).join(''));
-      throw await failed.promise;
+      throw await fatalError.promise;
     });
   } finally {
     for (const server of servers) server.close();

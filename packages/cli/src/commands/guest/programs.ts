@@ -9,6 +9,7 @@ import { signalExitCode } from '../../verbs/until-stopped.ts';
 
 /** Exit code of ssh for its own errors, such as a refused key (ssh(1)). */
 export const SSH_FAILED = 255;
+/** The package to suggest for each program that is missing. */
 const PACKAGES = { ssh: 'OpenSSH', 'ssh-keygen': 'OpenSSH', tar: 'GNU tar or bsdtar' };
 /** Characters that are kept of a program's messages. */
 const KEPT_LENGTH = 600;
@@ -48,18 +49,19 @@ export function start(
  * Waits for the programs, and returns their exit codes. Meanwhile it forwards n3xctl's signals to them. Throws
  * `ExitWith` if a signal ended one.
  */
-export async function finished({ takeSignals }: Terminal, programs: readonly Program[]): Promise<number[]> {
+export async function waitForPrograms({ takeSignals }: Terminal, programs: readonly Program[]): Promise<number[]> {
   let signalled: number | undefined;
-  const giveBack = takeSignals?.((signal) => {
+  const releaseSignals = takeSignals?.((signal) => {
     signalled = signalExitCode(signal);
     for (const { child } of programs) child.kill(signal);
   });
   try {
     const codes = await Promise.all(programs.map(({ ended }) => ended));
+    // An exit code above 128 means that a signal ended the program.
     if (signalled !== undefined && codes.some((code) => code > 128)) throw new ExitWith(signalled);
     return codes;
   } finally {
     for (const { child } of programs) child.kill();
-    giveBack?.();
+    releaseSignals?.();
   }
 }

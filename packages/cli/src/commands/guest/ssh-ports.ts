@@ -11,7 +11,7 @@ import type { Context } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { codeOf } from '../../sdk/client/dialer.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { type LoginOptions, loginMs, openLogin, UNATTENDED } from './login.ts';
+import { type LoginOptions, loginMs, openLogin, UNATTENDED_FLAGS } from './login.ts';
 import { start } from './programs.ts';
 
 const POLL_MS = 20;
@@ -48,7 +48,7 @@ export async function openSshPorts(context: Context, vm: VmView, options: SshPor
   // ssh uses the first value given for a setting, so `SETTINGS` must come first.
   const args = [
     ...SETTINGS.flatMap((one) => ['-o', one]),
-    ...login.argumentsFor([...UNATTENDED, '-N', ...forwards], []),
+    ...login.argumentsFor([...UNATTENDED_FLAGS, '-N', ...forwards], []),
   ];
   const ssh = start(context.terminal, 'ssh', args, { stdio: ['ignore', 'ignore', 'pipe'] });
   ssh.child.stderr?.on('data', (text: string) => {

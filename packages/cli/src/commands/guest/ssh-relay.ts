@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import { shellWord } from '@n3x/core/base/shell-word';
 
 /** The program of the ProxyCommand: connects its standard streams to a socket. */
-const JOIN = [
+const PROXY_SCRIPT = [
   'const s=require("node:net").connect({path:process.argv[1],allowHalfOpen:true})',
   's.on("error",()=>process.exit(1)).on("end",()=>process.exit())',
   'process.stdin.pipe(s).pipe(process.stdout)',
@@ -53,7 +53,7 @@ export async function relay(stream: Duplex): Promise<SshRelay> {
     throw error;
   }
   return {
-    proxyCommand: [process.execPath, '-e', JOIN, path].map(proxyWord).join(' '),
+    proxyCommand: [process.execPath, '-e', PROXY_SCRIPT, path].map(proxyWord).join(' '),
     close: () => {
       server.close();
       remove();

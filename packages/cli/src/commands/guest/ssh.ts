@@ -5,8 +5,8 @@ import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { signalExitCode } from '../../verbs/until-stopped.ts';
-import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
-import { finished, start } from './programs.ts';
+import { type LoginOptions, UNATTENDED_FLAGS, withLogin } from './login.ts';
+import { start, waitForPrograms } from './programs.ts';
 import { scriptLine } from './shell-text.ts';
 
 /** Flags of `vm exec`. */
@@ -18,7 +18,7 @@ export interface ExecOptions extends LoginOptions {
 }
 
 /** Runs ssh with the user's terminal, and throws `ExitWith` with ssh's exit code. */
-async function onTerminal(
+async function runSsh(
   context: Context,
   [name = '', ...command]: readonly string[],
   options: LoginOptions,
@@ -26,19 +26,20 @@ async function onTerminal(
 ): Promise<void> {
   const { terminal } = context;
   const exitCode = await withLogin(context, name, options, async (login) => {
-    // ssh ignores output that it cannot write: a dump to a full disk would end with 0. So n3xctl writes it.
+    // ssh ignores output that it cannot write, so a dump to a full disk would end with 0. Unless the output is a
+    // terminal, n3xctl writes it instead.
     const output = terminal.stdout.isTTY === true ? 'inherit' : 'pipe';
     const program = start(terminal, 'ssh', login.argumentsFor(flags, command), {
       stdio: ['inherit', output, 'inherit'],
     });
     program.child.stdout?.pipe(terminal.stdout, { end: false });
     // A failed write ends n3xctl immediately. The command has not finished then, so that is no success.
-    const cutOff = () => {
+    const onEarlyExit = () => {
       program.child.kill();
       process.exitCode ||= signalExitCode('SIGPIPE');
     };
-    process.once('exit', cutOff);
-    const [code = 1] = await finished(terminal, [program]).finally(() => process.off('exit', cutOff));
+    process.once('exit', onEarlyExit);
+    const [code = 1] = await waitForPrograms(terminal, [program]).finally(() => process.off('exit', onEarlyExit));
     return code;
   });
   throw new ExitWith(exitCode);
@@ -48,14 +49,10 @@ async function onTerminal(
 export async function ssh(context: Context, args: readonly string[], options: LoginOptions): Promise<void> {
   const { stdin, stdout } = context.terminal;
   // At a terminal, give the command a pseudo-terminal, because it may be interactive.
-  await onTerminal(
-    context,
-    args,
-    options,
-    args.length > 1 && stdin.isTTY === true && stdout.isTTY === true ? ['-t'] : [],
-  );
+  await runSsh(context, args, options, args.length > 1 && stdin.isTTY === true && stdout.isTTY === true ? ['-t'] : []);
 }
 
+/** Turns one `--env` into a shell `export`. A name without a value takes the value on this machine. */
 function exportOf(context: Context, text: string): string {
   const [name = '', value = context.terminal.env[name]] = text.split(/=(.*)/s);
   if (!/^[A-Za-z_]\w*$/.test(name))
@@ -80,6 +77,6 @@ export async function exec(
     ...env.map((text) => exportOf(context, text)),
     'exec "$@"',
   ];
-  const flags = [...UNATTENDED, options.tty === true ? '-tt' : '-T', ...(options.stdin ? [] : ['-n'])];
-  await onTerminal(context, [name, scriptLine(script.join('; '), command)], options, flags);
+  const flags = [...UNATTENDED_FLAGS, options.tty === true ? '-tt' : '-T', ...(options.stdin ? [] : ['-n'])];
+  await runSsh(context, [name, scriptLine(script.join('; '), command)], options, flags);
 }

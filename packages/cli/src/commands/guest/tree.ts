@@ -10,9 +10,10 @@ const VM = ['<vm>', 'name of the VM'] as const;
  * out of `grep -q`.
  */
 function refuseTakenFlags({ args, parent }: Command): void {
-  const typed: unknown = Reflect.get(parent?.parent ?? {}, 'rawArgs');
+  const rawWords: unknown = Reflect.get(parent?.parent ?? {}, 'rawArgs');
   const command = args.slice(1);
-  if (!Array.isArray(typed) || typed.slice(-command.length).every((word, at) => word === command[at])) return;
+  // Nothing was taken if the typed words end with exactly the parsed command.
+  if (!Array.isArray(rawWords) || rawWords.slice(-command.length).every((word, at) => word === command[at])) return;
   throw new UsageError(
     `write -- before the command, so that it gets its flags: n3xctl vm exec ${args[0]} -- ${command[0]} ...`,
   );

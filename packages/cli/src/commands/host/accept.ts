@@ -1,4 +1,6 @@
-/** `host accept` and `host reject`. */
+/**
+ * `host accept` lets a machine that has booted from the network be installed as a host. `host reject` withdraws that.
+ */
 
 import { acceptRequestSchema } from '@n3x/core/api/netboot-routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -19,13 +21,16 @@ interface Flags {
   readonly class?: string;
   readonly flake?: string;
   readonly role?: HostRole;
+  /** `DISK=SERIAL`: the serial number for each disk of the layout that the install wipes. */
   readonly wipe?: readonly string[];
+  /** `PATH=SECRET` for each secret that the new host gets as a file. */
   readonly file?: readonly string[];
   readonly dryRun?: true;
   readonly wait: boolean;
 }
 
-function pairs(flag: string, form: string, texts: readonly string[] = []): Record<string, string> {
+/** Parses the `KEY=VALUE` arguments of a repeatable flag. `form` describes them in an error. */
+function parsePairs(flag: string, form: string, texts: readonly string[] = []): Record<string, string> {
   const found = new Map<string, string>();
   for (const text of texts) {
     const [, key, value] = /^([^=]+)=(.+)$/.exec(text) ?? [];
@@ -38,14 +43,14 @@ function pairs(flag: string, form: string, texts: readonly string[] = []): Recor
 
 /** Waits until the accepted machine is installed, has joined, and has the cluster's state. */
 async function untilMember(context: Context, name: string, peerId: string, deadline: Deadline): Promise<void> {
-  let now = 'is accepted';
+  let stepText = 'is accepted';
   const options = { deadline, signal: context.terminal.interrupted };
-  const waitStatus = () => ({ what: `${name} (${now})`, show: 'n3xctl host list --discovered' });
+  const waitStatus = () => ({ what: `${name} (${stepText})`, show: 'n3xctl host list --discovered' });
   await pollWithProgress(context, deadline, waitStatus, async () => {
     const install = (await context.call('getDiscovery', options)).installs.find((one) => one.peerId === peerId);
-    now = install === undefined ? 'joins' : installText(install);
+    stepText = install === undefined ? 'joins' : installText(install);
     if (install?.step === 'failed')
-      throw new CommandFailure('N3X_DRIVER', `the install of ${name} has ${now}`, {
+      throw new CommandFailure('N3X_DRIVER', `the install of ${name} has ${stepText}`, {
         hint: 'fix that, and accept the machine again',
       });
     if (install !== undefined) return undefined;
@@ -54,12 +59,12 @@ async function untilMember(context: Context, name: string, peerId: string, deadl
       throw new CommandFailure('N3X_CONFLICT', `somebody has rejected or replaced the install of ${name}`);
     if (host.membership === 'joining') return undefined;
     // The object in this query is arbitrary. The host reports `done` for any name, once it has the cluster's state.
-    const asked = context.call('getHostProgress', {
+    const progressRequest = context.call('getHostProgress', {
       ...options,
       params: { name },
       query: { kind: 'network', object: name },
     });
-    const progress = await asked.catch((error: unknown) => {
+    const progress = await progressRequest.catch((error: unknown) => {
       if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_INITIALISED') throw error;
     });
     return progress?.state === 'done' ? host : undefined;
@@ -75,8 +80,8 @@ export async function accept(context: Context, [code = '']: readonly string[], f
     class: flags.class,
     role: flags.role,
     flake: flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase),
-    wipe: pairs('--wipe', 'DISK=SERIAL, like main=S4EWNX0R1', flags.wipe),
-    files: pairs('--file', 'PATH=SECRET', flags.file),
+    wipe: parsePairs('--wipe', 'DISK=SERIAL, like main=S4EWNX0R1', flags.wipe),
+    files: parsePairs('--file', 'PATH=SECRET', flags.file),
   });
   if (data === undefined) {
     const [issue] = error.issues;

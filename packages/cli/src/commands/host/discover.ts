@@ -20,7 +20,9 @@ export const SYSTEM_BUILD_MS = 3_600_000;
 
 interface Flags {
   readonly flake?: string;
+  /** The name of the installer's NixOS configuration. */
   readonly installer: string;
+  /** How long to offer the installer, as a duration. */
   readonly for: string;
   readonly stop?: true;
   readonly yes?: true;
@@ -31,7 +33,11 @@ interface Flags {
  * Waits until each reachable boot server has built the installer or has failed. Returns one that serves it, and all
  * boot servers. Throws if none serves it.
  */
-function untilServed(context: Context, name: string, deadline: Deadline): Promise<[ImageHolder, Discovery['servers']]> {
+function waitUntilServed(
+  context: Context,
+  name: string,
+  deadline: Deadline,
+): Promise<[ImageHolder, Discovery['servers']]> {
   const waitStatus = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const { installers, servers } = await context.call('getDiscovery', {
@@ -40,14 +46,19 @@ function untilServed(context: Context, name: string, deadline: Deadline): Promis
     });
     const image = installers.find((one) => one.name === name);
     if (image?.isOpen !== true) throw new CommandFailure('N3X_CONFLICT', 'the discovery has ended meanwhile');
-    const all = servers
+    // A holder is a boot server's report about the installer. It gets a `url` once it is served, or else a `problem`.
+    const reachableServers = servers
       .filter(({ reachable }) => reachable)
       .map((one) => ({ ...one, holder: image.holders.find(({ hostId }) => hostId === one.id) }));
-    if (all.length === 0 || all.some(({ holder }) => (holder?.url ?? holder?.problem) === undefined)) return undefined;
-    const problems = all.flatMap((one) =>
+    if (
+      reachableServers.length === 0 ||
+      reachableServers.some(({ holder }) => (holder?.url ?? holder?.problem) === undefined)
+    )
+      return undefined;
+    const problems = reachableServers.flatMap((one) =>
       one.holder?.problem ? `${one.name} cannot serve ${name}: ${one.holder.problem}` : [],
     );
-    const holder = all.find((one) => one.holder?.url)?.holder;
+    const holder = reachableServers.find((one) => one.holder?.url)?.holder;
     if (holder === undefined)
       throw new CommandFailure('N3X_DRIVER', problems[0] ?? '', { hint: 'fix that, and run this again' });
     context.warn(problems);
@@ -78,7 +89,7 @@ export async function discover(context: Context, [url]: readonly (string | undef
   const deadline = context.deadline(SYSTEM_BUILD_MS);
   const { installer } = flags;
   const answer = await context.call('startDiscovery', { deadline, body: { flake, installer, forMs } });
-  const served = flags.wait || target ? await untilServed(context, installer, deadline) : undefined;
+  const served = flags.wait || target ? await waitUntilServed(context, installer, deadline) : undefined;
   if (target !== undefined && served !== undefined) await bootIntoInstaller(context, target, ...served);
   const line = target
     ? `${target.host} starts the installer`

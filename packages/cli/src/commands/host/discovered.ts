@@ -1,4 +1,4 @@
-/** `host list --discovered`. */
+/** `host list --discovered`: lists the machines that run the installer and are not hosts yet. */
 
 import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
 import { disksText, suggestedProfile } from '@n3x/core/model/host/hardware-text';
@@ -8,31 +8,33 @@ import { type Column, renderTable } from '../../output/table.ts';
 import { installText, type NewMachine, newMachines } from '../../sdk/texts/install-text.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-function column(head: string, cell: (machine: Discovered) => string, wide = false): Column<NewMachine> {
+/** A column about the machine's own report. It shows `-` for an accepted install without such a report. */
+function machineColumn(head: string, cell: (machine: Discovered) => string, wide = false): Column<NewMachine> {
   return { head, wide, cell: ({ machine }) => (machine === undefined ? '-' : printable(cell(machine))) };
 }
 
 const COLUMNS: readonly Column<NewMachine>[] = [
-  column('CODE', ({ code }) => code),
+  machineColumn('CODE', ({ code }) => code),
   { head: 'MAC', cell: ({ machine, install }) => (machine ?? install)?.macs.join(', ') ?? '' },
-  column('ADDRESS', ({ address }) => address, true),
-  column('MODEL', ({ model }) => model, true),
-  column('SYSTEM', ({ system, firmware }) => `${system}, ${firmware}`, true),
-  column('CPU', ({ vcpu, cpu, system }) => `${vcpu} x ${cpu || system}`),
-  column('MEMORY', ({ memoryMib }) => roughSizeMib(memoryMib)),
-  column('DISKS', disksText),
-  column('PROFILE', suggestedProfile),
+  machineColumn('ADDRESS', ({ address }) => address, true),
+  machineColumn('MODEL', ({ model }) => model, true),
+  machineColumn('SYSTEM', ({ system, firmware }) => `${system}, ${firmware}`, true),
+  machineColumn('CPU', ({ vcpu, cpu, system }) => `${vcpu} x ${cpu || system}`),
+  machineColumn('MEMORY', ({ memoryMib }) => roughSizeMib(memoryMib)),
+  machineColumn('DISKS', disksText),
+  machineColumn('PROFILE', suggestedProfile),
   {
     head: 'STATE',
     cell: ({ install }) => (install ? printable(`${install.name}: ${installText(install)}`) : 'not accepted'),
   },
 ];
 
+/** Says what the user must do or wait for, so that a machine is discovered. */
 function whyEmpty({ servers, installers }: Discovery): string {
   if (servers.length === 0) return 'turn on services.n3x.netboot on a host whose role is not agent';
-  const open = installers.filter(({ isOpen }) => isOpen);
-  if (open.length === 0) return 'run "n3xctl host discover", and switch one on';
-  const holders = open.flatMap((one) => one.holders);
+  const offered = installers.filter(({ isOpen }) => isOpen);
+  if (offered.length === 0) return 'run "n3xctl host discover", and switch one on';
+  const holders = offered.flatMap((one) => one.holders);
   if (holders.some(({ url }) => url)) return 'let one boot from the network, with Secure Boot off';
   return printable(holders[0]?.problem ?? 'the installer is still being built');
 }

@@ -16,12 +16,12 @@ async function emptyHost(context: Context, name: string, mode: DrainMode, option
   context.showNotes(answer);
   if (options.wait === false) {
     const view = await context.call('getDrain', { params: { name } });
-    const done = answer.changed ? (mode === 'drain' ? 'drain begun' : 'evacuation begun') : 'unchanged';
-    const text = () => `host ${name}: ${done} (${drainLine(view)})\n${drainTable(view, context.paint)}`;
+    const outcomeText = answer.changed ? (mode === 'drain' ? 'drain begun' : 'evacuation begun') : 'unchanged';
+    const text = () => `host ${name}: ${outcomeText} (${drainLine(view)})\n${drainTable(view, context.paint)}`;
     return await context.show({ ...view, changed: answer.changed }, { names: [name], text });
   }
-  const spanMs = deadlineSeconds === undefined ? WAIT_TIMEOUT_MS : deadlineSeconds * 1000 + BEYOND_DEADLINE_MS;
-  const view = await waitForDrain(context, name, context.deadline(spanMs));
+  const waitMs = deadlineSeconds === undefined ? WAIT_TIMEOUT_MS : deadlineSeconds * 1000 + BEYOND_DEADLINE_MS;
+  const view = await waitForDrain(context, name, context.deadline(waitMs));
   const count = view.drain?.total ?? 0;
   const text = () =>
     `host ${name}: drained (${count} VM${count === 1 ? '' : 's'} moved); it gets no new VMs until "n3xctl host undrain ${name}"\n${volumesLeftText(view)}`;

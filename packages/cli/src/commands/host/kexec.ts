@@ -10,7 +10,10 @@ import { CommandFailure } from '../../output/error-report.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** Runs as root there. The checksums come over ssh, so nobody on the network can replace the files. */
+/**
+ * Runs as root on that machine: downloads the installer, checks it, and starts it with kexec. The checksums come over
+ * ssh, so nobody on the network can replace the files. {@link bootIntoInstaller} sets its variables.
+ */
 const SCRIPT = `
 set -eu
 PATH=$PATH:/usr/sbin:/sbin
@@ -55,17 +58,19 @@ export async function bootIntoInstaller(
   { built, url }: ImageHolder,
   servers: Discovery['servers'],
 ): Promise<void> {
-  const params = [
+  const kernelParams = [
     built?.params,
     ...servers.slice(0, 3).flatMap(({ addresses }) => addresses.map((one) => `n3x.server=${one}`)),
   ];
-  const values = {
+  const scriptVariables = {
     system: built?.system,
     ...built?.sha256,
     url: `${url}/images/${storeHashOf(built?.path ?? '')}`,
-    params: params.join(' '),
+    params: kernelParams.join(' '),
   };
-  const head = Object.entries(values).map(([name, value = '']) => `${name}='${value.replaceAll("'", "'\\''")}'\n`);
+  const assignments = Object.entries(scriptVariables).map(
+    ([name, value = '']) => `${name}='${value.replaceAll("'", "'\\''")}'\n`,
+  );
   const ssh = spawn('ssh', ['-T', ...words, 'sh'], {
     env: terminal.env,
     signal: terminal.interrupted,
@@ -75,7 +80,7 @@ export async function bootIntoInstaller(
   ssh.stderr.on('data', (chunk) => (stderr = `${stderr}${chunk}`.slice(-2_048)));
   // The braces make the shell read the whole script before it runs any of it. Write errors are ignored: if ssh ends
   // early, its exit code shows that.
-  ssh.stdin.on('error', () => undefined).end(`${head.join('')}{${SCRIPT}} </dev/null\n`);
+  ssh.stdin.on('error', () => undefined).end(`${assignments.join('')}{${SCRIPT}} </dev/null\n`);
   const [code] = await once(ssh, 'close').catch((error: unknown) => {
     stderr = describeError(error);
     return [];

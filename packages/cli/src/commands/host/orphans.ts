@@ -20,10 +20,13 @@ export interface CleanOptions {
 interface HostOrphans {
   readonly host: string;
   readonly orphans: readonly OrphanView[];
+  /** MicroVMs on the host that n3x does not manage. */
   readonly unmanaged: readonly FoundVmView[];
   /** Volumes that another cluster or another host left, or that the cluster has forgotten. */
   readonly left: readonly LeftVolumeView[];
+  /** Files that n3x did not make, and so kept when it removed a VM or a volume from the host. */
   readonly setAside?: readonly SetAsideView[] | undefined;
+  /** Former copies of volumes that have moved to another host. */
   readonly oldCopies?: readonly OldCopyView[] | undefined;
 }
 
@@ -31,7 +34,7 @@ interface HostOrphans {
 const SCAN_TIMEOUT_MS = 30_000;
 const CLEAN_TIMEOUT_MS = 120_000;
 
-const KINDS: Readonly<Record<OrphanView['kind'], string>> = {
+const KIND_NAMES: Readonly<Record<OrphanView['kind'], string>> = {
   process: 'process',
   unit: 'unit',
   unitSettings: 'unit settings',
@@ -47,7 +50,7 @@ function orphanTable(hosts: readonly HostOrphans[]): string {
   return renderTable(
     [
       { head: 'HOST', cell: ({ host }) => host },
-      { head: 'KIND', cell: ({ orphan }) => KINDS[orphan.kind] },
+      { head: 'KIND', cell: ({ orphan }) => KIND_NAMES[orphan.kind] },
       { head: 'WHAT', cell: ({ orphan }) => printable(orphan.what) },
       { head: 'MADE BY', cell: ({ orphan }) => (orphan.ours ? 'n3x' : 'unknown') },
       { head: 'WHY', cell: ({ orphan }) => printable(orphan.why) },
@@ -78,7 +81,7 @@ function unmanagedText({ adoptable, reason, leftBy }: FoundVmView): string {
   return leftBy === undefined ? what : `made by ${leftBy}: ${what}`;
 }
 
-function leftTable(hosts: readonly HostOrphans[]): string {
+function leftVolumeTable(hosts: readonly HostOrphans[]): string {
   const rows = hosts.flatMap(({ host, left }) => left.map((volume) => ({ host, volume })));
   if (rows.length === 0) return '';
   const table = renderTable(
@@ -175,7 +178,7 @@ export async function orphans(context: Context, [name]: readonly string[]): Prom
     { hosts },
     {
       names: hosts.flatMap((host) => host.orphans.map(({ what }) => what)),
-      text: () => leftoverTables(hosts) + unmanagedTable(hosts) + leftTable(hosts),
+      text: () => leftoverTables(hosts) + unmanagedTable(hosts) + leftVolumeTable(hosts),
     },
   );
 }
@@ -211,6 +214,7 @@ export async function clean(context: Context, args: readonly string[], options: 
     deadline: context.deadline(SCAN_TIMEOUT_MS),
     params: { name },
   });
+  // `ours` means that n3x has made the orphan.
   const toDelete = found.items.filter(({ ours }) => ours || all);
   const keptCount = found.items.length - toDelete.length;
   if (keptCount > 0) context.note(`${keptCount} more may not be from n3x, and are kept; --force deletes them too`);
@@ -231,7 +235,7 @@ export async function clean(context: Context, args: readonly string[], options: 
   for (const { orphan, message } of answer.failed) context.note(`${orphan.what}: not deleted: ${message}`);
   await context.show(answer, {
     names: answer.cleaned.map(({ what }) => what),
-    text: () => answer.cleaned.map(({ kind, what }) => `${KINDS[kind]} ${printable(what)}: cleaned\n`).join(''),
+    text: () => answer.cleaned.map(({ kind, what }) => `${KIND_NAMES[kind]} ${printable(what)}: cleaned\n`).join(''),
   });
   if (answer.failed.length > 0) throw new ExitWith(EXIT_CODES.refused);
 }

@@ -1,7 +1,7 @@
 /** Sets and deletes the power method of a host: how its power is switched, by Wake-on-LAN or IPMI. */
 
 import { type PowerMethod, powerMethodSchema } from '@n3x/core/model/host/power-method';
-import { plainMac } from '@n3x/core/model/network/mac';
+import { normaliseMac } from '@n3x/core/model/network/mac';
 import type { Context } from '../../invocation/context.ts';
 import { powerMethodText } from '../../output/power-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -12,9 +12,10 @@ export type MethodOptions = {
   readonly [Flag in 'mac' | 'broadcast' | 'bmc' | 'user' | 'secret' | 'cipher' | 'port']?: string;
 };
 
+/** Builds the power method from the flags, not yet validated. Throws if they mix Wake-on-LAN and IPMI. */
 function draftOf(project: string, { mac, broadcast, bmc, user, secret, cipher, port }: MethodOptions): unknown {
   if (mac !== undefined && (bmc ?? user ?? secret ?? cipher) === undefined)
-    return { type: 'wol', mac: plainMac(mac), broadcast: broadcast ?? '255.255.255.255', port: Number(port ?? 9) };
+    return { type: 'wol', mac: normaliseMac(mac), broadcast: broadcast ?? '255.255.255.255', port: Number(port ?? 9) };
   if (bmc === undefined || user === undefined || secret === undefined || (mac ?? broadcast) !== undefined)
     throw new UsageError('give either --mac for Wake-on-LAN, or --bmc, --user and --secret for IPMI');
   const login = { user, secret: vmNameIn(project, secret), ...(cipher && { cipher: Number(cipher) }) };

@@ -8,8 +8,8 @@ import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
 /** Default time limit in ms of a request. One power command takes up to three runs of ipmitool. */
 const BMC_MS = 40_000;
-/** Time in ms after which a host counts as silent. */
-const SILENT_MS = 3_000;
+/** Time limit in ms for asking a host for its boot id. */
+const BOOT_ID_MS = 3_000;
 /** All reads must work without a quorum. */
 const query = { consistency: 'stale' } as const;
 
@@ -24,8 +24,8 @@ export interface PowerOptions {
 }
 
 /**
- * Returns the options of a power request. It is pinned to one host, so that a slow BMC does not get the same command
- * again from a second host.
+ * Returns the options of a power request. It is pinned to one host, so that a slow BMC (the management controller that
+ * IPMI talks to) does not get the same command again from a second host.
  */
 function requestFor(context: Context, name: string) {
   return { params: { name }, deadline: context.deadline(BMC_MS), pinned: true };
@@ -33,42 +33,42 @@ function requestFor(context: Context, name: string) {
 
 /** `host power NAME on|off|cycle|status`. */
 export async function power(context: Context, args: readonly string[], options: PowerOptions): Promise<void> {
-  const [name = '', order = ''] = args;
-  const cuts = order === 'off' || order === 'cycle';
-  checkFlags(order, options);
-  if (order !== 'status') context.refuseStale();
+  const [name = '', action = ''] = args;
+  const cutsPower = action === 'off' || action === 'cycle';
+  checkFlags(action, options);
+  if (action !== 'status') context.refuseStale();
   // This also finds a host that answers, before a request is pinned to it.
   const { powerMethod } = await context.call('getHost', { params: { name }, query });
-  if (order === 'status') return await status(context, name);
-  if (cuts && powerMethod?.type === 'ipmi') {
+  if (action === 'status') return await status(context, name);
+  if (cutsPower && powerMethod?.type === 'ipmi') {
     const warning = `This cuts the power of host ${name} without a shutdown. The host and its VMs lose all unsaved data.`;
     await agree(context, warning, name, options.yes === true);
   }
   const waits = options.wait === true;
-  const formerBoot = waits && order === 'cycle' ? await bootOf(context, name) : undefined;
-  const answer = await send(context, name, order, options);
-  if (waits) await (order === 'off' ? waitUntilOff(context, name) : waitUntilBack(context, answer, formerBoot));
-  await context.show(answer, { names: [name], text: () => `host ${name}: ${resultText(answer, order, waits)}\n` });
+  const formerBoot = waits && action === 'cycle' ? await bootIdOf(context, name) : undefined;
+  const answer = await send(context, name, action, options);
+  if (waits) await (action === 'off' ? waitUntilOff(context, name) : waitUntilBack(context, answer, formerBoot));
+  await context.show(answer, { names: [name], text: () => `host ${name}: ${resultText(answer, action, waits)}\n` });
 }
 
-function checkFlags(order: string, { pxe, force, wait }: PowerOptions): void {
-  if (pxe && order !== 'on' && order !== 'cycle') throw new UsageError('--pxe goes with "on" and "cycle"');
-  if (force && order !== 'off' && order !== 'cycle') throw new UsageError('--force goes with "off" and "cycle"');
-  if (wait && order === 'status') throw new UsageError('--wait goes with "on", "off" and "cycle"');
+function checkFlags(action: string, { pxe, force, wait }: PowerOptions): void {
+  if (pxe && action !== 'on' && action !== 'cycle') throw new UsageError('--pxe goes with "on" and "cycle"');
+  if (force && action !== 'off' && action !== 'cycle') throw new UsageError('--force goes with "off" and "cycle"');
+  if (wait && action === 'status') throw new UsageError('--wait goes with "on", "off" and "cycle"');
 }
 
-function send(context: Context, name: string, order: string, { pxe, force }: PowerOptions): Promise<Answer> {
+function send(context: Context, name: string, action: string, { pxe, force }: PowerOptions): Promise<Answer> {
   const request = requestFor(context, name);
-  if (order === 'on') return context.call('switchHostOn', { ...request, body: { pxe } });
-  if (order === 'off') return context.call('switchHostOff', { ...request, body: { force } });
+  if (action === 'on') return context.call('switchHostOn', { ...request, body: { pxe } });
+  if (action === 'off') return context.call('switchHostOff', { ...request, body: { force } });
   return context.call('cycleHost', { ...request, body: { force, pxe } });
 }
 
-function resultText({ method, from, changed }: Answer, order: string, hasWaited: boolean): string {
-  if (hasWaited && order !== 'off') return 'is up';
+function resultText({ method, from, changed }: Answer, action: string, hasWaited: boolean): string {
+  if (hasWaited && action !== 'off') return 'is up';
   if (method === 'wol') return `${from} has sent the Wake-on-LAN packet`;
-  if (!changed) return `is ${order} already`;
-  return order === 'cycle' ? 'power cycled' : `switched ${order}`;
+  if (!changed) return `is ${action} already`;
+  return action === 'cycle' ? 'power cycled' : `switched ${action}`;
 }
 
 async function status(context: Context, name: string): Promise<void> {
@@ -82,9 +82,9 @@ async function status(context: Context, name: string): Promise<void> {
 }
 
 /** The id of the host's current boot; undefined if it does not answer. */
-async function bootOf(context: Context, name: string): Promise<string | undefined> {
+async function bootIdOf(context: Context, name: string): Promise<string | undefined> {
   try {
-    const request = { params: { name }, deadline: new Deadline(SILENT_MS), signal: context.terminal.interrupted };
+    const request = { params: { name }, deadline: new Deadline(BOOT_ID_MS), signal: context.terminal.interrupted };
     return (await context.call('getHostPower', request)).bootId;
   } catch (error) {
     if (isTransient(error) && !context.terminal.interrupted.aborted) return undefined;
@@ -106,12 +106,13 @@ async function waitUntilBack(context: Context, { host: name, method }: Answer, f
   await pollWithProgress(context, deadline, waitStatus, async () => {
     const request = { deadline, params: { name }, query, signal: context.terminal.interrupted };
     const { reachable, shutdownIndex } = await context.call('getHost', request);
+    // `shutdownIndex` is set from the host's announced shutdown until it is back.
     if (!reachable || shutdownIndex !== undefined) return undefined;
     // With Wake-on-LAN, do not ask for the boot id. The answering host may be an agent, which can wake a host but may
     // not query it.
     if (method === 'wol') return true;
     // After a power cut, a host counts as reachable for a few more seconds.
-    const boot = await bootOf(context, name);
+    const boot = await bootIdOf(context, name);
     return (boot !== undefined && boot !== formerBoot) || undefined;
   });
 }

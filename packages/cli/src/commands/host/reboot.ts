@@ -38,39 +38,43 @@ export async function reboot(context: Context, args: readonly string[], options:
   const { client } = context;
   const params = { name };
   const request = () => ({ deadline: context.requestDeadline(), params });
+  // A `problem` makes the reboot impossible. An `obstacle` yields to `--force`.
   const { bootId, problem, obstacle } = await powerOf(context, name);
   if (problem !== null) throw new CommandFailure(ERROR_CODES.refused, `host ${name} ${printable(problem)}`);
   if (obstacle !== null && !force) {
     throw new CommandFailure(ERROR_CODES.refused, `${obstacle}; try again later, or add --force`);
   }
-  const isHere = context.localSockets !== undefined && (await context.call('getLocal')).name === name;
-  if (options.drain && isHere) {
+  const runsOnThatHost = context.localSockets !== undefined && (await context.call('getLocal')).name === name;
+  if (options.drain && runsOnThatHost) {
     throw new UsageError(`this command would end with ${name}, and could not undrain it: run this on another host`);
   }
-  const undrains = options.drain === true && (await drain(context, name));
-  const stop = (error: unknown): never => {
+  const shouldUndrain = options.drain === true && (await drain(context, name));
+  const failBeforeReboot = (error: unknown): never => {
     throw options.drain ? notRebooted(context, name, error) : error;
   };
-  const { fates, losses } = await fatesOf(context, name).catch(stop);
+  const { fates, losses } = await rebootNotes(context, name).catch(failBeforeReboot);
   const answer = await client.call('rebootHost', { ...request(), body: { force, bootId } }).catch((error: unknown) => {
     // Only a refusal proves that the host does not reboot. After any other error, it may have received the request.
-    if (isRefusal(error)) stop(error);
+    if (isRefusal(error)) failBeforeReboot(error);
     throw error;
   });
   context.warn(losses);
   for (const fate of answer.changed ? fates : [`host ${name} is already shutting down`]) context.tell(fate);
-  const waits = options.wait !== false && !isHere;
+  const waits = options.wait !== false && !runsOnThatHost;
   if (waits) await waitForBoot(context, name, bootId);
-  if (undrains) await client.call('undrainHost', request());
-  const done = waits ? `rebooted${undrains ? ' and undrained' : ''}` : 'reboots now';
-  await context.show({ ...answer, back: waits }, { names: [name], text: () => `host ${name}: ${done}\n` });
+  if (shouldUndrain) await client.call('undrainHost', request());
+  const outcomeText = waits ? `rebooted${shouldUndrain ? ' and undrained' : ''}` : 'reboots now';
+  await context.show({ ...answer, back: waits }, { names: [name], text: () => `host ${name}: ${outcomeText}\n` });
 }
 
 function isRefusal(error: unknown): boolean {
   return error instanceof N3xError && error.code === ERROR_CODES.refused;
 }
 
-/** Asks the host whether it can reboot. If it is silent after an orderly shutdown, the error says so. */
+/**
+ * Asks the host whether it can reboot. If it is silent after an orderly shutdown, which `shutdownIndex` records, the
+ * error says so.
+ */
 async function powerOf(context: Context, name: string): Promise<HostPowerView> {
   const params = { name };
   try {
@@ -87,9 +91,11 @@ async function powerOf(context: Context, name: string): Promise<HostPowerView> {
 }
 
 /** Whether the VM's own settings keep it on its host during a drain. */
-function isBound(vm: VmView): boolean {
+function staysOnHost(vm: VmView): boolean {
   const { host, strategy } = vm.spec.placement;
   if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
+  // Data that cannot move binds a VM too. If the places of its data are not known, assume that for a VM from a flake,
+  // unless it is disposable.
   return (
     vm.spec.failover === 'stay' ||
     (vm.dataPlaces === undefined ? vm.spec.source.kind === 'flake' && !isDisposable(vm) : isHostBound(vm))
@@ -103,15 +109,17 @@ function isBound(vm: VmView): boolean {
 async function drain(context: Context, name: string): Promise<boolean> {
   const params = { name };
   try {
-    const wasOpen = (await context.call('getHost', { params })).cordonedSinceMs === undefined;
+    const wasUncordoned = (await context.call('getHost', { params })).cordonedSinceMs === undefined;
     await context.call('drainHost', { params, body: {} });
-    if (wasOpen) context.tell(`if this command ends early, ${name} gets no VMs until "n3xctl host undrain ${name}"`);
+    if (wasUncordoned)
+      context.tell(`if this command ends early, ${name} gets no VMs until "n3xctl host undrain ${name}"`);
     await waitForDrain(context, name, context.deadline(WAIT_TIMEOUT_MS)).catch(async (error: unknown) => {
+      // A drain that cannot finish is fine if only VMs that must stay are left.
       if (!isRefusal(error)) throw error;
       const { items } = await context.call('listVms');
-      if (!items.every((vm) => vm.hostName !== name || isBound(vm))) throw error;
+      if (!items.every((vm) => vm.hostName !== name || staysOnHost(vm))) throw error;
     });
-    return wasOpen;
+    return wasUncordoned;
   } catch (error) {
     throw notRebooted(context, name, error);
   }
@@ -134,15 +142,15 @@ function notRebooted(context: Context, name: string, error: unknown): unknown {
  * Returns notes on what the reboot means for the VMs that should run on the host. `losses` has the note on frozen
  * guests, which cannot shut down.
  */
-async function fatesOf(context: Context, name: string): Promise<{ fates: string[]; losses: string[] }> {
+async function rebootNotes(context: Context, name: string): Promise<{ fates: string[]; losses: string[] }> {
   const { leader, local, quorum, hosts } = await context.call('getCluster', { query });
   const { items } = await context.call('listVms', { query });
-  const here = items.filter(({ hostName, power }) => hostName === name && power === 'running');
+  const vmsOnHost = items.filter(({ hostName, power }) => hostName === name && power === 'running');
   const hasQuorum = leader !== null && quorum.reachable >= quorum.needed;
-  const votes = hosts.some((host) => host.name === name && host.membership === 'voter');
+  const isVoter = hosts.some((host) => host.name === name && host.membership === 'voter');
   // A sole voter hands its vote to another host.
-  const keepsQuorum = hasQuorum && (!votes || quorum.voters === 1 || quorum.reachable > quorum.needed);
-  const fateOf = (vm: VmView): string => {
+  const keepsQuorum = hasQuorum && (!isVoter || quorum.voters === 1 || quorum.reachable > quorum.needed);
+  const outcomeOf = (vm: VmView): string => {
     if (freezesSoon(vm, local, hasQuorum)) return KILLED_FROZEN;
     // A VM with an unmirrored volume waits for its host, because only a mirror has every write. A replica does not.
     const hasUnmirroredData = vm.volumes?.some(({ mirror }) => mirror === undefined) === true;
@@ -152,7 +160,7 @@ async function fatesOf(context: Context, name: string): Promise<{ fates: string[
     return `these VMs shut down, and ${keepsQuorum ? 'then start on another host if one has capacity' : 'wait for a quorum'}`;
   };
   const notes = { fates: [] as string[], losses: [] as string[] };
-  for (const [fate, vms] of Map.groupBy(here, fateOf)) {
+  for (const [fate, vms] of Map.groupBy(vmsOnHost, outcomeOf)) {
     const names = vms.map((vm) => vm.name);
     notes[fate === KILLED_FROZEN ? 'losses' : 'fates'].push(`${fate}: ${firstFew(names, SHOWN_VMS)}`);
   }

@@ -14,13 +14,14 @@ export async function rekey(
 ): Promise<void> {
   context.refuseStale();
   const params = { name };
-  const asked = await context.call('rekeyHost', { params });
+  const answer = await context.call('rekeyHost', { params });
   if (options.wait === false) {
-    await context.show({ name, ...asked }, { names: [name], text: () => `host ${name}: asked to replace its keys\n` });
+    await context.show({ name, ...answer }, { names: [name], text: () => `host ${name}: asked to replace its keys\n` });
     return;
   }
   const deadline = context.deadline(WAIT_MS);
   let why = 'asked';
+  // The hashes of the host's TLS keys, by which clients recognise it. Empty without a remote API.
   let pins: readonly string[] = [];
   const peerId = await poll(context, {
     deadline,
@@ -28,7 +29,7 @@ export async function rekey(
       const host = await context.call('getHost', { deadline, params });
       pins = host.facts?.api?.pins ?? [];
       why = host.reachable ? 'its journal has the reason' : 'it is unreachable';
-      return host.peerId === asked.formerPeerId ? undefined : host.peerId;
+      return host.peerId === answer.formerPeerId ? undefined : host.peerId;
     },
     onRetry: (text) => {
       why = text;
@@ -36,7 +37,7 @@ export async function rekey(
     waitStatus: () => ({ what: `host ${name} to replace its keys (${why})`, show: `n3xctl host show ${name}` }),
   });
   const text = () => `host ${name}: keys replaced, its peer id is now ${printable(peerId)}\n`;
-  await context.show({ name, ...asked, peerId }, { names: [name], text });
+  await context.show({ name, ...answer, peerId }, { names: [name], text });
   if (pins.length === 0) return;
   context.tell(`update N3X_PIN and CA files before the next rekey: n3xctl host show ${name}, n3xctl context ca`);
 }

@@ -24,7 +24,7 @@ export async function remove(
     return options.wait ? await waitUntilGone(context, 'host', name) : undefined;
   }
   const force = options.force === true;
-  if (options.yes !== true) await agree(context, await warning(context, name, force), name, false);
+  if (options.yes !== true) await agree(context, await removalWarning(context, name, force), name, false);
   const answer = await context.call('removeHost', { params: { name }, query: force ? { force: 'true' } : {} });
   context.showNotes(answer);
   if (options.wait) await waitUntilGone(context, 'host', name);
@@ -37,9 +37,10 @@ export async function remove(
  * Builds the warning about what the removal loses, from the cluster's records. It throws before the user is asked if
  * the cluster would refuse the removal.
  */
-async function warning(context: Context, name: string, force: boolean): Promise<string> {
+async function removalWarning(context: Context, name: string, force: boolean): Promise<string> {
   const query = { consistency: 'linearizable' } as const;
   const host = await context.call('getHost', { params: { name }, query });
+  // The membership `lost` means that the cluster was recovered or restored without this host.
   if (host.reachable && host.membership !== 'lost' && !force) {
     throw new CommandFailure(ERROR_CODES.refused, `host ${name} is up, and "host delete" is for lost hosts`, {
       hint: `n3xctl cluster leave ${name}, or --force to remove it anyway`,
@@ -47,25 +48,25 @@ async function warning(context: Context, name: string, force: boolean): Promise<
   }
   const { items } = await context.call('listVms', { query });
   const vms = items.filter((vm) => vm.hostName === name).map((vm) => vm.name);
-  const seen = host.reachable
+  const reachability = host.reachable
     ? 'It is up'
     : `It has been unreachable for ${formatAge(host.reachableSinceMs, Date.now())}`;
-  const fate =
+  const vmsText =
     vms.length === 0 ? 'It has no VMs.' : `Its VMs and their disks are lost with it: ${firstFew(vms, SHOWN_VMS)}.`;
-  const runs = 'Make sure that the machine is off: otherwise its VMs keep running there, unmanaged.';
-  const first = `This removes host ${name} permanently. ${seen}. ${fate}${vms.length === 0 ? '' : ` ${runs}`}`;
+  const powerOffAdvice = 'Make sure that the machine is off: otherwise its VMs keep running there, unmanaged.';
+  const first = `This removes host ${name} permanently. ${reachability}. ${vmsText}${vms.length === 0 ? '' : ` ${powerOffAdvice}`}`;
   const replicated = items.filter((vm) => vm.hostName === name && vm.replication !== undefined);
   return [
     first,
-    ...listed(
+    ...sentenceWithNames(
       'These VMs are replicated, and "n3xctl vm failover" continues them',
       replicated.map((vm) => vm.name),
     ),
-    ...listed(
+    ...sentenceWithNames(
       'These VMs lose the replica on it',
       host.replicas?.map(({ vm }) => vm),
     ),
-    ...listed(
+    ...sentenceWithNames(
       'These replaced volumes are lost',
       host.replaced?.map(({ uid, vm }) => `${uid} of ${vm}`),
     ),
@@ -73,6 +74,6 @@ async function warning(context: Context, name: string, force: boolean): Promise<
 }
 
 /** A sentence with the first few names; none without names. */
-function listed(start: string, names: readonly string[] = []): string[] {
+function sentenceWithNames(start: string, names: readonly string[] = []): string[] {
   return names.length === 0 ? [] : [`${start}: ${firstFew(names, SHOWN_VMS)}.`];
 }

@@ -7,6 +7,7 @@ import { poll } from '../../wait/poll.ts';
 /** Time in ms to wait for the transfer and the next comparisons, unless `--timeout` is given. */
 const WAIT_MS = 120_000;
 
+/** Waits until the host's state is no longer recorded as different. The hosts compare their states regularly. */
 async function waitUntilAgreed(context: Context, name: string): Promise<void> {
   const deadline = context.deadline(WAIT_MS);
   let why = 'asked';
@@ -36,10 +37,10 @@ export async function resync(
   { from, wait }: { readonly from?: string; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const asked = await context.call('resyncHost', { params: { name }, body: from === undefined ? {} : { from } });
+  const answer = await context.call('resyncHost', { params: { name }, body: from === undefined ? {} : { from } });
   const show = (differs: boolean, text: string) =>
-    context.show({ name, ...asked, differs }, { names: [name], text: () => `host ${name}: ${text}\n` });
-  if (!asked.differs) return await show(false, 'its state is not known to differ, so nothing was done');
+    context.show({ name, ...answer, differs }, { names: [name], text: () => `host ${name}: ${text}\n` });
+  if (!answer.differs) return await show(false, 'its state is not known to differ, so nothing was done');
   if (wait === false) return await show(true, 'asked to fetch a fresh copy of the state');
   context.tell('waiting for the transfer and the next comparison, which take about half a minute');
   await waitUntilAgreed(context, name);

@@ -12,6 +12,7 @@ export async function set(
 ): Promise<void> {
   context.refuseStale();
   const { role, zone } = options;
+  // The zone is the label `zone`. An empty `--zone` removes it.
   const texts = [...(options.label ?? []), ...(zone === undefined ? [] : [zone === '' ? 'zone-' : `zone=${zone}`])];
   const labels = parseAnnotations(texts, '--label', 'label');
   if (role === undefined && texts.length === 0) {

@@ -1,4 +1,7 @@
-/** Shapes the traffic between a host and the other hosts. */
+/**
+ * `host shape`: makes the traffic between a host and the other hosts behave like a given kind of link, such as a
+ * satellite link, for a limited time.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { hostShapeText } from '@n3x/core/model/host/shaping-text';
 import { agree } from '../../invocation/consent.ts';
@@ -21,7 +24,10 @@ export interface ShapeFlags {
   readonly wait?: boolean;
 }
 
-/** Waits until the host has applied the change. Resolves with its active profile, or null without one. */
+/**
+ * Waits until the host has applied the change at the log position `index`. Resolves with its active profile, or null
+ * without one.
+ */
 function waitForShape(context: Context, name: string, index: number): Promise<string | null> {
   const deadline = context.deadline(CONFIRM_MS);
   const what = `host ${name} to confirm it (a bad link may prevent that until the shaping ends)`;
@@ -47,15 +53,16 @@ export async function shape(context: Context, [name = '', word]: readonly string
   const span = formatSpan(seconds * 1000);
   const send = (acceptFreeze: boolean) =>
     context.call('shapeHost', { params: { name }, body: { shape: profile, seconds, acceptFreeze } });
+  // The cluster refuses with a `risk` if VMs may be frozen. Then ask the user, and send the request again.
   const answer = await send(flags.yes === true).catch(async (error: unknown) => {
     const risk = error instanceof N3xError ? error.details?.['risk'] : undefined;
     if (typeof risk !== 'string') throw error;
     await agree(context, `For ${span}, ${printable(risk)}.`, name, false);
     return await send(true);
   });
-  const now = flags.wait ? await waitForShape(context, name, answer.index) : profile;
+  const activeProfile = flags.wait ? await waitForShape(context, name, answer.index) : profile;
   const unshaped = profile === null ? 'not shaped' : 'the shaping is over already';
-  const outcome = now === null ? unshaped : `shaped as ${now} for ${span}`;
+  const outcome = activeProfile === null ? unshaped : `shaped as ${activeProfile} for ${span}`;
   const text = () =>
     `host ${name}: ${outcome}${flags.wait || !answer.changed ? '' : ', once the host has applied it'}\n`;
   await context.show(answer, { names: [name], text });

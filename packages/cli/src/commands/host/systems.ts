@@ -1,4 +1,7 @@
-/** The verbs about the NixOS systems of hosts: `host generations`, `host diff` and `host drift`. */
+/**
+ * The verbs about the NixOS systems of hosts: `host generations`, `host diff` and `host drift`. A generation here is a
+ * numbered NixOS system. Drift is a difference between what a host runs and what it should run.
+ */
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
@@ -86,9 +89,9 @@ export async function drift(context: Context, args: readonly string[], options: 
   const wanted = await hostsOf(context, [...new Set(args)]);
   const rows: DriftRow[] = [];
   for (let at = 0; at < wanted.length; at += PARALLEL) {
-    const some = wanted.slice(at, at + PARALLEL);
+    const batch = wanted.slice(at, at + PARALLEL);
     rows.push(
-      ...(await Promise.all(some.map((one) => (typeof one === 'string' ? driftRow(context, one, query) : one)))),
+      ...(await Promise.all(batch.map((one) => (typeof one === 'string' ? driftRow(context, one, query) : one)))),
     );
   }
   const drifted = rows.filter((row) => 'items' in row && row.items.length > 0);
@@ -99,8 +102,9 @@ export async function drift(context: Context, args: readonly string[], options: 
       text: () => driftTable(rows, context.paint, context.options.output === 'wide'),
     },
   );
-  const isUnknown = (row: DriftRow) =>
+  // A host counts as unchecked after an error, or if it shows no drift but had no flake to compare with.
+  const isUnchecked = (row: DriftRow) =>
     row.problem !== '' || ('items' in row && row.flake === null && row.items.length === 0);
-  if (rows.some(isUnknown)) throw new ExitWith(EXIT.trouble);
+  if (rows.some(isUnchecked)) throw new ExitWith(EXIT.trouble);
   if (drifted.length > 0) throw new ExitWith(EXIT.drift);
 }

@@ -110,7 +110,7 @@ function addMaintenance(add: AddVerb): void {
     examples: ['n3xctl host uncordon n1'],
     load: async () => (await import('./set.ts')).uncordon,
   }).argument(...HOST);
-  drainFlags(
+  withDrainFlags(
     add({
       name: 'drain',
       description: 'move all VMs off a host, a few at a time, and place no new ones there',
@@ -122,7 +122,7 @@ function addMaintenance(add: AddVerb): void {
     }),
     'default: 4',
   );
-  drainFlags(
+  withDrainFlags(
     add({
       name: 'evacuate',
       description: 'move all VMs off a host as fast as possible',
@@ -207,11 +207,11 @@ It ends when the host has a quorum again, or when n3xd restarts.`,
   }).option(...YES);
 }
 
-function drainFlags(command: Command, parallel: string): Command {
+function withDrainFlags(command: Command, parallelDefault: string): Command {
   return command
     .argument(...HOST)
     .option('--deadline <duration>', 'end the drain after this time, even if VMs are left, 1s to 7d')
-    .option('--parallel <n>', `how many VMs to move at the same time, 1 to 256 (${parallel})`);
+    .option('--parallel <n>', `how many VMs to move at the same time, 1 to 256 (${parallelDefault})`);
 }
 
 function addDevices(add: AddVerb): void {

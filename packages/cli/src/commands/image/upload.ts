@@ -35,7 +35,7 @@ export interface Upload extends Omit<RouteBodyInput<'createImage'>, 'source'> {
   readonly wait?: boolean | undefined;
 }
 
-function unreadable(path: string): (cause: unknown) => never {
+function throwUnreadable(path: string): (cause: unknown) => never {
   return (cause) => {
     throw new N3xError(ERROR_CODES.invalid, `cannot read ${path}: ${reasonOf(cause)}`, { cause });
   };
@@ -45,7 +45,7 @@ function unreadable(path: string): (cause: unknown) => never {
 async function* piecesOf(file: FileHandle, path: string): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.allocUnsafe(PIECE_BYTES);
   for (;;) {
-    const { bytesRead } = await file.read(buffer, 0, PIECE_BYTES, null).catch(unreadable(path));
+    const { bytesRead } = await file.read(buffer, 0, PIECE_BYTES, null).catch(throwUnreadable(path));
     if (bytesRead === 0) return;
     yield buffer.subarray(0, bytesRead);
   }
@@ -92,17 +92,17 @@ async function upload(
   const { image } = await context.call('createImage', { params, body });
   if (image.state === 'ready') return image;
   const progress = startProgress(terminal.stderr, context.hidesProgress);
-  let toldMs = 0;
-  const tell = (bytes: number): void => {
-    if (performance.now() - toldMs < PROGRESS_MS) return;
-    toldMs = performance.now();
+  let lastProgressMs = 0;
+  const showProgress = (bytes: number): void => {
+    if (performance.now() - lastProgressMs < PROGRESS_MS) return;
+    lastProgressMs = performance.now();
     progress.update(`upload of ${name}: ${formatBytes(bytes)}${totalBytes ? ` of ${formatBytes(totalBytes)}` : ''}`);
   };
   try {
     const { stream } = await client.upgrade('openImageUpload', UPLOAD_UPGRADE, { params, signal });
     const stop = (): void => void stream.destroy();
     signal.addEventListener('abort', stop);
-    await send(stream, pieces, tell).finally(stop);
+    await send(stream, pieces, showProgress).finally(stop);
     signal.removeEventListener('abort', stop);
     signal.throwIfAborted();
   } catch (error) {
@@ -117,12 +117,12 @@ async function upload(
 }
 
 /** Adds an image, and resolves when it is ready. If the upload breaks or the host refuses the file, no image remains. */
-export async function uploadImage(context: Context, asked: Upload): Promise<ImageView> {
-  const { from } = asked;
-  if (typeof from !== 'string') return await upload(context, asked, from);
-  if (from === '-') return await upload(context, asked, context.terminal.stdin);
-  await using file = await open(resolve(context.terminal.cwd, from), 'r').catch(unreadable(from));
+export async function uploadImage(context: Context, imageUpload: Upload): Promise<ImageView> {
+  const { from } = imageUpload;
+  if (typeof from !== 'string') return await upload(context, imageUpload, from);
+  if (from === '-') return await upload(context, imageUpload, context.terminal.stdin);
+  await using file = await open(resolve(context.terminal.cwd, from), 'r').catch(throwUnreadable(from));
   const found = await file.stat();
   if (found.isDirectory()) throw new UsageError(`${from} is a directory: name the file of an image`);
-  return await upload(context, asked, piecesOf(file, from), found.size);
+  return await upload(context, imageUpload, piecesOf(file, from), found.size);
 }

@@ -1,4 +1,7 @@
-/** The verbs of images. */
+/**
+ * Implements `n3xctl image create`, `list`, `show` and `delete`. The catalogue is n3x's list of vendors' images, with
+ * entries like `ubuntu/24.04`.
+ */
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -30,14 +33,17 @@ interface CreateFlags {
   readonly wait?: boolean;
 }
 
-function projectIn(vm: string): string {
+/** Returns the project in a VM's full name, which is `PROJECT.NAME` or, in the default project, only `NAME`. */
+function projectOfVm(vm: string): string {
   return vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : DEFAULT_PROJECT;
 }
 
-function nameIn(context: Pick<Context, 'project'>, text: string): string {
+/** Returns an image's full name, with its project. A catalogue entry like `ubuntu/24.04` becomes `ubuntu-24-04`. */
+function fullImageName(context: Pick<Context, 'project'>, text: string): string {
   return vmNameIn(context.project, CATALOGUE_ENTRY.test(text) ? localImageName(text) : text);
 }
 
+/** Interprets `text` as a URL, a local file to upload, or a catalogue entry. An existing file wins over an entry. */
 function sourceOf(context: Context, text: string, digest: string | undefined): ImageSource {
   const sha256 = parseDigest(digest);
   if (text.includes('://')) return { type: 'url', url: urlOf(text), sha256 };
@@ -46,35 +52,36 @@ function sourceOf(context: Context, text: string, digest: string | undefined): I
   return { type: 'catalogue', entry: text };
 }
 
-/** The disk that the flags name; undefined without `--from-vm`. */
-function diskOf(context: Context, text: string | undefined, flags: CreateFlags): ImageSource | undefined {
+/** Returns the VM's disk that `--from-vm` and its related flags select as the source. Undefined without `--from-vm`. */
+function vmDiskSource(context: Context, sourceArg: string | undefined, flags: CreateFlags): ImageSource | undefined {
   const { fromVm, volume, snapshot, quiesce } = flags;
   if (fromVm === undefined) {
     if ((volume ?? snapshot ?? quiesce) === undefined) return undefined;
     throw new UsageError('--volume, --snapshot and --quiesce are for the disk of a VM: give --from-vm too');
   }
-  if (text !== undefined) throw new UsageError('--from-vm is the source of the image: leave the URL or file out');
+  if (sourceArg !== undefined) throw new UsageError('--from-vm is the source of the image: leave the URL or file out');
   return { type: 'vm', vm: vmNameIn(context.project, fromVm), volume, snapshot, quiesce };
 }
 
 /** `image create NAME [SOURCE]`. */
 export async function create(
   context: Context,
-  [given = '', text]: readonly string[],
+  [nameArg = '', sourceArg]: readonly string[],
   flags: CreateFlags,
 ): Promise<void> {
   context.refuseStale();
-  const disk = diskOf(context, text, flags);
-  if (!CATALOGUE_ENTRY.test(given) && ((text ?? disk) === undefined || given.includes('/'))) {
+  const disk = vmDiskSource(context, sourceArg, flags);
+  // A catalogue entry is both name and source. Any other name needs a source, and must not contain a slash.
+  if (!CATALOGUE_ENTRY.test(nameArg) && ((sourceArg ?? disk) === undefined || nameArg.includes('/'))) {
     throw new UsageError(
       'an image needs a name, and then a URL, a file or --from-vm',
       'n3xctl image create NAME SOURCE',
     );
   }
   const { arch, raw, host, pool, wait } = flags;
-  // A name without a project is in the VM's project.
-  const name = nameIn(disk?.type === 'vm' ? { project: projectIn(disk.vm) } : context, given);
-  const from = text ?? given;
+  // With `--from-vm`, a name without a project gets the VM's project instead of the current one.
+  const name = fullImageName(disk?.type === 'vm' ? { project: projectOfVm(disk.vm) } : context, nameArg);
+  const from = sourceArg ?? nameArg;
   const source = disk ?? sourceOf(context, from, flags.sha256);
   const request = { host, pool, system: arch && IMAGE_SYSTEMS[arch], format: raw && ('raw' as const) };
   let image: ImageView;
@@ -84,6 +91,7 @@ export async function create(
     const answer = await context.call('createImage', { params: { name }, body: { ...request, source } });
     context.showNotes(answer);
     image = wait ? await waitForImage(context, answer.image) : answer.image;
+    // For an image from a VM, `moment` describes when the disk was captured. Its note is a warning about that capture.
     if (image.moment?.note !== undefined) context.warn([printable(image.moment.note)]);
   }
   const result = image.state === 'ready' ? `ready, ${contentText(image)}` : `accepted, see: n3xctl image show ${name}`;
@@ -118,13 +126,13 @@ const reading = readingVerbs({
 
 /** `image show NAME`. */
 export function show(context: Context, [name = '']: readonly string[]): Promise<void> {
-  return reading.show(context, [nameIn(context, name)], {});
+  return reading.show(context, [fullImageName(context, name)], {});
 }
 
 /** `image delete NAME`. */
-export async function remove(context: Context, [given = '']: readonly string[]): Promise<void> {
+export async function remove(context: Context, [nameArg = '']: readonly string[]): Promise<void> {
   context.refuseStale();
-  const name = nameIn(context, given);
+  const name = fullImageName(context, nameArg);
   const answer = await context.call('deleteImage', { params: { name }, query: {} });
   await context.show({ name, ...answer }, { names: [name], text: () => `image ${name}: deleted\n` });
 }

@@ -3,22 +3,22 @@
 /** A stream of bytes. Each method returns fewer bytes than requested only at the end of the stream. */
 export class ByteReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
-  #ahead: Uint8Array = new Uint8Array();
+  #buffered: Uint8Array = new Uint8Array();
 
   constructor(chunks: AsyncIterable<Uint8Array>) {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** The next bytes, in pieces. Default: all. */
+  /** Yields the next `bytes` bytes in pieces, or by default the whole rest of the stream. */
   async *pieces(bytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
     for (let left = bytes; left > 0; ) {
-      if (this.#ahead.length === 0) {
+      if (this.#buffered.length === 0) {
         const next = await this.#chunks.next();
         if (next.done === true) return;
-        this.#ahead = next.value;
+        this.#buffered = next.value;
       }
-      const piece = this.#ahead.subarray(0, left);
-      this.#ahead = this.#ahead.subarray(piece.length);
+      const piece = this.#buffered.subarray(0, left);
+      this.#buffered = this.#buffered.subarray(piece.length);
       left -= piece.length;
       yield piece;
     }
@@ -31,10 +31,10 @@ export class ByteReader {
     return Buffer.concat(pieces);
   }
 
-  /** The next bytes, which stay in the stream. */
+  /** Returns the next bytes without consuming them. */
   async peek(bytes: number): Promise<Buffer> {
     const head = await this.take(bytes);
-    this.#ahead = Buffer.concat([head, this.#ahead]);
+    this.#buffered = Buffer.concat([head, this.#buffered]);
     return head;
   }
 

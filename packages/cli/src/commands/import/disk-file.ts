@@ -53,6 +53,8 @@ export async function inspectDisk(path: string, headBytes = 2 * SECTOR): Promise
 export function qcow2Of({ head }: DiskFile): { bytes: number; obstacle: string | undefined } | undefined {
   if (head.length < SECTOR || head.toString('latin1', 0, 4) !== 'QFI\xfb') return undefined;
   const obstacles = [
+    // The header fields, by offset: 4 version, 8 backing file, 24 virtual size, 32 encryption, 79 incompatible
+    // features.
     head.readBigUInt64BE(8) !== 0n && 'has a backing file',
     head.readUInt32BE(4) > 2 && (head.readUInt8(79) & 4) !== 0 && 'has a separate data file',
     head.readUInt32BE(32) !== 0 && 'is encrypted',
@@ -66,11 +68,15 @@ export function qcow2Of({ head }: DiskFile): { bytes: number; obstacle: string |
  */
 export function isTruncated({ head, bytes }: DiskFile): boolean {
   if (head.length < 2 * SECTOR || bytes % SECTOR !== 0) return true;
+  // A GPT header gives the sector of its backup copy, which is the last sector of the disk.
   if (head.toString('latin1', SECTOR, SECTOR + 8) === 'EFI PART')
     return head.readBigUInt64LE(SECTOR + 32) >= bytes / SECTOR;
+  // The four partition entries of an MBR. Each has its status at byte 0, type at 4, first sector at 8 and length at 12.
   const entryOffsets = [446, 462, 478, 494];
-  // The boot sector of a file system has code in place of the table.
+  // An MBR ends with 0x55aa, and each status is 0 or 0x80. The boot sector of a file system has code in place of the
+  // table.
   if (head.readUInt16BE(510) !== 0x55aa || entryOffsets.some((at) => head.readUInt8(at) % 0x80 !== 0)) return false;
+  // Type 0 is an empty entry, and 0xee is the protective entry of a GPT.
   const used = entryOffsets.filter((at) => head[at + 4] !== 0 && head[at + 4] !== 0xee);
   return used.some((at) => head.readUInt32LE(at + 8) + head.readUInt32LE(at + 12) > bytes / SECTOR);
 }

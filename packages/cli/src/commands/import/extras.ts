@@ -7,7 +7,7 @@ import type { Context } from '../../invocation/context.ts';
 import type { Findings, ForeignVm } from './foreign-vm.ts';
 
 /** Maximum number of annotations for one description. A Proxmox description can be twice as long as one annotation. */
-const PARTS_MAX = 8;
+const NOTES_ANNOTATIONS_MAX = 8;
 
 /** The settings that are not part of a spec. They are applied after the VM is created. */
 export interface Extras {
@@ -17,7 +17,7 @@ export interface Extras {
   readonly isProtected: boolean;
 }
 
-/** Each tag becomes the label `TAG=true`. */
+/** Converts each tag to the label `TAG=true`, and adapts tags that are not valid label keys. */
 export function labelsOf({ tags = [] }: ForeignVm, { changed, dropped }: Findings): Labels {
   const labels = new Map<string, string>();
   for (const tag of new Set(tags)) {
@@ -43,7 +43,7 @@ export function labelsOf({ tags = [] }: ForeignVm, { changed, dropped }: Finding
 export function annotationsOf({ description = '' }: ForeignVm, { changed, dropped }: Findings): Annotations {
   const parts: string[] = [];
   let rest = description.trim();
-  while (rest !== '' && parts.length < PARTS_MAX) {
+  while (rest !== '' && parts.length < NOTES_ANNOTATIONS_MAX) {
     // Never split a surrogate pair.
     const part = rest.slice(0, ANNOTATION_VALUE_MAX).replace(/[\ud800-\udbff]$/, '') || rest;
     parts.push(part);

@@ -9,7 +9,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 export interface Part {
   /** Its name in the configuration, and for `--disk`. */
   readonly key: string;
-  /** Its path on the original host, or in an export. */
+  /** A hint that tells the user where to find the file. */
   readonly path?: string | undefined;
   /** A hint that tells the user where to find the file. */
   readonly where: string;
@@ -26,7 +26,7 @@ export interface ForeignDisk extends Part {
   readonly isExcluded?: boolean;
 }
 
-/** A network card. */
+/** Its name in messages, like `net0`. */
 export interface ForeignNic {
   readonly key: string;
   readonly model: string;
@@ -42,10 +42,11 @@ export interface ForeignNic {
 export interface ForeignVm {
   readonly name: string | undefined;
   readonly vcpu: number;
-  /** As for `--cpu`. */
+  /** The CPU model, in the syntax of `--cpu`. */
   readonly cpu?: string | undefined;
   readonly memoryMib: number;
   readonly os: Boot['os'];
+  /** Whether its hardware clock runs in local time instead of UTC. */
   readonly hasLocalTime: boolean;
   readonly firmware: Boot['firmware'];
   /** Whether its firmware enforces Secure Boot as soon as the UEFI variables contain keys. */
@@ -58,6 +59,7 @@ export interface ForeignVm {
   readonly nics: readonly ForeignNic[];
   /** Whether it tries the network before any disk. */
   readonly bootsFromNet: boolean;
+  /** The store of its UEFI variables. */
   readonly variables: Part | undefined;
   readonly tpm: Part | undefined;
   /** Whether the configuration shows that it has used cloud-init. */
@@ -75,8 +77,11 @@ export interface ForeignVm {
 
 /** The messages that an import collects for the user. */
 export interface Findings {
+  /** What the original had and the new VM lacks. */
   readonly dropped: string[];
+  /** What the new VM has in a different form. */
   readonly changed: string[];
+  /** Advice and warnings. */
   readonly notes: string[];
   /** Each of these prevents the import, and says how to fix it. */
   readonly problems: string[];
@@ -104,13 +109,13 @@ export function checkArchitecture(architecture = 'x86_64'): void {
 }
 
 /** Parses the value of the setting `key` as a whole number above 0. Throws `UsageError`. */
-export function countOf(key: string, text: string): number {
+export function parseCount(key: string, text: string): number {
   if (/^\d{1,15}$/.test(text) && Number(text) > 0) return Number(text);
   throw new UsageError(`${key} is "${text}": write a whole number above 0 there`);
 }
 
 /** Parses `a=1,b=2`. A value without a key is stored under the key `first`. */
-export function propertiesOf(text = '', first = ''): Map<string, string> {
+export function parseProperties(text = '', first = ''): Map<string, string> {
   const parts = text.split(',').map((one) => one.trim());
   return new Map(
     parts.filter(Boolean).map((part) => {

@@ -14,22 +14,24 @@ import { inputName } from '../../terminal/text-input.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { findContents } from './contents.ts';
 import type { Findings, ForeignVm } from './foreign-vm.ts';
-import { addressNotes, nameLike, type Plan, planImport } from './plan.ts';
+import { addressNotes, type Plan, planImport, toValidName } from './plan.ts';
 import { readOriginal } from './read.ts';
-import { chooseHost, claimName, transfer } from './transfer.ts';
+import { chooseHost, ensureNameFree, transfer } from './transfer.ts';
 
 /** The flags of `vm import` that apply to another manager's VM. */
 export interface ImportFlags {
   readonly as?: string;
+  /** The host for the VM. */
   readonly to?: string;
   readonly pool?: string;
+  /** Refuse the import if anything would be changed or dropped. */
   readonly strict?: true;
   readonly dryRun?: true;
   readonly from?: (typeof MANAGERS)[number];
   readonly disk?: readonly string[];
   readonly net?: readonly string[];
   readonly newMacs?: true;
-  /** Set by `--start`. `start` is also true by default. */
+  /** Whether the user gave `--start`. The option `start` cannot tell, because it is true by default. */
   readonly asksForStart?: true;
 }
 
@@ -39,12 +41,13 @@ export interface ImportFlags {
  */
 function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }: ImportFlags): string {
   if (!(as ?? own) && file === '-') throw new UsageError('the configuration has no name for the VM: add --as NAME');
-  const name = vmNameIn(context.project, as ?? nameLike(own || parse(file).name, 'vm'));
+  const name = vmNameIn(context.project, as ?? toValidName(own || parse(file).name, 'vm'));
   const [issue] = vmNameSchema.safeParse(name).error?.issues ?? [];
   if (issue !== undefined) throw new UsageError(`the VM cannot be named "${name}": ${issue.message}. Use --as NAME`);
   return name;
 }
 
+/** Renders the plan for the user: the new VM's hardware, and what is kept, changed and dropped. */
 function planText(
   title: string,
   { spec, contents, excluded, annotations, isProtected }: Plan,
@@ -75,6 +78,7 @@ function planText(
   );
 }
 
+/** Throws `CommandFailure` if there are any problems, and lists them all. */
 function refuseProblems(file: string, found: readonly string[]): void {
   if (found.length === 0) return;
   const problems = found.map(printable);
@@ -86,6 +90,7 @@ function refuseProblems(file: string, found: readonly string[]): void {
   });
 }
 
+/** Starts the imported VM. If that is refused, the error says that the import itself is complete. */
 function start(context: Context, name: string) {
   return context.call('startVm', { params: { name } }).catch((error: unknown) => {
     if (!(error instanceof N3xError)) throw error;
@@ -96,7 +101,7 @@ function start(context: Context, name: string) {
   });
 }
 
-/** The networks, if the VM is on one and the user may list them. */
+/** Lists the cluster's networks. Returns none if the VM is on no network, or if the user may not list them. */
 async function networksFor(context: Context, { spec }: Plan) {
   if (!spec.source.interfaces.some((one) => 'network' in one)) return [];
   try {
@@ -110,7 +115,7 @@ async function networksFor(context: Context, { spec }: Plan) {
 /**
  * Chooses the host. If the cluster refuses the VM's CPU model, falls back to the default CPU, unless `--strict` is set.
  */
-async function place(context: Context, name: string, plan: Plan, { to, strict }: ImportFlags) {
+async function chooseHostAndCpu(context: Context, name: string, plan: Plan, { to, strict }: ImportFlags) {
   const { cpu, ...spec } = plan.spec;
   try {
     return { ...(await chooseHost(context, name, plan, to)), spec: plan.spec };
@@ -150,14 +155,16 @@ export async function importForeign(
   notes.push(...addressNotes(plan, await networksFor(context, plan)));
   if (!context.structured && !context.quiet) context.write(planText(`${name}, from ${original.from}`, plan, findings));
   context.warn([...(context.quiet ? differences : []), ...notes].map(printable));
-  await claimName(context, name, flags.dryRun === true);
-  const { host, notes: more, spec } = await place(context, name, plan, flags);
+  // Remove the leftovers of earlier attempts, and check that no VM has the name.
+  await ensureNameFree(context, name, flags.dryRun === true);
+  const { host, notes: more, spec } = await chooseHostAndCpu(context, name, plan, flags);
   context.warn(more);
   const summary = { name, from: original.from, host, dropped, changes: changed, notes: [...notes, ...more] };
   if (flags.dryRun) {
     const text = () => `vm ${name}: would be imported on ${host}; nothing was changed\n`;
     return await context.show({ ...summary, spec }, { names: [name], text });
   }
+  // `transfer` uploads the data and creates the VM, stopped. Its notes name the settings that the cluster refused.
   const { vm: stopped, notes: lacking } = await transfer(context, name, { ...plan, spec }, host);
   context.warn(lacking);
   summary.notes.push(...lacking);

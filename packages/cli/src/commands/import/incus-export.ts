@@ -10,6 +10,7 @@ import { nextTarEntry } from './tar-entries.ts';
 const VM_DIRECTORY = 'backup/virtual-machine';
 const INDEX = 'backup/index.yaml';
 const BACKUP = `${VM_DIRECTORY}/backup.yaml`;
+/** Matches the files that may hold the UEFI variables or a TPM's state. */
 const STATE_FILE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[^/]+\/tpm2-00\.permall)$/;
 /** Limits of what is kept in memory. */
 const FILES_MAX = 16;
@@ -32,6 +33,7 @@ async function nextEntry(reader: ByteReader): Promise<TarEntry> {
   return entry;
 }
 
+/** Yields the root disk's data, and then reads the archive to its end. Throws `UsageError` if the disk is truncated. */
 async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Uint8Array> {
   let left = bytes;
   for await (const piece of reader.pieces(bytes)) {
@@ -39,7 +41,7 @@ async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Ui
     yield piece;
   }
   if (left > 0) throw truncatedError();
-  // The checksum of the compression is at the very end.
+  // Read to the end, so that the decompressor verifies its checksum.
   await reader.skip();
 }
 
@@ -55,19 +57,20 @@ function checkIndex(text: string): void {
 /** Reads a tar stream up to the root disk. Throws `UsageError`. */
 export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; packed: Packed }> {
   const files = new Map<string, Buffer>();
+  // qemu.nvram holds the UEFI variables. It may be a link to another file in the same directory.
   const nvram = join(VM_DIRECTORY, 'qemu.nvram');
-  let target = nvram;
+  let variablesPath = nvram;
   let entry = await nextEntry(reader);
   for (; entry.name !== `${VM_DIRECTORY}.img` || !entry.isFile; entry = await nextEntry(reader)) {
     const { name, bytes, isFile, type } = entry;
-    if (name === nvram && type === TAR_TYPE.link) target = join(VM_DIRECTORY, entry.target.replace(/.*\//, ''));
+    if (name === nvram && type === TAR_TYPE.link) variablesPath = join(VM_DIRECTORY, entry.target.replace(/.*\//, ''));
     const isWanted = isFile && (name === INDEX || name === BACKUP || STATE_FILE.test(name));
     if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await reader.take(bytes));
     else await reader.skip(bytes);
     await reader.skip(tarPadding(bytes));
     if (name === INDEX) checkIndex(String(files.get(name)));
   }
-  const variables = files.get(target);
+  const variables = files.get(variablesPath);
   if (variables !== undefined) files.set(nvram, variables);
   // Prefer index.yaml, which is written at export time. In old exports it has no configuration.
   const index = files.get(INDEX)?.toString() ?? '';

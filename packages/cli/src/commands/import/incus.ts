@@ -9,7 +9,6 @@ import { readYamlValue } from '../../sdk/requests/yaml-input.ts';
 import {
   checkArchitecture,
   containerError,
-  countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
@@ -17,14 +16,17 @@ import {
   MIB,
   PASSTHROUGH_NOTE,
   type Part,
-  propertiesOf,
+  parseCount,
+  parseProperties,
   RAW_QEMU_NOTE,
   unknownOptions,
 } from './foreign-vm.ts';
 
 const ADVICE = 'use the output of `incus config show NAME --expanded`';
 /** Configuration keys that are not reported as dropped: this file reads them, or they are only Incus's bookkeeping. */
-const KNOWN = /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm|protection\.delete))$/;
+const KNOWN_KEYS =
+  /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm|protection\.delete))$/;
+/** n3x's name for each bus of Incus that it names differently. */
 const BUSES = new Map([
   ['virtio-scsi', 'scsi'],
   ['virtio-blk', 'virtio'],
@@ -44,13 +46,14 @@ const instanceSchema = z.object({
   expanded_devices: devicesSchema.optional(),
 });
 const snapshots = z.array(z.object({ name: z.string() })).catch([]);
-/** `container` is the key for VMs too. Newer versions of LXD call it `instance`. */
+/** The format of backup.yaml. `container` is the key for VMs too. Newer versions of LXD call it `instance`. */
 const backupSchema = z.union([
   z.object({ container: instanceSchema, snapshots }),
   z
     .object({ instance: instanceSchema, snapshots })
     .transform(({ instance, ...rest }) => ({ container: instance, ...rest })),
 ]);
+/** Accepts backup.yaml, index.yaml or the output of `config show`. Only in the last case is `snapshots` undefined. */
 const fileSchema = z.union([
   backupSchema,
   z.object({ config: backupSchema }).transform(({ config }) => config),
@@ -75,37 +78,39 @@ function parse(text: string): z.infer<typeof fileSchema> {
 
 /** Counts the vCPUs in `limits.cpu`, which is a number, a topology, or a list of the host's CPUs. */
 function vcpuOf(text: string, dropped: string[]): number {
-  const count = (one: string) => countOf('limits.cpu', one);
-  if (text.includes('=')) return [...propertiesOf(text).values()].reduce((all, one) => all * count(one), 1);
+  const count = (one: string) => parseCount('limits.cpu', one);
+  if (text.includes('=')) return [...parseProperties(text).values()].reduce((all, one) => all * count(one), 1);
   if (!/^\d+(?:[-,]\d+)+$/.test(text)) return count(text);
   dropped.push('pinned CPUs');
   const ranges = text.split(',').map((range) => range.split('-').map(Number));
   return ranges.reduce((sum, [first = 0, last = first]) => sum + Math.abs(last - first) + 1, 0);
 }
 
-function memoryOf(text: string): number {
+/** Converts `limits.memory`, like `4GiB` or `500MB`, to MiB. */
+function memoryMibOf(text: string): number {
   const [, size, prefix = 'B', binary] = /^(\d+)(?:B|([kKMGT])(i)?B)?$/.exec(text) ?? [];
   if (size === undefined) throw new UsageError(`limits.memory is "${text}": set it to a size like 4GiB`);
   return Math.ceil((Number(size) * (binary ? 1024 : 1000) ** 'BKMGT'.indexOf(prefix.toUpperCase())) / MIB);
 }
 
-function isRoot([, { type, path }]: Device): boolean {
+function isRootDisk([, { type, path }]: Device): boolean {
   return type === 'disk' && path === '/';
 }
 
-function priorityOf(device: Device): number {
-  return Number(device[1]['boot.priority'] ?? isRoot(device));
+/** Returns a device's boot priority. The highest boots first. The default is 1 for the root disk, and otherwise 0. */
+function bootPriorityOf(device: Device): number {
+  return Number(device[1]['boot.priority'] ?? isRootDisk(device));
 }
 
 /**
- * Converts a disk device. Returns nothing for a generated drive, CD-ROM, shared directory or detached disk. `own`
+ * Converts a disk device. Returns nothing for a generated drive, CD-ROM, shared directory or detached disk. `instanceFile`
  * describes a file in the instance's directory.
  */
-function diskOf(device: Device, own: (key: string, file: string) => Part, dropped: string[]): ForeignDisk[] {
+function diskOf(device: Device, instanceFile: (key: string, file: string) => Part, dropped: string[]): ForeignDisk[] {
   const [key, options] = device;
   const { source = '', path, pool, attached = 'true', dependent, 'io.bus': bus = 'virtio-scsi' } = options;
   if (source === 'cloud-init:config' || source === 'agent:config') return [];
-  if (!isRoot(device) && (path !== undefined || /\.iso$/i.test(source))) {
+  if (!isRootDisk(device) && (path !== undefined || /\.iso$/i.test(source))) {
     dropped.push(path === undefined ? `CD-ROM ${key} (${source})` : `shared directory ${key} (the files in ${path})`);
     return [];
   }
@@ -113,7 +118,8 @@ function diskOf(device: Device, own: (key: string, file: string) => Part, droppe
     dropped.push(`detached disk ${key} (${source})`);
     return [];
   }
-  const exported = isOn(dependent)
+  // A `dependent` volume is exported with its instance. Any other volume has an export of its own.
+  const exportLocation = isOn(dependent)
     ? `backup/${key}/volume.img in the file of \`incus export\``
     : `backup/volume.img in the file of \`incus storage volume export ${pool} ${source}\``;
   dropped.push(
@@ -123,9 +129,15 @@ function diskOf(device: Device, own: (key: string, file: string) => Part, droppe
       /^(?:type|source|path|pool|size|attached|dependent|io\.bus|boot\.priority)$/,
     ),
   );
-  const other =
-    pool === undefined ? { key, path: source, where: `it was ${source}` } : { key, where: `it is ${exported}` };
-  return [{ ...(isRoot(device) ? own(key, 'root.img') : other), bus: BUSES.get(bus) ?? bus, format: 'raw' }];
+  const nonRootPart =
+    pool === undefined ? { key, path: source, where: `it was ${source}` } : { key, where: `it is ${exportLocation}` };
+  return [
+    {
+      ...(isRootDisk(device) ? instanceFile(key, 'root.img') : nonRootPart),
+      bus: BUSES.get(bus) ?? bus,
+      format: 'raw',
+    },
+  ];
 }
 
 function nicOf([key, options]: Device, place: number, config: Settings, dropped: string[]): ForeignNic[] {
@@ -151,7 +163,8 @@ function isContainer(type: string | undefined, config: Settings): boolean {
   return config['image.type'] === 'squashfs' || Object.keys(config).some((key) => key.startsWith('volatile.idmap.'));
 }
 
-function systemOf(name = ''): ForeignVm['os'] {
+/** Maps `image.os` to the type of guest. An empty name, BSD, pfSense, OPNsense and macOS are `nonRootPart`. */
+function guestOsOf(name = ''): ForeignVm['os'] {
   return /windows/i.test(name) ? 'windows' : /^$|bsd|sense|mac ?os|darwin/i.test(name) ? 'other' : 'linux';
 }
 
@@ -165,20 +178,23 @@ export function readIncus(text: string, directory?: string): ForeignVm {
   const devices = Object.entries(instance.expanded_devices ?? instance.devices).sort(([a], [b]) => (a < b ? -1 : 1));
   if (isContainer(instance.type, config)) throw containerError();
   checkArchitecture(instance.architecture);
-  const cards = Object.keys(config).flatMap(
+  // Incus records each NIC's MAC as `volatile.NAME.hwaddr`, even if the NIC comes from a profile.
+  const nicsWithMac = Object.keys(config).flatMap(
     (key) => /^volatile\.(.+)(?<!\.last_state(?:\.vf)?)\.hwaddr$/.exec(key)?.[1] ?? [],
   );
   const ofType = (wanted: string) => devices.filter(([, { type }]) => type === wanted);
-  if (!devices.some(isRoot) || (snapshots === undefined && cards.length > 0 && ofType('nic').length === 0)) {
+  // Without `--expanded`, `config show` omits the devices of profiles. That shows as a missing root disk, or as MACs
+  // without any NIC.
+  if (!devices.some(isRootDisk) || (snapshots === undefined && nicsWithMac.length > 0 && ofType('nic').length === 0)) {
     throw new UsageError(`it lacks the devices of its profiles: ${ADVICE}`);
   }
   const [tpm] = ofType('tpm');
   const dropped = [
     ...(snapshots ?? []).map(({ name }) => `snapshot ${name}`),
     ...Object.keys(config)
-      .filter((key) => !KNOWN.test(key))
+      .filter((key) => !KNOWN_KEYS.test(key))
       .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU_NOTE}` : key)),
-    ...cards
+    ...nicsWithMac
       .filter((card) => !devices.some(([key]) => key === card))
       .map((card) => `${card} (only its MAC is here: if a profile has the NIC, ${ADVICE})`),
     ...devices.flatMap(([key, { type = '' }]) =>
@@ -187,21 +203,22 @@ export function readIncus(text: string, directory?: string): ForeignVm {
         : `${type} ${key}${/^(?:usb|pci|gpu)$/.test(type) ? ` ${PASSTHROUGH_NOTE}` : ''}`,
     ),
   ];
-  const own = (key: string, file: string): Part => ({
+  // Describes a file in the instance's directory. The output of `config show` (no `snapshots`) gives it no path.
+  const instanceFile = (key: string, file: string): Part => ({
     key,
     path: snapshots && directory && join(directory, file),
     where: `it is ${file} in the instance's directory, and part of \`incus export\``,
   });
-  const drives = ofType('disk').sort((a, b) => priorityOf(b) - priorityOf(a));
-  const disks = drives.flatMap((one) => diskOf(one, own, dropped));
-  const highest = Math.max(...drives.filter(([key]) => key === disks[0]?.key).map(priorityOf));
+  const drives = ofType('disk').sort((a, b) => bootPriorityOf(b) - bootPriorityOf(a));
+  const disks = drives.flatMap((one) => diskOf(one, instanceFile, dropped));
+  const firstDiskPriority = Math.max(...drives.filter(([key]) => key === disks[0]?.key).map(bootPriorityOf));
   const uefi = isOn(config['security.secureboot'] || 'true') ? 'secure' : 'uefi';
-  const os = systemOf(config['image.os']);
+  const os = guestOsOf(config['image.os']);
   const isBios = isOn(config['security.csm']);
   return {
     name: instance.name,
     vcpu: vcpuOf(config['limits.cpu'] || '1', dropped),
-    memoryMib: memoryOf(config['limits.memory'] || '1GiB'),
+    memoryMib: memoryMibOf(config['limits.memory'] || '1GiB'),
     os,
     hasLocalTime: os === 'windows',
     firmware: isBios ? 'bios' : uefi,
@@ -210,9 +227,9 @@ export function readIncus(text: string, directory?: string): ForeignVm {
     uuid: config['volatile.uuid'],
     disks,
     nics: ofType('nic').flatMap((one, place) => nicOf(one, place, config, dropped)),
-    bootsFromNet: ofType('nic').some((nic) => priorityOf(nic) >= highest),
-    variables: isBios ? undefined : own('nvram', 'qemu.nvram'),
-    tpm: tpm && own(tpm[0], `tpm.${tpm[0]}/tpm2-00.permall`),
+    bootsFromNet: ofType('nic').some((nic) => bootPriorityOf(nic) >= firstDiskPriority),
+    variables: isBios ? undefined : instanceFile('nvram', 'qemu.nvram'),
+    tpm: tpm && instanceFile(tpm[0], `tpm.${tpm[0]}/tpm2-00.permall`),
     hadCloudInit:
       config['image.variant'] === 'cloud' ||
       drives.some(([, { source }]) => source === 'cloud-init:config') ||

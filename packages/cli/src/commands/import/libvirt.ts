@@ -4,21 +4,24 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
   containerError,
-  countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   MIB,
   PASSTHROUGH_NOTE,
   type Part,
+  parseCount,
   RAW_QEMU_NOTE,
   unknownOptions,
 } from './foreign-vm.ts';
 
 type Element = XmlElement | undefined;
 
-/** Elements that are read here, that only concern libvirt's host, or that every VM of n3x has. */
-const KNOWN = {
+/**
+ * Elements that are not reported as dropped, by parent element. They are read here, only concern libvirt's host, or
+ * exist in every VM of n3x.
+ */
+const KNOWN_ELEMENTS = {
   domain:
     /^(?:name|title|description|uuid|hwuuid|metadata|memory|currentMemory|vcpu|os|features|cpu|clock|on_\w+|pm|devices|resource|seclabel)$/,
   os: /^(?:type|loader|nvram|firmware|boot)$/,
@@ -36,7 +39,8 @@ const STANDARD_DEVICES = new Map([
   ['video', ['vga']],
   ['channel', ['org.qemu.guest_agent.0']],
 ]);
-const BUS_BY_NAME = new Map([
+/** The bus that the first two letters of a disk's name imply, as in `vda`. */
+const BUS_BY_PREFIX = new Map([
   ['hd', 'ide'],
   ['vd', 'virtio'],
   ['sd', 'scsi'],
@@ -58,11 +62,11 @@ function textAt(from: Element, path: string): string | undefined {
   return (attribute === undefined ? found?.text : found?.attributes[attribute])?.trim() || undefined;
 }
 
-function namesIn(parent: Element): string[] {
+function childNames(parent: Element): string[] {
   return childrenOf(parent).map(({ name }) => name);
 }
 
-function domainOf(text: string): XmlElement {
+function parseDomain(text: string): XmlElement {
   try {
     const { root } = parseXml(text.replace(/^\s+(?=<\?xml)/, ''));
     if (root?.name === 'domain') return root;
@@ -75,20 +79,25 @@ function domainOf(text: string): XmlElement {
   }
 }
 
+/** Converts a size with one of libvirt's units to MiB. `key` names the setting in errors. */
 function mibOf(key: string, size = '', unit = 'KiB'): number {
   const [whole, prefix = 'b', suffix] = /^(?:b|bytes?|([kmgtpe])(ib|b)?)$/.exec(unit.toLowerCase()) ?? [];
   if (whole === undefined) throw new UsageError(`${key} has the unit "${unit}": use KiB, MiB or GiB`);
-  return Math.ceil((countOf(key, size) * (suffix === 'b' ? 1000 : 1024) ** 'bkmgtpe'.indexOf(prefix)) / MIB);
+  return Math.ceil((parseCount(key, size) * (suffix === 'b' ? 1000 : 1024) ** 'bkmgtpe'.indexOf(prefix)) / MIB);
 }
 
+/**
+ * Returns the memory in MiB, from `<memory>` or else from the NUMA cells. A smaller `<currentMemory>` is reported as
+ * dropped.
+ */
 function memoryOf(domain: XmlElement, dropped: string[]): number {
-  const of = (name: string) => mibOf(`<${name}>`, textAt(domain, name), textAt(domain, `${name}@unit`));
+  const mibAt = (name: string) => mibOf(`<${name}>`, textAt(domain, name), textAt(domain, `${name}@unit`));
   const cells = childrenOf(childrenOf(childrenOf(domain, 'cpu')[0], 'numa')[0], 'cell');
   const mib =
     textAt(domain, 'memory') === undefined && cells.length > 0
       ? cells.reduce((sum, cell) => sum + mibOf('<cell>', textAt(cell, '@memory'), textAt(cell, '@unit')), 0)
-      : of('memory');
-  if (Number(textAt(domain, 'currentMemory')) > 0 && of('currentMemory') < mib) dropped.push('currentMemory');
+      : mibAt('memory');
+  if (Number(textAt(domain, 'currentMemory')) > 0 && mibAt('currentMemory') < mib) dropped.push('currentMemory');
   return mib;
 }
 
@@ -101,7 +110,7 @@ function isDisk(drive: XmlElement): boolean {
 }
 
 function busOf(disk: XmlElement): string {
-  return textAt(disk, 'target@bus') ?? BUS_BY_NAME.get(textAt(disk, 'target@dev')?.slice(0, 2) ?? '') ?? 'unknown';
+  return textAt(disk, 'target@bus') ?? BUS_BY_PREFIX.get(textAt(disk, 'target@dev')?.slice(0, 2) ?? '') ?? 'unknown';
 }
 
 /**
@@ -110,6 +119,7 @@ function busOf(disk: XmlElement): string {
  */
 function inBootOrder(disks: readonly XmlElement[]): XmlElement[] {
   const buses = disks.map(busOf);
+  // The padding sorts short names first, so that `vdz` precedes `vdaa`.
   const name = (disk: XmlElement) => (textAt(disk, 'target@dev') ?? '').padStart(8);
   return disks.toSorted(
     (a, b) =>
@@ -122,25 +132,26 @@ function inBootOrder(disks: readonly XmlElement[]): XmlElement[] {
 function diskOf(disk: XmlElement, devices: Element, dropped: string[]): ForeignDisk {
   const key = textAt(disk, 'target@dev');
   if (key === undefined) throw new UsageError('a <disk> has no <target dev="...">: add one');
-  dropped.push(...unknownOptions(key, namesIn(disk), KNOWN.disk));
+  dropped.push(...unknownOptions(key, childNames(disk), KNOWN_ELEMENTS.disk));
   const path = textAt(disk, 'source@file') ?? textAt(disk, 'source@dev');
   const volume = textAt(disk, 'source@volume');
   const controller = childrenOf(devices, 'controller').find(
     (one) =>
       textAt(one, '@type') === 'scsi' && (textAt(one, '@index') ?? '0') === (textAt(disk, 'address@controller') ?? '0'),
   );
-  const model = textAt(controller, '@model') ?? 'lsilogic';
-  const layer = [...namesIn(disk), ...namesIn(childrenOf(disk, 'source')[0])].find((one) =>
+  const controllerModel = textAt(controller, '@model') ?? 'lsilogic';
+  // With encryption or slices, the file is not the plain disk that the guest sees.
+  const layer = [...childNames(disk), ...childNames(childrenOf(disk, 'source')[0])].find((one) =>
     /^(?:encryption|slices)$/.test(one),
   );
-  const elsewhere = volume
+  const hintWithoutPath = volume
     ? `\`virsh vol-path ${volume} --pool ${textAt(disk, 'source@pool')}\` shows where it is`
     : 'copy it with `qemu-img convert`';
   return {
     key,
     path,
-    where: path ? `it was ${path}` : elsewhere,
-    bus: busOf(disk) === 'scsi' && !model.startsWith('virtio') ? model : busOf(disk),
+    where: path ? `it was ${path}` : hintWithoutPath,
+    bus: busOf(disk) === 'scsi' && !controllerModel.startsWith('virtio') ? controllerModel : busOf(disk),
     format: textAt(disk, 'driver@type') ?? 'raw',
     obstacle: layer ? `has <${layer}>` : textAt(disk, 'backingStore@type') && 'has a backing file',
   };
@@ -161,7 +172,7 @@ function nicOf(nic: XmlElement, key: string, place: number, dropped: string[]): 
     dropped.push(`${key} (disconnected)`);
     return [];
   }
-  dropped.push(...unknownOptions(key, namesIn(nic), KNOWN.interface));
+  dropped.push(...unknownOptions(key, childNames(nic), KNOWN_ELEMENTS.interface));
   const type = textAt(nic, '@type') ?? 'unknown';
   const vlan = textAt(nic, 'vlan/tag@id');
   const link = textAt(nic, 'source@network') ?? textAt(nic, 'source@bridge') ?? textAt(nic, 'source@dev') ?? type;
@@ -184,6 +195,8 @@ function firmwareOf(os: Element, name: string | undefined, dropped: string[]) {
       childrenOf(childrenOf(os, 'firmware')[0]).find((one) => textAt(one, '@name') === wanted),
       '@enabled',
     );
+  // `obeysKeys` says whether the firmware supports Secure Boot. Without a setting, it and `hasKeys` are guessed from
+  // file names.
   const secure = feature('secure-boot') ?? textAt(os, 'loader@secure');
   const obeysKeys = secure === undefined ? loader === undefined || /secboot|[.-]ms[.-]/.test(loader) : secure === 'yes';
   const keys = feature('enrolled-keys');
@@ -198,6 +211,7 @@ function firmwareOf(os: Element, name: string | undefined, dropped: string[]) {
   return { firmware: obeysKeys && hasKeys ? 'secure' : 'uefi', obeysKeys, variables } as const;
 }
 
+/** Locates the state of the first TPM. Only an emulated TPM 2.0 can be imported. Any other is reported as dropped. */
 function tpmOf(devices: Element, uuid: string | undefined, dropped: string[]): Part | undefined {
   const [tpm, ...others] = childrenOf(devices, 'tpm');
   dropped.push(...others.map(() => 'another tpm'));
@@ -211,20 +225,21 @@ function tpmOf(devices: Element, uuid: string | undefined, dropped: string[]): P
   return { key: 'tpm', path, where: `it was ${path}` };
 }
 
-function systemOf(domain: XmlElement): ForeignVm['os'] {
+/** Guesses the type of guest from its libosinfo id. Without an id, Hyper-V features indicate Windows. */
+function guestOsOf(domain: XmlElement): ForeignVm['os'] {
   const id = textAt(domain, 'metadata/libosinfo/os@id');
-  if (id === undefined) return namesIn(childrenOf(domain, 'features')[0]).includes('hyperv') ? 'windows' : 'other';
+  if (id === undefined) return childNames(childrenOf(domain, 'features')[0]).includes('hyperv') ? 'windows' : 'other';
   if (id.includes('microsoft.com/win')) return 'windows';
   return /bsd|solaris|dos\b|haiku|apple|netware|unknown/.test(id) ? 'other' : 'linux';
 }
 
 /** Yields a description of each setting and device that the import drops. */
 function* droppedSettings(domain: XmlElement, devices: Element): Generator<string> {
-  for (const name of namesIn(domain))
-    if (!KNOWN.domain.test(name)) yield name.endsWith('commandline') ? `${name} ${RAW_QEMU_NOTE}` : name;
+  for (const name of childNames(domain))
+    if (!KNOWN_ELEMENTS.domain.test(name)) yield name.endsWith('commandline') ? `${name} ${RAW_QEMU_NOTE}` : name;
   for (const part of ['os', 'features'] as const)
-    yield* unknownOptions(part, namesIn(childrenOf(domain, part)[0]), KNOWN[part]);
-  yield* unknownOptions('cpu', new Set(namesIn(childrenOf(domain, 'cpu')[0])), /^$/);
+    yield* unknownOptions(part, childNames(childrenOf(domain, part)[0]), KNOWN_ELEMENTS[part]);
+  yield* unknownOptions('cpu', new Set(childNames(childrenOf(domain, 'cpu')[0])), /^$/);
   for (const one of childrenOf(devices)) {
     const kind =
       textAt(one, 'target@name') ??
@@ -233,9 +248,14 @@ function* droppedSettings(domain: XmlElement, devices: Element): Generator<strin
       textAt(one, '@model') ??
       textAt(one, 'model@type');
     const text = kind === undefined ? one.name : `${one.name} ${kind}`;
-    if (!KNOWN.devices.test(one.name) && kind !== 'none' && !STANDARD_DEVICES.get(one.name)?.includes(kind ?? ''))
+    if (
+      !KNOWN_ELEMENTS.devices.test(one.name) &&
+      kind !== 'none' &&
+      !STANDARD_DEVICES.get(one.name)?.includes(kind ?? '')
+    )
       yield one.name === 'hostdev' ? `${text} ${PASSTHROUGH_NOTE}` : text;
-    if (one.name !== 'disk' || isDisk(one) || !namesIn(one).includes('source')) continue;
+    // A CD-ROM or floppy drive is reported only if it holds a medium.
+    if (one.name !== 'disk' || isDisk(one) || !childNames(one).includes('source')) continue;
     const file = textAt(one, 'source@file');
     yield `${textAt(one, '@device') === 'cdrom' ? 'CD-ROM' : 'floppy'} ${textAt(one, 'target@dev')}${file ? ` (${file})` : ''}`;
   }
@@ -248,7 +268,7 @@ function uuidAt(domain: XmlElement, name: string): string | undefined {
 
 /** Parses the XML of a domain. Throws `UsageError`. */
 export function readLibvirt(text: string): ForeignVm {
-  const domain = domainOf(text);
+  const domain = parseDomain(text);
   const [os] = childrenOf(domain, 'os');
   const [devices] = childrenOf(domain, 'devices');
   if (textAt(os, 'type') === 'exe' || textAt(domain, '@type') === 'lxc') throw containerError();
@@ -262,14 +282,14 @@ export function readLibvirt(text: string): ForeignVm {
   const name = textAt(domain, 'name');
   const disks = childrenOf(devices, 'disk').filter(isDisk);
   const nics = childrenOf(devices, 'interface');
-  const first = childrenOf(os, 'boot')
+  const firstBootDevice = childrenOf(os, 'boot')
     .map((one) => textAt(one, '@dev'))
     .find((one) => one === 'network' || (one === 'hd' && disks.length > 0));
   return {
     name,
-    vcpu: countOf('<vcpu>', textAt(domain, 'vcpu@current') ?? textAt(domain, 'vcpu') ?? '1'),
+    vcpu: parseCount('<vcpu>', textAt(domain, 'vcpu@current') ?? textAt(domain, 'vcpu') ?? '1'),
     memoryMib: memoryOf(domain, dropped),
-    os: systemOf(domain),
+    os: guestOsOf(domain),
     hasLocalTime: /localtime|timezone/.test(textAt(domain, 'clock@basis') ?? textAt(domain, 'clock@offset') ?? ''),
     ...firmwareOf(os, name, dropped),
     machine: textAt(os, 'type@machine') ?? 'pc',
@@ -277,12 +297,13 @@ export function readLibvirt(text: string): ForeignVm {
     disks: inBootOrder(disks).map((disk) => diskOf(disk, devices, dropped)),
     nics: nics.flatMap((nic, position) => nicOf(nic, `net${position}`, inGuestOrder(nics).indexOf(nic), dropped)),
     bootsFromNet:
-      first === 'network' ||
+      firstBootDevice === 'network' ||
       nics.some((nic) => bootRankOf(nic) < Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(bootRankOf))),
     tpm: tpmOf(devices, uuidAt(domain, 'uuid'), dropped),
     hadCloudInit: childrenOf(devices, 'disk').some((one) =>
       /cloud-?init|cidata|seed/i.test(textAt(one, 'source@file') ?? ''),
     ),
+    /** libvirt gives an id only to a running domain. */
     wasRunning: Number(textAt(domain, '@id')) > 0,
     description: [textAt(domain, 'title'), textAt(domain, 'description')].filter(Boolean).join('\n\n'),
     dropped,

@@ -1,14 +1,17 @@
-/** Makes the spec for a VM of another manager, and records every difference. It does no I/O. */
+/**
+ * Plans the import of another manager's VM: builds its spec, and records every difference from the original. It does no
+ * I/O.
+ */
 
-import { macProblem, plainMac } from '@n3x/core/model/network/mac';
+import { macProblem, normaliseMac } from '@n3x/core/model/network/mac';
 import type { NetworkSpec } from '@n3x/core/model/network/network';
 import { type Boot, bootSchema } from '@n3x/core/model/vm/boot';
 import {
   DISK_BUSES,
-  DISK_PORTS,
   EFI_VOLUME,
+  IMAGE_VM_TIMEOUTS,
+  MAX_DISKS_BY_BUS,
   NIC_MODELS,
-  SYSTEM_TIMEOUTS,
   TPM_VOLUME,
 } from '@n3x/core/model/vm/boot-limits';
 import { INTERFACES_MAX, type VmSpecInput, VOLUMES_MAX, type Volume } from '@n3x/core/model/vm/vm';
@@ -17,7 +20,7 @@ import type { Content } from './contents.ts';
 import { annotationsOf, type Extras, labelsOf } from './extras.ts';
 import { type Findings, type ForeignVm, MIB } from './foreign-vm.ts';
 
-/** What the user has chosen. */
+/** The values of `--net`, `--pool` and `--new-macs`. */
 export interface Choices {
   readonly net?: readonly string[];
   readonly pool?: string;
@@ -36,7 +39,7 @@ export interface Plan extends Extras {
 /**
  * Converts `text` to the closest name that n3x allows. `prefix` is prepended if the name would not start with a letter.
  */
-export function nameLike(text: string, prefix: string): string {
+export function toValidName(text: string, prefix: string): string {
   const plain = text
     .normalize('NFKD')
     .replace(/\p{M}/gu, '')
@@ -47,10 +50,10 @@ export function nameLike(text: string, prefix: string): string {
 }
 
 /**
- * Plans a volume for each disk in `found`, for the UEFI variables and for the TPM. A disk keeps its bus if n3x supports
+ * Plans a volume for each disk in `contentsByKey`, for the UEFI variables and for the TPM. A disk keeps its bus if n3x supports
  * that bus and it has a free port.
  */
-function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }: Choices, findings: Findings) {
+function volumesOf(vm: ForeignVm, contentsByKey: ReadonlyMap<string, Content>, { pool }: Choices, findings: Findings) {
   const volumes: Volume[] = [];
   const contents: Map<string, Content> = new Map();
   const add = (volume: Volume, content: Content | undefined): void => {
@@ -62,27 +65,28 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
     if (content !== undefined) contents.set(volume.name, content);
   };
   const excluded: string[] = [];
-  const free: Record<Boot['diskBus'], number> = { virtio: VOLUMES_MAX, scsi: VOLUMES_MAX, ...DISK_PORTS };
-  for (const { key, bus: was, isExcluded } of vm.disks.filter((one) => found.has(one.key))) {
+  const freePorts: Record<Boot['diskBus'], number> = { virtio: VOLUMES_MAX, scsi: VOLUMES_MAX, ...MAX_DISKS_BY_BUS };
+  for (const { key, bus: was, isExcluded } of vm.disks.filter((one) => contentsByKey.has(one.key))) {
     // The fallback is SATA, which every system supports except Linux cloud kernels. So Linux gets SCSI, unless the disk
     // was on IDE.
-    const choices = [
+    const candidateBuses = [
       ...DISK_BUSES.filter((one) => one === was),
       vm.os === 'linux' && was !== 'ide' ? 'scsi' : 'sata',
     ] as const;
-    const bus = choices.find((one) => free[one] > 0) ?? 'scsi';
-    free[bus] -= 1;
+    const bus = candidateBuses.find((one) => freePorts[one] > 0) ?? 'scsi';
+    freePorts[bus] -= 1;
     if (bus !== was)
       findings.changed.push(
         `${key} moves from ${was} to ${bus === 'scsi' ? 'virtio-scsi' : bus}: the guest needs that driver`,
       );
-    const name = nameLike(key, 'disk').replace(/^n3x-/, 'disk-');
+    // The prefix `n3x-` belongs to n3x's own volumes, like that for the UEFI variables.
+    const name = toValidName(key, 'disk').replace(/^n3x-/, 'disk-');
     const unique = contents.has(name) ? `${name}-${volumes.length}` : name;
-    add({ name: unique, sizeMib: 1, fsType: 'none', bus }, found.get(key));
+    add({ name: unique, sizeMib: 1, fsType: 'none', bus }, contentsByKey.get(key));
     if (isExcluded) excluded.push(unique);
   }
-  if (vm.firmware !== 'bios') add(EFI_VOLUME, vm.variables && found.get(vm.variables.key));
-  if (vm.tpm !== undefined) add(TPM_VOLUME, found.get(vm.tpm.key));
+  if (vm.firmware !== 'bios') add(EFI_VOLUME, vm.variables && contentsByKey.get(vm.variables.key));
+  if (vm.tpm !== undefined) add(TPM_VOLUME, contentsByKey.get(vm.tpm.key));
   if (vm.firmware !== 'bios' && !contents.has(EFI_VOLUME.name)) {
     findings.changed.push(
       'the UEFI variables are new: if the guest does not boot, choose its loader on the VNC console, `n3xctl vm screen`',
@@ -100,23 +104,25 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
 
 /** Plans the interfaces from the original's cards and the `--net` flags, and chooses one NIC model for all of them. */
 function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, changed, dropped, notes }: Findings) {
-  const asked = net?.join() === 'none' ? nics.map(() => 'none') : (net ?? nics.map(() => 'user'));
-  if (asked.length < nics.length) {
+  // One `--net` value for each card. A single `none` applies to all cards, and the default is `user`.
+  const netValues = net?.join() === 'none' ? nics.map(() => 'none') : (net ?? nics.map(() => 'user'));
+  if (netValues.length < nics.length) {
     const all = nics.map(({ key, link, vlan }) => `${key} on ${link}${vlan ? ` with VLAN ${vlan}` : ''}`).join(', ');
     problems.push(`it has ${nics.length} interfaces (${all}): give one --net for each, in this order`);
   }
   // The `--net` flags match the cards in file order, but the VM keeps the order that its guest saw. Additional cards
-  // come last.
-  const cards = asked
+  // come last. `was` is the original card, if there is one.
+  const cards = netValues
     .map((text, at) => ({ text, was: nics[at], place: nics[at]?.place ?? Number.MAX_SAFE_INTEGER }))
     .filter(({ text }) => text !== 'none')
     .sort((a, b) => a.place - b.place);
-  dropped.push(...nics.filter((_, at) => asked[at] === 'none').map(({ key }) => `${key} (as asked)`));
+  dropped.push(...nics.filter((_, at) => netValues[at] === 'none').map(({ key }) => `${key} (as asked)`));
+  // Use the first card's model, or e1000 if n3x does not support that model.
   const nic = NIC_MODELS.find((one) => one === (cards[0]?.was?.model ?? 'virtio')) ?? 'e1000';
   const macs = new Set<string>();
   const interfaces = cards.map(({ text, was }, at): InterfaceInput => {
-    const one = parseInterface(text);
-    if (was === undefined) return one;
+    const parsed = parseInterface(text);
+    if (was === undefined) return parsed;
     notes.push(`${was.key} was on ${was.link}, and gets --net ${text}`);
     if (was.vlan) dropped.push(`VLAN ${was.vlan} of ${was.key} (its --net must lead to that VLAN)`);
     if (was.model !== nic) changed.push(`${was.key} is a NIC of the model ${nic}, and was ${was.model}`);
@@ -124,12 +130,12 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
       changed.push(
         `${was.key} was NIC ${was.place + 1}, and is NIC ${at + 1}: the guest may give it the name and the settings of another`,
       );
-    if (was.mac === undefined || namesMac(text) || newMacs) return one;
-    const mac = plainMac(was.mac);
+    if (was.mac === undefined || namesMac(text) || newMacs) return parsed;
+    const mac = normaliseMac(was.mac);
     const problem = macs.has(mac) ? 'another of its NICs has it' : macProblem(mac);
     macs.add(mac);
     if (problem !== undefined) changed.push(`${was.key} cannot keep the MAC ${mac}: ${problem}`);
-    return problem === undefined ? { ...one, mac } : one;
+    return problem === undefined ? { ...parsed, mac } : parsed;
   });
   if (interfaces.length > INTERFACES_MAX)
     problems.push(`a VM has at most ${INTERFACES_MAX} interfaces: leave the others out with --net none`);
@@ -143,6 +149,7 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
 export function addressNotes({ spec }: Plan, networks: readonly { name: string; spec: NetworkSpec }[]): string[] {
   const notes = spec.source.interfaces.flatMap((one) => {
     if (one.type === 'user') return 'with --net user, the guest must get its address by DHCP';
+    // Only an interface on a visible network, and without an address in its `--net`, gets a note.
     const network = 'network' in one && one.ipv4 === undefined && networks.find(({ name }) => name === one.network);
     if (!network) return [];
     const { name } = network;
@@ -169,6 +176,7 @@ function machineOf(vm: ForeignVm, hasKeys: boolean | undefined, { changed, dropp
   if (hasKeys === undefined && vm.obeysKeys && firmware === 'uefi' && machine === 'q35') {
     notes.push('Secure Boot is off: n3x cannot see whether the original had keys for it');
   }
+  // n3x runs the hardware clock in local time for Windows, and in UTC for all other guests.
   if (vm.hasLocalTime !== (vm.os === 'windows'))
     changed.push(`the hardware clock has ${vm.hasLocalTime ? 'UTC' : 'local time'} now`);
   const { data: uuid, success } = bootSchema.shape.uuid.safeParse(vm.uuid?.toLowerCase());
@@ -176,17 +184,20 @@ function machineOf(vm: ForeignVm, hasKeys: boolean | undefined, { changed, dropp
   return { machine, firmware, os: vm.os, tpm: vm.tpm !== undefined, ...(uuid && { uuid }) };
 }
 
-/** Plans the VM. `found` has the contents by key. Throws `UsageError` for a wrong flag. */
+/**
+ * Plans the VM. `contentsByKey` has the data of each disk, the UEFI variables and the TPM, by key. Throws `UsageError` for a
+ * wrong flag.
+ */
 export function planImport(
   vm: ForeignVm,
-  found: ReadonlyMap<string, Content>,
+  contentsByKey: ReadonlyMap<string, Content>,
   choices: Choices,
   findings: Findings,
 ): Plan {
   const { dropped, changed, notes, problems } = findings;
   for (const [text, { length }] of Map.groupBy(vm.dropped, String))
     dropped.push(length > 1 ? `${length} times ${text}` : text);
-  const { volumes, contents, excluded } = volumesOf(vm, found, choices, findings);
+  const { volumes, contents, excluded } = volumesOf(vm, contentsByKey, choices, findings);
   const { interfaces, nic } = networkOf(vm, choices, findings);
   const diskBus = volumes[0]?.bus;
   const bootsFromNet = vm.bootsFromNet && interfaces.length > 0;
@@ -206,7 +217,8 @@ export function planImport(
     diskBus,
     nic,
     order: bootsFromNet ? ['net', 'disk', 'cdrom'] : undefined,
-    // With a seed of n3x, cloud-init would see a new instance, and replace host keys, host name and network.
+    // If n3x gave cloud-init its data, cloud-init would see a new instance, and replace host keys, host name and
+    // network.
     cloudInit: false,
   });
   // Users of Home Assistant OS switch Secure Boot off in the firmware's menu, and only the variables record that.
@@ -220,9 +232,10 @@ export function planImport(
     ...(Object.keys(labels).length > 0 && { labels }),
     vcpu: vm.vcpu,
     memoryMib: vm.memoryMib,
-    ...SYSTEM_TIMEOUTS,
+    ...IMAGE_VM_TIMEOUTS,
     ...(vm.cpu !== undefined && { cpu: vm.cpu }),
-    // The guest may have no login on its serial port, and stays off when it switches itself off.
+    // The guest may show no login prompt on its serial port, so it counts as ready once its process runs. A guest that
+    // switches itself off stays off.
     readiness: { type: 'process' },
     restart: { policy: 'on-failure' },
   };

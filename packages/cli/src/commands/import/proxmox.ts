@@ -4,14 +4,14 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
   containerError,
-  countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   isOn,
   PASSTHROUGH_NOTE,
   type Part,
-  propertiesOf,
+  parseCount,
+  parseProperties,
   RAW_QEMU_NOTE,
   unknownOptions,
 } from './foreign-vm.ts';
@@ -20,13 +20,14 @@ type Settings = ReadonlyMap<string, string>;
 
 /** In the order in which Proxmox looks for a disk. */
 const BUSES = ['ide', 'scsi', 'virtio', 'sata'];
-const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
-const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
+const NIC_MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
+/** Matches the volume of the cloud-init drive that Proxmox generates. */
+const CLOUD_INIT_VOLUME = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
 /**
  * Keys that are not reported as dropped: this file reads them, they are only Proxmox's bookkeeping, or every VM of n3x
  * has their device.
  */
-const KNOWN =
+const KNOWN_KEYS =
   /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|cpu|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|tags|protection|digest|meta|parent|agent|tablet|rng0)$/;
 /** Settings that ask for what n3x does anyway. */
 const STANDARD_SETTINGS = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
@@ -42,9 +43,9 @@ function pendingIn(line: string): string[] {
  * Parses the current settings and the description. The sections after them hold snapshots and pending changes, which
  * are added to `dropped`.
  */
-function settingsOf(text: string, dropped: string[]): { settings: Settings; description: string } {
+function parseSettings(text: string, dropped: string[]): { settings: Settings; description: string } {
   const settings = new Map<string, string>();
-  const lines: string[] = [];
+  const descriptionLines: string[] = [];
   const pending = new Set<string>();
   let isCurrent = true;
   let isPending = false;
@@ -60,24 +61,26 @@ function settingsOf(text: string, dropped: string[]): { settings: Settings; desc
     }
     if (isPending) for (const change of pendingIn(line)) pending.add(change);
     if (!isCurrent || line === '' || /^#(?:qm|vz)dump#/.test(line)) continue;
+    // Proxmox stores the description as comment lines.
     const [, key, value = ''] = line.startsWith('#')
       ? ['', 'description', line.slice(1)]
       : (/^([a-z][\w.-]*):\s*(.*)$/.exec(line) ?? []);
     if (key === undefined)
       throw new UsageError(`line ${at + 1} is not "key: value": use the output of \`qm config ID --current\``);
+    // A repeated key with a different value replaces the earlier one.
     if ((settings.get(key) ?? value) !== value) dropped.push(`an earlier ${key} (line ${at + 1} replaces it)`);
-    if (key === 'description') lines.push(value);
+    if (key === 'description') descriptionLines.push(value);
     else settings.set(key, value);
   }
   if (pending.size > 0) dropped.unshift(`pending changes (${[...pending].join(', ')})`);
-  return { settings, description: decoded(lines.join('\n')) };
+  return { settings, description: decodePercentEscapes(descriptionLines.join('\n')) };
 }
 
 /**
  * Decodes escapes like `%3A`, which Proxmox writes in a description. Any other `%` is kept, because a hand-edited file
  * may contain one.
  */
-function decoded(text: string): string {
+function decodePercentEscapes(text: string): string {
   return text.replace(/(?:%[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll('%', ''), 'hex').toString());
 }
 
@@ -88,6 +91,7 @@ function describeDropped(key: string, value: string): string {
   return key === 'args' ? `${key} ${RAW_QEMU_NOTE}` : key;
 }
 
+/** Returns the keys that consist of `prefix` and a number, like `net0`, sorted by that number. */
 function numberedKeys(settings: Settings, prefix: string): string[] {
   const numberOf = (key: string) => Number(key.slice(prefix.length));
   return [...settings.keys()]
@@ -95,11 +99,15 @@ function numberedKeys(settings: Settings, prefix: string): string[] {
     .sort((a, b) => numberOf(a) - numberOf(b));
 }
 
+/**
+ * Parses the drive setting `key`. Returns where its data is, its Proxmox volume (`STORAGE:NAME` or a path), and its
+ * options.
+ */
 function driveOf(settings: Settings, key: string): { part: Part; volume: string; options: Settings } {
-  const options = propertiesOf(settings.get(key), 'file');
+  const options = parseProperties(settings.get(key), 'file');
   const volume = options.get('file') ?? options.get('volume') ?? '';
   if (volume.startsWith('/')) return { part: { key, path: volume, where: `it was ${volume}` }, volume, options };
-  // Only the storage `local` has a fixed place. A linked clone names its base first.
+  // Only the storage `local` has a known directory. A linked clone names its base image first, which is skipped.
   const [, file] = /^local:(?:.*\/)?(\d+\/[^/]+)$/.exec(volume) ?? [];
   const part = { key, path: file && `/var/lib/vz/images/${file}`, where: `\`pvesm path ${volume}\` shows where it is` };
   return { part, volume, options };
@@ -110,7 +118,7 @@ function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
   return BUSES.flatMap((bus) =>
     numberedKeys(settings, bus).flatMap((key) => {
       const { part, volume, options } = driveOf(settings, key);
-      if (volume === 'none' || CLOUD_INIT.test(volume)) return [];
+      if (volume === 'none' || CLOUD_INIT_VOLUME.test(volume)) return [];
       if (options.get('media') === 'cdrom' || volume === 'cdrom') {
         dropped.push(`CD-ROM ${key} (${volume})`);
         return [];
@@ -130,12 +138,13 @@ function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
 
 function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
   return numberedKeys(settings, 'net').flatMap((key) => {
-    const options = propertiesOf(settings.get(key), 'model');
+    const options = parseProperties(settings.get(key), 'model');
     if (isOn(options.get('link_down'))) {
       dropped.push(`${key} (disconnected)`);
       return [];
     }
-    const model = options.get('model') ?? [...options.keys()].find((one) => MODEL.test(one));
+    // The model is either `model=virtio`, or the key of the MAC, as in `virtio=MAC`.
+    const model = options.get('model') ?? [...options.keys()].find((one) => NIC_MODEL.test(one));
     if (model === undefined) throw new UsageError(`${key} names no model: write it like virtio=MAC,bridge=vmbr0`);
     const mac = options.get('macaddr') ?? options.get(model);
     options.delete(model);
@@ -156,7 +165,7 @@ function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
  * for the network.
  */
 function bootOrder(settings: Settings, disks: readonly Part[]): string[] {
-  const boot = propertiesOf(settings.get('boot'), 'legacy');
+  const boot = parseProperties(settings.get('boot'), 'legacy');
   const letters = new Map([
     ['c', settings.get('bootdisk') ?? disks[0]?.key],
     ['n', numberedKeys(settings, 'net')[0]],
@@ -166,15 +175,20 @@ function bootOrder(settings: Settings, disks: readonly Part[]): string[] {
   );
 }
 
+/** Reads the firmware type. The UEFI variables in `efidisk0` can be imported only if they are for a flash of 4 MiB. */
 function firmwareOf(settings: Settings, dropped: string[]) {
   const bios = settings.get('bios') ?? 'seabios';
   if (bios !== 'ovmf' && bios !== 'seabios') throw new UsageError(`bios is "${bios}": write seabios or ovmf there`);
   const { part, options } = driveOf(settings, 'efidisk0');
-  const fits = bios === 'ovmf' && options.get('efitype') === '4m';
-  if (settings.has(part.key) && !fits)
+  const hasUsableVariables = bios === 'ovmf' && options.get('efitype') === '4m';
+  if (settings.has(part.key) && !hasUsableVariables)
     dropped.push(`efidisk0 (${bios === 'ovmf' ? 'for a flash of 2 MiB' : 'unused'})`);
-  const uefi = fits && isOn(options.get('pre-enrolled-keys')) ? 'secure' : 'uefi';
-  return { firmware: bios === 'ovmf' ? uefi : 'bios', obeysKeys: fits, variables: fits ? part : undefined } as const;
+  const uefi = hasUsableVariables && isOn(options.get('pre-enrolled-keys')) ? 'secure' : 'uefi';
+  return {
+    firmware: bios === 'ovmf' ? uefi : 'bios',
+    obeysKeys: hasUsableVariables,
+    variables: hasUsableVariables ? part : undefined,
+  } as const;
 }
 
 /**
@@ -182,7 +196,7 @@ function firmwareOf(settings: Settings, dropped: string[]) {
  * all features of that model, so the result is then undefined.
  */
 function cpuOf(settings: Settings, dropped: string[]): string | undefined {
-  const options = propertiesOf(settings.get('cpu'), 'cputype');
+  const options = parseProperties(settings.get('cpu'), 'cputype');
   if (options.size === 0) return undefined;
   const model = options.get('cputype') ?? 'kvm64';
   if (model.startsWith('custom-')) {
@@ -215,6 +229,7 @@ function tpmOf(settings: Settings, dropped: string[]): Part | undefined {
  * configuration still names the original volumes, which may have newer data or belong to another VM by now.
  */
 function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefined): ForeignVm {
+  // The configuration in a backup has a line `#qmdump#map:KEY:DEVICE:...` for each drive that was saved.
   const lines = [...text.matchAll(/^[ \t]*#qmdump#map:(\w+):([\w-]+):/gm)];
   const files = new Map(lines.map(([, key, device]) => [key, `disk-${device}.raw`]));
   if (files.size === 0) return vm;
@@ -233,38 +248,42 @@ function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefi
  */
 export function readProxmox(text: string, directory?: string): ForeignVm {
   const dropped: string[] = [];
-  const { settings, description } = settingsOf(text, dropped);
+  const { settings, description } = parseSettings(text, dropped);
   if (settings.has('rootfs')) throw containerError();
   checkArchitecture(settings.get('arch'));
   for (const [key, value] of settings)
-    if (!KNOWN.test(key) && !STANDARD_SETTINGS.includes(`${key} ${value}`)) dropped.push(describeDropped(key, value));
+    if (!KNOWN_KEYS.test(key) && !STANDARD_SETTINGS.includes(`${key} ${value}`))
+      dropped.push(describeDropped(key, value));
+  // Returns one option of a setting, and reports its other options as dropped.
   const mainOption = (key: string, option: string) => {
-    const options = propertiesOf(settings.get(key), option);
+    const options = parseProperties(settings.get(key), option);
     dropped.push(...unknownOptions(key, options.keys(), new RegExp(`^(?:${option}|base64)$`)));
     return options.get(option);
   };
-  const count = (key: string) => countOf(key, settings.get(key) ?? '1');
+  const count = (key: string) => parseCount(key, settings.get(key) ?? '1');
   const disks = disksOf(settings, dropped);
   const nics = nicsOf(settings, dropped);
   const order = bootOrder(settings, disks);
-  const rank = ({ key }: { key: string }) => (order.includes(key) ? order.indexOf(key) : order.length);
+  const bootRank = ({ key }: { key: string }) => (order.includes(key) ? order.indexOf(key) : order.length);
   const type = settings.get('ostype') ?? 'other';
+  // Proxmox's types for Windows start with w, like `win11`. Those for Linux are `l24` and `l26`.
   const os = type.startsWith('w') ? 'windows' : type.startsWith('l2') ? 'linux' : 'other';
   const vm: ForeignVm = {
     name: settings.get('name'),
     vcpu: settings.has('vcpus') ? count('vcpus') : count(settings.has('sockets') ? 'sockets' : 'smp') * count('cores'),
     cpu: cpuOf(settings, dropped),
-    memoryMib: countOf('memory', mainOption('memory', 'current') ?? '512'),
+    memoryMib: parseCount('memory', mainOption('memory', 'current') ?? '512'),
     os,
     hasLocalTime: settings.has('localtime') ? isOn(settings.get('localtime')) : os === 'windows',
     ...firmwareOf(settings, dropped),
     machine: mainOption('machine', 'type') ?? 'pc',
     uuid: mainOption('smbios1', 'uuid'),
-    disks: disks.toSorted((a, b) => rank(a) - rank(b)),
+    disks: disks.toSorted((a, b) => bootRank(a) - bootRank(b)),
     nics,
-    bootsFromNet: nics.some((nic) => rank(nic) < Math.min(order.length, ...disks.map(rank))),
+    bootsFromNet: nics.some((nic) => bootRank(nic) < Math.min(order.length, ...disks.map(bootRank))),
     tpm: tpmOf(settings, dropped),
-    hadCloudInit: [...settings.values()].some((value) => CLOUD_INIT.test(value)),
+    hadCloudInit: [...settings.values()].some((value) => CLOUD_INIT_VOLUME.test(value)),
+    /** Proxmox writes `vmstate` for a VM that is suspended to disk. */
     wasRunning: settings.has('vmstate'),
     description,
     tags:

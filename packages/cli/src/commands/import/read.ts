@@ -1,4 +1,4 @@
-/** Recognises the file of another manager by its content, and loads only the reader for it. */
+/** Recognises whether a file is from Proxmox, libvirt or Incus by its content, and loads only that manager's reader. */
 import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
@@ -23,9 +23,10 @@ export interface Original {
 }
 
 const TEXT_BYTES_MAX = 4 * MIB;
-const UNKNOWN =
+const UNKNOWN_FILE =
   'it is not a file of `n3xctl vm export`, Proxmox, libvirt or Incus: unpack it first if it is compressed';
 const TOO_DEEP = 'it is nested too deeply, or has too many entries: use the file as its manager wrote it';
+/** The decompressors for gzip and zstd, by magic number. */
 const UNPACKERS = [
   ['\x1f\x8b', createGunzip],
   ['\x28\xb5\x2f\xfd', createZstdDecompress],
@@ -39,7 +40,7 @@ const UNSUPPORTED = [
 ] as const;
 
 /** Returns a reader that decompresses gzip or zstd input. Returns `reader` itself for any other input. */
-async function unpacked(reader: ByteReader): Promise<ByteReader> {
+async function decompressed(reader: ByteReader): Promise<ByteReader> {
   const head = (await reader.peek(4)).toString('latin1');
   const [, create] = UNPACKERS.find(([magic]) => head.startsWith(magic)) ?? [];
   if (create === undefined) return reader;
@@ -59,7 +60,7 @@ async function unpacked(reader: ByteReader): Promise<ByteReader> {
   return new ByteReader(pieces());
 }
 
-function managerOf(text: string): Manager | undefined {
+function detectManager(text: string): Manager | undefined {
   if (text.trimStart().startsWith('<')) return 'libvirt';
   if (/^[ \t]*architecture:|"architecture":/m.test(text)) return 'incus';
   return /^[ \t]*(?:memory|cores|ostype|smbios1|bios|machine|bootdisk|(?:scsi|virtio|sata|ide|net)\d+):/m.test(text)
@@ -67,16 +68,21 @@ function managerOf(text: string): Manager | undefined {
     : undefined;
 }
 
+/**
+ * Reads the VM from decompressed input. `asked` (`--from`) decides only if the content does not show the manager, and
+ * must not contradict it.
+ */
 async function read(reader: ByteReader, file: string, asked: Manager | undefined): Promise<Original> {
   const head = await reader.peek(TAR_BLOCK);
-  const [, other] = UNSUPPORTED.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
-  if (other !== undefined) throw new UsageError(other);
+  const [, unsupportedMessage] = UNSUPPORTED.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
+  if (unsupportedMessage !== undefined) throw new UsageError(unsupportedMessage);
+  // The archive of `incus export` is a tar file whose entries are under `backup/`.
   const isExport = readTarHeader(head)?.name.startsWith('backup/') === true;
   const bytes = await reader.take(isExport ? 0 : TEXT_BYTES_MAX);
   const text = decodeLoosely(bytes);
   if (!isExport && text.trim() === '') throw new UsageError('it is empty');
-  const from = isExport ? 'incus' : (managerOf(text) ?? asked);
-  if (from === undefined || bytes.length === TEXT_BYTES_MAX || text.includes('\0')) throw new UsageError(UNKNOWN);
+  const from = isExport ? 'incus' : (detectManager(text) ?? asked);
+  if (from === undefined || bytes.length === TEXT_BYTES_MAX || text.includes('\0')) throw new UsageError(UNKNOWN_FILE);
   if (from !== (asked ?? from)) throw new UsageError(`it looks like a file of ${from}: use --from ${from}`);
   if (isExport) return { from, ...(await (await import('./incus-export.ts')).readExport(reader)) };
   const directory = file === '-' ? undefined : dirname(file);
@@ -91,7 +97,7 @@ async function read(reader: ByteReader, file: string, asked: Manager | undefined
  */
 export async function readOriginal(reader: ByteReader, file: string, asked?: Manager): Promise<Original> {
   try {
-    return await read(await unpacked(reader), file, asked);
+    return await read(await decompressed(reader), file, asked);
   } catch (error) {
     // Deeply nested XML and very long lists overflow the stack.
     if (error instanceof RangeError) throw new UsageError(printable(`cannot import ${inputName(file)}: ${TOO_DEEP}`));

@@ -19,9 +19,10 @@ import { applyExtras, protect } from './extras.ts';
 import { MIB } from './foreign-vm.ts';
 import type { Plan } from './plan.ts';
 
-/** In ms: the time for creating the volumes, and how long their host may keep failing. */
-const VOLUMES_MS = 24 * 3_600_000;
-const TROUBLE_MS = 60_000;
+/** Maximum time for the host to create the volumes. */
+const VOLUMES_TIMEOUT_MS = 24 * 3_600_000;
+/** How long the host may keep failing before the import gives up. */
+const FAILING_MS_MAX = 60_000;
 
 /** The imported VM, and notes about the settings that could not be applied. */
 interface Imported {
@@ -29,6 +30,7 @@ interface Imported {
   readonly notes: readonly string[];
 }
 
+/** Returns the name prefix that the temporary images of all attempts to import this VM share. */
 function imagePrefixOf(name: string): string {
   return `import-${createHash('sha256').update(name).digest('hex').slice(0, 10)}-`;
 }
@@ -57,21 +59,24 @@ async function cleanUp(context: Context, name: string, prefix: string): Promise<
   const vm = await findVm(context, name, deadline);
   if (vm !== undefined && isUnfinished(vm, prefix)) await context.call('deleteVm', { deadline, params: { name } });
   const { items } = await context.call('listImages', { deadline, query: { project: projectOf(name) } });
-  const own = items.filter((one) => localName(one.name).startsWith(prefix) && one.neededBy.length === 0);
+  const unused = items.filter((one) => localName(one.name).startsWith(prefix) && one.neededBy.length === 0);
   await Promise.all(
-    own.map(({ name, id }) => context.call('deleteImage', { deadline, params: { name }, query: { id } })),
+    unused.map(({ name, id }) => context.call('deleteImage', { deadline, params: { name }, query: { id } })),
   );
 }
 
-/** Removes what earlier attempts have left, unless this is a dry run. Rejects if a VM has the name. */
-export async function claimName(context: Context, name: string, isDryRun: boolean): Promise<void> {
+/**
+ * Makes sure that no VM has the name. Unless this is a dry run, it removes the leftovers of earlier attempts, and waits
+ * for a VM that is being deleted. Rejects if the name stays in use.
+ */
+export async function ensureNameFree(context: Context, name: string, isDryRun: boolean): Promise<void> {
   if (!isDryRun) await cleanUp(context, name, imagePrefixOf(name));
   const vm = await findVm(context, name, context.requestDeadline());
   if (vm === undefined) return;
   if (isDryRun && isUnfinished(vm, imagePrefixOf(name)))
     throw new N3xError(ERROR_CODES.conflict, `VM ${name} is an unfinished import: replace it without --dry-run`);
   if (!vm.deleting || isDryRun) {
-    // A host finishes the volumes even if n3xctl was killed.
+    // An earlier import may be complete although n3xctl was killed, because the host finishes the volumes on its own.
     const { source } = vm.spec;
     const isImported =
       source.kind === 'inline' && source.volumes.some(({ image }) => image?.startsWith(imagePrefixOf(name)));
@@ -94,8 +99,8 @@ export async function chooseHost(
   { spec }: Plan,
   to: string | undefined,
 ): Promise<{ host: string; notes: string[] }> {
-  const ask = async (factor: number) => {
-    const volumes = spec.source.volumes.map((one) => ({ ...one, sizeMib: one.sizeMib * factor }));
+  const hostForSize = async (sizeFactor: number) => {
+    const volumes = spec.source.volumes.map((one) => ({ ...one, sizeMib: one.sizeMib * sizeFactor }));
     const asked = { ...spec, source: { ...spec.source, volumes }, placement: { host: to } };
     const {
       choice,
@@ -108,11 +113,12 @@ export async function chooseHost(
       hint: 'change the configuration, or choose a host and a pool with --to and --pool',
     });
   };
-  const { host, notes } = await ask(1).catch((error: unknown) => {
+  const { host, notes } = await hostForSize(1).catch((error: unknown) => {
+    // An error with the detail `mac` means that the cluster already uses one of the VM's MACs.
     if (!(error instanceof N3xError) || error.details?.['mac'] === undefined) throw error;
     throw new CommandFailure(error.code, error.message, { hint: 'for a second copy, add --new-macs' });
   });
-  return await ask(2).catch((error: unknown) => {
+  return await hostForSize(2).catch((error: unknown) => {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.refused) throw error;
     return {
       host,
@@ -123,45 +129,54 @@ export async function chooseHost(
 
 /**
  * Waits until the host has created all volumes. Rejects if the VM is deleted, or its host keeps failing for
- * `TROUBLE_MS`.
+ * `FAILING_MS_MAX`.
  */
 function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView> {
-  const deadline = context.deadline(VOLUMES_MS);
-  let trouble = '';
-  let retryDeadline = new Deadline(TROUBLE_MS);
-  const waitStatus = () => ({ what: `the volumes of ${name}${trouble && ` (${trouble})`}`, show: 'n3xctl vm list' });
+  const deadline = context.deadline(VOLUMES_TIMEOUT_MS);
+  let problem = '';
+  let retryDeadline = new Deadline(FAILING_MS_MAX);
+  const waitStatus = () => ({ what: `the volumes of ${name}${problem && ` (${problem})`}`, show: 'n3xctl vm list' });
   return pollWithProgress(context, deadline, waitStatus, async () => {
     const vm = await findVm(context, name, context.requestDeadline());
     if (vm?.uid !== uid || vm.deleting)
       throw new N3xError(ERROR_CODES.conflict, `VM ${name} was deleted during its import`);
     if (vm.volumes?.every(({ created }) => created)) return vm;
-    trouble =
+    // `building` is normal progress. In any other phase, the VM's status says what is wrong.
+    problem =
       vm.phase === 'lost' || vm.hostName === null
         ? 'its host is unreachable'
         : vm.phase === 'building'
           ? ''
           : vm.status.message;
-    if (trouble === '') retryDeadline = new Deadline(TROUBLE_MS);
+    if (problem === '') retryDeadline = new Deadline(FAILING_MS_MAX);
     if (retryDeadline.passed)
-      throw new N3xError(ERROR_CODES.storage, `VM ${name} does not get its volumes: ${trouble}`);
+      throw new N3xError(ERROR_CODES.storage, `VM ${name} does not get its volumes: ${problem}`);
     return undefined;
   });
 }
 
-async function create(context: Context, name: string, plan: Plan, host: string, prefix: string): Promise<Imported> {
+/** Uploads each volume's data as a temporary image, creates the VM from those images, and waits for its volumes. */
+async function uploadAndCreate(
+  context: Context,
+  name: string,
+  plan: Plan,
+  host: string,
+  prefix: string,
+): Promise<Imported> {
   const { spec, contents } = plan;
   const volumes = [...spec.source.volumes];
   for (const [at, volume] of volumes.entries()) {
     const content = contents.get(volume.name);
     if (content === undefined) continue;
     const image = `${prefix}${at}`;
-    const made = await uploadImage(context, {
+    const uploaded = await uploadImage(context, {
       name: qualifiedName(projectOf(name), image),
       from: content.from,
       host,
       pool: volume.pool ?? DEFAULT_POOL,
-      // The configuration knows better than a guess from the files on a disk.
+      // Only x86 guests are imported, so the host need not guess the architecture from the files on the disk.
       system: 'x86_64-linux',
+      /** Do not copy the temporary image to other hosts in advance. */
       spares: false,
       ...(content.isRaw && { format: 'raw' }),
     }).catch((error: unknown) => {
@@ -171,7 +186,8 @@ async function create(context: Context, name: string, plan: Plan, host: string, 
       });
     });
     await checkUnchanged(contents.values());
-    const sizeMib = Math.ceil((made.content?.bytes ?? content.bytes) / MIB);
+    const sizeMib = Math.ceil((uploaded.content?.bytes ?? content.bytes) / MIB);
+    // A disk gets the size of its data. The UEFI and TPM volumes have no bus, and keep at least their planned size.
     volumes[at] = { ...volume, image, sizeMib: volume.bus === undefined ? Math.max(volume.sizeMib, sizeMib) : sizeMib };
   }
   context.terminal.interrupted.throwIfAborted();
@@ -184,7 +200,7 @@ async function create(context: Context, name: string, plan: Plan, host: string, 
     await context.call('placeVm', { params: { name }, body: { host } });
     await waitForVolumes(context, vm);
   }
-  // `--timeout` does not count the transfer.
+  // Restart `--timeout`, so that the upload does not count against it.
   context.restartClock();
   notes.push(...(await protect(context, name, plan)));
   return { vm: await context.call('getVm', { params: { name } }), notes };
@@ -195,10 +211,11 @@ async function create(context: Context, name: string, plan: Plan, host: string, 
  * unfinished VM.
  */
 export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<Imported> {
+  // Let the clean-up below run before a signal ends the process.
   using _ = context.terminal.delayExit?.();
   const prefix = `${imagePrefixOf(name)}${randomBytes(3).toString('hex')}-`;
   try {
-    return await create(context, name, plan, host, prefix);
+    return await uploadAndCreate(context, name, plan, host, prefix);
   } catch (error) {
     if (context.terminal.interrupted.aborted) throw new Interrupted('stopped the import', 'you can repeat it');
     if (!(error instanceof N3xError)) throw error;

@@ -1,6 +1,6 @@
 /**
  * Gives the `k3s` verbs access to a k3s cluster: it reads the cluster's sets and VMs, and runs k3s-node.sh in the VMs
- * through ssh.
+ * through ssh. In this file, servers and agents are the node roles of k3s, not n3x's hosts.
  */
 
 import { existsSync } from 'node:fs';
@@ -17,16 +17,18 @@ import { nameInProject } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
-import { openLogin, UNATTENDED } from '../guest/login.ts';
-import { finished, SSH_FAILED, start } from '../guest/programs.ts';
+import { openLogin, UNATTENDED_FLAGS } from '../guest/login.ts';
+import { SSH_FAILED, start, waitForPrograms } from '../guest/programs.ts';
 import { clusterName, namesOf, ROLES, type Role, setOf } from './parts.ts';
 
 /** Default timeout of a verb, in ms. It is long because each VM may need a build, and the VMs start one by one. */
-const WORK_MS = 1_800_000;
+const VERB_TIMEOUT_MS = 1_800_000;
 /** Timeout, in ms, of a status query to a node. */
-const QUERY_MS = 45_000;
+const QUERY_TIMEOUT_MS = 45_000;
+/** The pause between polls. Also the time limit for reaching a VM's ssh server. */
 const PAUSE_MS = 2_000;
 const OUTPUT_MAX = 1_048_576;
+/** The JSONPath with which kubectl prints one node: name, version, whether it is cordoned, and whether it is ready. */
 const NODE_LINE =
   '{.metadata.name},{.status.nodeInfo.kubeletVersion},{.spec.unschedulable},{.status.conditions[?(@.type=="Ready")].status}';
 
@@ -49,6 +51,7 @@ export interface K3sNode {
 
 /** Flags that most verbs have. */
 export interface K3sFlags {
+  /** The file of the private ssh key. */
   readonly identity?: string;
   readonly wait?: boolean;
 }
@@ -77,7 +80,7 @@ export class K3s {
 
   /** The deadline of the whole verb. It starts at first use. */
   get deadline(): Deadline {
-    this.#deadline ??= this.context.deadline(WORK_MS);
+    this.#deadline ??= this.context.deadline(VERB_TIMEOUT_MS);
     return this.#deadline;
   }
 
@@ -108,18 +111,21 @@ export class K3s {
     return nodes;
   }
 
-  /** Runs a verb of k3s-node.sh on a node through ssh, and returns its stdout. Rejects with its stderr if it fails. */
+  /**
+   * Runs a verb of k3s-node.sh, installed as `n3x-k3s`, on a node through ssh, and returns its stdout. Rejects with its
+   * stderr if it fails.
+   */
   async run({ vm }: K3sNode, args: readonly string[], limitMs = this.deadline.remainingMs()): Promise<string> {
     const { terminal } = this.context;
     const login = await openLogin(this.context, vm, { ...this.#flags, user: 'root' }, new Deadline(PAUSE_MS));
-    const command = login.argumentsFor([...UNATTENDED, '-T', '-n'], ['n3x-k3s', ...args.map(shellWord)]);
+    const command = login.argumentsFor([...UNATTENDED_FLAGS, '-T', '-n'], ['n3x-k3s', ...args.map(shellWord)]);
     const timeout = Math.min(Math.ceil(limitMs) + 1, 2 ** 31 - 1);
     const ssh = start(terminal, 'ssh', command, { stdio: ['ignore', 'pipe', 'pipe'], timeout });
     let output = '';
     ssh.child.stdout?.setEncoding('utf8').on('data', (text: string) => {
       output = (output + text).slice(0, OUTPUT_MAX);
     });
-    const [code] = await finished(terminal, [ssh]).finally(() => login.close());
+    const [code] = await waitForPrograms(terminal, [ssh]).finally(() => login.close());
     if (code === 0) return output;
     if (ssh.child.killed) throw new CommandFailure(ERROR_CODES.timeout, `${vm.name} did not answer in time`);
     if (code !== SSH_FAILED) throw new CommandFailure(ERROR_CODES.driver, `${vm.name}: ${ssh.said()}`);
@@ -131,9 +137,10 @@ export class K3s {
   async state(node: K3sNode): Promise<NodeState> {
     if (!['starting', 'running', 'unhealthy'].includes(node.vm.phase)) return 'silent';
     try {
-      return stateSchema.safeParse((await this.run(node, ['state'], QUERY_MS)).trim()).data ?? 'silent';
+      return stateSchema.safeParse((await this.run(node, ['state'], QUERY_TIMEOUT_MS)).trim()).data ?? 'silent';
     } catch (error) {
       const code = error instanceof N3xError ? error.code : undefined;
+      // A refusal by n3xd counts as a stopped VM. A refused ssh login is a `CommandFailure`, and is rethrown.
       const hasStopped = !(error instanceof CommandFailure) && code === ERROR_CODES.refused;
       if (code === ERROR_CODES.unreachable || code === ERROR_CODES.timeout || hasStopped) return 'silent';
       throw error;
@@ -141,14 +148,14 @@ export class K3s {
   }
 
   /** The first server that is ready. */
-  async readyServer(): Promise<K3sNode | undefined> {
+  async findReadyServer(): Promise<K3sNode | undefined> {
     for (const node of await this.nodes(['server'])) if ((await this.state(node)) === 'ready') return node;
     return undefined;
   }
 
   /** The first server that is ready. Rejects without one. */
   async server(): Promise<K3sNode> {
-    const server = await this.readyServer();
+    const server = await this.findReadyServer();
     if (server !== undefined) return server;
     throw this.refusal(
       `no server is ready, and etcd needs more than half of them: see \`n3xctl k3s status ${this.name}\``,
@@ -160,7 +167,7 @@ export class K3s {
     const text = await this.run(
       server,
       ['kubectl', 'get', 'nodes', '-o', `jsonpath={range .items[*]}${NODE_LINE} {end}`],
-      QUERY_MS,
+      QUERY_TIMEOUT_MS,
     );
     const rows = text.split(' ').flatMap((line) => (line === '' ? [] : [printable(line).split(',')]));
     return new Map(
@@ -172,7 +179,7 @@ export class K3s {
   }
 
   /** Rejects unless all these nodes are ready. */
-  async needReady(nodes: readonly K3sNode[]): Promise<void> {
+  async assertReady(nodes: readonly K3sNode[]): Promise<void> {
     for (const node of nodes) {
       if ((await this.state(node)) === 'ready') continue;
       throw this.refusal(`${node.name} is not ready: see \`n3xctl k3s status ${this.name}\`, and then run this again`);
@@ -183,7 +190,7 @@ export class K3s {
    * Returns the names of the cluster's token secrets that exist. Rejects if one is delivered to hosts, because it then
    * belongs to a k3s that runs on those hosts.
    */
-  async tokens(): Promise<string[]> {
+  async tokenSecretNames(): Promise<string[]> {
     const { items } = await this.context.call('listSecrets', FRESH);
     const own = items.filter(({ name }) => ROLES.map(namesOf(this.name).secret).includes(name));
     const delivered = own.find(({ hosts }) => hosts.length > 0);
@@ -198,13 +205,15 @@ export class K3s {
   }
 
   /**
-   * Polls until `waitsFor` returns undefined. Until then it returns what is being waited for, for the progress display.
+   * Polls `waitsFor` until it returns undefined. Any text that it returns says what is being waited for, and goes to
+   * the progress display.
    */
   async until(waitsFor: () => Promise<string | undefined>): Promise<void> {
     const { context, deadline, name } = this;
     let what: string | undefined = `k3s ${name}`;
     const check = async () => {
       what = await waitsFor();
+      // `pollWithProgress` stops at the first result that is not undefined.
       return what === undefined || undefined;
     };
     const waitStatus = () => ({ what: what ?? name, show: `n3xctl k3s status ${name}`, needsRepeat: true });

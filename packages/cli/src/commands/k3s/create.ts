@@ -15,7 +15,7 @@ import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
 import { checkedSpec, vmRequest } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { FRESH, K3s, type K3sFlags } from './cluster.ts';
-import { foundIfNew } from './found.ts';
+import { initialiseIfNew } from './found.ts';
 import {
   API_PORT,
   namesOf,
@@ -41,7 +41,7 @@ interface CreateFlags extends K3sFlags {
   readonly dryRun?: true;
 }
 
-function collide(one: string, other: string | undefined): boolean {
+function subnetsOverlap(one: string, other: string | undefined): boolean {
   const a = parseSubnet(one);
   const b = parseSubnet(other ?? '');
   return a !== undefined && b !== undefined && overlaps(a, b);
@@ -53,7 +53,7 @@ async function subnetFor(context: Context, network: string): Promise<string> {
   const all = Array.from({ length: 256 }, (_, at) => `10.44.${at}.0/24`);
   const subnet =
     items.find(({ name }) => name === network)?.spec.ipv4?.subnet ??
-    all.find((one) => !items.some(({ spec }) => collide(one, spec.ipv4?.subnet)));
+    all.find((one) => !items.some(({ spec }) => subnetsOverlap(one, spec.ipv4?.subnet)));
   if (subnet === undefined) throw new UsageError('other networks use 10.44.0.0/16: name a subnet with --ipv4');
   return subnet;
 }
@@ -63,11 +63,12 @@ function forwardsOf({ source }: VmSpec) {
 }
 
 /**
- * Chooses the port of Kubernetes' API on the virtual IP: the port of the existing set `before`, or else the first free
- * one. A new set gets none without an IPv4 virtual IP.
+ * Chooses the port of Kubernetes' API on the virtual IP: the port of the existing set `existingSet`, or else the first free
+ * one from 6443. Returns undefined for a new set if the n3x cluster has no IPv4 virtual IP.
  */
-async function portFor(context: Context, sets: readonly SetView[], before: SetView | undefined) {
-  if (before !== undefined) return forwardsOf(before.template).find((one) => one.guestPort === API_PORT)?.clusterPort;
+async function portFor(context: Context, sets: readonly SetView[], existingSet: SetView | undefined) {
+  if (existingSet !== undefined)
+    return forwardsOf(existingSet.template).find((one) => one.guestPort === API_PORT)?.clusterPort;
   const { cluster } = await context.call('getCluster', FRESH);
   if (!cluster.settings.address?.includes('.')) return undefined;
   const { items } = await context.call('listVms', FRESH);
@@ -78,6 +79,10 @@ async function portFor(context: Context, sets: readonly SetView[], before: SetVi
   return port;
 }
 
+/**
+ * Builds the VM template of a role, still without k3s itself. Servers must be on different hosts, unless
+ * `--share-hosts` is set.
+ */
 async function templateOf(
   { context, name }: K3s,
   role: Role,
@@ -85,9 +90,9 @@ async function templateOf(
   sets: readonly SetView[],
 ): Promise<VmSpec> {
   const { set, network, secret } = namesOf(name);
-  const before = setOf(sets, name, role);
-  const port = role === 'server' ? await portFor(context, sets, before) : undefined;
-  const asked = {
+  const existingSet = setOf(sets, name, role);
+  const port = role === 'server' ? await portFor(context, sets, existingSet) : undefined;
+  const vmFlags = {
     ...flags,
     start: true,
     net: [network],
@@ -96,16 +101,18 @@ async function templateOf(
     readyTimeout: '10m',
     healthTimeout: '12s',
     stopTimeout: '2m',
+    /** A server needs both tokens, and an agent only its own. */
     secret: (role === 'server' ? ROLES : [role]).map((one) => nameInProject(secret(one))),
     ...(port !== undefined && { forward: [`${port}:${API_PORT},cluster`] }),
   };
+  // Without `--ssh-key`, an existing set keeps its keys, and a new set gets the user's.
   const findKeys = async () => {
-    const source = before?.template.source;
+    const source = existingSet?.template.source;
     const keys = (source?.kind === 'inline' && source.sshKeys) || (await callerKeys(context.terminal.env));
     if (keys.length > 0) return keys;
     throw new UsageError('the setup of k3s needs ssh, and you have no key: run ssh-keygen, or give --ssh-key FILE');
   };
-  const spec = await checkedSpec((await vmRequest(set(role), asked, context.pathBase, undefined, findKeys)).spec);
+  const spec = await checkedSpec((await vmRequest(set(role), vmFlags, context.pathBase, undefined, findKeys)).spec);
   if (role === 'agent' || flags.shareHosts) return spec;
   return {
     ...spec,
@@ -119,7 +126,7 @@ async function templateOf(
  */
 async function checkPlan(k3s: K3s, declared: Declaration[], exists: boolean): Promise<void> {
   const { context, name } = k3s;
-  // The secrets are made only after this check.
+  // The secrets are created only after this check, so plan a new cluster's sets without them.
   const objects = declared.map((one) =>
     one.kind === 'vmset' && !exists ? { ...one, template: { ...one.template, secrets: undefined } } : one,
   );
@@ -128,8 +135,8 @@ async function checkPlan(k3s: K3s, declared: Declaration[], exists: boolean): Pr
     if (exists && (action === 'change' || action === 'refuse')) {
       const [field] = fields;
       const values = typeof field?.old === 'number' ? `${field.old} and not ${field.new}` : 'different';
-      const other = field === undefined ? 'has other settings' : `${field.path} of ${object.name} is ${values}`;
-      const message = `k3s ${name} exists already, and ${other}: use \`n3xctl k3s scale\`, \`k3s upgrade\` or \`vm update\`. If it has never come up, delete it first`;
+      const difference = field === undefined ? 'has other settings' : `${field.path} of ${object.name} is ${values}`;
+      const message = `k3s ${name} exists already, and ${difference}: use \`n3xctl k3s scale\`, \`k3s upgrade\` or \`vm update\`. If it has never come up, delete it first`;
       throw new N3xError(ERROR_CODES.conflict, message);
     }
     if (action === 'refuse')
@@ -147,7 +154,7 @@ async function checkPlan(k3s: K3s, declared: Declaration[], exists: boolean): Pr
  */
 async function makeTokens(k3s: K3s): Promise<void> {
   const { context, name } = k3s;
-  const known = await k3s.tokens();
+  const known = await k3s.tokenSecretNames();
   for (const secret of ROLES.map(namesOf(name).secret)) {
     if (known.includes(secret)) continue;
     const body = { value: randomBytes(32).toString('hex'), follow: 'none' } as const;
@@ -163,7 +170,7 @@ export async function create(context: Context, args: readonly string[], flags: C
   const counts = { server: parseCount('server', flags.servers), agent: parseCount('agent', flags.agents) };
   const minor = parseMinor('--version', flags.version);
   for (const [what, subnet] of Object.entries(INTERNAL_SUBNETS)) {
-    if (!collide(subnet, flags.ipv4)) continue;
+    if (!subnetsOverlap(subnet, flags.ipv4)) continue;
     throw new UsageError(
       `--ipv4: ${flags.ipv4} overlaps ${subnet}, which k3s gives to its ${what}: choose another subnet`,
     );
@@ -194,5 +201,6 @@ export async function create(context: Context, args: readonly string[], flags: C
   }
   await makeTokens(k3s);
   const { changed } = await context.call('applyCollection', { params: { name: collection }, body: { objects } });
-  await k3s.finish((await foundIfNew(k3s)) || changed ? 'created' : 'unchanged');
+  // A new cluster also needs its etcd initialised.
+  await k3s.finish((await initialiseIfNew(k3s)) || changed ? 'created' : 'unchanged');
 }

@@ -1,4 +1,7 @@
-/** `k3s delete`. It deletes whatever is left, so it can follow a broken `create` or `delete`. */
+/**
+ * `k3s delete`: deletes a cluster's sets, token secrets and network. It deletes whichever of them exist, so it also
+ * cleans up after a failed `create` or `delete`.
+ */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { agree } from '../../invocation/consent.ts';
@@ -21,14 +24,15 @@ export async function remove(
     return ROLES.flatMap((role) => setOf(items, name, role) ?? []);
   };
   const sets = await findSets();
-  const secrets = await k3s.tokens();
+  const secrets = await k3s.tokenSecretNames();
   const network = (await context.call('listNetworks', FRESH)).items.find(
     (one) => one.name === names.network && one.collection?.name === names.collection,
   );
   if (sets.length + secrets.length === 0 && network === undefined) throw unknownK3s(name);
   const { items: vms } = await context.call('listVms', FRESH);
-  const guarded = vms.find((vm) => vm.protected && sets.some(({ uid }) => uid === vm.memberOf?.uid));
-  if (guarded) throw k3s.refusal(`${guarded.name} is protected: first run \`n3xctl vm unprotect ${guarded.name}\``);
+  const protectedVm = vms.find((vm) => vm.protected && sets.some(({ uid }) => uid === vm.memberOf?.uid));
+  if (protectedVm)
+    throw k3s.refusal(`${protectedVm.name} is protected: first run \`n3xctl vm unprotect ${protectedVm.name}\``);
   const warning = `this deletes k3s ${name} with all its data, and the tokens that its backups need`;
   await agree(context, warning, name, flags.yes === true);
   for (const set of sets) await context.call('deleteSet', { params: { name: set.name }, query: {} });

@@ -14,20 +14,22 @@ import { dnsName } from './parts.ts';
  */
 const ATTEMPTS = 15;
 
-/** Founds the cluster if all servers answer and none has ever had data. Returns whether it did. */
-export async function foundIfNew(k3s: K3s): Promise<boolean> {
+/** Initialises etcd if all servers answer and none has ever had data. Returns whether it did. */
+export async function initialiseIfNew(k3s: K3s): Promise<boolean> {
   // Without an n3xd, this fails now instead of waiting for one.
   await k3s.set('server');
   let isFounded = false;
   let failures = 0;
   await k3s.until(async () => {
     const { replicas, revisions, waitsFor } = await k3s.set('server');
+    // If the servers have ever been ready, the cluster exists already.
     if (revisions.some(({ outcome }) => outcome === 'ready')) return undefined;
     const servers = await k3s.nodes(['server']);
     const [first] = servers;
     if (first === undefined || servers.length < replicas) return `the servers (${waitsFor})`;
     for (const server of servers) {
       const state = await k3s.state(server);
+      // Wait for a server that does not answer. Any other state means that the cluster exists already.
       if (state !== 'empty') return state === 'silent' ? startingNodeText(server) : undefined;
     }
     try {

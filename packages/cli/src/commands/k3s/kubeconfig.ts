@@ -23,8 +23,9 @@ async function addressOf(k3s: K3s, { vm }: K3sNode): Promise<string> {
     name,
   } = await k3s.set('server');
   const port = source.kind === 'inline' && source.forwards.find(({ guestPort }) => guestPort === API_PORT)?.clusterPort;
-  const shared = reachedAt?.find((one) => one.endsWith(`:${port}/tcp`));
-  if (shared !== undefined) return shared.slice(0, -'/tcp'.length);
+  // `reachedAt` lists the set's published ports as `ADDRESS:PORT/PROTOCOL`.
+  const published = reachedAt?.find((one) => one.endsWith(`:${port}/tcp`));
+  if (published !== undefined) return published.slice(0, -'/tcp'.length);
   k3s.context.tell(
     `only hosts reach this address, which is ${vm.name}'s. Elsewhere run \`n3xctl vm port-forward ${vm.name} ${API_PORT}\`, and add --server https://127.0.0.1:${API_PORT}. If the n3x cluster has a virtual IP, \`n3xctl vm update ${name} --forward ${API_PORT},cluster\` publishes the API`,
   );

@@ -4,7 +4,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
 import { keepingK3s, withK3s } from './parts.ts';
-import { checkStep } from './upgrade.ts';
+import { checkUpgrade } from './upgrade.ts';
 
 const WRONG = {
   'k3s create lab --servers 2': /use 1 or 3/,
@@ -30,9 +30,9 @@ t.test('wrong input gets one line', async (t) => {
 });
 
 t.test('an upgrade that has stopped halfway can only be finished', async (t) => {
-  t.doesNotThrow(() => checkStep([36, 35], 36));
-  t.throws(() => checkStep([36, 35], 37), /from 1.35 to 1.36 first/);
-  t.throws(() => checkStep([36, 35], 35), /cannot roll back/);
+  t.doesNotThrow(() => checkUpgrade([36, 35], 36));
+  t.throws(() => checkUpgrade([36, 35], 37), /from 1.35 to 1.36 first/);
+  t.throws(() => checkUpgrade([36, 35], 35), /cannot roll back/);
 });
 
 t.test('an update with other labels, modules and secrets leaves k3s in place', async (t) => {

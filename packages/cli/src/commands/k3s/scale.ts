@@ -1,6 +1,6 @@
 /**
  * `k3s scale`: changes the number of servers or agents. To shrink, it drains the surplus nodes and then removes them
- * one by one: first the node's record and etcd vote, and then its VM.
+ * one by one: first the node's record in Kubernetes and its etcd vote, and then its VM.
  */
 
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -20,19 +20,21 @@ interface ScaleFlags extends K3sFlags {
   readonly yes?: true;
 }
 
+/** Returns the number of a node's VM in its set, from 0. */
 function ordinalOf({ vm }: K3sNode): number {
   return vm.memberOf?.ordinal ?? 0;
 }
 
 /** Rejects unless the new VMs would all get a host. Otherwise etcd could be left with an even number of members. */
 async function checkCapacity(k3s: K3s, { name, template, replicas }: SetView, count: number): Promise<void> {
+  // Plan only the additional VMs, as a separate set. Leave out the published ports, which the real set already has.
   const source = template.source.kind === 'inline' ? { ...template.source, forwards: [] } : template.source;
   const body = { name: `${name}-new`, template: { ...template, source }, replicas: count - replicas };
   const unplaced = (await k3s.context.call('planSet', { body })).members.find(({ choice }) => choice === null);
   if (unplaced === undefined) return;
   const { items: hosts } = await k3s.context.call('listHosts');
-  const isApart = template.placement.limits?.some(({ per, max }) => per === 'host' && max === 1);
-  const why = isApart && hosts.length < count ? 'each needs its own host, so add hosts first' : unplaced.summary;
+  const needsOwnHost = template.placement.limits?.some(({ per, max }) => per === 'host' && max === 1);
+  const why = needsOwnHost && hosts.length < count ? 'each needs its own host, so add hosts first' : unplaced.summary;
   throw k3s.refusal(`nothing was changed, because ${name} has no capacity for ${count} VMs: ${why}`);
 }
 
@@ -59,6 +61,7 @@ async function drain(k3s: K3s, nodes: readonly K3sNode[]): Promise<void> {
     }
   } catch (error) {
     for (const name of ready) {
+      // Uncordon the node unless it was cordoned before. The result is false if it stays cordoned.
       const undo = async () => !records.get(name)?.isCordoned && (await k3s.run(server, ['kubectl', 'uncordon', name]));
       if ((await undo().catch(() => false)) === false)
         k3s.context.tell(`${name} stays cordoned until \`kubectl uncordon ${name}\``);
@@ -95,13 +98,15 @@ export async function scale(context: Context, args: readonly string[], flags: Sc
     surplus.map(({ name }) => name),
     8,
   );
-  const guarded = surplus.find(({ vm }) => vm.protected);
-  if (guarded) throw k3s.refusal(`${guarded.name} is protected: first run \`n3xctl vm unprotect ${guarded.vm.name}\``);
+  const protectedNode = surplus.find(({ vm }) => vm.protected);
+  if (protectedNode)
+    throw k3s.refusal(`${protectedNode.name} is protected: first run \`n3xctl vm unprotect ${protectedNode.vm.name}\``);
   if (surplus.length > 0)
     await agree(context, `this deletes ${names} with the data of their pods`, k3s.name, flags.yes === true);
-  // Each removal must leave etcd a working majority.
+  // Each removal must leave etcd a working majority, so all servers but the last, which is removed first, must be
+  // ready.
   if (surplus.some(({ role }) => role === 'server'))
-    await k3s.needReady(nodes.filter(({ role }) => role === 'server').slice(0, -1));
+    await k3s.assertReady(nodes.filter(({ role }) => role === 'server').slice(0, -1));
   for (const [role, count] of growing) {
     await resize(k3s, role, count);
     // The pods of the nodes to be removed need the new nodes.
@@ -112,7 +117,7 @@ export async function scale(context: Context, args: readonly string[], flags: Sc
     await k3s.run(await k3s.server(), ['forget', node.name]);
     await resize(k3s, node.role, ordinalOf(node));
     // etcd may have lost its leader with that server.
-    await k3s.until(async () => ((await k3s.readyServer())?.name === undefined ? 'a ready server' : undefined));
+    await k3s.until(async () => ((await k3s.findReadyServer())?.name === undefined ? 'a ready server' : undefined));
   }
   for (const [role, count] of wanted) await resize(k3s, role, count);
   await k3s.finish(growing.size + surplus.length === 0 ? 'unchanged' : 'scaled');

@@ -15,6 +15,7 @@ const STATE_TEXTS: Readonly<Record<NodeState, string>> = {
   silent: 'no answer',
 };
 
+/** One node in the table of `k3s status`. `phase` is that of its VM, and `state` that of k3s in it. */
 interface Row {
   readonly name: string;
   readonly host: string | null;
@@ -39,6 +40,7 @@ export async function list(context: Context): Promise<void> {
   const items = answer.items.flatMap((set) => {
     const name = set.template.labels[roleLabel('server')] ?? '';
     if (setOf([set], name, 'server') === undefined) return [];
+    // Show the version of the set's `good` revision, which new VMs get. The newest template may have failed.
     const { template } = set.revisions.find(({ number }) => number === set.good) ?? set;
     return {
       name,
@@ -63,7 +65,7 @@ export async function list(context: Context): Promise<void> {
 /** `k3s status NAME` */
 export async function status(context: Context, args: readonly string[], flags: K3sFlags): Promise<void> {
   const k3s = new K3s(context, args, flags);
-  const server = await k3s.readyServer();
+  const server = await k3s.findReadyServer();
   const records = server && (await k3s.records(server));
   const nodes: Row[] = [];
   for (const node of await k3s.nodes()) {
@@ -71,6 +73,7 @@ export async function status(context: Context, args: readonly string[], flags: K
     nodes.push({ name, host, phase, state: await k3s.state(node), ...records?.get(node.name) });
     records?.delete(node.name);
   }
+  // The remaining records are nodes that Kubernetes knows, but that have no VM.
   for (const [name, record] of records ?? [])
     nodes.push({ name, host: null, phase: 'none', state: 'silent', ...record });
   await context.show(

@@ -4,8 +4,9 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
 import { repeated, verbsOf, YES } from '../../verbs/verb.ts';
 
-const READY = { until: 'all nodes are ready', waits: true } as const;
-const STEPS =
+/** What the verbs that change a cluster wait for by default. */
+const WAITS_FOR_NODES = { until: 'all nodes are ready', waits: true } as const;
+const RESUMABLE_NOTE =
   'This command takes the steps itself, through ssh, for up to 30m. If it is interrupted, run the same command again.';
 
 /** Adds `k3s`. */
@@ -14,9 +15,9 @@ export function addK3s(program: Command, terminal: Terminal): void {
   const create = add({
     name: 'create',
     description: 'create a k3s cluster with its VMs, network and tokens',
-    work: READY,
+    work: WAITS_FOR_NODES,
     examples: ['n3xctl k3s create lab --servers 3 --agents 2 --version 1.35'],
-    notes: STEPS,
+    notes: RESUMABLE_NOTE,
     load: async () => (await import('./create.ts')).create,
   })
     .option('--servers <n>', 'number of servers: 1, 3, 5 or 7', '1')
@@ -54,9 +55,9 @@ export function addK3s(program: Command, terminal: Terminal): void {
     name: 'scale',
     description: 'scale the servers or agents, and drain each node before its deletion',
     destructive: true,
-    work: READY,
+    work: WAITS_FOR_NODES,
     examples: ['n3xctl k3s scale lab --agents 4'],
-    notes: STEPS,
+    notes: RESUMABLE_NOTE,
     load: async () => (await import('./scale.ts')).scale,
   })
     .option('--servers <n>', 'number of servers: 1, 3, 5 or 7')
@@ -66,9 +67,9 @@ export function addK3s(program: Command, terminal: Terminal): void {
     name: 'upgrade',
     description: 'take a snapshot of etcd, then upgrade the servers and the agents one by one',
     destructive: true,
-    work: READY,
+    work: WAITS_FOR_NODES,
     examples: ['n3xctl k3s upgrade lab --to 1.36'],
-    notes: STEPS,
+    notes: RESUMABLE_NOTE,
     load: async () => (await import('./upgrade.ts')).upgrade,
   }).requiredOption('--to <minor>', 'the next version of k3s');
   acceptFlag(upgrade, '--version <minor>', 'to');
@@ -76,9 +77,9 @@ export function addK3s(program: Command, terminal: Terminal): void {
     name: 'repair',
     description: 'rejoin nodes that have lost their data',
     destructive: true,
-    work: READY,
+    work: WAITS_FOR_NODES,
     examples: ['n3xctl k3s repair lab'],
-    notes: STEPS,
+    notes: RESUMABLE_NOTE,
     load: async () => (await import('./repair.ts')).repair,
   });
   const remove = add({

@@ -6,7 +6,7 @@ import { K3s, type K3sFlags } from './cluster.ts';
 import { minorOf, parseMinor, ROLES, withK3s } from './parts.ts';
 
 /** Throws `UsageError` unless nodes with the minor versions `now` may all be upgraded to `to`. */
-export function checkStep(now: readonly number[], to: number): void {
+export function checkUpgrade(now: readonly number[], to: number): void {
   const oldest = Math.min(...now);
   const newest = Math.max(...now);
   if (to < newest)
@@ -26,13 +26,14 @@ export async function upgrade(
   const to = parseMinor('--to', flags.to);
   const nodes = await k3s.nodes();
   // Read the versions from the VMs, because a set's template may have a version that could not be built.
-  const now = nodes.map(({ vm }) => minorOf(vm.spec));
-  checkStep(now, to);
-  if (!now.includes(to)) {
-    await k3s.needReady(nodes);
+  const currentMinors = nodes.map(({ vm }) => minorOf(vm.spec));
+  checkUpgrade(currentMinors, to);
+  // If a VM has the new version already, this run resumes an upgrade, and skips the health check and the snapshot.
+  if (!currentMinors.includes(to)) {
+    await k3s.assertReady(nodes);
     const server = await k3s.server();
     // Also check the versions that the nodes report: a VM still runs its old version while the new one is built.
-    checkStep(
+    checkUpgrade(
       [...(await k3s.records(server)).values()].flatMap(({ version }) => Number(version.split('.')[1]) || []),
       to,
     );

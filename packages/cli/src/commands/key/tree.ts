@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { USER_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
-import { SCOPE, WHOLE_CLUSTER } from '../user/tree.ts';
+import { SCOPE_HELP, WHOLE_CLUSTER } from '../user/tree.ts';
 
 export function addKeys(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('key').description('manage the API keys of programs and people'), terminal);
@@ -11,7 +11,7 @@ export function addKeys(program: Command, terminal: Terminal): void {
     name: 'create',
     description: 'create an API key for a program, and print it once',
     examples: ['n3xctl key create ci --role deploy --project shop --ttl 90d'],
-    notes: SCOPE,
+    notes: SCOPE_HELP,
     load: async () => (await import('./verbs.ts')).create,
   })
     .argument('<name>', 'name of the new key')

@@ -28,6 +28,7 @@ export async function create(
   context.warn([`key ${name} is ${grantText(grant)} until ${until}, and is shown only now`, ...answer.notes]);
   const [host] = answer.cluster.endpoints;
   if (host === undefined) return;
+  // A pin is the fingerprint of a host's TLS key, by which a client recognises that host.
   const pins = host.pins.length === 0 ? '' : ` N3X_PIN=${host.pins.join(',')}`;
   const project = grant.project === undefined ? '' : `N3X_PROJECT=${grant.project} `;
   context.tell(`use it as N3X_TOKEN, with ${project}N3X_URL=${host.urls[0]}${pins}`);
@@ -44,6 +45,7 @@ export async function list(context: Context): Promise<void> {
  * leaked key whole, and its secret must not end up in a URL.
  */
 function idOrName(text: string): string {
+  // An invitation starts with `n3xl`, and a key with `n3xk_` and its id.
   if (/^n3xl\d+\./.test(text)) return keySecret(parseInvitation(text).secret).id;
   return /(?:^|#login=)n3xk_([0-9a-f]{16})/.exec(text)?.[1] ?? text;
 }
@@ -52,6 +54,7 @@ function idOrName(text: string): string {
 export async function revoke(context: Context, [text = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const name = idOrName(text);
+  // An id, or a name that includes its project, needs no project added.
   const project = /^[0-9a-f]{16}$|\./.test(name) ? undefined : namedProject(context, {});
   const send = (reference: string) => context.call('revokeKey', { params: { name: reference } });
   const answer = await send(project === undefined ? name : `${project}.${name}`).catch((error: unknown) => {

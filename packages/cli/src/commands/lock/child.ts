@@ -58,7 +58,7 @@ export class LockChild {
     try {
       return process.kill(-pid, signal);
     } catch (error) {
-      // All have ended, or all belong to another user.
+      // Every process of the group has ended, or belongs to another user.
       if (error instanceof Error && 'code' in error && (error.code === 'ESRCH' || error.code === 'EPERM')) return false;
       throw error;
     }

@@ -13,12 +13,12 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 
-/** Maximum number of slots of a lock; the API says so too. */
+/** Maximum number of slots of a lock. The API has the same limit. */
 const SLOTS_MAX = 128;
 /** Minimum time, in ms, between two requests of a waiting client. */
-const ASK_AGAIN_MS = 200;
+const RETRY_INTERVAL_MS = 200;
 /** Minimum timeout, in ms, of a waiting client's request, so that the last one can still finish. */
-const LAST_ASK_MS = 1_000;
+const REQUEST_MS_MIN = 1_000;
 /** Timeout, in ms, of the request that leaves the queue. */
 const WITHDRAW_MS = 2_000;
 
@@ -30,11 +30,12 @@ export interface ClaimFlags {
   readonly holder?: string;
 }
 
-/** What is claimed. */
+/** A request for a slot of the lock `name`. */
 export interface ClaimRequest {
   readonly name: string;
   readonly holder: string;
   readonly reason: string;
+  /** The claim ends if it is not renewed for this long. */
   readonly ttlMs: number;
   readonly slots: number | undefined;
   /** How long, in ms, to wait for a slot; 0 not to queue at all. */
@@ -44,6 +45,7 @@ export interface ClaimRequest {
 /** A claim that holds a slot. */
 export interface HeldClaim {
   readonly answer: RouteResult<'acquireLock'>;
+  /** The fencing token. */
   readonly token: number;
   /** When the successful request was first sent, according to the caller's clock. */
   readonly sentAtMs: number;
@@ -60,7 +62,7 @@ export function defaultHolder(): string {
 }
 
 /** Reads the flags of a claim. Throws `UsageError`. */
-export function readClaim(name: string, holder: string, flags: ClaimFlags): ClaimRequest {
+export function parseClaimFlags(name: string, holder: string, flags: ClaimFlags): ClaimRequest {
   const ttlMs = parseDuration('--ttl', flags.ttl);
   if (ttlMs < LOCK_TTL_MS_RANGE[0] || ttlMs > LOCK_TTL_MS_RANGE[1]) {
     throw new UsageError(`--ttl: "${flags.ttl}" is out of range: 1s to 7d`);
@@ -88,15 +90,19 @@ export async function claim(
 ): Promise<HeldClaim> {
   const { name, holder, reason, ttlMs, slots, waitMs } = request;
   const wait = waitMs > 0;
-  const limit = new Deadline(waitMs);
+  const waitDeadline = new Deadline(waitMs);
   const body = { holder, reason, ttlMs, wait, ...(slots === undefined ? {} : { slots }) };
+  // The number that identifies the claim. Undefined until the claim is queued.
   let ticket: number | undefined;
   try {
     for (;;) {
       const sentAtMs = clock();
       const deadline =
-        ticket === undefined ? context.requestDeadline() : new Deadline(Math.max(limit.remainingMs(), LAST_ASK_MS));
+        ticket === undefined
+          ? context.requestDeadline()
+          : new Deadline(Math.max(waitDeadline.remainingMs(), REQUEST_MS_MIN));
       // Each attempt of a waiting client must renew its place in the queue, or take a new one if the place has expired.
+      // So the cluster must run the request again, and not replay an earlier answer.
       const repeats = ticket !== undefined;
       const call = context.call('acquireLock', { deadline, params: { name }, body, repeats });
       const answer = await unlessAborted(call, signal);
@@ -109,18 +115,20 @@ export async function claim(
         );
       }
       ticket = answer.claim.ticket;
-      if (limit.passed) {
+      if (waitDeadline.passed) {
         const holders = answer.lock.holders.map((one) => one.holder);
         const text = `timed out after ${waitMs / 1000} s: lock ${name} is still held by ${holders.join(', ')}; break the claim if its holder is gone`;
         throw new N3xError(ERROR_CODES.locked, text, { details: { kind: 'lock', name, holders } });
       }
       const spent = clock() - sentAtMs;
-      if (spent < ASK_AGAIN_MS) await pause(Math.min(ASK_AGAIN_MS - spent, limit.remainingMs()), signal);
+      if (spent < RETRY_INTERVAL_MS)
+        await pause(Math.min(RETRY_INTERVAL_MS - spent, waitDeadline.remainingMs()), signal);
     }
   } catch (error) {
     if (ticket !== undefined) await withdraw(context, name, holder, ticket);
     throw error;
   }
+  // The loop ends here only when `signal` has aborted.
   if (ticket !== undefined) await withdraw(context, name, holder, ticket);
   throw new N3xError(ERROR_CODES.timeout, `stopped waiting for lock ${name}`);
 }

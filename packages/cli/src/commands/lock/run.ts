@@ -1,4 +1,7 @@
-/** `lock run`: runs a command while it holds and renews a lock, and stops the command if the lock is lost. */
+/**
+ * `lock run`: runs a command while it holds and renews a lock, and stops the command if the lock is lost. A claim is
+ * this process's hold on the lock. It expires unless it is renewed within its time to live (TTL).
+ */
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -11,7 +14,7 @@ import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { signalExitCode } from '../../verbs/until-stopped.ts';
 import { LockChild, StartFailure } from './child.ts';
-import { type ClaimFlags, type ClaimRequest, claim, defaultHolder, type HeldClaim, readClaim } from './claim.ts';
+import { type ClaimFlags, type ClaimRequest, claim, defaultHolder, type HeldClaim, parseClaimFlags } from './claim.ts';
 
 /** Timeout, in ms, for releasing a lock that could not be renewed. */
 const LAST_RELEASE_MS = 1_000;
@@ -31,7 +34,7 @@ function bootTimeMs(): number {
  * Returns the clock that measures the claim's lifetime: the time since boot if available, or else the process's
  * monotonic clock.
  */
-function sessionClock(): () => number {
+function claimClock(): () => number {
   try {
     if (Number.isFinite(bootTimeMs())) return bootTimeMs;
   } catch (error) {
@@ -47,17 +50,19 @@ export async function run(context: Context, [name = '', ...argv]: readonly strin
   if (argv.length === 0)
     throw new UsageError('the command to run is missing: n3xctl lock run LOCK -- COMMAND [ARGUMENT...]');
   const holder = flags.holder ?? `${defaultHolder()}:${process.pid}:${randomBytes(4).toString('hex')}`;
-  const request = readClaim(name, holder, { ...flags, reason: flags.reason ?? (argv[0] ?? '').slice(0, 256) });
-  const clock = sessionClock();
-  const leaving = new AbortController();
+  const request = parseClaimFlags(name, holder, { ...flags, reason: flags.reason ?? (argv[0] ?? '').slice(0, 256) });
+  const clock = claimClock();
+  const abortWait = new AbortController();
   const { interrupted } = context.terminal;
-  const signals = new Signals(leaving);
+  const signals = new Signals(abortWait);
   const restoreSignals = context.terminal.takeSignals?.((signal) => signals.take(signal)) ?? (() => undefined);
   try {
-    const held = await claim(context, request, clock, AbortSignal.any([leaving.signal, interrupted])).catch((error) => {
-      if (signals.first !== undefined) throw new ExitWith(signalExitCode(signals.first));
-      throw error;
-    });
+    const held = await claim(context, request, clock, AbortSignal.any([abortWait.signal, interrupted])).catch(
+      (error) => {
+        if (signals.first !== undefined) throw new ExitWith(signalExitCode(signals.first));
+        throw error;
+      },
+    );
     throw new ExitWith(await new LockRun(context, request, clock, held, signals).run(argv));
   } finally {
     restoreSignals();
@@ -69,13 +74,13 @@ export async function run(context: Context, [name = '', ...argv]: readonly strin
  * they are forwarded to the command.
  */
 class Signals {
-  readonly #leaving: AbortController;
+  readonly #abortWait: AbortController;
   #child: LockChild | undefined;
   /** The first signal that arrived before the command started. */
   first: NodeJS.Signals | undefined;
 
-  constructor(leaving: AbortController) {
-    this.#leaving = leaving;
+  constructor(abortWait: AbortController) {
+    this.#abortWait = abortWait;
   }
 
   take(signal: NodeJS.Signals): void {
@@ -84,7 +89,7 @@ class Signals {
       return;
     }
     this.first ??= signal;
-    this.#leaving.abort();
+    this.#abortWait.abort();
   }
 
   passTo(child: LockChild): void {
@@ -99,16 +104,16 @@ class LockRun {
   readonly #clock: () => number;
   readonly #token: number;
   readonly #signals: Signals;
-  /** By when, on the clock, the command must have ended unless the claim is renewed. */
-  #endMs: number;
+  /** The time on the clock at which the claim expires unless it is renewed. The command must have ended by then. */
+  #expiresAtMs: number;
   #renewAtMs: number;
   #renewing = false;
   /** Why the lock counts as lost, so that the command must stop. Undefined while the lock is held. */
-  #lost: string | undefined;
+  #lostReason: string | undefined;
   /** Whether the command got SIGTERM. */
   #sentTerm = false;
-  /** Whether the claim is known to have ended. */
-  #gone = false;
+  /** Whether the cluster has confirmed that the claim has ended, so that there is nothing to release. */
+  #hasClaimEnded = false;
 
   constructor(context: Context, request: ClaimRequest, clock: () => number, held: HeldClaim, signals: Signals) {
     this.#context = context;
@@ -116,7 +121,8 @@ class LockRun {
     this.#clock = clock;
     this.#token = held.token;
     this.#signals = signals;
-    this.#endMs = held.sentAtMs + held.answer.claim.holdMs;
+    // `holdMs` is how long the claim is certain to last, counted from when the request was sent.
+    this.#expiresAtMs = held.sentAtMs + held.answer.claim.holdMs;
     this.#renewAtMs = held.sentAtMs + request.ttlMs / 3;
   }
 
@@ -124,10 +130,10 @@ class LockRun {
   async run(argv: readonly string[]): Promise<number> {
     const { env, cwd } = this.#context.terminal;
     const { name, holder, ttlMs } = this.#request;
-    const own = { N3X_LOCK_NAME: name, N3X_LOCK_TOKEN: String(this.#token), N3X_LOCK_HOLDER: holder };
+    const lockEnv = { N3X_LOCK_NAME: name, N3X_LOCK_TOKEN: String(this.#token), N3X_LOCK_HOLDER: holder };
     let child: LockChild;
     try {
-      child = await LockChild.start(argv, { ...env, ...own }, cwd);
+      child = await LockChild.start(argv, { ...env, ...lockEnv }, cwd);
     } catch (error) {
       await this.#release(REQUEST_TIMEOUT_MS);
       if (!(error instanceof StartFailure)) throw error;
@@ -143,9 +149,9 @@ class LockRun {
     clearInterval(timer);
     // The command has ended. The other processes of its group must end too.
     if (this.#sentTerm) child.signal('SIGKILL');
-    if (!this.#gone) await this.#release(this.#sentTerm ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
-    if (this.#lost === undefined) return code;
-    this.#context.note(`n3xctl: ${this.#lost}`);
+    if (!this.#hasClaimEnded) await this.#release(this.#sentTerm ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
+    if (this.#lostReason === undefined) return code;
+    this.#context.note(`n3xctl: ${this.#lostReason}`);
     // The command may have finished without the lock, so never report success.
     return this.#sentTerm || code === 0 ? EXIT_CODES.lockLost : code;
   }
@@ -153,13 +159,13 @@ class LockRun {
   /** Renews the claim when that is due. If the claim runs out, sends SIGTERM and then SIGKILL. */
   #tick(child: LockChild): void {
     const { ttlMs } = this.#request;
-    const left = this.#endMs - this.#clock();
+    const left = this.#expiresAtMs - this.#clock();
     // SIGTERM is sent when a sixth of the TTL is left, and SIGKILL when a fiftieth is left.
-    if (this.#lost === undefined && left <= ttlMs / 6) {
-      const silent = `cannot renew lock ${this.#request.name} in time`;
-      this.#lost = `${silent}: stopped the command before someone else can get the lock`;
+    if (this.#lostReason === undefined && left <= ttlMs / 6) {
+      const problem = `cannot renew lock ${this.#request.name} in time`;
+      this.#lostReason = `${problem}: stopped the command before someone else can get the lock`;
     }
-    if (this.#lost === undefined) {
+    if (this.#lostReason === undefined) {
       if (!this.#renewing && this.#clock() >= this.#renewAtMs) void this.#renew();
       return;
     }
@@ -171,19 +177,20 @@ class LockRun {
     child.signal('SIGCONT');
   }
 
+  /** Renews the claim once. After a temporary failure, the next tick tries again. */
   async #renew(): Promise<void> {
     const { name, holder, ttlMs } = this.#request;
     const sentAtMs = this.#clock();
     this.#renewing = true;
     try {
-      const deadline = new Deadline(Math.max(1, this.#endMs - sentAtMs));
+      const deadline = new Deadline(Math.max(1, this.#expiresAtMs - sentAtMs));
       const options = { deadline, params: { name }, body: { holder, token: this.#token } };
       const { claim } = await this.#context.call('renewLock', options);
-      this.#endMs = sentAtMs + claim.holdMs;
+      this.#expiresAtMs = sentAtMs + claim.holdMs;
       this.#renewAtMs = sentAtMs + ttlMs / 3;
     } catch (error) {
-      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markGone(error);
-      else if (isDenial(error)) this.#lost ??= `cannot renew lock ${name}: ${error.message}`;
+      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markClaimEnded(error);
+      else if (isDenial(error)) this.#lostReason ??= `cannot renew lock ${name}: ${error.message}`;
       else if (!(error instanceof N3xError) && !(error instanceof ConnectionError)) throw error;
     } finally {
       this.#renewing = false;
@@ -194,10 +201,10 @@ class LockRun {
    * Records the cluster's answer that the claim has ended, and shortens the command's remaining time. Somebody else may
    * already have the lock.
    */
-  #markGone(error: N3xError): void {
-    this.#gone = true;
-    this.#lost ??= error.message;
-    this.#endMs = Math.min(this.#endMs, this.#clock() + this.#request.ttlMs / 6);
+  #markClaimEnded(error: N3xError): void {
+    this.#hasClaimEnded = true;
+    this.#lostReason ??= error.message;
+    this.#expiresAtMs = Math.min(this.#expiresAtMs, this.#clock() + this.#request.ttlMs / 6);
   }
 
   async #release(withinMs: number): Promise<void> {
@@ -206,7 +213,7 @@ class LockRun {
       const options = { deadline: new Deadline(withinMs), params: { name }, body: { holder, token: this.#token } };
       await this.#context.call('releaseLock', options);
     } catch (error) {
-      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markGone(error);
+      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markClaimEnded(error);
       else if (error instanceof N3xError || error instanceof ConnectionError) {
         const when = `it expires ${ttlMs / 1000} s after its last renewal`;
         this.#context.note(`n3xctl: cannot release lock ${name}: ${describeError(error)}; ${when}`);

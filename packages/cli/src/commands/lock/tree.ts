@@ -1,4 +1,4 @@
-/** Declares the `lock` verbs. */
+/** Declares the `lock` verbs. A claim is one holder's request for a lock. It holds the lock, or waits in its queue. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
@@ -7,7 +7,7 @@ const LOCK = ['<lock>', 'name of the lock'] as const;
 
 export function addLocks(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('lock').description('use locks and semaphores of the cluster'), terminal);
-  claimFlags(
+  addClaimFlags(
     add({
       name: 'run',
       description: 'run a command while holding a lock',
@@ -36,11 +36,11 @@ N3X_LOCK_HOLDER.`,
     examples: ['n3xctl lock show deploy'],
     load: async () => (await import('./verbs.ts')).show,
   }).argument(...LOCK);
-  addClaims(add);
+  addClaimVerbs(add);
 }
 
 /** Adds the flags of a new claim. `holder` describes the default holder in the help. */
-function claimFlags(command: Command, holder: string): Command {
+function addClaimFlags(command: Command, holder: string): Command {
   return command
     .option('--wait <duration>', 'how long to wait for the lock')
     .option('--no-wait', 'fail immediately if the lock is held (default)')
@@ -50,8 +50,8 @@ function claimFlags(command: Command, holder: string): Command {
     .option('--holder <holder>', `who claims the lock (default: ${holder})`);
 }
 
-function addClaims(add: AddVerb): void {
-  claimFlags(
+function addClaimVerbs(add: AddVerb): void {
+  addClaimFlags(
     add({
       name: 'acquire',
       description: 'acquire a lock, and print its token',

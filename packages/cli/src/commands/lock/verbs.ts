@@ -1,4 +1,7 @@
-/** Implements all `lock` verbs except `run`. */
+/**
+ * Implements all `lock` verbs except `run`. A claim is one holder's request for a lock. It holds the lock, or waits in
+ * its queue.
+ */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Context } from '../../invocation/context.ts';
 import { lockDetails, lockTable } from '../../output/lock-text.ts';
@@ -6,7 +9,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { formatSpan } from '../../sdk/texts/age.ts';
 import { readingVerbs } from '../../verbs/listing.ts';
-import { type ClaimFlags, claim, defaultHolder, release as giveBack, readClaim } from './claim.ts';
+import { type ClaimFlags, claim, defaultHolder, release as giveBack, parseClaimFlags } from './claim.ts';
 
 /** `lock list` and `lock show NAME`. */
 export const { list, show } = readingVerbs({
@@ -17,12 +20,16 @@ export const { list, show } = readingVerbs({
   details: (lock, _paint, nowMs) => lockDetails(lock, nowMs),
 });
 
-function showClaim(context: Context, name: string, answer: RouteResult<'acquireLock'>, done: string): Promise<void> {
+/**
+ * Prints a claim. One that holds the lock has a fencing `token`, and lasts for `holdMs`. One that waits has only its
+ * `ticket` and its `position` in the queue.
+ */
+function showClaim(context: Context, name: string, answer: RouteResult<'acquireLock'>, outcome: string): Promise<void> {
   const { token, ticket, position, holdMs } = answer.claim;
   // Round down, so that the time is never overstated. Short times keep one decimal, so that they do not show as 0.
   const span = holdMs < 10_000 ? `${Math.floor(holdMs / 100) / 10}s` : formatSpan(holdMs);
   const until = `renew it within ${span} of the request`;
-  const text = token === null ? `waiting, ${position} in the queue` : `${done}, token ${token}; ${until}`;
+  const text = token === null ? `waiting, ${position} in the queue` : `${outcome}, token ${token}; ${until}`;
   return context.show(answer, {
     names: [String(token ?? ticket)],
     text: () => `lock ${name}: ${text}\n`,
@@ -32,7 +39,7 @@ function showClaim(context: Context, name: string, answer: RouteResult<'acquireL
 /** `lock acquire NAME`. With `--quiet`, it prints only the token. */
 export async function acquire(context: Context, [name = '']: readonly string[], flags: ClaimFlags): Promise<void> {
   context.refuseStale();
-  const request = readClaim(name, flags.holder ?? defaultHolder(), flags);
+  const request = parseClaimFlags(name, flags.holder ?? defaultHolder(), flags);
   const { answer } = await claim(context, request, () => performance.now(), context.terminal.interrupted);
   await showClaim(context, name, answer, `held by ${request.holder}`);
 }

@@ -15,6 +15,7 @@ export interface ManualFlags {
   readonly open: boolean;
 }
 
+/** Loads the manual's pages. Their file is a script for browsers: a fixed prefix, followed by JSON. */
 async function loadPages(): Promise<readonly Page[]> {
   const script = await manualFile(PAGES_FILE.name);
   if (script !== undefined) return JSON.parse(script.toString().slice(PAGES_FILE.prefix.length));
@@ -40,6 +41,7 @@ function pageNamed(pages: readonly Page[], name: string, isPath: boolean): Page 
 
 /** A section with its subsections. Empty if there is no such anchor. */
 function sectionsAt({ sections }: Page, anchor: string): readonly Section[] {
+  // Without a match, the index is -1 and `first` is the last section, which the next line rejects.
   const [first, ...rest] = sections.slice(sections.findIndex((one) => one.anchor === anchor));
   if (first?.anchor !== anchor) return [];
   const end = rest.findIndex(({ depth }) => depth <= first.depth);
@@ -79,6 +81,7 @@ async function search(context: Context, pages: readonly Page[], query: string): 
   await context.show({ items }, { names: items.map(({ path }) => path), text: () => entries.join('\n') });
 }
 
+/** Opens a page in the browser if possible. Otherwise pages or prints it, or its section at `anchor`. */
 async function show(context: Context, page: Page, anchor: string, mayOpen: boolean): Promise<void> {
   const { env, stdout } = context.terminal;
   const sections = sectionsAt(page, anchor);
@@ -90,14 +93,14 @@ async function show(context: Context, page: Page, anchor: string, mayOpen: boole
   const path = withAnchor(page.path, anchor);
   const url = urlOf(page, anchor);
   const text = `${sections.map(sectionText).join('\n\n')}\n\nIn a browser: ${url}\n`;
-  const isForPeople = stdout.isTTY === true && !context.structured && !context.quiet;
+  const isInteractive = stdout.isTTY === true && !context.structured && !context.quiet;
   // xdg-open and open drop the anchor of a file's URL, so a section stays in the terminal.
-  const browser = isForPeople && mayOpen && anchor === '' ? browserCommand(env) : undefined;
+  const browser = isInteractive && mayOpen && anchor === '' ? browserCommand(env) : undefined;
   if (browser !== undefined) {
     launch(browser, url, env, () => context.write(text));
     return context.write(`Opening ${url} in your browser. With --no-open, the page is printed here.\n`);
   }
-  if (isForPeople && tryPager(context, text)) return;
+  if (isInteractive && tryPager(context, text)) return;
   await context.show({ title: page.title, path, url, text }, { names: [path], text: () => text });
 }
 

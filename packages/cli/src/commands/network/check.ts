@@ -16,6 +16,7 @@ const PROBLEM_EXIT_CODE = 1;
 /** Runs the verb. */
 export async function check(context: Context, [network = '']: readonly string[]): Promise<void> {
   context.refuseStale();
+  // Fail early if the network does not exist.
   await context.call('getNetwork', { params: { name: network } });
   const { items: hosts } = await context.call('listHosts');
   const deadline = context.deadline(CHECK_MS * Math.max(1, Math.ceil(hosts.length / PARALLEL)));
@@ -24,8 +25,10 @@ export async function check(context: Context, [network = '']: readonly string[])
     if (!reachable) return failed('unreachable');
     try {
       const found = await context.call('checkNetwork', { deadline, params: { name, network } });
+      // Add the problems with the firewall and with traffic shaping that the host has reported in its facts.
       return { ...found, problems: [facts?.firewall ?? [], facts?.shaping ?? [], found.problems].flat() };
     } catch (error) {
+      // These two errors end the whole check. Any other API error counts as a problem of this host.
       if (!(error instanceof N3xError) || ['N3X_NO_QUORUM', 'N3X_REFUSED'].includes(error.code)) throw error;
       return failed(error.message);
     }

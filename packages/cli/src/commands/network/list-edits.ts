@@ -14,19 +14,24 @@ function normalised(text: string): string {
 }
 
 /**
- * Applies additions and removals to the list `has`. Returns the result as a value for `--dns` or `--exclude`, where
- * `none` means empty. Throws `UsageError` if an item to remove is not in the list.
+ * Applies additions and removals to a list. Returns the result as a value for `--dns` or `--exclude`, where `none`
+ * means empty. Throws `UsageError` if an item to remove is not in the list.
  */
-function edited(flag: string, has: readonly string[], added: readonly string[] = [], removed: readonly string[] = []) {
-  const unknown = removed.find((one) => !has.includes(normalised(one)));
+function editList(
+  flag: string,
+  current: readonly string[],
+  added: readonly string[] = [],
+  removed: readonly string[] = [],
+) {
+  const unknown = removed.find((one) => !current.includes(normalised(one)));
   if (unknown !== undefined)
     throw new UsageError(
-      printable(`--remove-${flag}: the network has no "${unknown}": it has ${has.join(', ') || 'none'}`),
+      printable(`--remove-${flag}: the network has no "${unknown}": it has ${current.join(', ') || 'none'}`),
     );
   if (added.includes('none'))
     throw new UsageError(`--add-${flag}: "none" adds nothing: --${flag} none empties the list`);
   const items = [
-    ...new Set([...has.filter((one) => !removed.map(normalised).includes(one)), ...added.map(normalised)]),
+    ...new Set([...current.filter((one) => !removed.map(normalised).includes(one)), ...added.map(normalised)]),
   ];
   return items.length === 0 ? ['none'] : items;
 }
@@ -35,7 +40,7 @@ function edited(flag: string, has: readonly string[], added: readonly string[] =
  * Translates the `--add-*` and `--remove-*` flags to `--dns` and `--exclude` with complete lists, based on the
  * network's current lists.
  */
-export async function wholeLists(
+export async function resolveListEdits(
   context: Context,
   name: string,
   { addDns, removeDns, addExclude, removeExclude }: ListEditFlags,
@@ -46,7 +51,7 @@ export async function wholeLists(
   const { spec } = await context.call('getNetwork', { params: { name } });
   const ranges = [...(spec.ipv4?.exclude ?? []), ...(spec.ipv6?.exclude ?? [])];
   return {
-    ...(editsDns && { dns: edited('dns', spec.dns ?? [], addDns, removeDns) }),
-    ...(editsExclude && { exclude: edited('exclude', ranges, addExclude, removeExclude) }),
+    ...(editsDns && { dns: editList('dns', spec.dns ?? [], addDns, removeDns) }),
+    ...(editsExclude && { exclude: editList('exclude', ranges, addExclude, removeExclude) }),
   };
 }

@@ -3,17 +3,18 @@
  * packet faults.
  */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { type OwnProfile, profileText, unknownProfileText } from '@n3x/core/model/host/link-profile';
+import { type CustomProfile, profileText, unknownProfileText } from '@n3x/core/model/host/link-profile';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { type FigureFlags, linkFigures } from '../../sdk/requests/link-figures.ts';
 import { showList } from '../../verbs/listing.ts';
 
-type Profile = Pick<OwnProfile, 'name' | 'links'>;
+type Profile = Pick<CustomProfile, 'name' | 'links'>;
 
 const COLUMNS: readonly Column<Profile>[] = [
   { head: 'NAME', cell: ({ name }) => name },
   { head: 'DELAY', cell: ({ links }) => `${links.latency.minMs} to ${links.latency.maxMs} ms` },
+  // 1 Mb/s is 125,000 bytes per second.
   { head: 'RATE', cell: ({ links }) => `${links.bytesPerSecond / 125_000} Mb/s` },
   { head: 'LOST', cell: ({ links }) => `${links.lossPermille / 10} %` },
   { head: 'DUPLICATED', cell: ({ links }) => `${links.duplicatePermille / 10} %` },

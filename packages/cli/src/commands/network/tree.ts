@@ -5,8 +5,9 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
 import { type AddVerb, repeated, verbsOf } from '../../verbs/verb.ts';
 
-const ALLOW = 'all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see `network acl allow`';
-const APPLIED = { until: 'all hosts have applied it' };
+const ALLOW_HELP = 'all rules, each as from=VMS,to=VMS,port=PORT, or any or none; see `network acl allow`';
+/** What `--wait` waits for, as the help says it. */
+const UNTIL_APPLIED = { until: 'all hosts have applied it' };
 const NETWORK = ['<network>', 'name of the network'] as const;
 
 export function addNetworks(program: Command, terminal: Terminal): void {
@@ -27,7 +28,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   add({
     name: 'create',
     description: 'create a network',
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: [
       'n3xctl network create backend --ipv4 10.7.0.0/24 --vxlan auto',
       'n3xctl network create home --bridge br0 --dhcp external',
@@ -54,7 +55,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
         'external',
       ]),
     )
-    .addOption(repeated('--allow <rule>', ALLOW))
+    .addOption(repeated('--allow <rule>', ALLOW_HELP))
     .option('--mtu <bytes>', 'largest packet of the VMs (default: 1430 with --vxlan, 1500 with --vlan)')
     .addOption(
       repeated(
@@ -68,7 +69,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   const set = add({
     name: 'set',
     description: 'change a network; VMs keep their addresses',
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: [
       'n3xctl network set backend --dns 10.0.0.2 --hold 1h',
       'n3xctl network set backend --exclude none',
@@ -84,7 +85,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .addOption(repeated('--exclude <range>', 'replace all excluded addresses, or none'))
     .addOption(repeated('--add-exclude <range>', 'exclude further addresses').conflicts('exclude'))
     .addOption(repeated('--remove-exclude <range>', 'stop excluding a range').conflicts('exclude'))
-    .addOption(repeated('--allow <rule>', `replace ${ALLOW}`))
+    .addOption(repeated('--allow <rule>', `replace ${ALLOW_HELP}`))
     .option('--vlan <number>', 'on a bridge: new VLAN, or none')
     .option('--trunk <vlans>', 'for a trunk: all its new VLANs, such as untagged,20,30-32')
     .option('--force', 'with --allow: accept rules that match no VM yet')
@@ -96,18 +97,22 @@ export function addNetworks(program: Command, terminal: Terminal): void {
   // instead.
   for (const flag of ['mtu', 'ipv4', 'ipv6', 'vxlan', 'bridge'])
     set.addOption(new Option(`--${flag} <value>`).hideHelp());
-  addRules(verbsOf(noun.command('acl').description('say which VMs of a network may connect to each other'), terminal));
+  addAclVerbs(
+    verbsOf(noun.command('acl').description('say which VMs of a network may connect to each other'), terminal),
+  );
   add({
     name: 'shape',
     description: 'give a network the delay, loss and bandwidth of a profile',
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: ['n3xctl network shape backend lossy', 'n3xctl network shape backend default'],
     notes: 'This shapes every packet on its way to a VM. `network check` names hosts that cannot do so.',
     load: async () => (await import('./shape.ts')).shape,
   })
     .argument(...NETWORK)
     .addArgument(shapeArgument('ends the shaping'));
-  addProfiles(verbsOf(noun.command('profile').description('describe slow or bad links, to try them out'), terminal));
+  addProfileVerbs(
+    verbsOf(noun.command('profile').description('describe slow or bad links, to try them out'), terminal),
+  );
   add({
     name: 'check',
     description: 'check whether all hosts reach each other over a network',
@@ -120,13 +125,13 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     name: 'delete',
     description: 'delete a network without VMs and reserved addresses',
     destructive: true,
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: ['n3xctl network delete backend'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...NETWORK);
 }
 
-function addRules(add: AddVerb): void {
+function addAclVerbs(add: AddVerb): void {
   add({
     name: 'list',
     description: 'list the rules of a network',
@@ -137,7 +142,7 @@ function addRules(add: AddVerb): void {
     name: 'allow',
     description: 'add a rule; the first one closes the network for all other connections',
     means: 'create',
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: [
       'n3xctl network acl allow backend from=label:role=web to=label:role=db port=5432/tcp',
       'n3xctl network acl allow backend from=project:shop to=project:shop',
@@ -156,7 +161,7 @@ internet, an address, a subnet, any or none.`,
     name: 'delete',
     description: 'delete a rule',
     destructive: true,
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: [
       'n3xctl network acl delete backend 2',
       'n3xctl network acl delete backend from=project:shop to=project:shop',
@@ -168,7 +173,7 @@ internet, an address, a subnet, any or none.`,
   add({
     name: 'default',
     description: 'allow or forbid the connections that no rule names',
-    work: APPLIED,
+    work: UNTIL_APPLIED,
     examples: ['n3xctl network acl default backend closed'],
     notes: 'An open network keeps its rules. So you can add several, and then close it.',
     load: async () => (await import('./acl.ts')).setDefault,
@@ -177,7 +182,7 @@ internet, an address, a subnet, any or none.`,
     .addArgument(new Argument('<mode>', 'open allows them, closed forbids them').choices(['open', 'closed']));
 }
 
-function addProfiles(add: AddVerb): void {
+function addProfileVerbs(add: AddVerb): void {
   const profile = ['<profile>', 'name of the link profile'] as const;
   add({
     name: 'list',

@@ -1,12 +1,12 @@
 /** Implements `network list`, `show`, `create`, `set` and `delete`. */
 
 import type { Context } from '../../invocation/context.ts';
-import { defaultText, networkDetails, networkTable } from '../../output/network-text.ts';
+import { accessText, networkDetails, networkTable } from '../../output/network-text.ts';
 import { type NetworkFlags, networkChanges, networkRequest } from '../../sdk/requests/network-request.ts';
 import { readingVerbs } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { setNetwork, waitForNetwork } from './change.ts';
-import { type ListEditFlags, wholeLists } from './list-edits.ts';
+import { type ListEditFlags, resolveListEdits } from './list-edits.ts';
 
 type Flags = NetworkFlags & WaitFlag;
 
@@ -37,9 +37,9 @@ export async function set(
   given: Flags & ListEditFlags,
 ): Promise<void> {
   context.refuseStale();
-  const flags = { ...given, ...(await wholeLists(context, name, given)) };
+  const flags = { ...given, ...(await resolveListEdits(context, name, given)) };
   const answer = await setNetwork(context, name, await networkChanges(name, flags), flags);
-  const acl = flags.allow === undefined ? '' : `; it is ${defaultText(answer.network.spec)}`;
+  const acl = flags.allow === undefined ? '' : `; it is ${accessText(answer.network.spec)}`;
   const text = () => `network ${name}: ${answer.changed ? 'set' : 'unchanged'}${acl}\n`;
   await context.show(answer, { names: [name], text });
 }
@@ -48,6 +48,7 @@ export async function set(
 export async function remove(context: Context, [name = '']: readonly string[], { wait }: WaitFlag): Promise<void> {
   context.refuseStale();
   const request = { deadline: context.requestDeadline(), params: { name } };
+  // The wait needs the network's spec, which cannot be read after the deletion.
   const before = wait ? await context.call('getNetwork', request) : undefined;
   const answer = await context.call('deleteNetwork', request);
   if (before !== undefined) await waitForNetwork(context, before);

@@ -22,6 +22,7 @@ type Flags = { readonly after: string; readonly to?: readonly string[] } & Parti
   Record<'urlFile' | 'tokenFile' | 'caFile' | 'from', string>
 >;
 
+/** Returns the flag that sets a field of the channel's settings. */
 function flagOf(field: PropertyKey | undefined): string {
   return field === 'afterSeconds' ? '--after' : `--${String(field).replace('File', '-file')}`;
 }
@@ -73,6 +74,7 @@ export async function test(context: Context, [name = '']: readonly string[], { w
   const channel = await pollWithProgress(context, context.deadline(TEST_MS), waitStatus, async () => {
     const found = (await context.call('listChannels')).items.find((one) => one.name === name);
     if (found === undefined) throw new CommandFailure(ERROR_CODES.notFound, `channel ${name} was deleted meanwhile`);
+    // The test is over once a delivery attempt is recorded at a later log index than the request.
     return (found.last?.index ?? 0) > answer.index ? found : undefined;
   });
   if (channel.problem !== null) {

@@ -7,7 +7,7 @@ import { type Column, renderTable } from '../../output/table.ts';
 import { formatAge } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { readInput } from '../../terminal/text-input.ts';
-import { readingVerbs, refuseExisting } from '../../verbs/listing.ts';
+import { assertAbsent, readingVerbs } from '../../verbs/listing.ts';
 
 const PREVIEW_LENGTH = 70;
 
@@ -28,6 +28,7 @@ export const { list, show } = readingVerbs<Policy, Policy>({
   details: ({ text }) => (text.endsWith('\n') ? text : `${text}\n`),
 });
 
+/** Sends the policy in `file` to the cluster, which stores it, or with `check` only validates it. */
 async function send(context: Context, name: string, file: string, check: boolean) {
   const body = { text: await readInput(context.terminal, file), check };
   const answer = await context.call('setPolicy', { params: { name }, body });
@@ -38,7 +39,7 @@ async function send(context: Context, name: string, file: string, check: boolean
 /** `policy create NAME FILE`. */
 export async function create(context: Context, args: readonly string[]): Promise<void> {
   context.refuseStale();
-  await refuseExisting(context, 'policy', args[0] ?? '', (read) => context.call('getPolicy', read));
+  await assertAbsent(context, 'policy', args[0] ?? '', (read) => context.call('getPolicy', read));
   await set(context, args);
 }
 

@@ -7,7 +7,7 @@ import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const PROJECT = ['<project>', 'name of the project'] as const;
 
-const SETTINGS = `Settings:
+const SETTINGS_HELP = `Settings:
   vcpu=, memory=, disk=, vms=    quota: MAXIMUM, GUARANTEED.. or GUARANTEED..MAXIMUM
   snapshots=                     maximum space for its snapshots, as in 100G
   strategy=                      how to choose hosts for its VMs: ${STRATEGIES.join(', ')}
@@ -20,7 +20,7 @@ export function addProjects(program: Command, terminal: Terminal): void {
     name: 'create',
     description: 'create a project',
     examples: ['n3xctl project create shop', 'n3xctl project create shop vcpu=4..8 memory=16G vms=10'],
-    notes: SETTINGS,
+    notes: SETTINGS_HELP,
     load: async () => (await import('./verbs.ts')).create,
   })
     .argument('<name>', 'name of the new project')
@@ -44,7 +44,7 @@ export function addProjects(program: Command, terminal: Terminal): void {
       'n3xctl project set shop vcpu=16 disk-',
       'n3xctl project set shop --source github:acme/vms --network backend',
     ],
-    notes: `${SETTINGS}\n\nEveryone who can push to an approved flake can become root on the hosts.`,
+    notes: `${SETTINGS_HELP}\n\nEveryone who can push to an approved flake can become root on the hosts.`,
     load: async () => (await import('./verbs.ts')).set,
   })
     .argument(...PROJECT)

@@ -11,7 +11,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 export async function rolloutName(
   context: Context,
   name: string | undefined,
-  { fits = (one) => !isOver(one), what = 'under way', orLast = false }: Wanted = {},
+  { fits = (one) => !isOver(one), what = 'under way', orLast = false }: RolloutFilter = {},
 ): Promise<string> {
   if (name !== undefined) return name;
   const read = { deadline: context.requestDeadline(), query: context.consistency };
@@ -26,7 +26,7 @@ export async function rolloutName(
 }
 
 /** Selects the candidate rollouts. */
-interface Wanted {
+interface RolloutFilter {
   readonly fits?: (rollout: RolloutView) => boolean;
   /** What `fits` means, for errors. */
   readonly what?: string;

@@ -47,7 +47,7 @@ function mayRetry(error: unknown): boolean {
 
 async function printLog(reader: LogReader, name: string, host: string, lines: number): Promise<void> {
   const { context, signal } = reader;
-  const isNew = newLineFilter();
+  const isNew = unseenLineFilter();
   let wasOpened = false;
   while (!signal.aborted) {
     try {
@@ -61,7 +61,7 @@ async function printLog(reader: LogReader, name: string, host: string, lines: nu
       return await reader.print(filterLines(body, isNew));
     } catch (error) {
       if (signal.aborted) return;
-      if (!reader.follows || !wasOpened || !mayRetry(error) || (await isOver(context, name, host))) throw error;
+      if (!reader.follows || !wasOpened || !mayRetry(error) || (await hasLogEnded(context, name, host))) throw error;
       reader.reportOutage(`lost ${host}, waiting for it`);
     }
     await pause(PAUSE_MS, signal);
@@ -72,7 +72,7 @@ async function printLog(reader: LogReader, name: string, host: string, lines: nu
  * Whether the rollout has ended and the host is unreachable, so that no more lines will come. False while no n3xd
  * answers.
  */
-async function isOver(context: Context, name: string, host: string): Promise<boolean> {
+async function hasLogEnded(context: Context, name: string, host: string): Promise<boolean> {
   try {
     const read = { deadline: context.deadline(READ_MS), query: { consistency: 'stale' as const } };
     const { hosts, state } = await context.call('getRollout', { ...read, params: { name } });
@@ -99,11 +99,12 @@ async function* filterLines(body: AsyncIterable<Buffer>, keep: (line: string) =>
  * Creates a filter that passes each journal line only once. It remembers the latest timestamp, and the lines with that
  * timestamp.
  */
-function newLineFilter(): (line: string) => boolean {
+function unseenLineFilter(): (line: string) => boolean {
   let lastTime = '';
   const lastLines = new Set<string>();
   return (line) => {
     const [, time] = TIMESTAMP.exec(line) ?? [];
+    // Nix's output has no timestamps, so it passes only until the first journal line has been seen.
     if (time === undefined) return lastTime === '';
     if (time < lastTime || lastLines.has(line)) return false;
     if (time !== lastTime) lastLines.clear();

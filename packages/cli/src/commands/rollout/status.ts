@@ -32,17 +32,17 @@ export async function status(
 
 /** Prints each change until the rollout is over. */
 async function watch(context: Context, name: string): Promise<void> {
-  let first: RolloutDetail['state'] | undefined;
+  let initialState: RolloutDetail['state'] | undefined;
   const last = await followRollout(context, name, {
     until: isOver,
     onChange: async (now, before) => {
-      first ??= now.state;
+      initialState ??= now.state;
       if (context.quiet) return;
       const isNewState = before === undefined || before.state !== now.state;
       const lines = changedHosts(before, now).map((host) => hostLine(host, context.paint));
       await context.showItem(now, () => (isNewState ? rolloutLine(now, now.state) : '') + lines.join(''));
     },
   });
-  const failure = rolloutFailure(first ?? last.state, last);
+  const failure = rolloutFailure(initialState ?? last.state, last);
   if (failure !== undefined) throw failure;
 }

@@ -6,12 +6,13 @@ import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const ROLLOUT = ['[rollout]', 'name of the rollout (default: the unfinished one)'] as const;
 
-const OVER = { until: 'the rollout is over, or needs you' };
+/** What `--wait` waits for, as the help says it. */
+const UNTIL_OVER = { until: 'the rollout is over, or needs you' };
 
 export function addRollouts(program: Command, terminal: Terminal): void {
   const noun = program.command('rollout').description('roll out new NixOS configurations to hosts, a few at a time');
   const add = verbsOf(noun, terminal);
-  withRules(
+  withRolloutFlags(
     add({
       name: 'plan',
       description: 'build new systems on hosts, and show what would change',
@@ -25,11 +26,11 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
       load: async () => (await import('./verbs.ts')).plan,
     }).argument('[host...]', 'names of the hosts (default: all hosts)'),
   );
-  withRules(
+  withRolloutFlags(
     add({
       name: 'start',
       description: 'start a planned rollout, or a new one with --flake',
-      work: OVER,
+      work: UNTIL_OVER,
       examples: [
         'n3xctl rollout start',
         'n3xctl rollout start --flake github:me/infra --health unit:nginx --health http://127.0.0.1/ok --wait',
@@ -75,7 +76,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
   add({
     name: 'resume',
     description: 'continue a paused rollout, without the hosts that failed',
-    work: OVER,
+    work: UNTIL_OVER,
     examples: ['n3xctl rollout resume'],
     notes: 'The next host that fails pauses it again.',
     load: async () => (await import('./verbs.ts')).resume,
@@ -84,7 +85,7 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     name: 'abort',
     description: 'end a rollout, or drop a plan',
     destructive: true,
-    work: OVER,
+    work: UNTIL_OVER,
     examples: ['n3xctl rollout abort', 'n3xctl rollout abort r42 --rollback'],
     notes: 'Hosts that are switching finish. --rollback also works for a rollout that is over, if you name it.',
     load: async () => (await import('./verbs.ts')).abort,
@@ -120,8 +121,8 @@ export function withHostRules(command: Command): Command {
     .option('--lock-slots <n>', 'how many slots the lock has (default: 1, or what it has if it is in use)');
 }
 
-/** Flags that describe a new rollout. */
-export function withRules(command: Command): Command {
+/** Adds the flags that describe a new rollout. */
+export function withRolloutFlags(command: Command): Command {
   command.option('--flake <flake>', 'flake with the configurations of the hosts; each host fetches it');
   return withHostRules(command)
     .option('--retry', 'also switch hosts to a system that they have rolled back from before')

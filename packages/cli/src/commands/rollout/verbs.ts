@@ -19,6 +19,7 @@ interface Wait {
 /** Flags of `rollout start`. */
 export interface StartOptions extends RolloutFlags, Wait {}
 
+/** Creates a rollout. With `plan`, the hosts only build their systems, and nothing switches until it is started. */
 function create(context: Context, hosts: readonly string[], flags: RolloutFlags, plan: boolean): Promise<Change> {
   const body = { ...rolloutRequest(hosts, flags, context.pathBase), plan };
   return context.call('createRollout', { body });
@@ -41,9 +42,11 @@ export async function plan(context: Context, args: readonly string[], { wait, ..
   if (wait === false) return await showChange(context, answer, 'planned; its hosts are building');
   const { name } = answer.rollout;
   const planned = await followRollout(context, name, { until: (now) => isOver(now) || isPlanned(now) });
-  // Somebody else may have started it meanwhile.
-  const isIdle = planned.hosts.every(({ step }) => step === 'unchanged' || step === 'failed' || step === 'skipped');
-  const canStart = planned.state !== 'planned' || !isIdle;
+  // The plan is useless if no host would change. But leave it alone if somebody else has started it meanwhile.
+  const changesNoHost = planned.hosts.every(
+    ({ step }) => step === 'unchanged' || step === 'failed' || step === 'skipped',
+  );
+  const canStart = planned.state !== 'planned' || !changesNoHost;
   if (!canStart) {
     await context.call('abortRollout', { params: { name }, body: {} });
   }
@@ -61,14 +64,14 @@ export async function start(context: Context, args: readonly string[], options: 
   const { wait, ...flags } = options;
   const isNew = flags.flake !== undefined || flags.rebootOnly === true;
   const answer = isNew ? await create(context, args, flags, false) : await startPlanned(context, args, flags);
-  await showEnd(context, answer, wait === true, 'started');
+  await showOutcome(context, answer, wait === true, 'started');
 }
 
 /**
  * Shows the result of a change. With `isAwaited`, waits until the rollout is over or paused, shows it, and throws if it
  * has failed.
  */
-async function showEnd(context: Context, answer: Change, isAwaited: boolean, done: string): Promise<void> {
+async function showOutcome(context: Context, answer: Change, isAwaited: boolean, done: string): Promise<void> {
   if (!isAwaited) return await showChange(context, answer, done);
   const { name, state } = answer.rollout;
   const last = await followRollout(context, name, { until: (now) => isOver(now) || now.state === 'paused' });
@@ -112,7 +115,7 @@ export async function resume(context: Context, args: readonly string[], { wait }
   context.refuseStale();
   const name = await rolloutName(context, args[0]);
   const options = { deadline: context.requestDeadline(), params: { name } };
-  await showEnd(context, await context.call('resumeRollout', options), wait === true, 'resumed');
+  await showOutcome(context, await context.call('resumeRollout', options), wait === true, 'resumed');
 }
 
 /** `rollout abort [ROLLOUT] [--rollback] [--wait]`. */
@@ -125,5 +128,5 @@ export async function abort(
   const name = await rolloutName(context, args[0]);
   const rollback = options.rollback === true;
   const answer = await context.call('abortRollout', { params: { name }, body: { rollback } });
-  await showEnd(context, answer, options.wait === true, rollback ? 'aborted, its hosts roll back' : 'aborted');
+  await showOutcome(context, answer, options.wait === true, rollback ? 'aborted, its hosts roll back' : 'aborted');
 }

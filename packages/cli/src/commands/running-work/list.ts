@@ -42,42 +42,46 @@ export async function list(
    * Kinds that the user may not list, or that this n3xd does not know. They are not requested again, because each
    * refusal is audited.
    */
-  const hidden = new Set<keyof ObjectsByKind>();
-  const kinds = new Set<keyof ObjectsByKind>();
+  const unlistableKinds = new Set<keyof ObjectsByKind>();
+  // The kinds that were listed successfully. `--follow` watches them for changes.
+  const listedKinds = new Set<keyof ObjectsByKind>();
   const read = async () => {
     const request = { deadline: context.requestDeadline(), query: context.consistency };
+    // The log index of each answer, and whether it was a stale read.
     const marks: StaleMark[] = [];
-    const items = async <Item>(kind: keyof ObjectsByKind, ask: () => Promise<StaleMark & { items: Item[] }>) => {
+    const listKind = async <Item>(kind: keyof ObjectsByKind, ask: () => Promise<StaleMark & { items: Item[] }>) => {
       try {
-        if (hidden.has(kind)) return [];
+        if (unlistableKinds.has(kind)) return [];
         const answer = await ask();
         marks.push(answer);
-        kinds.add(kind);
+        listedKinds.add(kind);
         return answer.items;
       } catch (error) {
         const isForbidden = error instanceof N3xError && error.code === ERROR_CODES.forbidden;
         if (kind === 'vm' || !(isForbidden || isUnknownRoute(error))) throw error;
-        hidden.add(kind);
+        unlistableKinds.add(kind);
         return [];
       }
     };
     // List the VMs first, so that only one request fails if the cluster cannot answer.
-    const vms = await items('vm', () => client.call('listVms', request));
+    const vms = await listKind('vm', () => client.call('listVms', request));
     const [follow, rollout, host, vmset, volume, snapshot, backup, image] = await Promise.all([
-      items('follow', () => client.call('listFollows', request)),
-      items('rollout', () => client.call('listRollouts', request)),
-      items('host', () => client.call('listHosts', request)),
-      items('vmset', () => client.call('listSets', request)),
-      items('volume', () => client.call('listVolumes', request)),
-      items('snapshot', () => client.call('listSnapshots', request)),
-      items('backup', () => client.call('listBackupJobs', request)),
-      items('image', () => client.call('listImages', request)),
+      listKind('follow', () => client.call('listFollows', request)),
+      listKind('rollout', () => client.call('listRollouts', request)),
+      listKind('host', () => client.call('listHosts', request)),
+      listKind('vmset', () => client.call('listSets', request)),
+      listKind('volume', () => client.call('listVolumes', request)),
+      listKind('snapshot', () => client.call('listSnapshots', request)),
+      listKind('backup', () => client.call('listBackupJobs', request)),
+      listKind('image', () => client.call('listImages', request)),
     ]);
+    // Installs of new machines exist only if a host is a boot server.
     const install = !host.some(({ facts }) => facts?.features.includes('netboot'))
       ? []
-      : await items('install', () =>
+      : await listKind('install', () =>
           client.call('getDiscovery', request).then((all) => ({ ...all, items: all.installs })),
         );
+    // `workOf` takes a VM with the fields of its status at the top level, and with any move described as text.
     const vm = vms.map((one) => ({
       ...one.status,
       ...one,
@@ -94,7 +98,7 @@ export async function list(
     ...ROWS,
     read,
     // The hosts of a rollout are separate objects.
-    kinds: () => [...kinds, ...(kinds.has('rollout') ? ['rollouthost'] : [])],
+    kinds: () => [...listedKinds, ...(listedKinds.has('rollout') ? ['rollouthost'] : [])],
     line: workLine,
     gone: (item) => [{ ...item, ended: true }, `${ROWS.name(item)}: ${item.work} has ended\n`],
   });

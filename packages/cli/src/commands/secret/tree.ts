@@ -5,12 +5,16 @@ import { acceptFlag } from '../../verbs/spellings.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const SECRET = ['<secret>', 'name of the secret'] as const;
-const VALUE = `The value comes from standard input, byte for byte, and has at most 64 KiB. A terminal asks for one line and hides it.
+const VALUE_HELP = `The value comes from standard input, byte for byte, and has at most 64 KiB. A terminal asks for one line and hides it.
 The value is never an argument, because other users can see those.`;
 
-const RESTARTED = { until: 'the VMs that use it have restarted' };
+const UNTIL_RESTARTED = { until: 'the VMs that use it have restarted' };
 
-function withValue(command: Command): void {
+/**
+ * Adds the argument and the flags of a verb that stores a value. `--follow` is accepted as another name for
+ * `--on-change`.
+ */
+function addValueFlags(command: Command): void {
   acceptFlag(command, '--follow <mode>', 'on-change')
     .argument(...SECRET)
     // The verb rejects excess arguments itself, without echoing them: they may be the secret's value.
@@ -27,25 +31,25 @@ function withValue(command: Command): void {
 
 export function addSecrets(program: Command, terminal: Terminal): void {
   const add = verbsOf(program.command('secret').description('give passwords and keys to VMs and hosts'), terminal);
-  withValue(
+  addValueFlags(
     add({
       name: 'create',
       description: 'create a secret',
       examples: ['n3xctl secret create db-password < password.txt'],
-      notes: VALUE,
+      notes: VALUE_HELP,
       load: async () => (await import('./verbs.ts')).create,
     }),
   );
-  withValue(
+  addValueFlags(
     add({
       name: 'set',
       description: 'give a secret a new value, or create it',
-      work: RESTARTED,
+      work: UNTIL_RESTARTED,
       examples: [
         'n3xctl secret set db-password < password.txt',
         'n3xctl secret set session-key --random --project shop',
       ],
-      notes: VALUE,
+      notes: VALUE_HELP,
       load: async () => (await import('./verbs.ts')).set,
     }),
   );
@@ -67,13 +71,13 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     examples: ['n3xctl secret get db-password > password.txt'],
     load: async () => (await import('./verbs.ts')).get,
   }).argument(...SECRET);
-  withValue(
+  addValueFlags(
     add({
       name: 'rotate',
       description: 'replace the value of an existing secret with a different one',
-      work: RESTARTED,
+      work: UNTIL_RESTARTED,
       examples: ['n3xctl secret rotate db-password < new.txt', 'n3xctl secret rotate session-key --random'],
-      notes: VALUE,
+      notes: VALUE_HELP,
       load: async () => (await import('./verbs.ts')).rotate,
     }),
   );

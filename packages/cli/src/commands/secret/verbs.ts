@@ -8,23 +8,24 @@ import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import type { Context } from '../../invocation/context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { readingVerbs, refuseExisting, showList } from '../../verbs/listing.ts';
+import { assertAbsent, readingVerbs, showList } from '../../verbs/listing.ts';
 import type { Handler } from '../../verbs/verb.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
-import { readPrivate } from './input.ts';
+import { readSecretInput } from './input.ts';
 
 const ROWS = { name: ({ name }: SecretView) => name, table: secretTable };
 
 interface ValueFlags {
   readonly file?: string;
   readonly random?: true;
+  /** Whether running VMs restart for a new version. The API calls this `follow`. */
   readonly onChange?: SecretView['follow'];
   readonly wait?: boolean;
 }
 
-function tell(context: Context, notes: readonly string[]): void {
+function printNotes(context: Context, notes: readonly string[]): void {
   if (!context.structured && !context.quiet) for (const note of notes) context.note(`note: ${note}`);
 }
 
@@ -35,20 +36,21 @@ function tell(context: Context, notes: readonly string[]): void {
 async function waitForRestarts(context: Context, name: string): Promise<void> {
   const { request, whole: deadline } = waitDeadlines(context, true);
   const read = (name: string) => ({ deadline: request, params: { name }, query: {} });
-  const users = new Map<string, VmView | SetView>();
+  const consumers = new Map<string, VmView | SetView>();
   for (const user of (await context.call('getSecret', read(name))).vms) {
     const vm = await context.call('getVm', read(user));
     if (vm.power !== 'running' || vm.deleting || vm.assignment === null) continue;
     const set = vm.memberOf?.set;
-    if (!users.has(set ?? user)) users.set(set ?? user, set ? await context.call('getSet', read(set)) : vm);
+    if (!consumers.has(set ?? user)) consumers.set(set ?? user, set ? await context.call('getSet', read(set)) : vm);
   }
-  for (const user of users.values()) {
+  for (const user of consumers.values()) {
     await (user.kind === 'vm'
       ? waitForVm(context, { goal: 'running', vm: user, deadline })
       : waitForSet(context, user, deadline));
   }
 }
 
+/** Returns the handler of a verb that stores a value. `create` refuses an existing secret, and `rotate` needs one. */
 function storeHandler(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
   return async (context, [name = '', ...more], { file, random, onChange: follow, wait }) => {
     context.refuseStale();
@@ -60,10 +62,10 @@ function storeHandler(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
     }
     const value = random
       ? Buffer.from(randomBytes(32).toString('hex'))
-      : await readPrivate(context.terminal, file, `Value of ${name}`);
+      : await readSecretInput(context.terminal, file, `Value of ${name}`);
     const problem = sizeProblem(name, value.length);
     if (problem !== undefined) throw new UsageError(problem);
-    if (verb === 'create') await refuseExisting(context, 'secret', name, (read) => context.call('getSecret', read));
+    if (verb === 'create') await assertAbsent(context, 'secret', name, (read) => context.call('getSecret', read));
     const body = { value: value.toString('base64'), encoding: 'base64', rotate: verb === 'rotate', follow } as const;
     const answer = await context.call('setSecret', { params: { name }, body });
     const { changed, version, restarts } = answer;
@@ -92,8 +94,8 @@ export const { show } = readingVerbs({
   details: secretDetails,
 });
 
-function secretsOf(context: Context, isOfAll: boolean) {
-  const query = { ...context.consistency, ...(isOfAll ? {} : { project: context.project }) };
+function secretsOf(context: Context, allProjects: boolean) {
+  const query = { ...context.consistency, ...(allProjects ? {} : { project: context.project }) };
   return context.call('listSecrets', { query });
 }
 
@@ -115,7 +117,7 @@ export async function exposed(context: Context): Promise<void> {
     { ...answer, items },
     items.length > 0 ? ROWS : { ...ROWS, table: () => 'no secret is exposed\n' },
   );
-  if (items.length > 0) tell(context, ['replace each value with `n3xctl secret rotate NAME`']);
+  if (items.length > 0) printNotes(context, ['replace each value with `n3xctl secret rotate NAME`']);
 }
 
 /** `secret get NAME`. */
@@ -126,6 +128,7 @@ export async function get(context: Context, [name = '']: readonly string[]): Pro
   const value = Buffer.from(answer.value, 'base64');
   const { stdout } = context.terminal;
   if (stdout.isTTY !== true) stdout.write(value);
+  // Do not print control characters (other than tabs and line ends) or invalid UTF-8 to a terminal.
   else if (/[^\P{Cc}\t\r\n]|\uFFFD/u.test(value.toString()))
     throw new UsageError(`secret ${name} is not text: redirect the output to a file`);
   else stdout.write(value.toString().replace(/\n?$/, '\n'));
@@ -168,6 +171,7 @@ export async function recoveryKey(
 ): Promise<void> {
   context.refuseStale();
   const deadline = context.requestDeadline();
+  // In the terms of the encryption tool age, `identity` is the private key and `recipient` is the public key.
   const { identity, recipient } =
     flags.recipient === undefined
       ? await context.call('drawRecoveryKey', { deadline })
@@ -183,21 +187,21 @@ export async function recoveryKey(
   await context.show({ identity, recipient, ...answer }, { names: [identity ?? recipient], text });
   const once =
     identity === undefined ? [] : ['this key is shown only once: keep it away from the hosts and from the backups'];
-  tell(context, [
+  printNotes(context, [
     ...once,
     ...(answer.changed ? ['it opens only backups that you make from now on'] : []),
     ...answer.notes,
   ]);
 }
 
-/** `secret unlock`. */
+/** `secret unlock`: uses the recovery key to open the secrets that no server can decrypt. */
 export async function unlock(
   context: Context,
   _: readonly string[],
   { file }: { readonly file?: string },
 ): Promise<void> {
   context.refuseStale();
-  const identity = (await readPrivate(context.terminal, file, 'Recovery key')).toString();
+  const identity = (await readSecretInput(context.terminal, file, 'Recovery key')).toString();
   const answer = await context.call('unlockSecrets', { body: { identity } });
   const lines = [
     ...answer.unlocked.map((name) => `secret ${name}: unlocked\n`),

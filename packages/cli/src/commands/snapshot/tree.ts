@@ -4,22 +4,22 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
 import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 
-const SUBJECT = 'name of the VM, or VM/VOLUME for one volume';
+const VM_OR_VOLUME_HELP = 'name of the VM, or VM/VOLUME for one volume';
 const SNAPSHOT = ['<snapshot>', 'name or id of the snapshot'] as const;
 
-function withSnapshot(command: Command): Command {
-  return command.argument('<vm>', SUBJECT).argument(...SNAPSHOT);
+function withSnapshotArguments(command: Command): Command {
+  return command.argument('<vm>', VM_OR_VOLUME_HELP).argument(...SNAPSHOT);
 }
 
-function fromSnapshot(command: Command): Command {
+function withFileArguments(command: Command): Command {
   return command
     .argument('<vm>', 'name of the VM')
     .argument(...SNAPSHOT)
     .option('--filesystem <name>', 'read only this file system, like root:2; the list of / names them');
 }
 
-function addSingleFiles(add: AddVerb): void {
-  fromSnapshot(
+function addFileVerbs(add: AddVerb): void {
+  withFileArguments(
     add({
       name: 'files',
       description: 'show the files in a snapshot',
@@ -27,7 +27,7 @@ function addSingleFiles(add: AddVerb): void {
       load: async () => (await import('./files.ts')).files,
     }),
   ).argument('[guest-path]', 'a directory or a file in the guest (default: /)');
-  fromSnapshot(
+  withFileArguments(
     add({
       name: 'get',
       description: 'copy a file or a directory out of a snapshot',
@@ -51,7 +51,7 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
     notes: 'A running guest is paused for a moment. Its memory is not saved.',
     load: async () => (await import('./verbs.ts')).create,
   })
-    .argument('<vm>', SUBJECT)
+    .argument('<vm>', VM_OR_VOLUME_HELP)
     .argument('[name]', 'name of the snapshot (default: its id)')
     .option(...QUIESCE);
   add({
@@ -60,11 +60,11 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
     examples: ['n3xctl snapshot list', 'n3xctl snapshot list db'],
     load: async () => (await import('./verbs.ts')).list,
   })
-    .argument('[vm]', SUBJECT)
+    .argument('[vm]', VM_OR_VOLUME_HELP)
     .option('--all', 'also list replicas, and the snapshots for moves and backups')
     .option('-A, --all-projects', 'list the snapshots of all projects, also when one is selected')
     .option('-f, --follow', 'keep printing each change');
-  withSnapshot(
+  withSnapshotArguments(
     add({
       name: 'show',
       description: 'show everything about a snapshot',
@@ -72,7 +72,7 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
       load: async () => (await import('./verbs.ts')).show,
     }),
   );
-  withSnapshot(
+  withSnapshotArguments(
     add({
       name: 'restore',
       description: 'roll a VM or a volume back to a snapshot',
@@ -88,7 +88,7 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
   )
     .option('--keep-build', 'for a VM: restore only its volumes')
     .option('--as <new>', 'for a volume: make a new, detached volume with this name, and leave the VM as it is');
-  withSnapshot(
+  withSnapshotArguments(
     add({
       name: 'delete',
       description: 'delete a snapshot',
@@ -99,5 +99,5 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
       load: async () => (await import('./verbs.ts')).remove,
     }),
   ).option(...YES);
-  addSingleFiles(add);
+  addFileVerbs(add);
 }

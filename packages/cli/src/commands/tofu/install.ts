@@ -16,7 +16,7 @@ const SOURCE = 'n3x.internal/n3x/n3x';
 const VERSION = '1.0.0';
 const SCRIPT = '#!/bin/sh\nexec n3xctl tofu serve\n';
 
-const USAGE = `terraform {
+const CONFIG_SNIPPET = `terraform {
   required_providers {
     n3x = { source = "${SOURCE}" }
   }
@@ -41,6 +41,6 @@ export async function install(
   } catch (error) {
     throw new UsageError(`cannot write ${path}: ${reasonOf(error)}`, 'name another place with --directory');
   }
-  const text = () => `installed ${path}\nAdd this to your configuration, and run "tofu init":\n\n${USAGE}`;
+  const text = () => `installed ${path}\nAdd this to your configuration, and run "tofu init":\n\n${CONFIG_SNIPPET}`;
   await context.show({ source: SOURCE, version: VERSION, path }, { names: [path], text });
 }

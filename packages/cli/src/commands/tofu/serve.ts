@@ -6,7 +6,7 @@ import { listen } from '../../tofu/plugin/server.ts';
 import { Provider } from '../../tofu/provider.ts';
 
 /** Interval, in ms, of the check that tofu still runs. */
-const PARENT_MS = 1000;
+const PARENT_CHECK_MS = 1000;
 
 /** `tofu serve`. It ends when tofu tells it to, or when tofu has exited. */
 export async function serve(context: Context): Promise<void> {
@@ -21,7 +21,8 @@ export async function serve(context: Context): Promise<void> {
     signal === 'SIGINT' || signal === 'SIGTERM' ? provider.stop() : end(),
   );
   const parent = process.ppid;
-  const timer = setInterval(() => process.ppid === parent || end(), PARENT_MS);
+  // The parent's process id changes when tofu exits.
+  const timer = setInterval(() => process.ppid === parent || end(), PARENT_CHECK_MS);
   context.write(server.handshake);
   await ended;
   clearInterval(timer);

@@ -24,6 +24,7 @@ export interface HistoryOptions {
   readonly sort: UsageOrder;
 }
 
+/** Converts `--since` to a number of seconds before now. Throws `UsageError` if it is out of range. */
 function secondsOf(since: string): number {
   const nowMs = Date.now();
   const seconds = Math.ceil((nowMs - parseSince('--since', since, nowMs)) / 1000);
@@ -41,6 +42,7 @@ async function chooseVms(context: Context, names: readonly string[], options: Hi
   const project = options.allProjects === true || names.length > 0 ? undefined : context.chosenProject;
   const { items } = await context.call('listVms', { query: { ...context.consistency, project } });
   for (const { name, hostName, memberOf } of items) {
+    // With names, add the members of the named sets. Without names, add every VM, or only those on `--host`.
     if (names.length > 0 ? memberOf !== undefined && sets.has(memberOf.set) : hostName === (options.host ?? hostName))
       vms.add(name);
   }
@@ -58,9 +60,9 @@ async function chooseHosts(context: Context, { host, pool }: HistoryOptions): Pr
     return hosts.length === 0 ? [] : [...hosts.map(({ name }) => name), ...unanswered.map((one) => one.host)].sort();
   }
   const { items } = await context.call('listHosts', { query: context.consistency });
-  const having = items.filter(({ pools }) => pools.some(({ name }) => name === pool));
+  const hostsWithPool = items.filter(({ pools }) => pools.some(({ name }) => name === pool));
   // If no host has the pool, read all hosts, so that the error can list their pools.
-  return (having.length > 0 ? having : items).map(({ name }) => name);
+  return (hostsWithPool.length > 0 ? hostsWithPool : items).map(({ name }) => name);
 }
 
 /** Reads the history of each name. If there are several, a deleted or unreachable one only adds a line to `problems`. */
@@ -94,13 +96,13 @@ export async function showHistory(context: Context, names: readonly string[], op
   if (Math.max(hostNames.length, vmNames.length) > SUBJECTS_MAX)
     throw new UsageError(`--since shows at most ${SUBJECTS_MAX} hosts and as many VMs: name VMs, or add --host`);
   const problems: string[] = [];
-  const read: HostUsageHistory[] = await readAll(hostNames, problems, (name) =>
+  const hostHistories: HostUsageHistory[] = await readAll(hostNames, problems, (name) =>
     context.call('getHostUsageHistory', { params: { name }, query }),
   );
   const vms: VmUsageHistory[] = await readAll(vmNames, problems, (name) =>
     context.call('getVmUsageHistory', { params: { name }, query }),
   );
-  const allPools = read.flatMap(({ name, pools }) => pools.map((one) => ({ host: name, ...one })));
+  const allPools = hostHistories.flatMap(({ name, pools }) => pools.map((one) => ({ host: name, ...one })));
   const pools = allPools.filter(({ name }) => name === (pool ?? name));
   if (pool !== undefined && pools.length === 0 && problems.length === 0) {
     const known = firstFew([...new Set(allPools.map(({ name }) => name))], 8);
@@ -108,10 +110,10 @@ export async function showHistory(context: Context, names: readonly string[], op
     throw new N3xError(ERROR_CODES.notFound, `${lack} pool ${pool}: choose from ${known}`);
   }
   const shown = {
-    hosts: pool === undefined ? read.map(({ pools: _, ...rest }) => rest) : [],
+    hosts: pool === undefined ? hostHistories.map(({ pools: _, ...rest }) => rest) : [],
     pools,
     items: sortedHistories(vms, sort),
-    problems: [...new Set([...problems, ...[...read, ...vms].flatMap((one) => one.problems)])],
+    problems: [...new Set([...problems, ...[...hostHistories, ...vms].flatMap((one) => one.problems)])],
   };
   const text = () => historyTables(shown, context.options.output === 'wide', names.length > 0 ? undefined : sort);
   await context.show(shown, { names: shown.items.map(({ name }) => name), text });

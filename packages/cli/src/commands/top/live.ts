@@ -16,11 +16,11 @@ import { Screen } from './screen.ts';
  * Escape sequences that enter and leave the alternate screen, with the cursor hidden and line wrapping off (xterm's
  * private modes).
  */
-const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
-const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
+const ENTER_SCREEN = '\x1b[?1049h\x1b[?25l\x1b[?7l';
+const LEAVE_SCREEN = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 
-/** What to show. */
-export interface Live {
+/** The first measurement to show, and how to get the next ones. */
+export interface LiveOptions {
   readonly first: Usage;
   readonly measure: (signal: AbortSignal) => Promise<Usage>;
   readonly intervalMs: number;
@@ -31,7 +31,7 @@ export interface Live {
  * Redraws and measures in a loop until `signal` aborts. The last measurements stay on screen while n3xd does not
  * answer.
  */
-async function keepMeasuring(live: Live, screen: Screen, draw: () => void, signal: AbortSignal): Promise<void> {
+async function keepMeasuring(live: LiveOptions, screen: Screen, draw: () => void, signal: AbortSignal): Promise<void> {
   let measuredAt = new Date();
   while (!signal.aborted) {
     draw();
@@ -49,10 +49,10 @@ async function keepMeasuring(live: Live, screen: Screen, draw: () => void, signa
 }
 
 /** Shows the usage until the user quits. */
-export async function showLive(context: Context, live: Live): Promise<void> {
+export async function showLive(context: Context, live: LiveOptions): Promise<void> {
   const { stdin, stdout } = context.terminal;
   const screen = new Screen(live.first, live.order);
-  const over = new AbortController();
+  const stopMeasuring = new AbortController();
   const quit = Promise.withResolvers<void>();
   const draw = (): void => {
     const size = { rows: stdout.rows || 24, columns: stdout.columns || 80 };
@@ -71,14 +71,14 @@ export async function showLive(context: Context, live: Live): Promise<void> {
   // If the terminal has gone away, both reading and leaving raw mode emit an error.
   stdin.on('keypress', press).once('end', quit.resolve).on('error', quit.reject);
   stdin.setRawMode?.(true);
-  stdout.on('resize', draw).write(ENTER);
+  stdout.on('resize', draw).write(ENTER_SCREEN);
   try {
     await untilStopped(context.terminal, () =>
-      Promise.race([quit.promise, keepMeasuring(live, screen, draw, over.signal)]),
+      Promise.race([quit.promise, keepMeasuring(live, screen, draw, stopMeasuring.signal)]),
     );
   } finally {
-    over.abort();
-    stdout.off('resize', draw).write(LEAVE);
+    stopMeasuring.abort();
+    stdout.off('resize', draw).write(LEAVE_SCREEN);
     stdin.setRawMode?.(false);
     stdin.off('keypress', press).pause();
   }

@@ -40,6 +40,7 @@ export class Screen {
     const order = ORDER_KEYS[key];
     if (order === undefined && key !== 'r') return;
     this.#order = order ?? this.#order;
+    // `r` toggles the direction, and a sort key resets it.
     this.#isReversed = key === 'r' && !this.#isReversed;
     this.#firstRow = 0;
   }
@@ -54,7 +55,9 @@ export class Screen {
         ? [`no figures from ${silent.length} hosts: ${silent.join(', ')}`]
         : unansweredLines(usage)),
     ];
+    // A table of hosts needs 2 more lines: its heading, and a blank line after it.
     const hosts = usage.hosts.slice(0, Math.max(0, Math.floor(size.rows / 3) - 2));
+    // The 4 fixed lines are the title, the help, a blank line and the heading of the VMs' table.
     this.#pageSize = Math.max(1, size.rows - 4 - problems.length - (hosts.length === 0 ? 0 : hosts.length + 2));
     this.#firstRow = Math.max(0, Math.min(this.#firstRow, usage.items.length - this.#pageSize));
     const items = usage.items.slice(this.#firstRow, this.#firstRow + this.#pageSize);

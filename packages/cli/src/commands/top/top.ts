@@ -32,6 +32,7 @@ async function filterOf(context: Context, names: readonly string[]): Promise<(vm
     if ('set' in found) sets.add(name);
     else if (found.vm.phase !== 'running') context.tell(`vm ${name} is ${found.vm.phase}`);
   }
+  // A set's VMs are named `SET-NUMBER`.
   return (vm) => names.length === 0 || names.includes(vm) || sets.has(vm.replace(/-\d+$/, ''));
 }
 
@@ -47,6 +48,7 @@ export async function top(context: Context, names: readonly string[], options: T
   const query = {
     project: options.allProjects === true || names.length > 0 ? undefined : context.chosenProject,
     host: options.host,
+    /** How long n3xd waits for each host's figures: half of `--timeout`, between 1 s and 60 s. */
     waitMs: timeoutMs === undefined ? undefined : Math.round(Math.min(60_000, Math.max(1000, timeoutMs / 2))),
   };
   const measure = async (signal: AbortSignal): Promise<Usage> => {

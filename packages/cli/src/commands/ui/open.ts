@@ -11,7 +11,7 @@ import { browserCommand, forwardingAdvice, launch } from '../../ui/browser.ts';
 import { loadPage } from '../../ui/page-files.ts';
 import { pagePath } from '../../ui/pages.ts';
 import { serve, type UiServer } from '../../ui/server.ts';
-import { CODE_MS, Sessions } from '../../ui/sessions.ts';
+import { CODE_LIFETIME_MS, Sessions } from '../../ui/sessions.ts';
 
 /** Flags of `ui`. */
 export interface UiFlags {
@@ -25,12 +25,15 @@ const PORT_PROBLEMS: Readonly<Record<string, string>> = { EADDRINUSE: 'is in use
 /** Whether this is a background job, which the system would stop for reading its terminal. Only Linux can tell. */
 function isInBackground(): boolean {
   if (process.platform !== 'linux') return false;
+  // After the command's name, /proc/self/stat has the process group in field 3 and the terminal's foreground group in
+  // field 6.
   const [, , group, , , foreground] = readFileSync('/proc/self/stat', 'latin1')
     .replace(/^.*\) /s, '')
     .split(' ');
   return group !== foreground;
 }
 
+/** Starts the web UI's server on 127.0.0.1. Throws `UsageError` if the port cannot be used. */
 async function listen(context: Context, flags: UiFlags, sessions: Sessions): Promise<UiServer> {
   const port = flags.port === undefined ? 0 : parseWholeNumber('--port', flags.port, 0, 65_535);
   const { client, timeoutMs } = context;
@@ -61,17 +64,18 @@ export async function openAt(context: Context, path: string, flags: UiFlags): Pr
   if (context.options.stale === true) throw new UsageError('--stale has no effect on the web UI: leave it out');
   const sessions = new Sessions();
   const { port, close } = await listen(context, flags, sessions);
-  const link = (use: keyof typeof CODE_MS) => `http://127.0.0.1:${port}${path}#code=${sessions.newCode(use)}`;
+  // Each link has a new one-time code. Its lifetime depends on whether the link is printed or passed to the browser.
+  const link = (use: keyof typeof CODE_LIFETIME_MS) => `http://127.0.0.1:${port}${path}#code=${sessions.newCode(use)}`;
   const print = (): Promise<void> => {
     const url = link('printed');
-    return context.showItem({ url, port, expiresAtMs: Date.now() + CODE_MS.printed }, () => `${url}\n`);
+    return context.showItem({ url, port, expiresAtMs: Date.now() + CODE_LIFETIME_MS.printed }, () => `${url}\n`);
   };
   const say = (text: string): void => {
     if (!context.quiet && !context.structured) context.note(text);
   };
   try {
     const browser = browserCommand(env);
-    context.nameCluster();
+    context.announceCluster();
     if (browser !== undefined && flags.open) {
       say('Opening the web UI in your browser. You can also use this link:');
       launch(browser, link('launched'), env, () => say(`${browser[0]} could not open the web UI: use the link above.`));
@@ -79,7 +83,7 @@ export async function openAt(context: Context, path: string, flags: UiFlags): Pr
     await print();
     if (browser === undefined) say(forwardingAdvice(env, port));
     say(
-      `The link works once, within ${CODE_MS.printed / 60_000} minutes. Enter prints a new one. Ctrl-C stops the web UI.`,
+      `The link works once, within ${CODE_LIFETIME_MS.printed / 60_000} minutes. Enter prints a new one. Ctrl-C stops the web UI.`,
     );
     stdin.on('error', () => stdin.destroy());
     if (stdin.isTTY !== true || !isInBackground()) {

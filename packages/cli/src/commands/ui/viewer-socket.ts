@@ -14,7 +14,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { CONSOLE_OTHERS_HEADER, SCREEN_UPGRADE } from '../../sdk/operations/operations.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { untilStopped } from '../../verbs/until-stopped.ts';
-import { isFinal } from '../guest/guest-ports.ts';
+import { isFatal } from '../guest/guest-ports.ts';
 
 const VIEWERS_MAX = 16;
 /**
@@ -28,7 +28,7 @@ async function listen(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new UsageError(`--listen: ${path} is too long for a socket: use at most ${PATH_BYTES_MAX} bytes`);
   }
-  const before = process.umask(OWNER_ONLY_UMASK);
+  const previousUmask = process.umask(OWNER_ONLY_UMASK);
   try {
     await once(server.listen(path), 'listening');
   } catch (error) {
@@ -36,7 +36,7 @@ async function listen(server: Server, path: string): Promise<void> {
     if (code === 'EADDRINUSE') throw new UsageError(`--listen: ${path} exists: remove it, or choose another path`);
     throw new UsageError(`--listen: cannot create ${path} (${code}): choose a directory that you can write to`);
   } finally {
-    process.umask(before);
+    process.umask(previousUmask);
   }
 }
 
@@ -60,22 +60,24 @@ async function serve(context: Context, name: string, viewer: Socket): Promise<vo
 }
 
 /** Listens until the user interrupts or loses the permission, or a viewer finds the VM deleted. Then removes the socket. */
-export async function serveViewers(context: Context, name: string, given: string): Promise<void> {
-  if (/^([^/]*:)?\d*$/.test(given)) {
+export async function serveViewers(context: Context, name: string, pathArg: string): Promise<void> {
+  // Refuse anything that looks like `PORT` or `HOST:PORT`.
+  if (/^([^/]*:)?\d*$/.test(pathArg)) {
     throw new UsageError(
       '--listen takes a path like vnc.sock, and no port: everyone on this computer could use a port',
     );
   }
-  const path = resolve(context.terminal.cwd, given);
+  const path = resolve(context.terminal.cwd, pathArg);
   const failed = Promise.withResolvers<unknown>();
   const viewers = new Set<Socket>();
   const report = (error: unknown): void => {
-    if (isFinal(error)) failed.resolve(error);
+    if (isFatal(error)) failed.resolve(error);
     else context.note(`note: a viewer got no VNC console: ${printable(describeError(error))}`);
   };
   const server = createServer((viewer) => {
     viewers.add(viewer.once('close', () => viewers.delete(viewer)));
     serve(context, name, viewer)
+      // n3xd may have closed the connection because the user has lost the permission.
       .then(() => (server.listening ? throwIfRevoked(context.client, { action: 'vm.console', name }) : undefined))
       .catch(report);
   });

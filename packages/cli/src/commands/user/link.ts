@@ -1,5 +1,5 @@
 /** `user link [USER]`: an invitation for a browser, as a link and as a QR code. */
-import type { Reach } from '@n3x/core/api/user-schemas';
+import type { ClusterContact } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Grant, grantText } from '@n3x/core/model/user/role';
 import { keySecret } from '../../contexts/key-secret.ts';
@@ -16,7 +16,7 @@ function parseOrigin(text: string): string {
 }
 
 /** Returns the URL of the cluster's web UI. Throws if no host serves it. */
-function pageOf({ pageUrl, endpoints }: Reach): string {
+function webUiUrlOf({ pageUrl, endpoints }: ClusterContact): string {
   if (pageUrl !== undefined) return pageUrl;
   if (endpoints.length > 0) {
     throw new N3xError('N3X_VERSION', 'some hosts are too old to serve the web UI: upgrade them, or use "n3xctl ui"');
@@ -26,12 +26,12 @@ function pageOf({ pageUrl, endpoints }: Reach): string {
 }
 
 /**
- * Returns a note that the browser will warn about the certificate, with the hosts' pins in hex, as browsers show them.
- * Empty without pins.
+ * Returns a note that the browser will warn about the certificate. It lists the hosts' pins (the SHA-256 of their
+ * public keys) in hex, as browsers show them. Empty without pins.
  */
-function certificateAdvice(origin: string, { endpoints }: Reach): string[] {
-  const named = endpoints.filter(({ urls }) => urls.includes(origin));
-  const keys = (named.length > 0 ? named : endpoints).flatMap(({ host, pins: [pin] }) =>
+function certificateAdvice(origin: string, { endpoints }: ClusterContact): string[] {
+  const matching = endpoints.filter(({ urls }) => urls.includes(origin));
+  const keys = (matching.length > 0 ? matching : endpoints).flatMap(({ host, pins: [pin] }) =>
     pin === undefined ? [] : [`\n  ${host}  ${Buffer.from(pin, 'base64').toString('hex')}`],
   );
   const warning = 'the browser will warn about the certificate ("n3xctl manual logins"). SHA-256 of its public key:';
@@ -63,21 +63,21 @@ export async function link(
   flags: InviteFlags & { readonly url?: string; readonly qr: boolean },
 ): Promise<void> {
   const { grant, ttlSeconds } = invitationTerms(context, flags);
-  const chosen = flags.url === undefined ? undefined : parseOrigin(flags.url);
+  const givenOrigin = flags.url === undefined ? undefined : parseOrigin(flags.url);
   const me = await context.call('whoami');
-  const usual = pageOf(me.cluster);
-  const own = me.key?.type === 'login' ? me.principal : undefined;
-  const name = named ?? own;
+  const defaultOrigin = webUiUrlOf(me.cluster);
+  const loggedInUser = me.key?.type === 'login' ? me.principal : undefined;
+  const name = named ?? loggedInUser;
   if (name === undefined) {
     throw new UsageError('you are not logged in as a user, so name one: n3xctl user link NAME --role ROLE');
   }
   const params = { name };
   const { text, secretHash } = keySecret();
-  if (name !== own || grant !== undefined) await checkUser(context, name, grant);
-  const answer = await (name === own && grant === undefined
+  if (name !== loggedInUser || grant !== undefined) await checkUser(context, name, grant);
+  const answer = await (name === loggedInUser && grant === undefined
     ? context.call('inviteSelf', { body: { secretHash, ttlSeconds } })
     : context.call('inviteUser', { params, body: { secretHash, ttlSeconds, grant } }));
-  const origin = chosen ?? usual;
+  const origin = givenOrigin ?? defaultOrigin;
   const url = `${origin}/#login=${text}`;
   if (flags.qr && !context.quiet && !context.structured) context.note(qrCode(url, context.hasColours));
   await context.show({ url, grant, ...answer }, { names: [url], text: () => `${url}\n` });

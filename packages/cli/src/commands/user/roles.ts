@@ -1,4 +1,4 @@
-/** Implements `role list`, `role show`, `grant`, `revoke` and `can`. */
+/** Implements `role list` and `role show`, and the top-level commands `grant`, `revoke` and `can`. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/user/role';
 import type { Context } from '../../invocation/context.ts';
@@ -65,7 +65,8 @@ export async function can(
   args: readonly string[],
   flags: ScopeFlags & { readonly ip?: string },
 ): Promise<void> {
-  // Actions have a dot. Users have none, and keys begin with `key:`.
+  // The user is optional, so check whether the first argument is an action. Actions have a dot. Users have none, and
+  // keys begin with `key:`.
   const [principal, action, object, ...rest] = /^[^:]*\./.test(args[0] ?? '') ? [undefined, ...args] : args;
   if (action === undefined || rest.length > 0) {
     throw new UsageError('name one action, such as vm.create', 'usage: n3xctl can [user] <action> [name]');

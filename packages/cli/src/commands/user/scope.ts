@@ -24,6 +24,7 @@ export function namedProject({ options: { project } }: Context, { cluster }: Sco
  */
 export function grantOf(context: Context, role: string, flags: ScopeFlags): Grant {
   const project = namedProject(context, flags);
+  // The role admin always applies to the whole cluster, so it needs no scope.
   const lacksScope = project === undefined && flags.cluster !== true && role !== 'admin';
   const defaultProject = lacksScope ? context.chosenProject : undefined;
   if (defaultProject !== undefined) {

@@ -8,7 +8,7 @@ const USER = ['<user>', 'name of the user'] as const;
 /** The flag for a role without a project. */
 export const WHOLE_CLUSTER = ['--cluster', 'in the whole cluster, even if you have a default project'] as const;
 /** Help about the scope of a role. */
-export const SCOPE = `With --project the role applies to that project, and otherwise to the whole cluster.
+export const SCOPE_HELP = `With --project the role applies to that project, and otherwise to the whole cluster.
 If you have a default project, you must give --project or --cluster.
 The roles admin and privileged can become root on the hosts.`;
 
@@ -23,7 +23,7 @@ export function addUsers(program: Command, terminal: Terminal): void {
     name: 'invite',
     description: 'print an invitation for one login, and create the user if necessary',
     examples: ['n3xctl user invite ops --role admin', 'n3xctl user invite dev --role member --project shop'],
-    notes: SCOPE,
+    notes: SCOPE_HELP,
     load: async () => (await import('./verbs.ts')).invite,
   })
     .argument(...USER)
@@ -38,7 +38,7 @@ export function addUsers(program: Command, terminal: Terminal): void {
       'n3xctl user link',
       'n3xctl user link --url https://n3x.example.org',
     ],
-    notes: `It needs the remote API. "n3xctl key revoke" ends the link or its login.\n${SCOPE}`,
+    notes: `It needs the remote API. "n3xctl key revoke" ends the link or its login.\n${SCOPE_HELP}`,
     load: async () => (await import('./link.ts')).link,
   })
     .argument('[user]', 'name of the user (default: you)')
@@ -101,7 +101,7 @@ export function addRoles(program: Command, terminal: Terminal): void {
       description,
       ...(name === 'revoke' && { destructive: true }),
       examples: [`n3xctl ${name} dev member --project shop`, `n3xctl ${name} dev viewer --cluster`],
-      notes: SCOPE,
+      notes: SCOPE_HELP,
       load: async () => (await import('./roles.ts'))[name],
     })
       .argument(...USER)

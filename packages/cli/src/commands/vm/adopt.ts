@@ -33,7 +33,10 @@ function flakeFields(context: Context, text: string | undefined): { flake?: stri
   return { flake: ref, ...(attribute && { attribute: attribute.replace(/^nixosConfigurations\./, '') }) };
 }
 
-/** Whether a host has a microVM of this name that n3x does not manage. Undefined if the host cannot tell. */
+/**
+ * Whether a host has a microVM of this name that n3x does not manage. Leftovers without a runner (`remains`) do not
+ * count. Undefined if the host cannot tell.
+ */
 async function hasMicrovm(context: Context, host: string, name: string): Promise<boolean | undefined> {
   try {
     const { items } = await context.call('listFound', { params: { name: host } });
@@ -62,13 +65,13 @@ async function findHost(context: Context, name: string | undefined, attribute: s
   const local = context.client.via === 'tls' ? undefined : (await context.call('getLocal')).name;
   if (local !== undefined && (name === undefined || (await hasMicrovm(context, local, name)) !== false)) return local;
   if (name === undefined) throw new UsageError('any host may answer a remote command: name the host with --host');
-  const having: string[] = [];
+  const hostsWithMicrovm: string[] = [];
   for (const host of await listHosts()) {
-    if (host.reachable && (await hasMicrovm(context, host.name, name))) having.push(host.name);
+    if (host.reachable && (await hasMicrovm(context, host.name, name))) hostsWithMicrovm.push(host.name);
   }
-  if (having.length > 1)
-    throw new UsageError(`${having.join(' and ')} each have a microVM ${name}: choose one with --host`);
-  return having[0] ?? (await hostOfAdopted(context, name));
+  if (hostsWithMicrovm.length > 1)
+    throw new UsageError(`${hostsWithMicrovm.join(' and ')} each have a microVM ${name}: choose one with --host`);
+  return hostsWithMicrovm[0] ?? (await hostOfAdopted(context, name));
 }
 
 /**
@@ -86,18 +89,19 @@ async function hostOfAdopted(context: Context, name: string): Promise<string> {
 /** `vm adopt NAME|--all [--flake REF] [--host HOST] [--failover MODE]`. */
 export async function adopt(context: Context, [name]: readonly string[], options: AdoptOptions): Promise<void> {
   context.refuseStale();
+  // Exactly one of a name and `--all` is required.
   if ((name === undefined) === (options.all !== true)) {
     throw new UsageError('name a microVM, or adopt all with --all');
   }
-  const given = flakeFields(context, options.flake);
-  const host = options.host ?? (await findHost(context, name, given.attribute));
-  if (name === undefined && (given.attribute ?? host) !== host) {
+  const flakeSource = flakeFields(context, options.flake);
+  const host = options.host ?? (await findHost(context, name, flakeSource.attribute));
+  if (name === undefined && (flakeSource.attribute ?? host) !== host) {
     throw new UsageError(
       `with --all, --flake can name only the host after the #: write #${host}, or adopt each microVM by its name`,
     );
   }
   const failover = options.failover === undefined ? {} : { failover: options.failover };
-  const adoptOne = async (vm: string, source = given): Promise<VmChangeResponse> => {
+  const adoptOne = async (vm: string, source = flakeSource): Promise<VmChangeResponse> => {
     const answer = await context.call('adoptVm', {
       deadline: context.deadline(ADOPT_TIMEOUT_MS),
       params: { name: host },
@@ -113,14 +117,15 @@ export async function adopt(context: Context, [name]: readonly string[], options
   }
   const found = await context.call('listFound', { params: { name: host } });
   const adopted: VmChangeResponse[] = [];
-  // `--all` skips microVMs that n3x made for another cluster or host, which may still need them. They must be adopted
-  // by name.
-  const mayTake = ({ adoptable, kind, leftBy }: FoundVmView): boolean =>
-    (adoptable || (kind === 'foreign' && given.flake !== undefined)) && leftBy === undefined;
-  for (const { name: vm, flake } of found.items.filter(mayTake)) {
-    adopted.push(await adoptOne(vm, flake === null || isInStore(flake) ? given : {}));
+  // `--all` skips microVMs that n3x made for another cluster or host (`leftBy`), which may still need them. They must
+  // be adopted by name. With `--flake`, it also tries the `foreign` microVMs that are not adoptable on their own.
+  const mayAdopt = ({ adoptable, kind, leftBy }: FoundVmView): boolean =>
+    (adoptable || (kind === 'foreign' && flakeSource.flake !== undefined)) && leftBy === undefined;
+  for (const { name: vm, flake } of found.items.filter(mayAdopt)) {
+    // A microVM's own record of its flake wins over `--flake`, unless it is missing or only a path in the Nix store.
+    adopted.push(await adoptOne(vm, flake === null || isInStore(flake) ? flakeSource : {}));
   }
-  const left = found.items.filter((vm) => !mayTake(vm));
+  const left = found.items.filter((vm) => !mayAdopt(vm));
   for (const { name: vm, reason, leftBy } of left) {
     context.note(`${vm}: not adopted: ${reason === '' ? `${leftBy} made it; adopt it by its name` : reason}`);
   }
@@ -140,6 +145,7 @@ export async function adopt(context: Context, [name]: readonly string[], options
 export async function release(context: Context, [name = '']: readonly string[]): Promise<void> {
   context.refuseStale();
   const ask = () => context.call('releaseVm', { params: { name } });
+  // If the VM's data is being transferred into volumes or back out of them, wait until that has ended, and ask again.
   const answer = await ask().catch(async (error: unknown) => {
     if (!(error instanceof N3xError) || error.details?.['isTransferring'] !== true) throw error;
     await waitForBootIf(context, true, await waitForTransfer(context, name, context.deadline(TRANSFER_TIMEOUT_MS)));

@@ -49,15 +49,17 @@ async function finish(
     return await context.show(answer, { names: [vm.name], text });
   }
   if (flags.wait) {
+    // A volume with an `origin` is still to be filled from another volume's data.
     for (const { uid, origin } of vm.volumes ?? []) if (origin) await waitForData(context, vm.name, uid, deadline);
     vm = await waitForVm(context, { goal: vm.power, vm, deadline });
   }
   // Until its host has seen the new name, the status describes the guest under the old name.
-  const stops = vm.phase === 'running' && vm.status.observedGeneration < (vm.renamed?.generation ?? 0);
-  const text = () => vmLine(stops ? { ...vm, phase: 'stopping' } : vm, done);
+  const isStoppingForRename = vm.phase === 'running' && vm.status.observedGeneration < (vm.renamed?.generation ?? 0);
+  const text = () => vmLine(isStoppingForRename ? { ...vm, phase: 'stopping' } : vm, done);
   await context.show({ ...answer, vm }, { names: [vm.name], text });
 }
 
+/** Waits until the host has filled the volume `ref` with its data. Rejects if the host reports a problem. */
 function waitForData(context: Context, vm: string, ref: string, deadline: Deadline): Promise<true> {
   const show = `n3xctl vm show ${vm}`;
   const check = async (): Promise<true | undefined> => {
@@ -66,6 +68,7 @@ function waitForData(context: Context, vm: string, ref: string, deadline: Deadli
       signal: context.terminal.interrupted,
       params: { ref },
     });
+    // `restoring` disappears when the volume is complete. A result of undefined means: keep polling.
     if (!restoring?.problem) return restoring === undefined || undefined;
     throw new CommandFailure(ERROR_CODES.driver, `vm ${vm} lacks its data: ${printable(restoring.problem)}`, {
       hint: show,

@@ -19,8 +19,8 @@ type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
  */
 export async function attach(context: Context, [name = '']: readonly string[]): Promise<void> {
   const { stdin, interrupted } = context.terminal;
-  const limit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
-  const signal = limit === undefined ? interrupted : AbortSignal.any([interrupted, limit.signal]);
+  const timeLimit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
+  const signal = timeLimit === undefined ? interrupted : AbortSignal.any([interrupted, timeLimit.signal]);
   const options = { params: { name }, signal };
   const opened = await context.client.upgrade('openVmConsole', CONSOLE_UPGRADE, options);
   const readOnly = opened.headers[CONSOLE_INPUT_HEADER] === 'none';
@@ -34,12 +34,12 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
   if (raw) stdin.setRawMode?.(true);
   let end: End;
   try {
-    end = await relay(context, opened.stream, readOnly, signal, limit?.signal);
+    end = await relay(context, opened.stream, readOnly, signal, timeLimit?.signal);
   } finally {
     if (raw) stdin.setRawMode?.(false);
     stdin.destroy();
     opened.stream.destroy();
-    limit?.stop();
+    timeLimit?.stop();
   }
   if (end === 'closed') await throwIfRevoked(context.client, { action: 'vm.console', name });
   if (end === 'timedOut') {
@@ -56,44 +56,44 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
  */
 function relay(
   context: Context,
-  console: Duplex,
+  guestConsole: Duplex,
   readOnly: boolean,
   signal: AbortSignal,
-  limit: AbortSignal | undefined,
+  timeLimit: AbortSignal | undefined,
 ): Promise<End> {
   const { stdin, stdout } = context.terminal;
   return new Promise((resolve) => {
     const finish = (end: End) => {
-      stdin.removeListener('data', typed);
-      signal.removeEventListener('abort', stopped);
+      stdin.removeListener('data', onInput);
+      signal.removeEventListener('abort', onAbort);
       resolve(end);
     };
-    const stopped = () => finish(limit?.aborted === true ? 'timedOut' : 'interrupted');
-    const typed = (chunk: Buffer | string) => {
+    const onAbort = () => finish(timeLimit?.aborted === true ? 'timedOut' : 'interrupted');
+    const onInput = (chunk: Buffer | string) => {
       const bytes = Buffer.from(chunk);
       const escapeAt = bytes.indexOf(ESCAPE);
       const sent = escapeAt === -1 ? bytes : bytes.subarray(0, escapeAt);
-      if (!readOnly && sent.length > 0 && !console.write(sent)) {
+      if (!readOnly && sent.length > 0 && !guestConsole.write(sent)) {
         stdin.pause();
-        console.once('drain', () => stdin.resume());
+        guestConsole.once('drain', () => stdin.resume());
       }
       if (escapeAt !== -1) {
         // Flush what was typed before Ctrl-].
         if (readOnly || sent.length === 0) finish('detached');
-        else console.write(Buffer.alloc(0), () => finish('detached'));
+        else guestConsole.write(Buffer.alloc(0), () => finish('detached'));
       }
     };
-    console.on('data', (chunk: Buffer) => {
+    guestConsole.on('data', (chunk: Buffer) => {
       if (stdout.write(chunk)) return;
-      console.pause();
-      stdout.once('drain', () => console.resume());
+      guestConsole.pause();
+      stdout.once('drain', () => guestConsole.resume());
     });
-    console.once('end', () => finish('closed'));
-    console.once('close', () => finish('closed'));
+    guestConsole.once('end', () => finish('closed'));
+    guestConsole.once('close', () => finish('closed'));
     // 'close' follows every error, and ends the console.
-    console.on('error', () => console.destroy());
-    signal.addEventListener('abort', stopped);
-    stdin.on('data', typed);
-    if (signal.aborted) stopped();
+    guestConsole.on('error', () => guestConsole.destroy());
+    signal.addEventListener('abort', onAbort);
+    stdin.on('data', onInput);
+    if (signal.aborted) onAbort();
   });
 }

@@ -7,7 +7,7 @@ import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages, withMachine } from '../../sdk/requests/boot.ts';
-import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
+import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
 import { withExistingSettings } from '../../sdk/requests/vm-defaults.ts';
 import { checkedSpec, sendWithFlagErrors, type VmCreateFlags, vmRequest } from '../../sdk/requests/vm-request.ts';
@@ -37,29 +37,33 @@ export async function create(context: Context, args: readonly string[], options:
     const query = { consistency: 'linearizable' } as const;
     return context.call('getVolume', { params: { ref }, query });
   };
+  // Load the code for images only if a flag names one. `files` are the local files that must be uploaded as images.
   const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
-  const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
+  const [flags, files] = images?.replaceImagePaths(context, name, options) ?? [options, new Map()];
   const requestFor = (given: VmCreateFlags) =>
     vmRequest(name, given, context.pathBase, findVolume, () => callerKeys(env));
-  const [plain, limits] =
+  // `limits` are the `--max-unavailable` and `--on-failure` of the set that `--like` copies.
+  const [baseRequest, limits] =
     options.like === undefined
       ? [await requestFor(flags), {}]
       : await (await import('./like.ts')).requestLike(context, name, options.like, flags);
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
-    await images?.uploadFiles(context, name, await checkedSpec(plain.spec), files);
+    await images?.uploadFiles(context, name, await checkedSpec(baseRequest.spec), files);
   }
   const image = flags.image === undefined ? undefined : await images?.findImage(context, name, flags.image);
+  // An image that was made from a VM records that VM's hardware, which supplies defaults for the flags.
   const hasMachine = image?.machine !== undefined && options.like === undefined;
-  const request = hasMachine ? await requestFor(withMachine(flags, image)) : plain;
+  const request = hasMachine ? await requestFor(withMachine(flags, image)) : baseRequest;
   images?.fitDisk(request, options, image);
   await sendWithFlagErrors(request, () => send(context, request, { ...(options.count && limits), ...options }));
 }
 
+/** Creates the VM or set, or with `--dry-run` only plans it, and prints the result. */
 async function send(context: Context, request: VmCreateRequest, options: VmCreateOptions): Promise<void> {
   const { name } = request;
   if (options.count !== undefined) return await createSet(context, request, options.count, options);
-  if (Object.keys(setLimits(options)).length > 0) {
+  if (Object.keys(parseSetLimits(options)).length > 0) {
     throw new UsageError('--max-unavailable and --on-failure are for sets: give --count too');
   }
   if (options.dryRun === true) {
@@ -82,6 +86,8 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
           deadline: deadlines.whole,
         })
       : answer.vm;
+  // With the readiness `process`, the wait ends as soon as QEMU runs. Say so, unless the user chose that with
+  // `--ready`.
   if (options.wait && options.start && options.image && !options.ready && vm.spec.readiness.type === 'process') {
     const advice = `if it has qemu-guest-agent, \`n3xctl vm update ${name} --ready agent\` lets n3x detect the end of the boot`;
     context.tell(`QEMU runs, but the guest may still be booting: ${advice}`);
@@ -129,10 +135,10 @@ async function createIdempotently<T>(
       error instanceof N3xError && error.code === ERROR_CODES.conflict && 'fields' in (error.details ?? {});
     if (!differs || (options.flake ?? options.like) !== undefined) throw error;
     const found = await findEither(context, name, deadline);
-    const like = withExistingSettings(spec, options, 'vm' in found ? found.vm.spec : found.set.template);
+    const retrySpec = withExistingSettings(spec, options, 'vm' in found ? found.vm.spec : found.set.template);
     const explained = (refusal: unknown) => ('vm' in found ? nameTaken(refusal, found.vm) : refusal);
-    if (like === undefined) throw explained(error);
-    return await ask(like).catch((refusal: unknown) => {
+    if (retrySpec === undefined) throw explained(error);
+    return await ask(retrySpec).catch((refusal: unknown) => {
       throw explained(refusal);
     });
   }
@@ -151,7 +157,7 @@ async function createSet(
     template,
     replicas: parseCount(count),
     power,
-    ...setLimits(options),
+    ...parseSetLimits(options),
   });
   if (options.dryRun === true) {
     const asked = body(request.spec);

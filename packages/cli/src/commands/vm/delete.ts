@@ -6,7 +6,7 @@ import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { forEachVm } from '../../verbs/several.ts';
-import { inOrderOf } from '../../verbs/start-order.ts';
+import { sortByStartOrder } from '../../verbs/start-order.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 import { waitForSetGone } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -33,8 +33,8 @@ export function deletedVolumesText(found: Found): string | undefined {
 }
 
 /**
- * Whether a VM may keep data on its host outside of volumes. Before command format 8, the cluster does not list where a
- * VM keeps data, so this assumes that it may.
+ * Whether a VM may keep data on its host outside of volumes. `home` is the host that may hold such data. In a cluster
+ * whose log has a command format before 8, `data` is missing, so this assumes that the VM has such data.
  */
 function mayHaveOtherData({ home, data }: VmView): boolean {
   return home !== undefined && (data?.some(({ keeping }) => keeping === 'host') ?? true);
@@ -45,19 +45,20 @@ async function confirm(context: Context, found: ReadonlyMap<string, Found>): Pro
   const losses = [...found].flatMap(([name, one]) => {
     const unsaved =
       'vm' in one && mayHaveOtherData(one.vm) && 'it has data outside of volumes, which is set aside on its host';
-    const disks = [deletedVolumesText(one), unsaved].filter(Boolean).join('; ');
-    return disks === '' ? [] : [`${'set' in one ? 'set' : 'vm'} ${name}: ${disks}`];
+    const lossText = [deletedVolumesText(one), unsaved].filter(Boolean).join('; ');
+    return lossText === '' ? [] : [`${'set' in one ? 'set' : 'vm'} ${name}: ${lossText}`];
   });
   if (losses.length === 0) return;
   const [only] = found.keys();
   const warning = `These are deleted with all their data:\n  ${losses.join('\n  ')}`;
+  // To confirm, the user types the name of a single VM or set, and otherwise `yes`.
   await agree(context, warning, found.size === 1 && only !== undefined ? only : 'yes', false);
 }
 
 /** `vm delete NAME...`: VMs, or sets with their VMs. */
 export async function remove(context: Context, args: readonly string[], options: DeleteOptions): Promise<void> {
   context.refuseStale();
-  const keeps = options.keepVolumes === true;
+  const keepsVolumes = options.keepVolumes === true;
   const waits = options.wait === true;
   let deadlines = waitDeadlines(context, waits);
   const found = new Map<string, Found>();
@@ -66,26 +67,28 @@ export async function remove(context: Context, args: readonly string[], options:
     found.set(name, one);
     return one;
   };
-  if (context.terminal.stdin.isTTY === true && !keeps && options.yes !== true) {
+  if (context.terminal.stdin.isTTY === true && !keepsVolumes && options.yes !== true) {
     // Unknown names are ignored here, and reported below.
     for (const name of args) await find(name).catch(ignoreNotFound);
     await confirm(context, found);
+    // Restart the time limits, so that the user's time to answer does not count.
     deadlines = waitDeadlines(context, waits);
   }
-  const query = keeps ? ({ keepVolumes: 'true' } as const) : {};
-  await forEachVm(context, await inOrderOf(context, 'stop', args, deadlines.request), async (name) => {
+  const query = keepsVolumes ? ({ keepVolumes: 'true' } as const) : {};
+  await forEachVm(context, await sortByStartOrder(context, 'stop', args, deadlines.request), async (name) => {
     const one = await find(name);
     const request = { deadline: deadlines.request, params: { name }, query };
     const { changed, index, ...notes } = await ('vm' in one
       ? context.call('deleteVm', request)
       : context.call('deleteSet', request));
     context.showNotes(notes);
+    // `forEachVm` calls this function to wait and report, after it has sent all requests.
     return async () => {
       if (waits && 'vm' in one)
         await waitForVm(context, { goal: 'gone', vm: { ...one.vm, modifiedIndex: index }, deadline: deadlines.whole });
       if (waits && 'set' in one) await waitForSetGone(context, one.set, index, deadlines.whole);
       const disks = deletedVolumesText(one);
-      const fate = disks === undefined ? '' : keeps ? `; kept: ${disks}` : `, with ${disks}`;
+      const fate = disks === undefined ? '' : keepsVolumes ? `; kept: ${disks}` : `, with ${disks}`;
       const done = waits ? 'deleted' : changed ? 'delete requested' : 'unchanged';
       const text = `${'set' in one ? 'set' : 'vm'} ${name}: ${done}${changed || waits ? fate : ''}\n`;
       return { name, value: { name, changed, index, ...notes }, text };

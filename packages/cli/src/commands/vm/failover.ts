@@ -41,8 +41,8 @@ export async function failover(context: Context, [name = '']: readonly string[],
   context.showNotes(answer);
   const { snapshot, lossMs, replaced } = answer;
   // Removing a host stops its VMs. Start the VM again if the replica shows that its guest was running before.
-  const starts = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
-  const moved = starts ? (await context.call('startVm', { ...request })).vm : answer.vm;
+  const needsStart = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
+  const moved = needsStart ? (await context.call('startVm', { ...request })).vm : answer.vm;
   const waits = flags.wait === true && moved.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'running', vm: moved, deadline: whole }) : moved;
   const nowMs = Date.now();

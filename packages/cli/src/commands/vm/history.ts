@@ -2,7 +2,7 @@ import type { Context } from '../../invocation/context.ts';
 import { historyTable } from '../../output/history-text.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 
-/** `vm history NAME`. */
+/** `vm history NAME`: lists the builds of a VM, or the revisions of a set. */
 export async function history(context: Context, [name = '']: readonly string[]): Promise<void> {
   const deadline = context.requestDeadline();
   const found = await findEither(context, name, deadline);

@@ -21,7 +21,7 @@ import type { VmFlags } from '../../sdk/requests/vm-request.ts';
 import { uploadImage } from '../image/upload.ts';
 
 /** Matches the name of an image, or an entry of the catalogue. Anything else may be a path. */
-const NO_PATH = /^[^./]*$|^[a-z][a-z0-9-]*\/\d[\d.]*$/;
+const IMAGE_REF = /^[^./]*$|^[a-z][a-z0-9-]*\/\d[\d.]*$/;
 /** Matches `PROJECT.IMAGE`, unless the last part is the extension of an image file. */
 const WITH_PROJECT = /^[a-z][a-z0-9-]*\.(?!(?:iso|img|raw|qcow2|vmdk|vdi|vhdx?|ova|xz|gz|zst|bz2)$)[a-z][a-z0-9-]*$/;
 
@@ -29,25 +29,27 @@ const WITH_PROJECT = /^[a-z][a-z0-9-]*\.(?!(?:iso|img|raw|qcow2|vmdk|vdi|vhdx?|o
  * Replaces the file paths in the flags by image names. Returns the new flags, and a map from each such name to its
  * file. Throws `UsageError`.
  */
-export function namedImages<Flags extends VmFlags>(
+export function replaceImagePaths<Flags extends VmFlags>(
   { terminal }: Context,
   vm: string,
   flags: Flags,
 ): [Flags, Map<string, string>] {
   const files = new Map<string, string>();
-  const local = (flag: string, text: string): string => {
+  // Removes the project from `PROJECT.IMAGE`. Throws unless it is the VM's project.
+  const nameInVmProject = (flag: string, text: string): string => {
     const name = nameInProject(text);
     if (vmNameIn(DEFAULT_PROJECT, text) === inProjectOf(vm, name)) return name;
     throw new UsageError(
       `${flag}: ${text} is not in the project of ${vm}, and projects do not share images: add it there with \`n3xctl image create\``,
     );
   };
-  const named = (flag: string, text: string): string => {
+  // Returns the image name for a flag's value. A local file is also recorded in `files`.
+  const imageNameFor = (flag: string, text: string): string => {
     if (text.includes('://')) throw new UsageError(`${flag} takes no URL: first run \`n3xctl image create NAME URL\``);
-    if (NO_PATH.test(text)) return text;
+    if (IMAGE_REF.test(text)) return text;
     const path = resolve(terminal.cwd, text);
     const name = nameOfFile(basename(text));
-    if (!existsSync(path) && WITH_PROJECT.test(text)) return local(flag, text);
+    if (!existsSync(path) && WITH_PROJECT.test(text)) return nameInVmProject(flag, text);
     if (!existsSync(path))
       throw new UsageError(`${flag}: there is no file ${text}: name a file, or one of \`n3xctl image list\``);
     if ((files.get(name) ?? path) !== path)
@@ -55,20 +57,22 @@ export function namedImages<Flags extends VmFlags>(
     files.set(name, path);
     return name;
   };
-  const ofVolume = (text: string) =>
-    text.replace(/(?<=(?:^|,)image=)[^,]+/, (one) => (WITH_PROJECT.test(one) ? local('--volume', one) : one));
+  // Removes the project from the `image=` of a `--volume` value.
+  const resolveVolumeImage = (text: string) =>
+    text.replace(/(?<=(?:^|,)image=)[^,]+/, (one) => (WITH_PROJECT.test(one) ? nameInVmProject('--volume', one) : one));
   const { image, iso, volume } = flags;
   return [
     {
       ...flags,
-      ...(image && { image: named('--image', image) }),
-      ...(volume && { volume: volume.map(ofVolume) }),
-      ...(iso && { iso: iso.map((one) => named('--iso', one)) }),
+      ...(image && { image: imageNameFor('--image', image) }),
+      ...(volume && { volume: volume.map(resolveVolumeImage) }),
+      ...(iso && { iso: iso.map((one) => imageNameFor('--iso', one)) }),
     },
     files,
   ];
 }
 
+/** Prefixes the image's name with the VM's project, if the VM's name has one. */
 function inProjectOf(vm: string, image: string): string {
   return vm.slice(0, vm.length - nameInProject(vm).length) + image;
 }

@@ -22,14 +22,14 @@ type Spec = VmView['spec'];
  * Removes the settings that only one VM can have, such as fixed addresses. Returns the remaining spec, and a short
  * description of each removed setting.
  */
-function sharedPart(of: Spec): { readonly spec: Spec; readonly leftOut: readonly string[] } {
-  const { source } = of;
-  if (source.kind === 'inline') return clonedSpec({ ...of, source });
-  const { [SET_LABEL]: _, ...labels } = of.labels;
+function withoutUniqueSettings(original: Spec): { readonly spec: Spec; readonly leftOut: readonly string[] } {
+  const { source } = original;
+  if (source.kind === 'inline') return clonedSpec({ ...original, source });
+  const { [SET_LABEL]: _, ...labels } = original.labels;
   const networks = source.networks?.map(({ ipv4: _4, ipv6: _6, ...rest }) => rest);
   const fixed = source.networks?.flatMap(({ ipv4, ipv6 }) => [ipv4 ?? [], ipv6 ?? []].flat()) ?? [];
   return {
-    spec: { ...of, labels, source: { ...source, ...(networks && { networks }) } },
+    spec: { ...original, labels, source: { ...source, ...(networks && { networks }) } },
     leftOut: fixed.map((address) => `the address ${address}`),
   };
 }
@@ -53,16 +53,18 @@ function withOwnRules(spec: Spec, from: string | undefined, name: string): Spec 
 function withOwnDisks(spec: Spec, flags: VmCreateFlags): [Spec, VmCreateFlags] {
   const { source } = spec;
   if (source.kind !== 'inline') return [spec, flags];
-  const having = (volumes: typeof source.volumes): Spec => ({ ...spec, source: { ...source, volumes } });
+  const withVolumes = (volumes: typeof source.volumes): Spec => ({ ...spec, source: { ...source, volumes } });
   const { disk, ...others } = flags;
-  if (flags.volume?.join() === 'none') return [having([]), others];
+  if (flags.volume?.join() === 'none') return [withVolumes([]), others];
+  // Only an image-based VM has `boot`. Its disk is its first volume. A generated NixOS VM's disk is found by its mount
+  // point.
   const volumes = source.volumes.filter((one) => !source.boot || !isMachineVolume(one));
   const root = source.boot ? volumes[0] : volumes.find(({ mountPoint }) => mountPoint === DISK_MOUNT);
-  if (disk === 'none' && !source.boot) return [having(volumes.filter((one) => one !== root)), others];
-  if (disk === undefined || root !== undefined) return [having(volumes), flags];
+  if (disk === 'none' && !source.boot) return [withVolumes(volumes.filter((one) => one !== root)), others];
+  if (disk === undefined || root !== undefined) return [withVolumes(volumes), flags];
   const { name, sizeMib } = parseDisk(disk);
   const kind = source.boot ? ({ fsType: 'none' } as const) : ({ fsType: 'ext4', mountPoint: DISK_MOUNT } as const);
-  return [having([{ name, sizeMib, ...kind }, ...volumes]), flags];
+  return [withVolumes([{ name, sizeMib, ...kind }, ...volumes]), flags];
 }
 
 /**
@@ -75,23 +77,28 @@ export async function requestLike(
   like: string,
   flags: VmCreateFlags,
 ): Promise<[VmCreateRequest, SetFlags]> {
-  const other = vmNameIn(projectOf(name), like);
-  if (other === name) throw new UsageError(`--like: ${name} cannot be a copy of itself: choose another name`);
+  const sourceName = vmNameIn(projectOf(name), like);
+  if (sourceName === name) throw new UsageError(`--like: ${name} cannot be a copy of itself: choose another name`);
   if (flags.volume?.some((text) => text !== 'none' && parseVolume(text).from !== undefined))
     throw new UsageError('--like cannot go with from= in --volume: use --no-start, and then `n3xctl volume attach`');
-  const found = await findEither(context, other, context.requestDeadline()).catch((error) => {
+  const found = await findEither(context, sourceName, context.requestDeadline()).catch((error) => {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
     const advice = 'see `n3xctl vm list` and `vm sets`, and write PROJECT.NAME for another project';
-    throw new N3xError(error.code, `--like: there is no VM or set ${other}: ${advice}`);
+    throw new N3xError(error.code, `--like: there is no VM or set ${sourceName}: ${advice}`);
   });
-  const { spec, leftOut } = sharedPart('vm' in found ? found.vm.spec : found.set.template);
+  const { spec, leftOut } = withoutUniqueSettings('vm' in found ? found.vm.spec : found.set.template);
   if (flags.image !== undefined && (spec.source.kind === 'flake' || spec.source.boot === undefined))
-    throw new UsageError(`--like: Nix builds the guest of ${other}, so a copy has no --image: leave one of them out`);
-  const [copy, changes] = withOwnDisks(withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : other, name), flags);
-  const changed = await checkedSpec(changedSpec(copy, other, changes, context.pathBase));
-  if (leftOut.length > 0 && !context.quiet) context.note(`note: not copied from ${other}: ${leftOut.join(', ')}`);
+    throw new UsageError(
+      `--like: Nix builds the guest of ${sourceName}, so a copy has no --image: leave one of them out`,
+    );
+  const [copy, changes] = withOwnDisks(
+    withOwnRules(spec, 'vm' in found ? found.vm.memberOf?.set : sourceName, name),
+    flags,
+  );
+  const changed = await checkedSpec(changedSpec(copy, sourceName, changes, context.pathBase));
+  if (leftOut.length > 0 && !context.quiet) context.note(`note: not copied from ${sourceName}: ${leftOut.join(', ')}`);
   if (spec.source.kind === 'flake' && !context.quiet)
-    context.note(`note: ${name} runs the same guest as ${other}, with the host name, MACs and ports of its flake`);
+    context.note(`note: ${name} runs the same guest as ${sourceName}, with the host name, MACs and ports of its flake`);
   return [
     { name, spec: changed, power: flags.start ? 'running' : 'stopped' },
     'set' in found ? { maxUnavailable: String(found.set.maxUnavailable), onFailure: found.set.onFailure } : {},

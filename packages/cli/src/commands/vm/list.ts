@@ -3,7 +3,7 @@ import { vmTable } from '../../output/vm-text.ts';
 import { showList } from '../../verbs/listing.ts';
 import { momentOf } from '../../verbs/moment.ts';
 
-/** `vm list`. */
+/** `vm list`. With `--at`, it lists the VMs as they were at an earlier time or log index. */
 export async function list(
   context: Context,
   _args: readonly string[] = [],

@@ -35,6 +35,7 @@ function isElsewhere({ code, details }: N3xError): boolean {
   return code === ERROR_CODES.notFound && (details?.phase !== undefined || details?.kind === 'log');
 }
 
+/** Whether the VM itself does not exist. */
 function isGone({ code, details }: N3xError): boolean {
   return code === ERROR_CODES.notFound && details?.kind === 'vm' && details.phase === undefined;
 }
@@ -48,6 +49,7 @@ class VmLog {
   #lines: number;
   /** Whether the VM is known to have existed. From then on, its deletion and a lost connection are not errors. */
   #isKnown = false;
+  /** Whether the note about waiting for a host has been printed since the log was last opened. */
   #isWaiting = false;
 
   constructor(reader: LogReader, name: string, kind: string, lines: number) {
@@ -64,14 +66,15 @@ class VmLog {
       const openedAt = performance.now();
       try {
         await this.#read();
-        // The VM has left its host. Ask again without a pause, so that no line from its next host is missed.
+        // The stream has ended, because the VM has left its host. Ask again at once, so that no line from its next host
+        // is missed. Pause only if the stream ended right away.
         if (performance.now() - openedAt > PAUSE_MS) continue;
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof N3xError && isElsewhere(error)) this.#expectNewHost(error);
         else if (error instanceof N3xError && this.#isKnown && isGone(error))
           return this.#note(`vm ${this.#name} was deleted`);
-        else this.#tolerate(error);
+        else this.#reportOutageOrThrow(error);
       }
       await pause(PAUSE_MS, signal);
     }
@@ -107,12 +110,12 @@ class VmLog {
    * Reports an outage so that the caller can retry. Rethrows `error` if it is not transient, or the outage has lasted
    * too long.
    */
-  #tolerate(error: unknown): void {
+  #reportOutageOrThrow(error: unknown): void {
     // Retry a remote connection even if it cannot be opened: a laptop loses its network now and then.
     const mayReturn = this.#isKnown && this.#reader.context.client.via !== 'socket';
-    const isBroken = error instanceof ConnectionError && (error.connected || mayReturn);
+    const isRetryableDisconnect = error instanceof ConnectionError && (error.connected || mayReturn);
     const isTransient = error instanceof N3xError && this.#isKnown && TRANSIENT.has(error.code);
-    if (!isBroken && !isTransient) throw error;
+    if (!isRetryableDisconnect && !isTransient) throw error;
     const outageMs = this.#reader.reportOutage('connection lost, lines may be missing');
     if (outageMs > RECONNECT_MS) throw error;
   }

@@ -15,6 +15,7 @@ interface Options extends Readonly<Partial<Record<'cancel' | 'together' | 'live'
   readonly wait?: boolean;
 }
 
+/** Parses `--bandwidth`, and returns MiB per second. */
 function parseBandwidth(text: string): number {
   const size = parseSizeMib(text.replace(/\/s$/, ''));
   if (size.ok && size.mib >= 1 && size.mib <= 1_048_576) return size.mib;
@@ -51,6 +52,7 @@ export async function migrate(context: Context, [name = '']: readonly string[], 
   });
   context.showNotes(answer);
   const waits = options.wait === true && answer.vm.moving !== undefined;
+  // Only a move with a `step` has details, such as `whyCold`: why a running VM cannot migrate live.
   const move = answer.vm.moving !== undefined && 'step' in answer.vm.moving ? answer.vm.moving : undefined;
   if (move?.whyCold !== undefined && !context.structured && !context.quiet)
     context.note(`note: ${name} restarts for this move, because ${printable(move.whyCold)}`);

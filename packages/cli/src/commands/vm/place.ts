@@ -2,7 +2,7 @@ import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { waitForBootIf } from '../../wait/vm-wait.ts';
 
-/** `vm place NAME --host HOST`. */
+/** `vm place NAME --host HOST`: assigns a pending VM to a host. */
 export async function place(
   context: Context,
   [name = '']: readonly string[],

@@ -5,7 +5,7 @@ import { setLine } from '../../output/set-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { forEachVm } from '../../verbs/several.ts';
-import { inOrderOf } from '../../verbs/start-order.ts';
+import { sortByStartOrder } from '../../verbs/start-order.ts';
 import { refuseSet, tryVmThenSet } from '../../verbs/vm-or-set.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import type { VmGoal } from '../../wait/vm-goal.ts';
@@ -60,16 +60,20 @@ async function changeEither(
   );
 }
 
+/**
+ * Applies a power verb to each named VM or set, in the order that their start dependencies require, and reports each.
+ */
 async function change(context: Context, verb: Power, names: readonly string[], options: PowerOptions): Promise<void> {
   context.refuseStale();
   const waits = options.wait === true;
   const deadlines = waitDeadlines(context, waits);
-  const sorted = await inOrderOf(context, verb === 'stop' ? 'stop' : 'start', names, deadlines.request);
+  const sorted = await sortByStartOrder(context, verb === 'stop' ? 'stop' : 'start', names, deadlines.request);
   await forEachVm(context, sorted, async (name) => {
     const found = await changeEither(context, verb, name, deadlines.request, options);
     const { changed, index } = 'set' in found ? found.set : found.vm;
     if ('vm' in found) context.warn(found.vm.notes ?? []);
     const done = !changed ? 'unchanged' : waits ? DONE[verb] : `${verb} requested`;
+    // `forEachVm` calls this function to wait and report, after it has sent all requests.
     return async () => {
       if ('set' in found) {
         const set = waits ? await waitForSet(context, found.set.set, deadlines.whole) : found.set.set;

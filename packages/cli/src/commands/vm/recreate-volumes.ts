@@ -17,10 +17,11 @@ export async function recreate(context: Context, [name = '']: readonly string[],
   const names = flags.volume === undefined ? undefined : [...flags.volume];
   const query = { consistency: 'linearizable' } as const;
   const { items } = await context.call('listVolumes', { query });
-  const own = items.filter((volume) => volume.vm === name && volume.state !== 'planned');
-  const left = own.filter((volume) => names === undefined || names.includes(volume.name));
-  const what = left.map((volume) => `${volume.name} (on ${volume.host ?? 'no host'}, epoch ${volume.writer})`);
-  const warning = `VM ${name} will start over without ${left.length < own.length ? 'some of ' : ''}its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
+  const vmVolumes = items.filter((volume) => volume.vm === name && volume.state !== 'planned');
+  const toReplace = vmVolumes.filter((volume) => names === undefined || names.includes(volume.name));
+  // `writer` is the epoch of the VM that last wrote to the volume.
+  const what = toReplace.map((volume) => `${volume.name} (on ${volume.host ?? 'no host'}, epoch ${volume.writer})`);
+  const warning = `VM ${name} will start over without ${toReplace.length < vmVolumes.length ? 'some of ' : ''}its data${what.length === 0 ? '' : `: ${what.join(', ')}`}. The old volumes are kept, detached.`;
   await agree(context, warning, name, flags.yes === true);
   const answer = await context.call('recreateVolumes', {
     params: { name },

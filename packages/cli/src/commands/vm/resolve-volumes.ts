@@ -1,7 +1,10 @@
 import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 
-/** `vm resolve-volumes NAME`. */
+/**
+ * `vm resolve-volumes NAME`: chooses a VM's volumes after a recovery of the cluster has lost a change. `found` keeps
+ * those that its guest has used, and `recorded` those in the cluster's record.
+ */
 export async function resolveVolumes(
   context: Context,
   [name = '']: readonly string[],

@@ -39,8 +39,10 @@ export async function scale(
 ): Promise<void> {
   context.refuseStale();
   const replicas = parseCount(options.count);
-  const asks = context.terminal.stdin.isTTY === true && options.yes !== true;
-  const before = asks ? await context.call('getSet', { params: { name }, query: context.consistency }) : undefined;
+  const asksForConsent = context.terminal.stdin.isTTY === true && options.yes !== true;
+  const before = asksForConsent
+    ? await context.call('getSet', { params: { name }, query: context.consistency })
+    : undefined;
   const loss = before && lossOf(before, replicas);
   if (loss !== undefined) await agree(context, `These are deleted with all their data: ${loss}`, name, false);
   const deadlines = waitDeadlines(context, options.wait === true);
@@ -51,7 +53,9 @@ export async function scale(
     body: { replicas, ...(before === undefined ? {} : { ifGeneration: before.generation }) },
   });
   context.showNotes(answer);
-  const unasked = !asks && options.yes !== true && answer.changed ? lossOf(answer.set, replicas) : undefined;
-  if (unasked !== undefined) context.warn([`this deletes ${unasked}`]);
+  // Without a terminal nobody was asked, so at least warn about the loss.
+  const unconfirmedLoss =
+    !asksForConsent && options.yes !== true && answer.changed ? lossOf(answer.set, replicas) : undefined;
+  if (unconfirmedLoss !== undefined) context.warn([`this deletes ${unconfirmedLoss}`]);
   await showSet(context, answer, options.wait === true ? deadlines.whole : undefined, 'scale');
 }

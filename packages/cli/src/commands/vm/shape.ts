@@ -3,7 +3,7 @@ import { shapedText } from '../../output/shape-text.ts';
 import { shapeOf } from '../../verbs/shape-argument.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 
-/** `vm shape NAME PROFILE`. */
+/** `vm shape NAME PROFILE`: gives a VM's links the delay, loss and bandwidth of a link profile. */
 export async function shape(
   context: Context,
   [name = '', profile]: readonly string[],

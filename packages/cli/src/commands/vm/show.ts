@@ -35,7 +35,7 @@ async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promi
  * Adds `waiting`, the lines that describe the VM's pending changes. Their module is loaded lazily, because it needs the
  * code of all flags, and most VMs have no pending changes.
  */
-async function withWaiting<T extends VmView>(vm: T): Promise<T & { waiting?: string[] }> {
+async function withPendingLines<T extends VmView>(vm: T): Promise<T & { waiting?: string[] }> {
   if (vm.pending === undefined) return vm;
   return { ...vm, waiting: (await import('../../sdk/requests/pending.ts')).pendingLines(vm) };
 }
@@ -45,6 +45,7 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   const deadline = context.requestDeadline();
   const query = context.consistency;
   const wide = context.options.output === 'wide';
+  // With `--stale`, look the name up in the lists, because only their answers say how stale they are.
   if (context.options.stale === true) {
     const vms = await context.call('listVms', { deadline, query });
     const sets = vms.items.some((vm) => vm.name === name) ? null : await context.call('listSets', { deadline, query });
@@ -53,7 +54,7 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
       return await showSet(context, item, mark);
     }
     const { item, mark } = findStale('vm', name, vms);
-    const shown = await withWaiting(item);
+    const shown = await withPendingLines(item);
     const text = () => vmDetails(shown, context.paint, Date.now(), wide);
     return context.show({ ...item, ...mark }, { names: [name], text, mark });
   }
@@ -63,6 +64,6 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   if ('set' in found) return await showSet(context, { ...found.set, ...(follow && { follow }) });
   const guest = await askGuest(context, found.vm, deadline);
   const vm = { ...found.vm, ...(guest && { guest }), ...(follow && { follow }) };
-  const shown = await withWaiting(vm);
+  const shown = await withPendingLines(vm);
   await context.show(vm, { names: [vm.name], text: () => vmDetails(shown, context.paint, Date.now(), wide) });
 }

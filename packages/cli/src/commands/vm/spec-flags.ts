@@ -5,7 +5,8 @@ import { VM_FLAG_GROUPS, VM_FLAGS } from '../../sdk/requests/vm-flags.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
 import { repeated } from '../../verbs/verb.ts';
 
-const INLINE = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
+/** The flags that describe a VM without its own flake, and so conflict with `--flake`. */
+const NON_FLAKE_FLAGS = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
 
 /**
  * Adds `--add-*` and `--remove-*` for one list. Help lists these pairs only for the common lists, and mentions the
@@ -13,15 +14,16 @@ const INLINE = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
  */
 function addListEdits(command: Command, { flag, noun, row }: EditableList): void {
   const isShown = row.path[0] !== 'placement' && flag !== 'module';
-  const value = row.usage.slice(row.long.length);
+  const valuePlaceholder = row.usage.slice(row.long.length);
   for (const option of [
-    repeated(`--add-${flag}${value}`, `add to its ${noun}, written like --${flag}`),
+    repeated(`--add-${flag}${valuePlaceholder}`, `add to its ${noun}, written like --${flag}`),
     repeated(`--remove-${flag} <name>`, `remove one of its ${noun}`),
   ]) {
     command.addOption(option.helpGroup('Single items of a list:').hideHelp(!isShown));
   }
 }
 
+/** Restricts an option to `choices`. The `unlisted` words are accepted too, but help does not show them. */
 function setChoices(option: Option, choices: readonly string[], unlisted: readonly string[] = []): void {
   const { parseArg } = option.choices(choices);
   option.argParser((word, before) => (unlisted.includes(word) ? word : parseArg?.(word, before)));
@@ -34,7 +36,7 @@ export function withVmFlags(command: Command, use: 'create' | 'update'): Command
       const { repeats, choices, unlisted } = form;
       const option = (repeats ? repeated(usage, help) : new Option(usage, help)).helpGroup(heading);
       if (choices) setChoices(option, use === 'update' ? [...choices, ...removes] : choices, unlisted);
-      command.addOption(option.long === '--flake' ? option.conflicts(INLINE) : option);
+      command.addOption(option.long === '--flake' ? option.conflicts(NON_FLAKE_FLAGS) : option);
     }
   }
   if (use === 'update') for (const list of EDITABLE_LISTS) addListEdits(command, list);

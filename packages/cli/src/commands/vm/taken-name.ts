@@ -16,16 +16,20 @@ function fieldsOf(error: unknown): readonly Difference[] {
   return Array.isArray(fields) ? fields : [];
 }
 
-function isPlain(value: unknown): value is string | number | boolean {
+function isScalar(value: unknown): value is string | number | boolean {
   return ['string', 'number', 'boolean'].includes(typeof value);
 }
 
-function textOf(fields: readonly Difference[]): string {
+/**
+ * Describes the differences with one phrase for each flag. Values are shown only if a flag has a single, scalar
+ * difference.
+ */
+function describeDifferences(fields: readonly Difference[]): string {
   const differences = new Map<string, string>();
   for (const { path, old, new: asked } of fields) {
     const [flag = path] = flagOf(['spec', ...path.split('.')]).split(',');
-    const isValue = isPlain(old) && isPlain(asked) && !differences.has(flag);
-    differences.set(flag, isValue ? `${flag} is ${old}, asked for ${asked}` : `${flag} differs`);
+    const showsValues = isScalar(old) && isScalar(asked) && !differences.has(flag);
+    differences.set(flag, showsValues ? `${flag} is ${old}, asked for ${asked}` : `${flag} differs`);
   }
   return [...differences.values()].join('; ');
 }
@@ -38,8 +42,8 @@ export function nameTaken(error: unknown, vm: VmView): unknown {
   const fields = fieldsOf(error);
   if (!(error instanceof N3xError) || fields.length === 0) return error;
   const { name, memberOf } = vm;
-  const whole = memberOf === undefined ? name : memberOf.set;
-  const belongs = memberOf === undefined ? '' : ` It belongs to the set ${whole}.`;
-  const message = `VM ${name} exists with other settings: ${textOf(fields)}.${belongs} Change it with \`n3xctl vm update ${whole}\`, or choose another name`;
+  const updateTarget = memberOf === undefined ? name : memberOf.set;
+  const belongs = memberOf === undefined ? '' : ` It belongs to the set ${updateTarget}.`;
+  const message = `VM ${name} exists with other settings: ${describeDifferences(fields)}.${belongs} Change it with \`n3xctl vm update ${updateTarget}\`, or choose another name`;
   return new N3xError(ERROR_CODES.conflict, message, { details: error.details ?? {} });
 }

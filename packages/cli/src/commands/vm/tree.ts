@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { EXPLAINED_AS_OF } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
-import { EARLIER_FORMS } from '../../verbs/help.ts';
+import { EARLIER_FORMS_HEADING } from '../../verbs/help.ts';
 import { atOption } from '../../verbs/moment.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
@@ -21,16 +21,17 @@ const VMS = ['<vm...>', 'names of the VMs'] as const;
 const VM_OR_SET = ['<vm>', 'name of the VM or set'] as const;
 const VMS_OR_SETS = ['<vm...>', 'names of the VMs or sets'] as const;
 
-const READY = { until: 'the guests are ready with the change' };
+/** What `--wait` waits for, as the help says it. */
+const UNTIL_READY = { until: 'the guests are ready with the change' };
 
 export function addVms(program: Command, terminal: Terminal): void {
   const vm = program.command('vm').description('create, run and log into virtual machines');
   vm.addHelpText('after', '\nSee also "n3xctl snapshot", "n3xctl backup" and "n3xctl volume".');
   const add = verbsOf(vm, terminal);
-  addDaily(add);
+  addEverydayVerbs(add);
   vm.commandsGroup('Change:');
   addChanges(add);
-  addNames(add);
+  addCloneAndRename(add);
   addAnnotate(add, 'vm', async () => (await import('../../verbs/annotate.ts')).annotateVm);
   vm.commandsGroup('Data:');
   addData(add);
@@ -44,7 +45,7 @@ export function addVms(program: Command, terminal: Terminal): void {
   addAdoption(add);
 }
 
-function addDaily(add: AddVerb): void {
+function addEverydayVerbs(add: AddVerb): void {
   const create = withVmFlags(
     add({
       name: 'create',
@@ -174,7 +175,7 @@ function addChanges(add: AddVerb): void {
       description: 'change a VM or set',
       destructive: true,
       means: 'set',
-      work: READY,
+      work: UNTIL_READY,
       common:
         '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --at-next-start --rebuild --dry-run --wait'.split(
           ' ',
@@ -210,7 +211,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     name: 'edit',
     description: 'change a VM or set in your editor ($VISUAL or $EDITOR)',
     destructive: true,
-    work: READY,
+    work: UNTIL_READY,
     examples: ['n3xctl vm edit web'],
     load: async () => (await import('./update.ts')).edit,
   })
@@ -239,7 +240,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     name: 'rollback',
     description: 'roll back to the last build that was ready, or to an older one',
     destructive: true,
-    work: READY,
+    work: UNTIL_READY,
     examples: ['n3xctl vm rollback web --wait', 'n3xctl vm rollback web --to 3', 'n3xctl vm rollback web --with-data'],
     notes: `With a snapshot or --with-data, the VM rolls back to the data and the build of a snapshot from "n3xctl snapshot create".
 If it runs, it shuts down for that and starts again. Its present volumes are kept, detached.`,
@@ -282,7 +283,7 @@ If it runs, it shuts down for that and starts again. Its present volumes are kep
     .option(...YES);
 }
 
-function addNames(add: AddVerb): void {
+function addCloneAndRename(add: AddVerb): void {
   const dryRun = ['--dry-run', 'show what would happen, and change nothing'] as const;
   add({
     name: 'clone',
@@ -350,7 +351,7 @@ Schedules still delete the snapshots and backups that their retention does not k
     .argument('[name]', 'name of the snapshot (default: its id)')
     .option('--all-volumes', 'take all volumes (the default)')
     .option(...QUIESCE)
-    .helpGroup(EARLIER_FORMS);
+    .helpGroup(EARLIER_FORMS_HEADING);
   const failover = add({
     name: 'failover',
     description: 'continue a VM whose host is lost on another host, from its newest replica',

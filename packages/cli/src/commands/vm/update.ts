@@ -9,7 +9,7 @@ import type { Context } from '../../invocation/context.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
-import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
+import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
 import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
@@ -27,6 +27,7 @@ export interface VmUpdateOptions extends VmFlags, SetFlags {
 /** Maximum attempts of an update that conflicts with concurrent changes. */
 const ATTEMPTS = 3;
 
+/** A requested change to a VM or set. */
 interface Change {
   readonly name: string;
   readonly rebuild: boolean;
@@ -36,8 +37,9 @@ interface Change {
    * Builds the new spec from the current spec, which includes the pending changes. The result is validated afterwards.
    */
   readonly make: (before: VmView['spec'], vm?: VmView) => unknown;
-  /** Set if `make` only applies flags, and so may be called again. */
+  /** Set if `make` only applies flags. It can then be called again, which opening an editor cannot. */
   readonly hasFlags?: true;
+  /** Replaces `update` as the verb in the printed result. */
   readonly verb?: 'revert';
 }
 
@@ -69,9 +71,10 @@ async function repeatsPending({ spec, pending }: VmView, make: Change['make']): 
   const valueIn = (of: unknown, field: string) =>
     field.split('.').reduce((part, key) => Reflect.get(Object(part), key), of);
   try {
-    const direct = await checkedSpec(make(spec));
+    // Apply the flags to the running spec, and compare the result with the pending spec, field by field.
+    const flagsOnRunningSpec = await checkedSpec(make(spec));
     const fields = pending?.fields.filter((field) => !FENCE_FIELDS.includes(field)) ?? [];
-    return fields.some((field) => isDeepStrictEqual(valueIn(direct, field), valueIn(pending?.spec, field)));
+    return fields.some((field) => isDeepStrictEqual(valueIn(flagsOnRunningSpec, field), valueIn(pending?.spec, field)));
   } catch (error) {
     // The flags may not be valid for the running spec, for example if they remove a port that is only pending.
     if (error instanceof UsageError) return false;
@@ -90,23 +93,24 @@ async function whenOf(vm: VmView, { flags, make, hasFlags }: Change): Promise<{ 
  * Returns the error for `--at-next-start` on a set. A set tests each change on one VM after another, so it cannot defer
  * the change to their next starts.
  */
-function cannotWait(name: string): UsageError {
+function atNextStartError(name: string): UsageError {
   return new UsageError(
     `--at-next-start is for single VMs, and the set ${name} restarts its VMs a few at a time: leave it out, or stop the set first`,
   );
 }
 
 /** Reads the VM or set, and sends its new spec. */
-async function send(context: Context, wish: Change, deadline: Deadline) {
-  const { name, rebuild, flags, make } = wish;
-  const limits = setLimits(flags);
+async function send(context: Context, specChange: Change, deadline: Deadline) {
+  const { name, rebuild, flags, make } = specChange;
+  const limits = parseSetLimits(flags);
   const found = await findEither(context, name, deadline);
-  if (flags.atNextStart && 'set' in found && found.set.power !== 'stopped') throw cannotWait(name);
-  const present = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
-  const made = await checkedSpec(await make(present, 'vm' in found ? found.vm : undefined));
-  const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, made) : made;
-  const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
-  // An n3xd without this dry run refuses the request.
+  if (flags.atNextStart && 'set' in found && found.set.power !== 'stopped') throw atNextStartError(name);
+  const currentSpec = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
+  const newSpec = await checkedSpec(await make(currentSpec, 'vm' in found ? found.vm : undefined));
+  const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, newSpec) : newSpec;
+  // Keep the failover mode, whose default may change with the new spec. A VM without a host has no fixed mode yet.
+  const failoverToKeep = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(currentSpec, asked);
+  // An n3xd that is too old for a dry run of an update refuses the request, so nothing is changed by accident.
   const request = { deadline, params: { name }, dryRun: flags.dryRun };
   const ask = async (spec: VmView['spec']) => {
     if ('set' in found) {
@@ -114,10 +118,10 @@ async function send(context: Context, wish: Change, deadline: Deadline) {
       return await context.call('updateSet', { ...request, body });
     }
     if (Object.keys(limits).length > 0) throw notASet(name);
-    const body = { spec, rebuild, ...(await whenOf(found.vm, wish)), ifGeneration: found.vm.generation };
+    const body = { spec, rebuild, ...(await whenOf(found.vm, specChange)), ifGeneration: found.vm.generation };
     return await context.call('updateVm', { ...request, body });
   };
-  return await sendWithFailover(asked, kept, ask);
+  return await sendWithFailover(asked, failoverToKeep, ask);
 }
 
 function isDeferred({ pending }: VmView, { flags }: Change): boolean {
@@ -130,15 +134,15 @@ function isDeferred({ pending }: VmView, { flags }: Change): boolean {
 async function change(context: Context, asked: Change, attempts: number): Promise<void> {
   context.refuseStale();
   const deadlines = waitDeadlines(context, asked.waits);
-  const until = asked.waits ? deadlines.whole : undefined;
+  const waitDeadline = asked.waits ? deadlines.whole : undefined;
   for (let attempt = 1; ; attempt++) {
     try {
       const answer = await send(context, asked, deadlines.request);
       if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
       context.warn(answer.notes ?? []);
       return await ('vm' in answer
-        ? showVm(context, answer, until, asked.verb ?? (isDeferred(answer.vm, asked) ? 'putOff' : 'update'))
-        : showSet(context, answer, until, 'update'));
+        ? showVm(context, answer, waitDeadline, asked.verb ?? (isDeferred(answer.vm, asked) ? 'putOff' : 'update'))
+        : showSet(context, answer, waitDeadline, 'update'));
     } catch (error) {
       const isConflict =
         error instanceof N3xError && error.code === ERROR_CODES.conflict && 'ifGeneration' in (error.details ?? {});
@@ -152,17 +156,18 @@ export async function update(context: Context, args: readonly string[], options:
   const name = args[0] ?? '';
   const base = context.pathBase;
   const images = namesImages(options) ? await import('./image-flags.ts') : undefined;
-  const [flags, files] = images?.namedImages(context, name, options) ?? [options, new Map()];
+  const [flags, files] = images?.replaceImagePaths(context, name, options) ?? [options, new Map()];
   const make = (before: VmView['spec']): unknown => changedSpec(before, name, flags, base);
   if (files.size > 0) {
     if (options.dryRun) throw new UsageError('--dry-run sends no file: first run `n3xctl image create NAME FILE`');
     const found = await findEither(context, name, context.requestDeadline());
-    const present = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
+    const currentSpec = 'vm' in found ? (found.vm.pending ?? found.vm).spec : found.set.template;
     const { image = '' } = flags;
-    const has = present.source.kind === 'inline' && present.source.volumes.some((one) => one.image === image);
-    const spec = await checkedSpec(make(present));
+    const usesImageAlready =
+      currentSpec.source.kind === 'inline' && currentSpec.source.volumes.some((one) => one.image === image);
+    const spec = await checkedSpec(make(currentSpec));
     // Refuse now, because the update would be refused after the upload.
-    if (files.has(image) && !has)
+    if (files.has(image) && !usesImageAlready)
       throw new UsageError(
         '--image: an update sends no new disk: run `n3xctl image create NAME FILE`, and give that name',
       );

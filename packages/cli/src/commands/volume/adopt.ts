@@ -14,6 +14,10 @@ export interface AdoptFlags {
   readonly wait?: boolean;
 }
 
+/**
+ * Lists the images and shares that have become volumes. While `volumeTransfer` is set, their data is still being taken
+ * over.
+ */
 function adoptedText({ name, volumes = [], volumeTransfer, hostName }: VmView): string {
   const verb = volumeTransfer === undefined ? 'is' : 'becomes';
   const lines = volumes.flatMap(({ declared, ...volume }) =>

@@ -37,9 +37,10 @@ function waitForDisk(context: Context, name: string, uid: string, deadline: Dead
     }
     const volume = vm.volumes?.find((one) => one.uid === uid);
     const { source } = vm.spec;
-    const isPlugged = source.kind === 'inline' && plugProblem(source, volume?.name ?? '') === undefined;
-    const isAtWork = reason === ADDING_VOLUME || (vm.revision?.state === 'pending' && vm.power === 'running');
-    return volume?.created === false || (isPlugged && isAtWork) ? undefined : true;
+    const canHotPlug = source.kind === 'inline' && plugProblem(source, volume?.name ?? '') === undefined;
+    const isHostApplying = reason === ADDING_VOLUME || (vm.revision?.state === 'pending' && vm.power === 'running');
+    // Keep polling until the volume exists and, if the running guest can take it, the host has plugged it in.
+    return volume?.created === false || (canHotPlug && isHostApplying) ? undefined : true;
   };
   return pollWithProgress(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
 }
@@ -56,6 +57,7 @@ async function createDetached(
   const { request: deadline, whole } = waitDeadlines(context, wait === true);
   const body = { name: vmNameIn(context.project, name), sizeMib, fsType, pool, host };
   const answer = await context.call('createDetachedVolume', { deadline, body });
+  // The API reports a volume that its host has not yet created as `restoring`.
   const volume =
     wait && answer.volume
       ? await waitForVolumeWork(context, 'restoring', answer.volume.uid, whole, 'created')

@@ -53,6 +53,7 @@ export async function move(context: Context, [ref = '']: readonly string[], flag
     return await show(context, answer, ref, [...lines, 'nothing was changed'].join('\n'));
   }
   context.showNotes(answer);
+  // Without `--wait`, or if no move is under way, report at once.
   if (flags.wait !== true || volume === null || (volume.move ?? volume.poolMove) === undefined) {
     // A move of a small volume may fail before the answer.
     if (changed && volume?.moveFailure)

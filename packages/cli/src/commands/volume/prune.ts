@@ -1,4 +1,6 @@
-/** `volume prune [VM]`: deletes replaced volumes. */
+/**
+ * `volume prune [VM]`: deletes the detached volumes that restores, failovers and `vm recreate-volumes` have replaced.
+ */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { agree } from '../../invocation/consent.ts';
@@ -29,6 +31,10 @@ function volumeLine(volume: VolumeView): string {
   return `${uid} on ${host ?? 'no host'}, ${usedText(volume)} of data: ${what}${also}\n`;
 }
 
+/**
+ * Lists the replaced volumes that match the VM, `--host` and the selected project. Leaves out, with a note, those whose
+ * replacement is still being restored.
+ */
 async function findReplaced(context: Context, vm: string | undefined, { host }: Flags): Promise<VolumeView[]> {
   const query = { consistency: 'linearizable' } as const;
   const { items } = await context.call('listVolumes', { query });
@@ -38,6 +44,7 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
     await context.call('getVm', { params: { name: vm }, query });
   if (host !== undefined && !items.some((one) => one.host === host))
     await context.call('getHost', { params: { name: host }, query });
+  // Each comparison below is true if its filter is not set.
   const replaced = items.filter(
     (one) =>
       isPrunable(one) &&
@@ -69,6 +76,7 @@ export async function prune(context: Context, [vm]: readonly string[], flags: Fl
       text: () => (list ? `${list}nothing was changed\n` : 'no replaced volumes to delete\n'),
     });
   }
+  // The user confirms by typing `prune`.
   await agree(context, `${list}these volumes are the only copies of that data`, 'prune', flags.yes === true);
   const deleted: string[] = [];
   let exitCode = 0;

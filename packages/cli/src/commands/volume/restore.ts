@@ -35,6 +35,7 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
     );
   }
   const { items } = await context.call('listVolumes');
+  // A `line` is the uid of the first volume in a chain of volumes that have replaced each other.
   return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
 }
 
@@ -42,7 +43,7 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
  * Sends a restore with `restart`, which lets n3xd stop a running VM. An older n3xd rejects that field, so the request
  * is then repeated without it. That n3xd restores a stopped VM, and tells the user how to stop a running one.
  */
-async function stoppingIfNeeded<T>(send: (restart: { restart?: true }) => Promise<T>): Promise<T> {
+async function sendWithRestart<T>(send: (restart: { restart?: true }) => Promise<T>): Promise<T> {
   try {
     return await send({ restart: true });
   } catch (error) {
@@ -60,15 +61,19 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const ref = named ?? (await onlyVolume(context, snapshot));
   const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
   const request = { deadline: deadlines.request, params: { ref } };
-  const { stopping, ...first } = await stoppingIfNeeded((restart) =>
+  // `stopping` is the running VM that must shut down first. The new volumes then exist only after that.
+  const { stopping, ...first } = await sendWithRestart((restart) =>
     context.call('restoreVolume', { ...request, body: { ...body, ...restart } }),
   );
   if (stopping !== undefined) context.warn([`${stopping.name} shuts down for the restore, and then starts again`]);
-  const done = stopping && waits ? await waitForNewVolumes(context, stopping, first.index, deadlines.whole) : undefined;
-  const answer = { ...first, replaced: done?.replaced ?? first.replaced };
-  const made = done?.vm.volumes?.find(({ name }) => name === first.volume?.name) ?? answer.volume;
+  const afterShutdown =
+    stopping && waits ? await waitForNewVolumes(context, stopping, first.index, deadlines.whole) : undefined;
+  const answer = { ...first, replaced: afterShutdown?.replaced ?? first.replaced };
+  const newVolume = afterShutdown?.vm.volumes?.find(({ name }) => name === first.volume?.name) ?? answer.volume;
   const volume =
-    waits && made !== null ? await waitForVolumeWork(context, 'restoring', made.uid, deadlines.whole) : answer.volume;
+    waits && newVolume !== null
+      ? await waitForVolumeWork(context, 'restoring', newVolume.uid, deadlines.whole)
+      : answer.volume;
   const uid = volume?.uid ?? ref;
   const title = volume === null ? uid : `${volume.vm === null ? '' : `${volume.vm}/`}${volume.name} (${uid})`;
   const text = () => `volume ${title}: ${waits ? 'restored' : 'restore requested'} ${fromText(snapshot)}\n`;
@@ -87,7 +92,10 @@ export interface RestoreVmFlags {
   readonly wait?: boolean;
 }
 
-/** `vm rollback VM --with-data`. It waits for the volumes, and with `--wait` for a guest that starts again. */
+/**
+ * `vm rollback VM --with-data`: restores all volumes of a VM. With `waits`, it waits for the volumes, and with `--wait`
+ * also for a guest that starts again.
+ */
 export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags, waits = true): Promise<void> {
   const deadlines = waitDeadlines(context, waits);
   if ('set' in (await findEither(context, name, deadlines.request))) throw notAVmError(name);
@@ -96,13 +104,15 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
   };
   const request = { deadline: deadlines.request, params: { name } };
-  const first = await stoppingIfNeeded((restart) =>
+  const accepted = await sendWithRestart((restart) =>
     context.call('restoreVm', { ...request, body: { ...body, ...restart } }),
   );
-  context.warn(first.notes ?? []);
-  if (!waits) return await context.show(first, { names: [name], text: () => vmLine(first.vm, 'restore requested') });
-  const done = first.vm.stoppedForRestore && (await waitForNewVolumes(context, first.vm, first.index, deadlines.whole));
-  const answer = { ...first, ...done };
+  context.warn(accepted.notes ?? []);
+  if (!waits)
+    return await context.show(accepted, { names: [name], text: () => vmLine(accepted.vm, 'restore requested') });
+  const afterShutdown =
+    accepted.vm.stoppedForRestore && (await waitForNewVolumes(context, accepted.vm, accepted.index, deadlines.whole));
+  const answer = { ...accepted, ...afterShutdown };
   for (const { uid } of answer.vm.volumes ?? []) await waitForVolumeWork(context, 'restoring', uid, deadlines.whole);
   const restored = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
   const vm = await waitForBootIf(context, flags.wait, restored);

@@ -5,10 +5,10 @@
 import type { HostUsage } from '@n3x/core/api/usage-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { isExcluded } from '@n3x/core/model/volume/protection';
+import { isExcludedFromBackups } from '@n3x/core/model/volume/protection';
 import type { Context } from '../../invocation/context.ts';
 import { type PoolRow, poolTable } from '../../output/pool-text.ts';
-import { planText, scheduleText } from '../../output/replica-text.ts';
+import { replicationText, scheduleText } from '../../output/replica-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseProtection } from '../../sdk/requests/protection.ts';
 import { parseSize } from '../../sdk/requests/volume.ts';
@@ -23,14 +23,14 @@ const POOL_WAIT_MS = 4_000;
 /** `volume grow VOLUME SIZE`. */
 export async function grow(
   context: Context,
-  [named = '', size = '']: readonly string[],
+  [volumeArg = '', size = '']: readonly string[],
   flags: { readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
   const mib = parseSize('size', size.replace(/^\+/, ''));
   const waits = flags.wait !== false;
   const { request: deadline, whole } = waitDeadlines(context, waits);
-  const before = await context.call('getVolume', { deadline, params: { ref: named } });
+  const before = await context.call('getVolume', { deadline, params: { ref: volumeArg } });
   const { uid } = before;
   const sizeMib = size.startsWith('+') ? before.sizeMib + mib : mib;
   const answer = await context.call('growVolume', { deadline, params: { ref: uid }, body: { sizeMib } });
@@ -51,15 +51,15 @@ export async function set(
   const settings = backup === undefined ? given : [...given, `backup=${backup}`];
   if (settings.length === 0) throw new UsageError('name a setting, such as snapshots=1h or --no-backup');
   const body = parseProtection(settings);
-  const excluded = (one: VolumeView | null) => (one && isExcluded(one) ? '; excluded from backups' : '');
+  const excluded = (one: VolumeView | null) => (one && isExcludedFromBackups(one) ? '; excluded from backups' : '');
   const answer = await context.call('setVolume', { params: { ref }, body });
   const { volume, changed } = answer;
   const uid = volume?.uid ?? ref;
   context.showNotes(answer);
-  const now = `replicas: ${planText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
+  const settingsText = `replicas: ${replicationText(volume?.replicas)}; snapshots: ${(volume && scheduleText(volume)) ?? 'off'}`;
   await context.show(answer, {
     names: [uid],
-    text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${now}${excluded(volume)})\n`,
+    text: () => `volume ${uid}: ${changed ? 'changed' : 'unchanged'} (${settingsText}${excluded(volume)})\n`,
   });
 }
 
@@ -103,7 +103,7 @@ async function poolsOfHosts(context: Context, name: string | undefined): Promise
  * Lists the pools without their space, for a user who may not see hosts. Rethrows `refusal` if n3xd is too old for
  * that.
  */
-async function offeredPools(context: Context, name: string | undefined, refusal: N3xError): Promise<Pools> {
+async function poolsWithoutSpace(context: Context, name: string | undefined, refusal: N3xError): Promise<Pools> {
   const answer = await context.call('listPools', { query: context.consistency }).catch((error: unknown) => {
     // An older n3xd lacks the route.
     throw error instanceof N3xError && error.code === 'N3X_NOT_FOUND' ? refusal : error;
@@ -121,7 +121,7 @@ export async function pools(
 ): Promise<void> {
   const answer = await poolsOfHosts(context, host).catch((error: unknown) => {
     if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
-    return offeredPools(context, host, error);
+    return poolsWithoutSpace(context, host, error);
   });
   await showList(context, answer, {
     name: (pool) => `${pool.host}/${pool.name}`,

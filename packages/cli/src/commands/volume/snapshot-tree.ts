@@ -1,7 +1,7 @@
 /** Declares the `volume snapshot` verbs. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
-import { EARLIER_FORMS } from '../../verbs/help.ts';
+import { EARLIER_FORMS_HEADING } from '../../verbs/help.ts';
 import { verbsOf, YES } from '../../verbs/verb.ts';
 
 /** The argument that names a volume. */
@@ -22,7 +22,7 @@ function withSnapshot(command: Command): Command {
 /** Adds `snapshot` and its verbs to the noun `volume`. */
 export function addSnapshots(volume: Command, terminal: Terminal): void {
   const noun = volume.command('snapshot').description('take, list, restore and delete snapshots');
-  const add = verbsOf(noun.helpGroup(EARLIER_FORMS), terminal);
+  const add = verbsOf(noun.helpGroup(EARLIER_FORMS_HEADING), terminal);
   add({
     name: 'create',
     description: 'take a snapshot of a volume',

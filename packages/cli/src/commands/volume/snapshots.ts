@@ -24,12 +24,18 @@ export interface CreateFlags {
   readonly wait?: boolean;
 }
 
-type Ask = (request: {
+/** Sends the snapshot request for a VM or for a volume. */
+type SendSnapshotRequest = (request: {
   readonly deadline: Deadline;
   readonly body: { readonly name?: string; readonly quiesce: boolean };
 }) => Promise<RouteResult<'snapshotVm'>>;
 
-async function take(context: Context, name: string | undefined, flags: CreateFlags, ask: Ask): Promise<void> {
+async function takeSnapshot(
+  context: Context,
+  name: string | undefined,
+  flags: CreateFlags,
+  ask: SendSnapshotRequest,
+): Promise<void> {
   context.refuseStale();
   const waits = flags.wait !== false;
   const deadlines = waitDeadlines(context, waits);
@@ -44,14 +50,17 @@ async function take(context: Context, name: string | undefined, flags: CreateFla
 
 /** `volume snapshot create VOLUME [NAME]`. */
 export function create(context: Context, [ref = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
-  return take(context, name, flags, (request) => context.call('snapshotVolume', { ...request, params: { ref } }));
+  return takeSnapshot(context, name, flags, (request) =>
+    context.call('snapshotVolume', { ...request, params: { ref } }),
+  );
 }
 
 /** `vm snapshot VM [NAME]`. */
 export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
-  return take(context, name, flags, (request) =>
+  return takeSnapshot(context, name, flags, (request) =>
     context.call('snapshotVm', { ...request, params: { name: vm } }).catch((error: unknown) => {
       const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
+      // The user probably typed `vm snapshot list`, which is read as a snapshot of a VM named `list`.
       if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
         throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl snapshot list\``);
       }
@@ -103,7 +112,9 @@ export async function findSnapshot(
   const ref = second ?? first;
   const lacksSnapshot = (): UsageError =>
     new UsageError(`name the snapshot after the volume ${first}`, `n3xctl volume snapshot list ${first}`);
+  // A single argument with a dot or a slash names a volume, not a snapshot.
   if (second === undefined && /[./]/.test(first)) throw lacksSnapshot();
+  // An id like `s1042` is unique in the cluster, so only a bare name is looked up in the selected project.
   const project = volume !== undefined || /^s\d+$/.test(ref) ? undefined : context.chosenProject;
   const request = { deadline: context.requestDeadline(), params: { ref } };
   try {
@@ -111,6 +122,7 @@ export async function findSnapshot(
     return { snapshot: await context.call('getSnapshot', { ...request, query }), volume };
   } catch (error) {
     if (second !== undefined || !(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
+    // If the single argument names a volume, say that the snapshot is missing. Otherwise keep the original error.
     const asVolume = context.call('getVolume', { ...request, query: context.consistency });
     throw await asVolume.then(lacksSnapshot, () => error);
   }

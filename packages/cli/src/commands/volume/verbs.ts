@@ -40,6 +40,7 @@ export async function show(context: Context, [ref = '']: readonly string[]): Pro
   if (context.options.stale === true) {
     const answer = await context.call('listVolumes', { deadline, query });
     const found = volumeAmong(ref, answer.items);
+    // `findStale` looks items up by name, so offer it the matching volume under the name that the user typed.
     const named = found === undefined ? [] : [{ volume: found, name: ref }];
     const { item, mark } = findStale('volume', ref, { ...answer, items: named });
     const text = () => volumeDetails(item.volume, context.paint, Date.now());
@@ -55,8 +56,8 @@ export interface ConsentFlags {
 }
 
 /**
- * Describes where a volume's data came from, for the confirmation prompt. An older n3xd did not record a volume's
- * source, so a volume that no VM has written to may still hold data.
+ * Describes where a volume's data came from, for the confirmation prompt. `writer` is the epoch of its last writer, or
+ * 0 if no VM has started with it. An older n3xd did not record a volume's source, so such a volume may still hold data.
  */
 function historyText(volume: VolumeView): string {
   if (volume.replaced !== undefined) return `It is the only copy of ${replacedText(volume.replaced, Date.now())}`;
@@ -82,6 +83,7 @@ export async function remove(
   const query = { consistency: 'linearizable' } as const;
   const volume = await context.call('getVolume', { params: { ref }, query });
   const { uid } = volume;
+  // The cluster refuses to delete an attached volume, so only a detached one needs a confirmation.
   if (volume.vm === null) await agree(context, `Deleting ${dataText(volume)}.`, uid, flags.yes === true);
   const answer = await context.call('deleteVolume', { params: { ref: uid } });
   if (flags.wait) await waitUntilGone(context, 'volume', uid);

@@ -1,6 +1,6 @@
 /**
- * `whatif last [HOST]`: shows how the last real failure of a host compared with its forecast. It reads that from the
- * events.
+ * `whatif last [HOST]`: shows whether the last real failure of a host went as the cluster had forecast. It reads that
+ * from the events. A forecast "held" if it came true.
  */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
@@ -16,7 +16,7 @@ const EVENTS_MAX = 4096;
 export async function last(context: Context, [name]: readonly string[]): Promise<void> {
   const query = { ...context.consistency, limit: EVENTS_MAX };
   const list = await context.call('listEvents', { query });
-  const notes = list.items
+  const verdicts = list.items
     .filter(({ reason }) => reason === 'ForecastHeld' || reason === 'ForecastMissed')
     .map(({ about, reason, message, index, atMs }) => ({
       ...about,
@@ -25,7 +25,7 @@ export async function last(context: Context, [name]: readonly string[]): Promise
       index,
       atMs,
     }));
-  const found = notes.findLast((note) => note.kind === 'host' && note.name === (name ?? note.name));
+  const found = verdicts.findLast((note) => note.kind === 'host' && note.name === (name ?? note.name));
   if (found === undefined) {
     throw new CommandFailure(
       ERROR_CODES.notFound,
@@ -36,7 +36,8 @@ export async function last(context: Context, [name]: readonly string[]): Promise
     );
   }
   const { name: host, held, message, index, atMs } = found;
-  const vms = notes
+  // The verdicts for the host's VMs are recorded at the same log index as the host's.
+  const vms = verdicts
     .filter((note) => note.kind === 'vm' && note.index === index)
     .map(({ name, held, message }) => ({ name, held, message }));
   const verdict = held ? context.paint('good', 'held') : context.paint('bad', 'missed');

@@ -16,6 +16,7 @@ export function checkedRollout({ value, place }: ParsedObject): RouteBody<'creat
     const first = describeIssues(error, rolloutCreateRequestSchema, value).slice(0, 1);
     throw new UsageError(`${place(first[0]?.steps)}: ${issueLine(first)}`);
   }
+  // A reboot takes no flake, and every other rollout needs one.
   if ((data.flake === undefined) === (data.action === 'reboot')) return data;
   throw new UsageError(`${place()}: a rollout needs either "flake: REF" or "action: reboot"`);
 }

@@ -5,7 +5,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { FIRST_RUN_PATIENCE, type WhatifReply, type WhatifRequest, whatifReplySchema } from '@n3x/core/api/whatif';
+import { FIRST_RUN_TIME_FACTOR, type WhatifReply, type WhatifRequest, whatifReplySchema } from '@n3x/core/api/whatif';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
@@ -14,18 +14,18 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { receive } from '../cluster/backup.ts';
 
 /** Time in ms that the simulator may need beyond its own limit. */
-const START_MS = 60_000;
+const EXTRA_TIME_MS = 60_000;
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The command: `N3X_SIM`, or the simulator beside the bundle or the sources of n3xctl, or the one on `PATH`. */
-function program(env: Terminal['env']): [string, ...string[]] {
+function simulatorCommand(env: Terminal['env']): [string, ...string[]] {
   if (env['N3X_SIM']) return [env['N3X_SIM']];
   const packages = import.meta.dirname.endsWith('/dist') ? '../..' : '../../../..';
   const own = join(import.meta.dirname, packages, 'sim/bin/n3x-sim.mjs');
   return existsSync(own) ? [process.execPath, own] : ['n3x-sim'];
 }
 
-function replyIn(text: string): WhatifReply {
+function parseReply(text: string): WhatifReply {
   try {
     return whatifReplySchema.parse(JSON.parse(text));
   } catch {
@@ -33,24 +33,29 @@ function replyIn(text: string): WhatifReply {
   }
 }
 
+/**
+ * Runs the simulator with `input` on its standard input. Never rejects: a failure becomes a reply with the reason in
+ * `unable`.
+ */
 function run({ env, interrupted }: Terminal, input: Buffer, timeMs: number): Promise<WhatifReply> {
-  const [file, ...args] = program(env);
-  const timeout = Math.ceil(timeMs * FIRST_RUN_PATIENCE + START_MS);
+  const [file, ...args] = simulatorCommand(env);
+  // The simulator may exceed `timeMs` by this factor to finish its first run.
+  const timeout = Math.ceil(timeMs * FIRST_RUN_TIME_FACTOR + EXTRA_TIME_MS);
   return new Promise((resolve) => {
-    let broken: unknown;
+    let stdinError: unknown;
     const child = execFile(
       file,
       [...args, 'whatif'],
       { env, timeout, signal: interrupted, maxBuffer: REPLY_BYTES_MAX },
       (error, stdout, stderr) => {
-        if (error === null) return resolve(replyIn(stdout));
+        if (error === null) return resolve(parseReply(stdout));
         if (error.killed) return resolve({ unable: 'it did not end in time: raise --time' });
-        const why = stderr.trim().split('\n')[0] || error.signal || describeError(broken ?? error);
+        const why = stderr.trim().split('\n')[0] || error.signal || describeError(stdinError ?? error);
         resolve({ unable: error.code === 'ENOENT' ? `${file} is not installed` : `it failed (${why})` });
       },
     );
     child.stdin?.on('error', (error) => {
-      broken = error;
+      stdinError = error;
     });
     child.stdin?.end(input);
   });
@@ -69,6 +74,7 @@ export async function simulate(
   try {
     const { leader } = await client.call('getCluster', { deadline: context.requestDeadline(), query: consistency });
     if (leader === null) return { unable: 'the cluster has no leader', code: ERROR_CODES.noQuorum };
+    // The input is the request as one line of JSON, followed by a backup of the cluster's state.
     input.push(Buffer.from(`${JSON.stringify({ ...request, leader: leader.name })}\n`));
     await receive(context, 'of the cluster', async (bytes) => void input.push(bytes), { temporary: true });
   } catch (error) {

@@ -2,10 +2,10 @@
 import { Argument, type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
-import { withRules } from '../rollout/tree.ts';
+import { withRolloutFlags } from '../rollout/tree.ts';
 import { withVmFlags } from '../vm/spec-flags.ts';
 
-function withSimulation(command: Command): Command {
+function withSimulationFlags(command: Command): Command {
   return command
     .option('--runs <n>', 'how many runs to simulate (default: 50)')
     .option('--time <duration>', 'stop simulating after this time (default: 10s)')
@@ -16,7 +16,7 @@ function withSimulation(command: Command): Command {
 export function addWhatif(program: Command, terminal: Terminal): void {
   const noun = program.command('whatif').description('try a failure or a change on a copy of the cluster');
   const add = verbsOf(noun, terminal);
-  withSimulation(
+  withSimulationFlags(
     add({
       name: 'host',
       description: 'show what would happen if a host died or were drained now',
@@ -42,7 +42,7 @@ export function addWhatif(program: Command, terminal: Terminal): void {
     .argument('<vm>', 'name of the VM or set')
     .addArgument(new Argument('<event>', 'what happens to it').choices(['updates']))
     .option('--rebuild', 'build again, for a flake that has changed');
-  withVmFlags(withSimulation(vm), 'update');
+  withVmFlags(withSimulationFlags(vm), 'update');
   const rollout = add({
     name: 'rollout',
     description: 'show what a rollout would do, also if a host is lost during it',
@@ -58,8 +58,8 @@ The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: 
     .argument('[file]', 'the rollout, or - for standard input')
     .argument('[host...]', '"with HOST lost": this host dies during the rollout')
     .option('--live', 'assume that no host needs a reboot');
-  withRules(withSimulation(rollout));
-  withSimulation(
+  withRolloutFlags(withSimulationFlags(rollout));
+  withSimulationFlags(
     add({
       name: 'shape',
       description: 'show what would happen if a host had a link profile for a minute',

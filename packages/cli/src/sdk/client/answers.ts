@@ -17,7 +17,7 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The document of a successful answer. */
+/** Reads and parses the JSON body of a successful answer. */
 export async function answerDocument(answer: HttpAnswer): Promise<unknown> {
   const content = parseJson(await readText(answer));
   if (content !== undefined) return content;

@@ -24,29 +24,34 @@ import type { Connection, Dialer } from './dialer.ts';
 import { exchange, type HttpAnswer, type HttpRequest, type UpgradeAnswer, upgrade } from './http.ts';
 import { SocketDialer } from './socket-dialer.ts';
 
-/** Timeout of an attempt, in ms, when there are other hosts to try. */
-const ATTEMPT_MS = 2_500;
+/** Timeout of a short attempt, in ms. Attempts are short only if there are other hosts to try. */
+const SHORT_ATTEMPT_MS = 2_500;
 /** Timeout of a long attempt, in ms, such as with only one host. The request is then repeated on a new connection. */
-const ONLY_ATTEMPT_MS = 10_000;
+const LONG_ATTEMPT_MS = 10_000;
 /**
  * The fraction of an attempt's timeout that the server may use, so that its answer arrives before the client gives up.
  */
 const SERVER_SHARE = 0.85;
 /** After an error from the API, a retry needs more than this much time left, in ms. */
-const LAST_ATTEMPT_MS = 100;
+const RETRY_LEFT_MIN_MS = 100;
 /** Shortest and longest time limit, in ms, that the server accepts. */
-const SERVER_MS = [100, 600_000] as const;
+const SERVER_LIMIT_RANGE_MS = [100, 600_000] as const;
 /** Number of short attempts over TLS. Later ones are long, because the link or the request may just be slow. */
-const SHORT_ATTEMPTS = 2;
+const SHORT_TLS_ATTEMPTS = 2;
 /** Default time limit in ms for connecting a stream, and for waiting while n3xd is busy. */
 const STREAM_MS = 15_000;
 /** Default time in ms until a stream opens. n3xd may have to wait for a quorum, or reach another host. */
 const OPEN_MS = 12_000;
+/** Bounds of the back-off between attempts. */
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
 
 /** Codes of answers after which the same request may well succeed. */
-const RETRIED: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.noQuorum, ERROR_CODES.timeout, ERROR_CODES.overloaded]);
+const RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set([
+  ERROR_CODES.noQuorum,
+  ERROR_CODES.timeout,
+  ERROR_CODES.overloaded,
+]);
 
 /** What a call needs beside its operation. */
 export interface CallOptions<Id extends ClientOperation> {
@@ -102,18 +107,20 @@ export interface ClientOptions {
 }
 
 type Message = Pick<HttpRequest, 'method' | 'path' | 'body'>;
-type Limits = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
-type Open<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
-type Failure = ConnectionError | N3xError;
+type RetryOptions = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
+type StreamOpener<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
+type RetryableError = ConnectionError | N3xError;
 
 /** What a call remembers from one attempt to the next. */
 interface CallState {
-  /** Undefined for a read. */
+  /** The id by which n3xd recognises a repeated change. Undefined for a read. */
   requestId: string | undefined;
   attempts: number;
+  /** Number of back-offs so far. */
   pauses: number;
   /** Hosts that have failed since the API last answered. */
   hostsLost: number;
+  /** Set once a pinned call has reached a host. Later attempts go only to that host. */
   staysOnHost: boolean;
   /** Whether an attempt may have taken effect. */
   isInDoubt: boolean;
@@ -121,12 +128,12 @@ interface CallState {
   answered?: N3xError;
 }
 
-function isRetried(error: unknown): error is Failure {
-  return error instanceof ConnectionError || (error instanceof N3xError && RETRIED.has(error.code));
+function isRetryable(error: unknown): error is RetryableError {
+  return error instanceof ConnectionError || (error instanceof N3xError && RETRYABLE_CODES.has(error.code));
 }
 
 /** Runs `work` with a signal that follows `outer`. It also aborts if the work takes longer than `ms`. */
-async function within<T>(
+async function withTimeLimit<T>(
   ms: number,
   outer: AbortSignal | undefined,
   work: (signal: AbortSignal) => Promise<T>,
@@ -144,9 +151,9 @@ export class ApiClient {
   readonly #dialer: Dialer;
   readonly #onCall: (() => CallObserver) | undefined;
   readonly #options: ClientOptions;
-  /** Whether any host has answered in this run. */
+  /** Whether any host has accepted a connection or answered in this run. */
   #reached = false;
-  #lastGood: HttpAnswer | undefined;
+  #lastSuccess: HttpAnswer | undefined;
   #sawNewKey = false;
 
   /** `to` is a dialer, or sockets in the order of preference. `onCall` makes an observer for each call. */
@@ -157,7 +164,7 @@ export class ApiClient {
   }
 
   /** How many hosts there are to choose from. */
-  get socketCount(): number {
+  get hostCount(): number {
     return this.#dialer.count;
   }
 
@@ -173,7 +180,7 @@ export class ApiClient {
 
   /** The socket or URL of the last successful answer. */
   get answeredBy(): string | undefined {
-    return this.#lastGood?.from;
+    return this.#lastSuccess?.from;
   }
 
   /** Whether a host has answered with its next TLS key. */
@@ -183,7 +190,7 @@ export class ApiClient {
 
   /** When its key expires, if an answer has said so. */
   get keyExpiresAtMs(): number | undefined {
-    return Date.parse(String(this.#lastGood?.headers[KEY_EXPIRES_HEADER])) || undefined;
+    return Date.parse(String(this.#lastSuccess?.headers[KEY_EXPIRES_HEADER])) || undefined;
   }
 
   /** Closes the connections that are kept open between requests. */
@@ -196,26 +203,28 @@ export class ApiClient {
     const { key, traceparent = '' } = this.#options;
     return {
       ...(/^[\w-]{55,256}$/.test(traceparent) ? { traceparent } : {}),
-      [TIMEOUT_HEADER]: String(Math.min(SERVER_MS[1], Math.max(SERVER_MS[0], Math.floor(ms * SERVER_SHARE)))),
+      [TIMEOUT_HEADER]: String(
+        Math.min(SERVER_LIMIT_RANGE_MS[1], Math.max(SERVER_LIMIT_RANGE_MS[0], Math.floor(ms * SERVER_SHARE))),
+      ),
       ...(requestId === undefined ? {} : { [REQUEST_ID_HEADER]: requestId }),
       ...(key === undefined ? {} : { authorization: `Bearer ${key}` }),
     };
   }
 
-  /** Gives a successful answer, or rejects. */
+  /** Sends one request and returns its successful answer. Rejects with the API's error otherwise. */
   async #exchange(connection: Connection, request: HttpRequest): Promise<HttpAnswer> {
     const answer = await exchange(connection, request);
     this.#reached = true;
     const trace = String(answer.headers[TRACE_ID_HEADER]);
     if (/^[\da-f]{32}$/.test(trace)) this.#options.onTrace?.(trace);
     if (answer.status >= 300) throw await answerError(answer);
-    this.#lastGood = answer;
+    this.#lastSuccess = answer;
     this.#sawNewKey ||= connection.hasNewKey === true;
     return answer;
   }
 
   /** The number of hosts that this error rules out. A TLS dialer that could not connect has already tried them all. */
-  #hostsLost({ connected }: ConnectionError): number {
+  #countFailedHosts({ connected }: ConnectionError): number {
     return this.via === 'tls' && !connected ? this.#dialer.count : 1;
   }
 
@@ -231,20 +240,25 @@ export class ApiClient {
     // A progress line would overwrite a prompt from ssh.
     const observer = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
     try {
-      return (await this.#call({ method, path, ...body }, options, answerDocument, observer)) as RouteResult<Id>;
+      return (await this.#callWithRetries(
+        { method, path, ...body },
+        options,
+        answerDocument,
+        observer,
+      )) as RouteResult<Id>;
     } finally {
       observer?.end();
     }
   }
 
   /** Like {@link call}, for any path. The caller reads the body, and the deadline does not cover that. */
-  request(message: Message, limits: Limits): Promise<HttpAnswer> {
-    return this.#call(message, limits, async (answer) => answer, undefined);
+  request(message: Message, limits: RetryOptions): Promise<HttpAnswer> {
+    return this.#callWithRetries(message, limits, async (answer) => answer, undefined);
   }
 
-  async #call<T>(
+  async #callWithRetries<T>(
     message: Message,
-    options: Limits,
+    options: RetryOptions,
     read: (answer: HttpAnswer) => Promise<T>,
     observer: CallObserver | undefined,
   ): Promise<T> {
@@ -260,7 +274,7 @@ export class ApiClient {
       try {
         return await this.#attempt(message, options, state, read);
       } catch (error) {
-        if (!isRetried(error)) throw error;
+        if (!isRetryable(error)) throw error;
         this.#recordFailure(error, options, state, observer);
         await this.#prepareRetry(error, options, state);
       }
@@ -270,30 +284,35 @@ export class ApiClient {
   /** Sends the request once, to one host. */
   async #attempt<T>(
     message: Message,
-    options: Limits,
+    options: RetryOptions,
     state: CallState,
     read: (answer: HttpAnswer) => Promise<T>,
   ): Promise<T> {
     const { deadline, pinned } = options;
     const dialer = this.#dialer;
-    const isShort = dialer.count > 1 && (dialer.type === 'socket' || state.attempts < SHORT_ATTEMPTS);
-    const connection = await within(deadline.remainingMs(), options.signal, (signal) =>
+    const isShort = dialer.count > 1 && (dialer.type === 'socket' || state.attempts < SHORT_TLS_ATTEMPTS);
+    const connection = await withTimeLimit(deadline.remainingMs(), options.signal, (signal) =>
       dialer.connect(signal, state.staysOnHost),
     );
     const remainingMs = deadline.remainingMs();
-    const limitMs = pinned ? remainingMs : Math.min(remainingMs, isShort ? ATTEMPT_MS : ONLY_ATTEMPT_MS);
+    const limitMs = pinned ? remainingMs : Math.min(remainingMs, isShort ? SHORT_ATTEMPT_MS : LONG_ATTEMPT_MS);
     const headers = this.#headers(limitMs, state.requestId);
-    return await within(limitMs, options.signal, (signal) =>
+    return await withTimeLimit(limitMs, options.signal, (signal) =>
       this.#exchange(connection, { ...message, headers, signal }).then(read),
     );
   }
 
   /** Records a failed attempt. Throws if the call was aborted, or if all hosts have failed and none was ever reached. */
-  #recordFailure(error: Failure, { signal }: Limits, state: CallState, observer: CallObserver | undefined): void {
+  #recordFailure(
+    error: RetryableError,
+    { signal }: RetryOptions,
+    state: CallState,
+    observer: CallObserver | undefined,
+  ): void {
     if (error instanceof ConnectionError) {
       if (signal?.aborted) throw error;
       state.isInDoubt ||= error.connected;
-      state.hostsLost += this.#hostsLost(error);
+      state.hostsLost += this.#countFailedHosts(error);
       if (this.#reached) observer?.lost();
       this.#reached ||= error.connected;
       if (!this.#reached && state.hostsLost >= this.#dialer.count) throw this.#dialer.unreached(error);
@@ -303,23 +322,25 @@ export class ApiClient {
     state.isInDoubt ||= error.details?.['outcome'] === 'unknown';
     state.hostsLost = 0;
     observer?.answered(error.code);
-    if (signal?.aborted) throw lastAnswer(state);
+    if (signal?.aborted) throw lastApiError(state);
   }
 
   /** Chooses the host of the next attempt, and backs off. Throws if the deadline leaves no time for that attempt. */
-  async #prepareRetry(error: Failure, options: Limits, state: CallState): Promise<void> {
+  async #prepareRetry(error: RetryableError, options: RetryOptions, state: CallState): Promise<void> {
     const { deadline, pinned = false } = options;
-    const lost = error instanceof ConnectionError ? error : undefined;
-    const askedMs = error instanceof ConnectionError ? 0 : retryAfterMs(error);
+    const connectionError = error instanceof ConnectionError ? error : undefined;
+    const serverPauseMs = error instanceof ConnectionError ? 0 : retryAfterMs(error);
     // Only the host that may have received a pinned call knows its result.
-    state.staysOnHost ||= pinned && (lost === undefined || lost.connected);
-    const hasUntriedHost = lost !== undefined && !state.staysOnHost && state.hostsLost < this.#dialer.count;
+    state.staysOnHost ||= pinned && (connectionError === undefined || connectionError.connected);
+    const hasUntriedHost = connectionError !== undefined && !state.staysOnHost && state.hostsLost < this.#dialer.count;
     const backoffMs = backoffDelay(state.pauses + 1, [PAUSE_MIN_MS, PAUSE_MAX_MS]);
-    const pauseMs = hasUntriedHost ? 0 : Math.max(backoffMs, askedMs);
+    const pauseMs = hasUntriedHost ? 0 : Math.max(backoffMs, serverPauseMs);
     // A very short attempt would only time out, so report the API's last error instead.
-    const neededMs = state.answered === undefined ? 0 : LAST_ATTEMPT_MS;
-    if (deadline.remainingMs() - pauseMs <= neededMs) throw lastAnswer(state) ?? this.#outOfTime(lost, deadline);
-    if (!state.staysOnHost && askedMs === 0) this.#dialer.moveOn();
+    const neededMs = state.answered === undefined ? 0 : RETRY_LEFT_MIN_MS;
+    if (deadline.remainingMs() - pauseMs <= neededMs)
+      throw lastApiError(state) ?? this.#outOfTime(connectionError, deadline);
+    // Try the next host, unless the call is pinned or this host has asked for a pause.
+    if (!state.staysOnHost && serverPauseMs === 0) this.#dialer.moveOn();
     if (options.repeats === true) state.requestId = randomUUID();
     if (pauseMs > 0) {
       await pause(pauseMs, options.signal);
@@ -359,18 +380,19 @@ export class ApiClient {
   }
 
   /** Tries `open` on each host in turn, and returns the first success. Waits and retries while n3xd is overloaded. */
-  async #openOnAnyHost<T>({ signal, openMs }: StreamOptions, open: Open<T>): Promise<T> {
+  async #openOnAnyHost<T>({ signal, openMs }: StreamOptions, open: StreamOpener<T>): Promise<T> {
     const dialer = this.#dialer;
     const limitMs = this.#options.timeoutMs ?? STREAM_MS;
     const deadline = new Deadline(limitMs);
-    let lost: ConnectionError | undefined;
-    let answered: N3xError | undefined;
+    let connectionError: ConnectionError | undefined;
+    let noQuorumError: N3xError | undefined;
     for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
       try {
-        const connection = await within(limitMs, signal, (limit) => dialer.connect(limit, false));
+        const connection = await withTimeLimit(limitMs, signal, (limit) => dialer.connect(limit, false));
+        // If the user has set a timeout, the last host may use all that is left of it.
         const usesTimeout = tried === dialer.count - 1 && this.#options.timeoutMs !== undefined;
-        const usualMs = usesTimeout ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
-        const opened = await within(openMs ?? usualMs, signal, (limit) => open(connection, limit));
+        const defaultOpenMs = usesTimeout ? Math.max(OPEN_MS, deadline.remainingMs()) : OPEN_MS;
+        const opened = await withTimeLimit(openMs ?? defaultOpenMs, signal, (limit) => open(connection, limit));
         this.#reached = true;
         return opened;
       } catch (error) {
@@ -380,25 +402,26 @@ export class ApiClient {
           await pause(pauseMs, signal);
           continue;
         }
-        if (error instanceof ConnectionError) lost = error;
-        else if (error instanceof N3xError && error.code === ERROR_CODES.noQuorum) answered = error;
+        if (error instanceof ConnectionError) connectionError = error;
+        else if (error instanceof N3xError && error.code === ERROR_CODES.noQuorum) noQuorumError = error;
         else throw error;
-        tried += error instanceof ConnectionError ? this.#hostsLost(error) : 1;
+        tried += error instanceof ConnectionError ? this.#countFailedHosts(error) : 1;
         dialer.moveOn();
       }
     }
-    throw answered ?? dialer.unreached(lost);
+    throw noQuorumError ?? dialer.unreached(connectionError);
   }
 
-  #outOfTime(lost: ConnectionError | undefined, deadline: Deadline): Error {
-    if (lost instanceof GatewayError) return lost;
+  /** The error for a call whose deadline has passed without an answer from the API. */
+  #outOfTime(connectionError: ConnectionError | undefined, deadline: Deadline): Error {
+    if (connectionError instanceof GatewayError) return connectionError;
     const seconds = deadline.spanMs / 1000;
-    if (lost?.connected === true || !this.#reached) {
+    if (connectionError?.connected === true || !this.#reached) {
       return new N3xError(ERROR_CODES.timeout, `no answer from n3xd within ${seconds} s`, {
         details: { outcome: 'unknown' },
       });
     }
-    return this.#dialer.unreached(lost);
+    return this.#dialer.unreached(connectionError);
   }
 }
 
@@ -406,7 +429,7 @@ export class ApiClient {
  * Returns the API's last error. If it says that nothing was changed, but another attempt may have reached the log,
  * returns an error that says that the outcome is unknown.
  */
-function lastAnswer({ answered: last, isInDoubt, requestId }: CallState): N3xError | undefined {
+function lastApiError({ answered: last, isInDoubt, requestId }: CallState): N3xError | undefined {
   if (last === undefined || !isInDoubt || requestId === undefined) return last;
   if (last.details?.['outcome'] !== 'none') return last;
   const what = last.code === ERROR_CODES.noQuorum ? 'no quorum' : 'the cluster did not answer in time';

@@ -12,8 +12,8 @@ export interface Connection {
   /** A proxy's path before `/v1`; usually empty. */
   readonly prefix: string;
   /**
-   * Set if the host has presented a key other than that of its first pin, which means that it has switched to its next
-   * TLS key.
+   * Set if the host has switched to its next TLS key. The client knows a host's keys by their hashes, called pins, and
+   * the key that the host presented matches a pin other than the first.
    */
   readonly hasNewKey?: boolean;
 }

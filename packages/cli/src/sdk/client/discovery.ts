@@ -23,6 +23,9 @@ export interface DiscoveryInput {
   readonly systemSocket: string;
 }
 
+/**
+ * Returns the absolute paths of the sockets in a development cluster's file. Throws `UsageError` if the file is broken.
+ */
 function readDevelopmentFile(path: string): string[] {
   let content: unknown;
   try {

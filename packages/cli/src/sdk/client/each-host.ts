@@ -9,10 +9,11 @@ const PARALLEL = 5;
 /** Calls `ask` for each host, and returns the results in the order of `hosts`. */
 export async function eachHost<Host, T>(hosts: readonly Host[], ask: (host: Host) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
+  // All workers share this iterator, so each host is asked only once.
   const waiting = hosts.entries();
-  const work = async () => {
+  const worker = async () => {
     for (const [at, host] of waiting) results[at] = await ask(host);
   };
-  await Promise.all(Array.from({ length: PARALLEL }, work));
+  await Promise.all(Array.from({ length: PARALLEL }, worker));
   return results;
 }

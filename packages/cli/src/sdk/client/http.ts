@@ -37,6 +37,10 @@ export type UpgradeAnswer =
   | { readonly upgraded: true; readonly headers: IncomingMessage['headers']; readonly stream: Duplex }
   | { readonly upgraded: false; readonly answer: HttpAnswer };
 
+/**
+ * Creates the request without ending it. Also returns two converters: `failure` closes the connection and wraps an
+ * error, and `answerOf` wraps the response.
+ */
 function startRequest({ stream, name, host, prefix }: Connection, message: HttpRequest) {
   const headers: Record<string, string> = { host, accept: 'application/json', ...message.headers };
   if (message.body !== undefined) {
@@ -79,8 +83,8 @@ export function upgrade(connection: Connection, protocol: string, message: HttpR
     const headers = { ...message.headers, connection: 'Upgrade', upgrade: protocol };
     const { outgoing, failure, answerOf } = startRequest(connection, { ...message, headers });
     outgoing.on('error', (cause) => reject(failure(cause)));
-    outgoing.on('upgrade', (head, stream, first) => {
-      if (first.length > 0) stream.unshift(first);
+    outgoing.on('upgrade', (head, stream, earlyBytes) => {
+      if (earlyBytes.length > 0) stream.unshift(earlyBytes);
       resolve({ upgraded: true, headers: head.headers, stream });
     });
     outgoing.on('response', (body) => {

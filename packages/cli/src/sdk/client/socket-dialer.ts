@@ -34,6 +34,7 @@ export class SocketDialer implements Dialer {
     this.#current = (this.#current + 1) % this.count;
   }
 
+  /** `start` is the beginning of the message, before the list of sockets. */
   unreached(last: ConnectionError | undefined, start = 'cannot reach n3xd on '): ConnectionError {
     const reason = reasonOf(last?.cause);
     const where = this.#sockets.join(', ');

@@ -18,7 +18,7 @@ export class SshDialer implements Dialer {
   async connect(signal: AbortSignal): Promise<Connection> {
     const { SshSession } = await import('./ssh-session.ts');
     if (this.#isClosed) throw this.unreached(undefined);
-    if (this.#session === undefined || this.#session.hasEnded) this.#session = new SshSession(this.#options);
+    if (this.#session === undefined || this.#session.isClosed) this.#session = new SshSession(this.#options);
     return { stream: await this.#session.open(signal), name: this.#options.url, host: 'n3xd', prefix: '' };
   }
 

@@ -17,9 +17,9 @@ export const WINDOW_BYTES = 2 * 1024 * 1024;
 /** Number of characters kept from the end of ssh's stderr. */
 const STDERR_LENGTH_MAX = 2_000;
 /** Exit code of the host's n3xctl for a verb that it does not know. */
-const WRONG_USAGE = 2;
+const EXIT_WRONG_USAGE = 2;
 /** Exit code of a shell for an unknown command. */
-const NOT_FOUND = 127;
+const EXIT_NOT_FOUND = 127;
 
 /** The target of ssh, and how to run it. */
 export interface SshOptions {
@@ -34,6 +34,7 @@ function sshArguments({ url, mayAsk }: SshOptions): string[] {
   const { username, hostname, port, pathname } = new URL(url);
   const settings = ['ClearAllForwardings=yes', 'RemoteCommand=none', 'ConnectTimeout=10', 'ServerAliveInterval=15'];
   return [
+    // No terminal, no forwarding of the ssh agent, and no X11.
     '-T',
     '-a',
     '-x',
@@ -88,6 +89,7 @@ function asSocket(stream: Duplex): Duplex {
 export class SshSession {
   readonly #url: string;
   readonly #child: ChildProcessWithoutNullStreams;
+  /** Resolves with the HTTP/2 session after the greeting, or with the error if ssh ends before it. */
   readonly #started = Promise.withResolvers<ClientHttp2Session | ConnectionError>();
   #session: ClientHttp2Session | undefined;
   #stderr = '';
@@ -102,23 +104,25 @@ export class SshSession {
       this.#stderr = (this.#stderr + String(chunk)).slice(-STDERR_LENGTH_MAX);
     });
     child.on('error', (error) => {
-      this.#end(this.#failure(codeOf(error) === 'ENOENT' ? 'ssh not found: install OpenSSH' : error.message));
+      this.#closeWithError(
+        this.#failure(codeOf(error) === 'ENOENT' ? 'ssh not found: install OpenSSH' : error.message),
+      );
     });
-    child.once('close', (code) => this.#end(this.#exitError(code)));
-    let seen = Buffer.alloc(0);
+    child.once('close', (code) => this.#closeWithError(this.#exitError(code)));
+    let recentOutput = Buffer.alloc(0);
     const scanForGreeting = (chunk: Buffer): void => {
-      seen = Buffer.concat([seen.subarray(-GREETING.length), chunk]);
-      const at = seen.indexOf(GREETING);
+      recentOutput = Buffer.concat([recentOutput.subarray(-GREETING.length), chunk]);
+      const at = recentOutput.indexOf(GREETING);
       if (at < 0) return;
       child.stdout.removeListener('data', scanForGreeting).pause();
-      child.stdout.unshift(seen.subarray(at + GREETING.length));
+      child.stdout.unshift(recentOutput.subarray(at + GREETING.length));
       this.#startHttp2();
     };
     child.stdout.on('data', scanForGreeting);
   }
 
   /** Whether further connections need a new session. */
-  get hasEnded(): boolean {
+  get isClosed(): boolean {
     return this.#hasEnded;
   }
 
@@ -132,7 +136,7 @@ export class SshSession {
     this.#started.resolve(session);
   }
 
-  #end(why: ConnectionError): void {
+  #closeWithError(why: ConnectionError): void {
     this.#started.resolve(why);
     this.close();
   }
@@ -143,9 +147,9 @@ export class SshSession {
   }
 
   #exitError(code: number | null): ConnectionError {
-    if (code === NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
+    if (code === EXIT_NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
     const lines = this.#stderr.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
-    if (code === WRONG_USAGE) {
+    if (code === EXIT_WRONG_USAGE) {
       return this.#failure(`the host's n3xctl is too old for ssh://, or its settings are wrong: ${lines.at(-1)}`);
     }
     const login = this.#url.split('/', 3).join('/');
@@ -154,12 +158,12 @@ export class SshSession {
 
   /** Opens a connection to the socket. Rejects with `ConnectionError`. */
   async open(signal: AbortSignal): Promise<Duplex> {
-    const late = Promise.withResolvers<ConnectionError>();
-    const giveUp = () => late.resolve(this.#failure('no connection in time', '--timeout gives ssh more time'));
+    const timedOut = Promise.withResolvers<ConnectionError>();
+    const giveUp = () => timedOut.resolve(this.#failure('no connection in time', '--timeout gives ssh more time'));
     signal.addEventListener('abort', giveUp);
     if (signal.aborted) giveUp();
     try {
-      const session = await Promise.race([late.promise, this.#started.promise]);
+      const session = await Promise.race([timedOut.promise, this.#started.promise]);
       if (session instanceof ConnectionError) throw session;
       if (session.destroyed || session.closed) throw this.#failure('ssh has ended');
       const stream = session.request({ ':method': 'CONNECT', ':authority': 'n3xd' });
@@ -170,7 +174,7 @@ export class SshSession {
           resolve(problem === undefined ? undefined : this.#failure(decodeURIComponent(String(problem))));
         });
       });
-      const failure = await Promise.race([late.promise, answered]);
+      const failure = await Promise.race([timedOut.promise, answered]);
       if (failure === undefined) return asSocket(stream);
       stream.destroy();
       throw failure;

@@ -1,4 +1,7 @@
-/** One TLS connection. The caller gets it only after the peer is verified, so no request can reach anyone else. */
+/**
+ * Opens one TLS connection. The caller gets it only after the peer is verified, so no request can reach anyone else. A
+ * pin is the hash of a public key that the client trusts.
+ */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
@@ -11,9 +14,9 @@ import { type Connection, reasonOf } from './dialer.ts';
 const HANDSHAKE_MS = 8_000;
 /** Time in ms of silence after which the kernel probes the peer. This also keeps a console alive through a NAT. */
 const KEEPALIVE_MS = 30_000;
-const WRONG_PIN =
+const WRONG_PIN_HINT =
   'no request was sent there. If the host has new keys, update N3X_PIN, or log in with a new invitation. A proxy needs --ca-file or N3X_CA_FILE';
-const UNTRUSTED =
+const UNTRUSTED_HINT =
   'no request was sent there. Name the pin of the host (--pin, N3X_PIN) or a CA file (--ca-file, N3X_CA_FILE)';
 
 /** Returns the pin of the peer: the SHA-256 of its public key, in base64. */
@@ -51,15 +54,16 @@ export async function connectTls(
       throw new ConnectionError(`${url}: ${reasonOf(cause) ?? describeError(cause)}`, { connected: false });
     }
     const message = `${url}: its certificate is not trusted (${stream.authorizationError})`;
-    throw new ConnectionError(message, { connected: false, hint: UNTRUSTED });
+    throw new ConnectionError(message, { connected: false, hint: UNTRUSTED_HINT });
   } finally {
     clearTimeout(timer);
   }
   const pin = pinOf(stream);
   if (isPinned && (pin === undefined || !pins.includes(pin))) {
     stream.destroy();
-    throw new ConnectionError(`${url}: its key does not match the pin`, { connected: false, hint: WRONG_PIN });
+    throw new ConnectionError(`${url}: its key does not match the pin`, { connected: false, hint: WRONG_PIN_HINT });
   }
   stream.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
+  // The first pin is that of the host's current key. A match with a later pin means that the host has switched keys.
   return { stream, name: url, host, prefix: pathname.replace(/\/+$/, ''), hasNewKey: isPinned && pin !== pins[0] };
 }

@@ -24,22 +24,25 @@ const RETRY_PAUSE_MS = 300;
 
 /** Splits a stream of text into its lines, without the newline. Throws `ConnectionError` when it breaks off. */
 export async function* readLines(body: IncomingMessage, silenceMs: number): AsyncGenerator<string> {
-  let rest = '';
+  let partialLine = '';
   body.setEncoding('utf8');
-  const quiet = setTimeout(() => body.destroy(new Error(`no data arrived for ${silenceMs / 1000} s`)), silenceMs);
+  const silenceTimer = setTimeout(
+    () => body.destroy(new Error(`no data arrived for ${silenceMs / 1000} s`)),
+    silenceMs,
+  );
   try {
     for await (const chunk of body) {
-      quiet.refresh();
-      rest += String(chunk);
-      const lines = rest.split('\n');
-      rest = lines.pop() ?? '';
-      if (rest.length > LINE_LENGTH_MAX) throw new Error(`a line is longer than ${LINE_LENGTH_MAX} characters`);
+      silenceTimer.refresh();
+      partialLine += String(chunk);
+      const lines = partialLine.split('\n');
+      partialLine = lines.pop() ?? '';
+      if (partialLine.length > LINE_LENGTH_MAX) throw new Error(`a line is longer than ${LINE_LENGTH_MAX} characters`);
       yield* lines;
     }
   } catch (cause) {
     throw new ConnectionError('the connection broke while streaming', { connected: true, cause });
   } finally {
-    clearTimeout(quiet);
+    clearTimeout(silenceTimer);
     body.destroy();
   }
 }
@@ -80,6 +83,7 @@ class Outage {
     if (performance.now() - this.#sinceMs > this.#options.reconnectMs) throw error;
   }
 
+  /** Records that the watch is connected again. */
   end(): void {
     if (this.#sinceMs !== undefined) this.#options.onConnection?.(true);
     this.#sinceMs = undefined;

@@ -23,6 +23,7 @@ export interface Page {
   /** Its HTML file, from the root of the site. */
   readonly file: string;
   readonly title: string;
+  /** The part of the manual that it belongs to, such as "Guides". */
   readonly part: string;
   /** Its description in the table of contents. */
   readonly topics: string;
@@ -41,11 +42,13 @@ export interface Hit {
 export const PAGES_FILE = { name: 'pages.js', prefix: 'globalThis.n3xManual=' } as const;
 
 const HITS_MAX = 8;
+/** In characters: how much text precedes the first match, and the length of an excerpt. */
 const EXCERPT = { before: 40, length: 150 };
 const WORD = /([\p{L}\p{N}]+)/u;
 const STOP_WORDS = new Set(
   'a an and are can do does for from how i in is it my of on or the to what when where why with'.split(' '),
 );
+/** The weight of a match in each indexed field. */
 const BOOST = { title: 4, topics: 3, heading: 3, text: 1 };
 /** Score multiplier for a section whose heading contains the query as a phrase. */
 const PHRASE_WEIGHT = 3;
@@ -56,6 +59,7 @@ const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5
 function stem(word: string): string | null {
   const lower = word.toLowerCase();
   if (STOP_WORDS.has(lower)) return null;
+  // Handle the irregular "taken", drop a plural s, drop the ending ing, ed or e, and turn a final y into i.
   return lower
     .replace(/^taken$/, 'take')
     .replace(/(?<=.[^s])s$/, '')
@@ -121,11 +125,11 @@ export function createSearch(pages: readonly Page[]): (query: string) => Hit[] {
     if (results.length === 0) results = index.search(query, { boostDocument, filter, fuzzy: 0.2 });
     const hits: Hit[] = [];
     for (const { id, terms } of results) {
-      const place = entries[id];
-      if (place === undefined || hits.some(({ page }) => page === place.page)) continue;
+      const entry = entries[id];
+      if (entry === undefined || hits.some(({ page }) => page === entry.page)) continue;
       // A section is empty if another heading follows immediately. The excerpt then comes from the next section.
-      const text = place.section.text || (entries[id + 1]?.section.text ?? '');
-      if (hits.push({ ...place, excerpt: excerptOf(text, terms) }) === HITS_MAX) break;
+      const text = entry.section.text || (entries[id + 1]?.section.text ?? '');
+      if (hits.push({ ...entry, excerpt: excerptOf(text, terms) }) === HITS_MAX) break;
     }
     return hits;
   };

@@ -10,7 +10,7 @@ export const REQUEST_ID_HEADER = 'n3x-request-id';
 export const TRACE_ID_HEADER = 'n3x-trace-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
-/** Header of an answer: when the machine key of the request expires. */
+/** Header of an answer: when the request's API key expires, if it is the key of a program. */
 export const KEY_EXPIRES_HEADER = 'n3x-key-expires';
 /** Protocol name of the `Upgrade` that opens a console. */
 export const CONSOLE_UPGRADE = 'n3x-console';

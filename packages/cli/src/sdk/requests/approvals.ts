@@ -16,7 +16,8 @@ export interface ApprovalFlags {
   readonly withdrawNetwork?: readonly string[];
 }
 
-function toApproved(
+/** Normalises the flakes, networks and image URLs of one direction: those to approve, or those to withdraw. */
+function parseApproved(
   flag: string,
   base: PathBase,
   refs: readonly string[] = [],
@@ -34,8 +35,8 @@ function toApproved(
 
 /** Returns the `approve` and `withdraw` fields of the request, omitting empty ones. Throws `UsageError`. */
 export function parseApprovals(flags: ApprovalFlags, base: PathBase): { approve?: Approved; withdraw?: Approved } {
-  const approve = toApproved('--source', base, flags.source, flags.network, flags.image);
-  const withdraw = toApproved(
+  const approve = parseApproved('--source', base, flags.source, flags.network, flags.image);
+  const withdraw = parseApproved(
     '--withdraw-source',
     base,
     flags.withdrawSource,
@@ -43,8 +44,8 @@ export function parseApprovals(flags: ApprovalFlags, base: PathBase): { approve?
     flags.withdrawImage,
   );
   for (const kind of ['sources', 'networks', 'images'] as const) {
-    const both = approve[kind]?.find((one) => withdraw[kind]?.includes(one));
-    if (both !== undefined) throw new UsageError(`either approve or withdraw ${both}`);
+    const conflict = approve[kind]?.find((one) => withdraw[kind]?.includes(one));
+    if (conflict !== undefined) throw new UsageError(`either approve or withdraw ${conflict}`);
   }
   const isEmpty = ({ sources, networks, images = [] }: Approved) =>
     sources.length + networks.length + images.length === 0;

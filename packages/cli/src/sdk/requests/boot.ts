@@ -3,10 +3,10 @@ import type { ImageView } from '@n3x/core/api/image-routes';
 import { storedMib } from '@n3x/core/model/image/image-names';
 import {
   BOOT_DEVICES,
+  IMAGE_VM_TIMEOUTS,
   isMachineVolume,
   PASSWORD_HASH,
   ROOT_VOLUME,
-  SYSTEM_TIMEOUTS,
 } from '@n3x/core/model/vm/boot-limits';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice } from './choices.ts';
@@ -56,6 +56,8 @@ function disksOf(volumes: readonly VolumeInput[], { image, disk }: DiskFlags): V
   const others = volumes.filter((one) => one !== root).map(asDisk);
   if (root === undefined && image === undefined) return others;
   const { mountPoint, ...first }: VolumeInput = root ?? { name: ROOT_VOLUME, sizeMib: DEFAULT_DISK_MIB };
+  // `--disk` gives the root volume a mount point, which is meant for a NixOS VM. Drop that, but keep one from
+  // `--volume`.
   const mount = mountPoint === undefined || (mountPoint === DISK_MOUNT && disk !== undefined) ? {} : { mountPoint };
   return [asDisk({ ...first, ...mount, ...(image !== undefined && { image }) }), ...others];
 }
@@ -73,15 +75,17 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
     throw new UsageError('these flags are for an image-based VM: add --image, --iso or --boot');
   }
   const windows = boot.os === 'windows' ? WINDOWS : undefined;
+  // Use cloud-init for an image other than Windows, or if there is user data, a password or an ssh key to pass on.
   const cloudInit =
     (image !== undefined && windows === undefined) ||
     (boot.userData ?? boot.passwordHash ?? source.sshKeys) !== undefined;
-  // Only the images of the catalogue are known to show a login on their serial port.
-  const ready = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
+  // Only the images of the catalogue, whose names contain a slash, are known to show a login on their serial port. Any
+  // other guest counts as ready once its process runs.
+  const defaultReadiness = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
   return {
     ...fields,
     // An older n3xd would fill in the short timeouts of microVMs.
-    spec: { ...SYSTEM_TIMEOUTS, ...windows?.spec, ...ready, ...spec },
+    spec: { ...IMAGE_VM_TIMEOUTS, ...windows?.spec, ...defaultReadiness, ...spec },
     source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
     // The guest reboots without restarting its hypervisor process, so the process ends only when the guest powers off.
     restart: { policy: 'on-failure', ...restart },
@@ -89,30 +93,34 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
 }
 
 /**
- * Returns the volumes after an update: `--volume` lists the additional disks, and `--disk` sizes the first. Other
- * settings are kept.
+ * Returns the volumes of the VM `name` after an update: `--volume` lists the additional disks, and `--disk` sizes the
+ * first. Other settings are kept.
  */
 export function changedDisks(
   name: string,
   before: readonly VolumeInput[],
   { image, disk }: DiskFlags,
-  given: readonly VolumeInput[] | undefined,
+  volumeFlags: readonly VolumeInput[] | undefined,
 ): VolumeInput[] {
-  const first = before.find((one) => !isMachineVolume(one));
-  if ((disk ?? image) !== undefined && first === undefined) {
+  const firstDisk = before.find((one) => !isMachineVolume(one));
+  if ((disk ?? image) !== undefined && firstDisk === undefined) {
     const flag = disk === undefined ? '--image' : '--disk';
     throw new UsageError(`${flag}: an update adds no volume: stop ${name}, and use \`n3xctl volume create\``);
   }
   const kept = before.flatMap((one) => {
-    const asked = given?.find((other) => other.name === one.name);
+    const fromFlag = volumeFlags?.find((other) => other.name === one.name);
     // Only a copy made with `--like` can get a different image. n3xd refuses that in an update, and explains how to get
     // a new disk.
-    const base = one === first && image !== undefined ? { ...one, image } : one;
-    if (asked !== undefined) return { ...base, ...asked };
-    if (one === first) return disk === undefined ? base : { ...base, sizeMib: parseDisk(disk).sizeMib };
-    return given === undefined || isMachineVolume(one) ? one : [];
+    const base = one === firstDisk && image !== undefined ? { ...one, image } : one;
+    if (fromFlag !== undefined) return { ...base, ...fromFlag };
+    if (one === firstDisk) return disk === undefined ? base : { ...base, sizeMib: parseDisk(disk).sizeMib };
+    // A disk that `--volume` does not list is dropped. The volumes for UEFI variables and the TPM always stay.
+    return volumeFlags === undefined || isMachineVolume(one) ? one : [];
   });
-  return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk)];
+  return [
+    ...kept,
+    ...(volumeFlags ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk),
+  ];
 }
 
 /** Enlarges a disk of the default size, if its image needs more. `bytes` is the size of the image. */
@@ -123,11 +131,11 @@ export function enlargeDisk(disk: VolumeInput, flags: DiskFlags, bytes = 0): voi
 
 /** Completes the flags of a new VM with the hardware of the VM that its image was made from. */
 export function withMachine<Flags extends object>(flags: Flags, image: Pick<ImageView, 'machine'> | undefined): Flags {
-  const lacking = Object.entries(image?.machine ?? {}).filter(([name]) => Reflect.get(flags, name) === undefined);
-  return { ...flags, ...Object.fromEntries(lacking) };
+  const inherited = Object.entries(image?.machine ?? {}).filter(([name]) => Reflect.get(flags, name) === undefined);
+  return { ...flags, ...Object.fromEntries(inherited) };
 }
 
-/** Whether flags name an image or its file. */
+/** Whether the flags name an image, directly or as a file: with `--image`, `--iso`, or `image=` in a `--volume`. */
 export function namesImages({
   image,
   iso,

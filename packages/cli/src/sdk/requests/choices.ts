@@ -11,7 +11,7 @@ export const UNLISTED_HYPERVISORS = ['crosvm', 'kvmtool', 'stratovirt', 'alioth'
 export const HYPERVISORS = ['qemu', 'cloud-hypervisor', 'firecracker', ...UNLISTED_HYPERVISORS] as const;
 /** File systems of a volume. */
 export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none'] as const;
-/** Managers of VMs whose files `vm import` reads. */
+/** The other VM managers whose files `vm import` reads. */
 export const MANAGERS = ['proxmox', 'libvirt', 'incus'] as const;
 /** Modes of a macvtap interface. */
 export const MACVTAP_MODES = ['bridge', 'private', 'vepa', 'passthru'] as const;
@@ -30,7 +30,7 @@ export const DOMAINS = ['host', 'zone'] as const;
 export const SYSTEMS = ['x86_64-linux', 'aarch64-linux'] as const;
 /** What `top` sorts by. */
 export const USAGE_ORDERS = ['cpu', 'memory', 'disk', 'network', 'name'] as const;
-/** The topics of `vm explain`. */
+/** The moments that `vm explain` can describe: the present, or when the VM's host was chosen. */
 export const EXPLAINED_AS_OF = ['now', 'decision'] as const;
 /** What an event may be about. */
 export const EVENT_KINDS = [

@@ -35,8 +35,8 @@ function parseVoters(text: string): 1 | 3 | 5 | 7 {
 
 function parseReplaceAfter(text: string): number {
   const seconds = parseSeconds('replace-after', text);
-  const [least, most] = REPLACE_AFTER_SECONDS;
-  if (seconds < least || seconds > most) throw new UsageError(`replace-after: "${text}" is out of range: 5s to 7d`);
+  const [min, max] = REPLACE_AFTER_SECONDS;
+  if (seconds < min || seconds > max) throw new UsageError(`replace-after: "${text}" is out of range: 5s to 7d`);
   return seconds;
 }
 

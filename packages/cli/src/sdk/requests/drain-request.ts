@@ -8,6 +8,7 @@ import { parseWholeNumber } from './number.ts';
 export interface DrainOptions {
   readonly deadline?: string;
   readonly parallel?: string;
+  /** The user confirms that the host is switched off. */
   readonly hostIsOff?: true;
   /** False with `--no-wait`. */
   readonly wait?: boolean;

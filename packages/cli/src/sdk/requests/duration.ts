@@ -2,13 +2,14 @@
 import { parseDurationMs } from '@n3x/core/model/duration';
 import { UsageError } from '../errors/usage-error.ts';
 
-const LONGEST_MS = 366 * 86_400_000;
+const DURATION_MAX_MS = 366 * 86_400_000;
 
 /** Reads a duration into whole ms; a plain number is seconds. Throws `UsageError`; `flag` is named in it. */
 export function parseDuration(flag: string, text: string): number {
   const parsed = parseDurationMs(/^\d+(\.\d+)?$/.test(text) ? `${text}s` : text);
   if (!parsed.ok) throw new UsageError(`${flag}: ${parsed.reason}`);
-  if (parsed.ms < 1 || parsed.ms > LONGEST_MS) throw new UsageError(`${flag}: "${text}" is out of range: 1ms to 366d`);
+  if (parsed.ms < 1 || parsed.ms > DURATION_MAX_MS)
+    throw new UsageError(`${flag}: "${text}" is out of range: 1ms to 366d`);
   return parsed.ms;
 }
 

@@ -8,7 +8,10 @@ import { parseWholeNumber } from './number.ts';
 
 type Spec = VmCreateRequest['spec'];
 
-/** The parts of a spec in which flags set fields. */
+/**
+ * The parts of a spec in which flags set fields. An `inline` source is one that the spec describes itself, not a user's
+ * flake.
+ */
 interface Parts {
   spec: Omit<Spec, 'source' | 'placement' | 'health' | 'restart'>;
   source: Omit<Extract<Spec['source'], { kind: 'inline' }>, 'kind'>;
@@ -25,7 +28,7 @@ export type Fields = { [Part in keyof Parts]: Partial<Parts[Part]> };
 type Parse<Value> = (flag: string, text: string, base: PathBase) => Value;
 
 /** The syntax that a flag accepts. */
-interface Form {
+interface FlagSyntax {
   readonly repeats?: true;
   readonly choices?: readonly string[];
   /** Further values that the flag accepts, but does not offer. */
@@ -35,7 +38,7 @@ interface Form {
 }
 
 /** Parses the arguments from all uses of a flag into one value. */
-interface Reader<Value> extends Form {
+interface Reader<Value> extends FlagSyntax {
   readonly read: (flag: string, texts: readonly string[], base: PathBase) => Value;
 }
 
@@ -47,11 +50,18 @@ export class VmFlag {
   readonly long: string;
   /** The name under which handlers get its value. */
   readonly name: string;
-  form: Form = {};
+  /** The syntax that the flag accepts. */
+  form: FlagSyntax = {};
+  /** The path of the flag's setting in a spec. */
   path: readonly string[] = [];
+  /** The values with which `vm update` removes the setting. */
   removes: readonly string[] = [];
+  /** Whether the flag describes the guest, and so conflicts with `--flake`. */
   inline = false;
-  /** Absent for a flag whose meaning depends on others: `vm-request.ts` reads those. */
+  /**
+   * Parses the flag's arguments into `fields`. Absent for a flag whose meaning depends on others: `vm-request.ts` reads
+   * those.
+   */
   write?: (fields: Fields, texts: readonly string[], base: PathBase) => void;
 
   constructor(usage: string, help: string) {
@@ -70,8 +80,8 @@ export class VmFlag {
     this.write = (fields, texts, base) => {
       fields[part][field] = reader.read(this.long, texts, base);
     };
-    const owner = part === 'spec' ? [] : part === 'boot' ? ['source', part] : [part];
-    return this.written(reader).at(...owner, field);
+    const parentPath = part === 'spec' ? [] : part === 'boot' ? ['source', part] : [part];
+    return this.written(reader).at(...parentPath, field);
   }
 
   /** Declares the path of this flag's setting in a spec. */
@@ -80,7 +90,7 @@ export class VmFlag {
   }
 
   /** Declares this flag's syntax: whether it is repeatable, and its choices. */
-  written(form: Form): this {
+  written(form: FlagSyntax): this {
     return Object.assign(this, { form });
   }
 
@@ -93,7 +103,7 @@ export class VmFlag {
   }
 
   /** Declares that this flag describes the guest, so it conflicts with `--flake`. */
-  ofGuest(): this {
+  describesGuest(): this {
     return Object.assign(this, { inline: true });
   }
 }
@@ -121,6 +131,6 @@ export function oneOf<Word extends string>(words: readonly Word[], unlisted: rea
 }
 
 /** A reader for a whole number within the given bounds, both inclusive. */
-export function whole(least: number, most: number): Reader<number> {
-  return { ...one((flag, text) => parseWholeNumber(flag, text, least, most)), range: [least, most] };
+export function wholeNumber(min: number, max: number): Reader<number> {
+  return { ...one((flag, text) => parseWholeNumber(flag, text, min, max)), range: [min, max] };
 }

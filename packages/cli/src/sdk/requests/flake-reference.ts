@@ -22,6 +22,7 @@ export interface PathBase {
   readonly withoutFiles?: true;
 }
 
+/** A flake reference, and the attribute after its `#`. */
 export interface FlakeAttribute {
   readonly ref: string;
   /** Undefined when none was written. */
@@ -64,9 +65,11 @@ function pathReference(flag: string, start: string, query = ''): string {
   const flakeRoot = findUpward(path, 'flake.nix', '.git');
   if (flakeRoot === undefined) throw new UsageError(`${flag}: there is no flake.nix in ${path} or above it`);
   const gitRoot = findUpward(flakeRoot, '.git', '.git');
-  const inside = relative(gitRoot ?? flakeRoot, flakeRoot);
-  const others = query.split('&').filter((one) => one !== '' && !one.startsWith('dir='));
-  const parameters = [...(inside === '' ? [] : [`dir=${encodePath(inside)}`]), ...others].join('&');
+  const subdirectory = relative(gitRoot ?? flakeRoot, flakeRoot);
+  const otherParameters = query.split('&').filter((one) => one !== '' && !one.startsWith('dir='));
+  const parameters = [...(subdirectory === '' ? [] : [`dir=${encodePath(subdirectory)}`]), ...otherParameters].join(
+    '&',
+  );
   const address = gitRoot === undefined ? `path:${encodePath(flakeRoot)}` : `git+file://${encodePath(gitRoot)}`;
   return parameters === '' ? address : `${address}?${parameters}`;
 }
@@ -81,8 +84,8 @@ function explicitPath(flag: string, ref: string, base: PathBase): string {
     throw new UsageError(`${flag}: "${ref}" has an invalid % escape`);
   }
   const absolute = absolutePath(decoded, base);
-  const isElsewhere = base.isRemote === true && decoded.startsWith('/');
-  if (!isElsewhere && !existsSync(absolute)) throw new UsageError(`${flag}: ${absolute} does not exist`);
+  const isRemotePath = base.isRemote === true && decoded.startsWith('/');
+  if (!isRemotePath && !existsSync(absolute)) throw new UsageError(`${flag}: ${absolute} does not exist`);
   return `path:${encodePath(absolute)}${query === undefined ? '' : `?${query}`}`;
 }
 
@@ -119,6 +122,7 @@ export function absoluteFlake(flag: string, ref: string, base: PathBase): string
     (_, scheme, path) => `${scheme}//${encodePath(absolutePath(querystring.unescape(path), base))}`,
   );
   const gitFile = /^git\+file:(?:\/\/)?(\/[^?]*)/.exec(url);
+  // A repository must exist here, unless the cluster is remote and the user wrote an absolute path.
   const mustExist = base.isRemote !== true || url !== ref;
   if (mustExist && gitFile?.[1] !== undefined && !isDirectory(querystring.unescape(gitFile[1]))) {
     throw new UsageError(`${flag}: there is no directory ${gitFile[1]}`);
@@ -132,10 +136,10 @@ export function absoluteFlake(flag: string, ref: string, base: PathBase): string
 export function parseFlake(flag: string, text: string, base: PathBase): FlakeAttribute {
   const hash = text.indexOf('#');
   if (hash === -1) return { ref: absoluteFlake(flag, text, base), attribute: undefined };
-  const written = text.slice(hash + 1);
+  const attributeText = text.slice(hash + 1);
   // A bare `#web` means the flake around the working directory, as it does for nix.
   const ref = absoluteFlake(flag, hash === 0 ? '.' : text.slice(0, hash), base);
-  return { ref, attribute: written === '' ? undefined : written };
+  return { ref, attribute: attributeText === '' ? undefined : attributeText };
 }
 
 /** Reads a reference to a whole flake, without an attribute. Throws `UsageError`. */

@@ -1,3 +1,4 @@
+/** Parses `--module`, which adds a NixOS module to a generated NixOS VM. */
 import { basename, resolve } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
@@ -7,7 +8,7 @@ import { UsageError } from '../errors/usage-error.ts';
 import { type PathBase, parseFlake } from './flake-reference.ts';
 import { readSmallFile } from './small-file.ts';
 
-const MODULE_BYTES_MAX = 65_536;
+const MODULE_LENGTH_MAX = 65_536;
 
 /** Reads `FLAKE#ATTRIBUTE`, or the file at a path. Throws `UsageError`. */
 export function parseModule(text: string, base: PathBase): GuestModule {
@@ -30,8 +31,8 @@ export function parseModule(text: string, base: PathBase): GuestModule {
     );
   }
   if (content.trim() === '') throw new UsageError(`--module: ${path} is empty`);
-  if (content.length > MODULE_BYTES_MAX) {
-    throw new UsageError(`--module: ${path} is longer than ${MODULE_BYTES_MAX} characters; put it into a flake`);
+  if (content.length > MODULE_LENGTH_MAX) {
+    throw new UsageError(`--module: ${path} is longer than ${MODULE_LENGTH_MAX} characters; put it into a flake`);
   }
   return { kind: 'text', name: basename(path), text: content };
 }

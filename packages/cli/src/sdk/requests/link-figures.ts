@@ -1,6 +1,6 @@
 /**
- * Parses the flags of a link profile. Its "figures" are its numeric settings: delay, jitter, rate, loss, duplication
- * and reordering.
+ * Parses the flags of a link profile, which describes the quality of a network link. Its "figures" are its numeric
+ * settings: delay, jitter, rate, loss, duplication and reordering.
  */
 import { LINK_PROFILES, type LinkFigures } from '@n3x/core/model/host/link-profile';
 import { UsageError } from '../errors/usage-error.ts';
@@ -17,6 +17,7 @@ export type FigureFlags = {
 interface Scale {
   readonly units: Readonly<Record<string, number>>;
   readonly limits: readonly [number, number];
+  /** Describes a valid value, for the error message. */
   readonly expected: string;
 }
 
@@ -38,25 +39,26 @@ function parseQuantity(
   if (text === undefined) return undefined;
   const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?(\D+)$/.exec(text.replace(/b\/s$/, 'bit').toLowerCase()) ?? [];
   const exact = text === '0' ? 0 : Number(number) * Number(units[unit]);
-  const steps = Math.round(exact);
-  if (Math.abs(exact - steps) < 1e-5 && steps >= limits[0] && steps <= limits[1]) return steps;
+  const rounded = Math.round(exact);
+  if (Math.abs(exact - rounded) < 1e-5 && rounded >= limits[0] && rounded <= limits[1]) return rounded;
   throw new UsageError(`--${flag}: "${text}" is not ${expected}${/^[\d.]+$/.test(text) ? ': add the unit' : ''}`);
 }
 
 /** Reads the flags. Throws `UsageError`. */
 export function linkFigures(flags: FigureFlags): LinkFigures {
-  const delay = parseQuantity(flags, 'delay', MICROSECONDS) ?? 0;
-  const jitter = parseQuantity(flags, 'jitter', MICROSECONDS) ?? 0;
-  const bits = parseQuantity(flags, 'rate', BITS);
+  const delayMicros = parseQuantity(flags, 'delay', MICROSECONDS) ?? 0;
+  const jitterMicros = parseQuantity(flags, 'jitter', MICROSECONDS) ?? 0;
+  const bitsPerSecond = parseQuantity(flags, 'rate', BITS);
   const reorderPermille = parseQuantity(flags, 'reorder', PERMILLE) ?? 0;
   if (Object.keys(flags).length === 0)
     throw new UsageError('name at least one figure, such as --delay 40ms or --rate 20mbit');
-  if (jitter > delay) throw new UsageError(`--jitter: "${flags.jitter}" is more than the delay: raise --delay`);
-  if (reorderPermille > 0 && delay < 1e3) throw new UsageError('--reorder needs a --delay of at least 1ms');
-  const maxMs = (delay + jitter) / 1e3;
+  if (jitterMicros > delayMicros)
+    throw new UsageError(`--jitter: "${flags.jitter}" is more than the delay: raise --delay`);
+  if (reorderPermille > 0 && delayMicros < 1e3) throw new UsageError('--reorder needs a --delay of at least 1ms');
+  const maxMs = (delayMicros + jitterMicros) / 1e3;
   return {
-    latency: { minMs: (delay - jitter) / 1e3, maxMs, slowPermille: 0, slowMs: maxMs },
-    bytesPerSecond: bits === undefined ? LINK_PROFILES.default.bytesPerSecond : Math.round(bits / 8),
+    latency: { minMs: (delayMicros - jitterMicros) / 1e3, maxMs, slowPermille: 0, slowMs: maxMs },
+    bytesPerSecond: bitsPerSecond === undefined ? LINK_PROFILES.default.bytesPerSecond : Math.round(bitsPerSecond / 8),
     lossPermille: parseQuantity(flags, 'loss', PERMILLE) ?? 0,
     duplicatePermille: parseQuantity(flags, 'duplicate', PERMILLE) ?? 0,
     reorderPermille,

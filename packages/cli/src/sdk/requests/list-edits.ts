@@ -21,7 +21,7 @@ export const EDITABLE_LISTS: readonly EditableList[] = VM_LISTS.map((list) => {
 });
 
 /** The order of these lists has no meaning, so a spec has them sorted. */
-const SORTED = ['secret', 'after'];
+const SORTED_LISTS = ['secret', 'after'];
 
 /** Returns the arguments of `--add-NAME` or `--remove-NAME` for one list. */
 function editTexts(flags: object, verb: 'add' | 'remove', { row: { name } }: EditableList): string[] {
@@ -42,9 +42,9 @@ function valueAt(value: unknown, path: readonly string[]): unknown {
 }
 
 /** Returns a copy of `value` with `next` at the path. If `next` is undefined, the field is removed. */
-function withValue(value: unknown, [field = '', ...rest]: readonly string[], next: unknown): unknown {
+function withValue(value: unknown, [field = '', ...rest]: readonly string[], replacement: unknown): unknown {
   const { [field]: old, ...others } = Object(value);
-  const part = rest.length === 0 ? next : withValue(old, rest, next);
+  const part = rest.length === 0 ? replacement : withValue(old, rest, replacement);
   return part === undefined ? others : { ...others, [field]: part };
 }
 
@@ -61,14 +61,14 @@ function parsedItems({ row }: EditableList, text: string, base: PathBase): unkno
 }
 
 /**
- * Whether an item has every field that `asked` names. For example, `80` matches the port `8080:80`, and `home` matches
- * a NIC on that network with any MAC.
+ * Whether an item has every field that the parsed argument names. For example, `80` matches the port `8080:80`, and
+ * `home` matches a NIC on that network with any MAC.
  */
-function matches({ flag }: EditableList, item: unknown, asked: unknown): boolean {
-  if (flag === 'ssh-key') return sshKeyIdentity(String(item)) === sshKeyIdentity(String(asked));
-  if (typeof asked !== 'object') return item === asked;
-  const named = { ...(flag === 'forward' && { protocol: 'tcp' }), ...asked };
-  return Object.entries(named).every(([field, value]) => Reflect.get(Object(item), field) === value);
+function matches({ flag }: EditableList, item: unknown, pattern: unknown): boolean {
+  if (flag === 'ssh-key') return sshKeyIdentity(String(item)) === sshKeyIdentity(String(pattern));
+  if (typeof pattern !== 'object') return item === pattern;
+  const wantedFields = { ...(flag === 'forward' && { protocol: 'tcp' }), ...pattern };
+  return Object.entries(wantedFields).every(([field, value]) => Reflect.get(Object(item), field) === value);
 }
 
 /**
@@ -77,11 +77,12 @@ function matches({ flag }: EditableList, item: unknown, asked: unknown): boolean
 function positionsOf(list: EditableList, spec: VmSpec, vm: string, text: string, base: PathBase): number[] {
   const names = list.names(spec);
   const items = itemsOf(valueAt(spec, list.row.path));
+  // Select by the item's short name first. Otherwise parse the argument and compare its fields.
   let found = names.flatMap((name, at) => (name === text ? at : []));
   try {
-    const asked = found.length > 0 ? [] : parsedItems(list, text, base);
-    if (asked.length > 0)
-      found = items.flatMap((item, at) => (asked.some((one) => matches(list, item, one)) ? at : []));
+    const pattern = found.length > 0 ? [] : parsedItems(list, text, base);
+    if (pattern.length > 0)
+      found = items.flatMap((item, at) => (pattern.some((one) => matches(list, item, one)) ? at : []));
   } catch (error) {
     // An argument that does not parse counts as an unknown name. The error below lists the valid names.
     if (!(error instanceof UsageError)) throw error;
@@ -91,8 +92,8 @@ function positionsOf(list: EditableList, spec: VmSpec, vm: string, text: string,
     throw new UsageError(printable(`--remove-net: ${vm} has ${found.length} NICs on "${text}": ${hint}`));
   }
   if (found.length > 0) return found;
-  const has = names.length === 0 ? `it has no ${list.noun}` : `its ${list.noun} are ${names.join(', ')}`;
-  throw new UsageError(printable(`--remove-${list.flag}: ${vm} has no "${text}": ${has}`));
+  const existingText = names.length === 0 ? `it has no ${list.noun}` : `its ${list.noun} are ${names.join(', ')}`;
+  throw new UsageError(printable(`--remove-${list.flag}: ${vm} has no "${text}": ${existingText}`));
 }
 
 /**
@@ -134,21 +135,22 @@ function conflictingFlag({ flag, row }: EditableList, flags: object): string | u
  * Makes sure that forwarded ports have a NIC to go to. A VM without NICs gets a user-mode NIC. If the VM has only
  * unsuitable NICs, this throws `UsageError` instead of adding one unasked.
  */
-function withPortCard(spec: unknown, before: VmSpec, vm: string, flags: object): unknown {
+function withNicForPorts(spec: unknown, before: VmSpec, vm: string, flags: object): unknown {
   const flag = textsOf(flags, 'addForward').length > 0 ? '--add-forward' : '--forward';
-  const isAsked = flag === '--add-forward' || textsOf(flags, 'forward').some((text) => text !== 'none');
-  if (!isAsked || before.source.kind !== 'inline' || textsOf(flags, 'flake').length > 0) return spec;
+  const forwardsPorts = flag === '--add-forward' || textsOf(flags, 'forward').some((text) => text !== 'none');
+  if (!forwardsPorts || before.source.kind !== 'inline' || textsOf(flags, 'flake').length > 0) return spec;
   const path = ['source', 'interfaces'];
   const cards = itemsOf(valueAt(spec, path));
   if (cards.length === 0) return withValue(spec, path, [{ type: 'user' }]);
+  // Ports can go to a user-mode NIC, or to a tap NIC that is on a network and not routed.
   const takesPorts = (card: unknown) =>
     valueAt(card, ['type']) === 'user' ||
     (valueAt(card, ['type']) === 'tap' && valueAt(card, ['network']) !== undefined && !valueAt(card, ['routed']));
   // If this command also changes the NICs, the schema refuses unsuitable ones later.
   if (cards.some(takesPorts) || ['net', 'addNet', 'removeNet'].some((name) => textsOf(flags, name).length > 0))
     return spec;
-  const more = before.source.hypervisor === 'qemu' ? 'user' : 'NETWORK';
-  const all = [...before.source.interfaces.map(interfaceText), more].join(' --net ');
+  const suggestedNic = before.source.hypervisor === 'qemu' ? 'user' : 'NETWORK';
+  const all = [...before.source.interfaces.map(interfaceText), suggestedNic].join(' --net ');
   throw new UsageError(
     printable(
       `${flag}: no network card of ${vm} takes forwarded ports: use the guest's own address, or add a card for them, as with --net ${all}`,
@@ -167,27 +169,30 @@ export function withListEdits(changed: unknown, before: VmSpec, vm: string, flag
     const added = editTexts(flags, 'add', list);
     const removed = editTexts(flags, 'remove', list);
     if (added.length + removed.length === 0) continue;
-    const rival = conflictingFlag(list, flags);
-    if (rival !== undefined)
-      throw new UsageError(`--${added.length > 0 ? 'add' : 'remove'}-${flag} cannot go with ${rival}: leave one out`);
+    const conflict = conflictingFlag(list, flags);
+    if (conflict !== undefined)
+      throw new UsageError(
+        `--${added.length > 0 ? 'add' : 'remove'}-${flag} cannot go with ${conflict}: leave one out`,
+      );
     const removedIndexes = removed.flatMap((text) => positionsOf(list, before, vm, text, base));
     const old = valueAt(before, row.path);
-    const rest = [...added];
+    const unplacedTexts = [...added];
     const kept = itemsOf(old).flatMap((item, at) => {
       if (!removedIndexes.includes(at)) return [item];
-      const text = flag === 'net' ? rest.shift() : undefined;
+      // An added NIC takes the position of a removed one.
+      const text = flag === 'net' ? unplacedTexts.shift() : undefined;
       return text === undefined ? [] : itemsToAdd(list, text, base).map((card) => inheritMac(item, card, text));
     });
-    const items = rest
+    const items = unplacedTexts
       .flatMap((text) => itemsToAdd(list, text, base))
       .reduce<unknown[]>((all, item) => withItem(list, all, item), kept);
     const isRecord = old !== undefined && !Array.isArray(old);
     const next = isRecord
       ? Object.fromEntries(items.filter(Array.isArray))
-      : SORTED.includes(flag)
+      : SORTED_LISTS.includes(flag)
         ? items.toSorted()
         : items;
     spec = withValue(spec, row.path, items.length === 0 ? undefined : next);
   }
-  return withPortCard(spec, before, vm, flags);
+  return withNicForPorts(spec, before, vm, flags);
 }

@@ -4,7 +4,7 @@ import { describeIssues } from '@n3x/core/model/issues';
 import { FAMILIES, type Family, parseRange } from '@n3x/core/model/network/ip';
 import type { NetworkChanges, NetworkLink } from '@n3x/core/model/network/network';
 import { MTU_RANGE, TAGGED_VLANS_MAX, VLAN_MAX, VXLAN_MAX } from '@n3x/core/model/network/network-limits';
-import { otherNetworkAdvice, sameNetworkAdvice } from '@n3x/core/model/vm/ways-around';
+import { recreateNetworkAdvice, replaceNetworkAdvice } from '@n3x/core/model/vm/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseRules } from './network-rules.ts';
@@ -19,6 +19,7 @@ export interface NetworkFlags {
   readonly exclude?: readonly string[];
   readonly hold?: string;
   readonly allow?: readonly string[];
+  /** With `--allow`: accept rules that match no VM yet. */
   readonly force?: true;
   readonly vxlan?: string;
   readonly vlan?: string;
@@ -28,9 +29,13 @@ export interface NetworkFlags {
   readonly mtu?: string;
 }
 
-/** The value of `--gateway` that means: an existing router has the first address of the subnet. */
+/**
+ * The value of `--gateway` or `--dhcp` that leaves the job to an existing router. As a gateway, that router has the
+ * first address of the subnet.
+ */
 const EXTERNAL = 'external';
 
+/** Parses `--hold`. Zero is allowed, with any unit. */
 function holdSeconds(text: string): number {
   return /^0[a-z]*$/.test(text) ? 0 : parseSeconds('--hold', text);
 }
@@ -67,17 +72,19 @@ function parseVlan(text: string): number {
 }
 
 /** The link of a network on a bridge; undefined for other networks. */
-function bridgeOf(flags: NetworkFlags): NetworkLink | undefined {
+function bridgeLinkOf(flags: NetworkFlags): NetworkLink | undefined {
   const { bridge, dhcp, vlan } = flags;
   if (bridge === undefined) {
     if ((dhcp ?? flags.trunk) === undefined) return undefined;
     const flag = dhcp === undefined ? '--trunk' : '--dhcp external';
     throw new UsageError(`${flag} needs --bridge: name the bridge of the hosts that leads to your router`);
   }
-  const others = ['ipv4', 'ipv6', 'gateway', 'dns', 'exclude', 'hold', 'mtu', 'vxlan'] as const;
-  const stray = others.find((flag) => flags[flag] !== undefined);
-  if (stray !== undefined)
-    throw new UsageError(`--${stray} cannot go with --bridge, where your router and the bridge decide: leave one out`);
+  const conflictingFlags = ['ipv4', 'ipv6', 'gateway', 'dns', 'exclude', 'hold', 'mtu', 'vxlan'] as const;
+  const conflict = conflictingFlags.find((flag) => flags[flag] !== undefined);
+  if (conflict !== undefined)
+    throw new UsageError(
+      `--${conflict} cannot go with --bridge, where your router and the bridge decide: leave one out`,
+    );
   const { trunk, untagged } = flags.trunk === undefined ? {} : parseTrunk(flags.trunk);
   return {
     bridge,
@@ -92,13 +99,13 @@ function bridgeOf(flags: NetworkFlags): NetworkLink | undefined {
  * Returns the VLAN or VXLAN link over which the hosts connect the guests, or undefined for a network without a link.
  */
 function linkOf({ vxlan, vlan, mtu, gateway }: NetworkFlags): NetworkLink | undefined {
-  const size = mtu === undefined ? {} : { mtu: parseWholeNumber('--mtu', mtu, ...MTU_RANGE) };
+  const mtuField = mtu === undefined ? {} : { mtu: parseWholeNumber('--mtu', mtu, ...MTU_RANGE) };
   if (vlan !== undefined) {
     if (vxlan !== undefined) throw new UsageError('a network has either --vlan or --vxlan: leave one out');
     // On a VLAN, any `--gateway` refers to an existing router.
     return {
       vlan: parseVlan(vlan),
-      ...size,
+      ...mtuField,
       ...(gateway === undefined ? {} : { gateway: EXTERNAL }),
     };
   }
@@ -107,7 +114,7 @@ function linkOf({ vxlan, vlan, mtu, gateway }: NetworkFlags): NetworkLink | unde
   if (gateway?.includes(EXTERNAL))
     throw new UsageError('--gateway external needs --vlan: add that, or give an address');
   if (vxlan !== undefined)
-    return { vxlan: vxlan === 'auto' ? vxlan : parseWholeNumber('--vxlan', vxlan, 1, VXLAN_MAX), ...size };
+    return { vxlan: vxlan === 'auto' ? vxlan : parseWholeNumber('--vxlan', vxlan, 1, VXLAN_MAX), ...mtuField };
   if (mtu === undefined) return undefined;
   throw new UsageError('--mtu needs --vxlan or --vlan: other networks have the size of their interfaces');
 }
@@ -137,7 +144,7 @@ function flagOf(path: readonly PropertyKey[]): string {
 
 /** The request for a network, checked against the API's own schema. Throws `UsageError` that names the flag. */
 export async function networkRequest(name: string, flags: NetworkFlags): Promise<RouteBody<'createNetwork'>> {
-  const bridged = bridgeOf(flags);
+  const bridgeLink = bridgeLinkOf(flags);
   const subnets = FAMILIES.map((family) => {
     const subnet = flags[family];
     const [gateway, second] = ofFamily(
@@ -148,14 +155,16 @@ export async function networkRequest(name: string, flags: NetworkFlags): Promise
     const exclude = ofFamily('--exclude', flags.exclude, family);
     if (second !== undefined) throw new UsageError(`--gateway: only one per IP version, not ${gateway} and ${second}`);
     if (subnet === undefined) {
-      const stray = gateway ?? exclude[0];
-      if (stray === undefined) return {};
-      throw new UsageError(`${gateway === undefined ? '--exclude' : '--gateway'}: ${stray} needs --${family}`);
+      const addressWithoutSubnet = gateway ?? exclude[0];
+      if (addressWithoutSubnet === undefined) return {};
+      throw new UsageError(
+        `${gateway === undefined ? '--exclude' : '--gateway'}: ${addressWithoutSubnet} needs --${family}`,
+      );
     }
     const rest = { ...(gateway === undefined ? {} : { gateway }), ...(exclude.length === 0 ? {} : { exclude }) };
     return { [family]: { subnet, ...rest } };
   });
-  const link = bridged ?? linkOf(flags);
+  const link = bridgeLink ?? linkOf(flags);
   const rules = parseRules(flags.allow);
   const spec = {
     ...subnets[0],
@@ -165,7 +174,7 @@ export async function networkRequest(name: string, flags: NetworkFlags): Promise
     ...(link === undefined ? {} : { link }),
     ...(rules === undefined || rules === null ? {} : { rules }),
   };
-  if (bridged === undefined && flags.ipv4 === undefined && flags.ipv6 === undefined) {
+  if (bridgeLink === undefined && flags.ipv4 === undefined && flags.ipv6 === undefined) {
     throw new UsageError(
       'network create needs a subnet: give --ipv4, --ipv6 or both, or --bridge for addresses from your router',
       `for example: n3xctl network create ${name} --ipv4 10.0.0.0/24`,
@@ -194,18 +203,18 @@ function parseReplacementList(flag: string, texts: readonly string[] | undefined
 export async function networkChanges(name: string, flags: NetworkFlags): Promise<NetworkChanges> {
   if (flags.gateway?.includes(EXTERNAL)) {
     throw new UsageError(
-      `--gateway: only a new network can choose external; give an address, or ${sameNetworkAdvice(name, '--gateway external')}`,
+      `--gateway: only a new network can choose external; give an address, or ${recreateNetworkAdvice(name, '--gateway external')}`,
     );
   }
   if (flags.mtu !== undefined) {
     const mtu = parseWholeNumber('--mtu', flags.mtu, ...MTU_RANGE);
     throw new UsageError(
-      `--mtu: guests get the MTU only when they join a network, so ${sameNetworkAdvice(name, `--mtu ${mtu}`)}`,
+      `--mtu: guests get the MTU only when they join a network, so ${recreateNetworkAdvice(name, `--mtu ${mtu}`)}`,
     );
   }
   const immutable = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
   if (immutable !== undefined)
-    throw new UsageError(`--${immutable}: this setting of ${name} cannot change: ${otherNetworkAdvice(name)}`);
+    throw new UsageError(`--${immutable}: this setting of ${name} cannot change: ${replaceNetworkAdvice(name)}`);
   const gateways = parseReplacementList('--gateway', flags.gateway);
   const dns = parseReplacementList('--dns', flags.dns);
   const exclude = parseReplacementList('--exclude', flags.exclude);

@@ -1,4 +1,4 @@
-/** Reads rules: the connections that VMs may open on a network. */
+/** Parses the rules of a network, which list the connections that its VMs may open. */
 
 import type { GuestSelector, NetworkRule } from '@n3x/core/model/network/network-rule';
 import { UsageError } from '../errors/usage-error.ts';
@@ -8,8 +8,11 @@ import { DEFAULT_PROJECT, vmNameIn } from './project-name.ts';
 type Ports = NonNullable<NetworkRule['ports']>[number];
 
 const OUTSIDE = 'outside:';
-const FORM = 'from=VMS, to=VMS or port=PORT, for example from=label:role=web';
+const RULE_SYNTAX = 'from=VMS, to=VMS or port=PORT, for example from=label:role=web';
 
+/**
+ * Parses a selector of VMs: `vm:NAME`, `project:NAME`, `[label:]KEY=VALUE` or `any`. `where` begins the error message.
+ */
 function parseSelector(where: string, text: string): GuestSelector {
   const [, kind, name = ''] = /^(vm|project):(.*)$/.exec(text) ?? [];
   if (kind === 'vm') return { vm: vmNameIn(DEFAULT_PROJECT, name) };
@@ -37,9 +40,9 @@ function parsePorts(where: string, text: string): Ports {
  */
 function intersect(where: string, a: GuestSelector, b: GuestSelector): GuestSelector {
   const labels = { ...a.labels, ...b.labels };
-  const twice = Object.keys(b.labels ?? {}).find((key) => a.labels?.[key] !== undefined);
-  if (twice !== undefined || (a.vm && b.vm) || (a.project && b.project)) {
-    const what = twice ?? (b.vm ? 'vm' : 'project');
+  const repeatedLabel = Object.keys(b.labels ?? {}).find((key) => a.labels?.[key] !== undefined);
+  if (repeatedLabel !== undefined || (a.vm && b.vm) || (a.project && b.project)) {
+    const what = repeatedLabel ?? (b.vm ? 'vm' : 'project');
     throw new UsageError(`${where}: ${what} is given twice, and no VM can match both: make two rules`);
   }
   return { ...a, ...b, ...(Object.keys(labels).length === 0 ? {} : { labels }) };
@@ -51,7 +54,7 @@ export function parseRule(where: string, text: string): NetworkRule {
   const outsides: string[] = [];
   for (const part of text.trim().split(/[,\s]+/)) {
     const [, key, value = ''] = /^(from|to|port)=(.+)$/.exec(part) ?? [];
-    if (key === undefined) throw new UsageError(`${where}: "${part}" is not ${FORM}`);
+    if (key === undefined) throw new UsageError(`${where}: "${part}" is not ${RULE_SYNTAX}`);
     if (key === 'port') rule.ports.push(parsePorts(where, value));
     else if (key === 'from') rule.from = intersect(where, rule.from, parseSelector(where, value));
     else if (value.startsWith(OUTSIDE)) outsides.push(value.slice(OUTSIDE.length));

@@ -1,7 +1,7 @@
 /** Parses the network flags of a VM: `--net`, `--network` and `--forward`. */
 import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
 import { parseAddress } from '@n3x/core/model/network/ip';
-import { macProblem, plainMac } from '@n3x/core/model/network/mac';
+import { macProblem, normaliseMac } from '@n3x/core/model/network/mac';
 import type { NetworkChoice } from '@n3x/core/model/network/vm-address';
 import type { VmSpecInput } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
@@ -30,22 +30,22 @@ interface NetworkOptions extends Partial<NetworkChoice> {
 /** Reads `network=NAME`, `address=IP` (once per IP version), `mac=MAC` and `routed`. Throws `UsageError`. */
 function parseOptions(flag: string, options: readonly string[]): NetworkOptions {
   const found: { network?: string; ipv4?: string; ipv6?: string; mac?: string; routed?: true } = {};
-  const once = (field: keyof typeof found, text: string): void => {
+  const assertUnset = (field: keyof typeof found, text: string): void => {
     if (found[field] !== undefined) throw new UsageError(`${flag}: "${text}" is given twice`);
   };
   for (const option of options) {
     const [key, value = ''] = option.split(/=(.*)/s);
     if (key === 'network' && value !== '') {
-      once('network', 'network=');
+      assertUnset('network', 'network=');
       found.network = value;
     } else if (key === 'address') {
       const family = parseAddress(value)?.family;
       if (family === undefined) throw new UsageError(`${flag}: "${value}" is not an IP address`);
-      once(family, family === 'ipv4' ? 'an IPv4 address' : 'an IPv6 address');
+      assertUnset(family, family === 'ipv4' ? 'an IPv4 address' : 'an IPv6 address');
       found[family] = value;
     } else if (key === 'mac') {
-      once('mac', 'mac=');
-      found.mac = value === AUTO_MAC ? value : plainMac(value);
+      assertUnset('mac', 'mac=');
+      found.mac = value === AUTO_MAC ? value : normaliseMac(value);
       const problem = value === AUTO_MAC ? undefined : macProblem(found.mac);
       if (problem !== undefined) throw new UsageError(`${flag}: cannot use "${value}": ${problem}`);
     } else if (option === 'routed') {
@@ -64,7 +64,7 @@ function parseOptions(flag: string, options: readonly string[]): NetworkOptions 
 export function parseInterface(text: string): InterfaceInput {
   const [word = '', ...others] = text.split(',');
   const first = /^[a-z0-9][a-z0-9-]*$/.test(word) && !KEYWORDS.includes(word) ? `network=${word}` : word;
-  // A network that n3x connects needs no more than its name.
+  // A network name without a type means a tap on that network.
   const [kind, options] = first.startsWith('network=') ? ['tap', [first, ...others]] : [first, others];
   const [type, device, mode, ...rest] = kind.split(':');
   const { routed, ...choice } = parseOptions('--net', options);
@@ -90,6 +90,7 @@ export function parseInterface(text: string): InterfaceInput {
 /** Reads `NAME[,address=IP]`: a network from which a VM with its own flake gets addresses. Throws `UsageError`. */
 export function parseNetworkChoice(text: string): NetworkChoice {
   const [network = '', ...options] = text.split(',');
+  // `--network` shares the option parser with `--net`, but allows only the addresses.
   const { routed, mac, network: twice, ...addresses } = parseOptions('--network', options);
   if (network === '' || network.includes('=') || routed || mac || twice !== undefined) {
     throw new UsageError(`--network: "${text}" is not NAME[,address=IP]`);
@@ -139,13 +140,17 @@ export function namesMac(text: string): boolean {
  * depend on them. An interface that replaces another at the same position inherits its MAC.
  */
 export function withKeptMacs(before: readonly InterfaceInput[], texts: readonly string[]): InterfaceInput[] {
-  const all = parseInterfaces('--net', texts);
-  // The MAC of user networking is invisible outside the VM, so it stays with the position instead of following the
-  // interface.
-  const pairs = pairInterfaces(before, all).map((from, at) => (all[at]?.type === 'user' ? undefined : from));
-  return all.map((one, at) => {
-    const mac = before[pairs[at] ?? (pairs.includes(at) ? -1 : at)]?.mac;
-    const stays = mac !== undefined && !namesMac(texts[at] ?? '') && !all.some((other) => other.mac === mac);
-    return stays ? { ...one, mac } : one;
+  const parsed = parseInterfaces('--net', texts);
+  // For each new interface, find the position of the old one on the same network, bridge or link. The MAC of user
+  // networking is invisible outside the VM, so it stays with the position instead of following the interface.
+  const oldPositions = pairInterfaces(before, parsed).map((from, at) =>
+    parsed[at]?.type === 'user' ? undefined : from,
+  );
+  return parsed.map((one, at) => {
+    // Use the MAC of the paired interface. Without one, use the MAC at the same position, unless another interface is
+    // paired with that position.
+    const mac = before[oldPositions[at] ?? (oldPositions.includes(at) ? -1 : at)]?.mac;
+    const keepsMac = mac !== undefined && !namesMac(texts[at] ?? '') && !parsed.some((other) => other.mac === mac);
+    return keepsMac ? { ...one, mac } : one;
   });
 }

@@ -7,7 +7,7 @@ import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending/p
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import type { VmFlag } from './flag-kinds.ts';
-import { presentTexts } from './vm-flag-texts.ts';
+import { currentFlagTexts } from './vm-flag-texts.ts';
 import { VM_FLAGS } from './vm-flags.ts';
 
 type VmWithPending = Pick<VmView, 'name' | 'spec' | 'pending'>;
@@ -19,6 +19,7 @@ export interface PendingChange {
   readonly flag?: VmFlag | undefined;
   /** Such as `1G -> 8G`, or `adds 443`. */
   readonly text: string;
+  /** When the change takes effect: at the VM's next start, or once its host confirms its fencing watchdog. */
   readonly waitsFor: 'start' | 'fence';
 }
 
@@ -28,11 +29,11 @@ const flagsOf = (field: string) => VM_FLAGS.filter(({ path }) => `${path.join('.
 /** Describes how one field differs between two specs, in the terms of its flags. */
 function changeText(before: VmSpec, after: VmSpec, field: string): string {
   const sourceFlags = field.startsWith('source.') && before.source.kind === 'flake' ? ['flake', 'network'] : [];
-  const own = flagsOf(field);
-  const flags = own.length > 0 ? own : VM_FLAGS.filter(({ name }) => sourceFlags.includes(name));
+  const fieldFlags = flagsOf(field);
+  const flags = fieldFlags.length > 0 ? fieldFlags : VM_FLAGS.filter(({ name }) => sourceFlags.includes(name));
   const texts = flags.flatMap((flag) => {
-    const old = presentTexts(before, flag);
-    const next = presentTexts(after, flag);
+    const old = currentFlagTexts(before, flag);
+    const next = currentFlagTexts(after, flag);
     if (old.join('\n') === next.join('\n')) return [];
     if (!flag.form.repeats) return `${old[0] ?? 'default'} -> ${next[0] ?? 'default'}`;
     const removed = old.filter((one) => !next.includes(one)).map((one) => `removes ${one}`);
@@ -61,9 +62,9 @@ export function pendingLines(vm: VmWithPending & Pick<VmView, 'power'>): string[
   ];
   if (pending?.problem !== undefined) return [...lines, `not possible now: ${pending.problem}`];
   const needsStart = pending?.volumes !== undefined || changes.some(({ waitsFor }) => waitsFor === 'start');
-  const drop = changes.length > 0 ? `, or drop with \`n3xctl vm revert ${name}\`` : '';
+  const revertHint = changes.length > 0 ? `, or drop with \`n3xctl vm revert ${name}\`` : '';
   const verb = power === 'running' ? 'restart' : 'start';
-  return needsStart ? [...lines, `apply with \`n3xctl vm ${verb} ${name}\`${drop}`] : lines;
+  return needsStart ? [...lines, `apply with \`n3xctl vm ${verb} ${name}\`${revertHint}`] : lines;
 }
 
 /**
@@ -73,19 +74,19 @@ export function pendingLines(vm: VmWithPending & Pick<VmView, 'power'>): string[
 export function revertedSpec(vm: VmWithPending, names: readonly string[]): VmSpec {
   const { spec, pending } = vm;
   const fields = pending?.fields ?? [];
-  const named = names.flatMap((name) => {
-    const isMeant = (field: string) =>
+  const fieldsToRevert = names.flatMap((name) => {
+    const matchesName = (field: string) =>
       fieldWord(field) === name || flagsOf(field).some(({ long }) => long === `--${name}`);
     // The fencing fields can only be pending together, so they are reverted together.
-    if (fields.some((field) => isMeant(field) && FENCE_FIELDS.includes(field))) return FENCE_FIELDS;
-    if (fields.some(isMeant)) return fields.filter(isMeant);
+    if (fields.some((field) => matchesName(field) && FENCE_FIELDS.includes(field))) return FENCE_FIELDS;
+    if (fields.some(matchesName)) return fields.filter(matchesName);
     if (pending?.volumes?.includes(name))
       throw new UsageError(
         `volume ${name} exists already: stop ${vm.name}, and run \`n3xctl volume detach ${vm.name}/${name}\``,
       );
-    const others =
+    const pendingText =
       fields.length === 0 ? 'nothing is pending' : `the pending changes are ${fields.map(fieldWord).join(', ')}`;
-    throw new UsageError(`${vm.name} has no pending change of ${name}: ${others}`);
+    throw new UsageError(`${vm.name} has no pending change of ${name}: ${pendingText}`);
   });
-  return names.length === 0 || pending === undefined ? spec : withFieldsOf(spec, named, pending.spec);
+  return names.length === 0 || pending === undefined ? spec : withFieldsOf(spec, fieldsToRevert, pending.spec);
 }

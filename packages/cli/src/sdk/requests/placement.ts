@@ -10,7 +10,7 @@ const DEFAULT_WEIGHT = 50;
 /** The greatest weight of a preference. */
 export const WEIGHT_MAX = 1000;
 
-/** `KEY=VALUE`. */
+/** Checks that the text is `KEY=VALUE`, and returns it unchanged. */
 export function parsePair(flag: string, text: string, example: string): string {
   if (!/^[^=]+=/.test(text)) throw new UsageError(`${flag}: "${text}" is not KEY=VALUE, for example ${example}`);
   return text;
@@ -65,7 +65,7 @@ export function parsePriority(flag: string, text: string): number {
   return value;
 }
 
-/** Reads the time of writes that a failover may lose, in seconds. */
+/** Reads `--max-loss`: how many seconds of the latest writes a failover may lose. */
 export function parseMaxLoss(flag: string, text: string): number {
   const seconds = /^0+[a-z]*$/.test(text) ? 0 : parseSeconds(flag, text);
   if (seconds < 15) throw new UsageError(`${flag}: "${text}" is too short for replicas: the minimum is 15s`);

@@ -13,23 +13,23 @@ export type ProbeInput = NonNullable<VmSpecInput['readiness']>;
  * `UsageError`.
  */
 export function parseWords(flag: string, text: string): string[] {
-  const wrong = (why: string) =>
+  const usageError = (why: string) =>
     new UsageError(
       `${flag}: ${why}`,
       'separate words with spaces; for a word with spaces or quotes use a JSON array: command:["PROGRAM","ARGUMENT"]',
     );
   if (!text.startsWith('[')) {
-    if (/["'\\]/.test(text)) throw wrong(`"${text}" has quotes, but no shell runs the command`);
+    if (/["'\\]/.test(text)) throw usageError(`"${text}" has quotes, but no shell runs the command`);
     return text.split(/\s+/).filter((word) => word !== '');
   }
   let words: unknown;
   try {
     words = JSON.parse(text);
   } catch (error) {
-    throw wrong(`"${text}" is not JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw usageError(`"${text}" is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
   if (!Array.isArray(words) || !words.every((word) => typeof word === 'string')) {
-    throw wrong(`"${text}" is not an array of strings`);
+    throw usageError(`"${text}" is not an array of strings`);
   }
   return words;
 }

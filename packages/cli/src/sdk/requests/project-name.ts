@@ -15,11 +15,11 @@ export function isProjectName(text: string): boolean {
 }
 
 /** The project that a flag or variable names; `default` without one. Throws `UsageError` that names the flag or variable. */
-export function readProject(from: string, text: string | undefined): string {
+export function readProject(flagOrVariable: string, text: string | undefined): string {
   if (text === undefined || text === '') return DEFAULT_PROJECT;
   if (isProjectName(text)) return text;
   throw new UsageError(
-    `${from}: "${text}" is not a project name: use 1 to 31 of a-z, 0-9 and -, starting with a letter and not ending with -`,
+    `${flagOrVariable}: "${text}" is not a project name: use 1 to 31 of a-z, 0-9 and -, starting with a letter and not ending with -`,
   );
 }
 

@@ -1,4 +1,7 @@
-/** Parses the settings of a project, such as `vcpu=8 memory=4G..16G strategy=least-available disk-`. */
+/**
+ * Parses the settings of a project, such as `vcpu=8 memory=4G..16G strategy=least-available disk-`. A quota is a
+ * maximum, or `GUARANTEED..MAXIMUM`. A key with a trailing `-` removes the setting.
+ */
 import { nearest } from '@n3x/core/base/near-miss';
 import type { QuotaChanges, QuotaResource, Quotas } from '@n3x/core/model/project/project';
 import { UsageError } from '../errors/usage-error.ts';

@@ -1,4 +1,7 @@
-/** The settings of `volume set`. */
+/**
+ * Parses the settings of `volume set`, which protect a volume's data with replicas, snapshots and backups. In the
+ * result, null resets a setting to its default.
+ */
 import { nearest } from '@n3x/core/base/near-miss';
 import { parseRetention } from '@n3x/core/model/snapshot/retention';
 import { INTERVAL_MIN_SECONDS, type ProtectionChanges, REPLICAS_MAX } from '@n3x/core/model/volume/protection';

@@ -1,4 +1,7 @@
-/** Checks the settings for reaching a remote cluster: URLs, pins, API keys and CA files. */
+/**
+ * Checks the settings for reaching a remote cluster: URLs, pins (hashes of the hosts' public keys), API keys and CA
+ * files. Each parser takes the name of the flag or variable that it reads, for its error message.
+ */
 import { parseKey } from '@n3x/core/api/key-text';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
@@ -25,27 +28,28 @@ export function isPin(text: string): boolean {
 }
 
 /** Reads a URL, and drops its last slash. Throws `UsageError`. */
-export function parseUrl(from: string, text: string): string {
+export function parseUrl(origin: string, text: string): string {
   const url = text.trim().replace(/\/$/, '');
   if (isHttpsUrl(url) || isSshUrl(url)) return url;
-  if (url.startsWith('http:')) throw new UsageError(`${from}: http:// would send your key in the clear: use https://`);
-  throw new UsageError(`${from}: write https://HOST:PORT[/PATH] or ssh://[USER@]HOST[:PORT]`);
+  if (url.startsWith('http:'))
+    throw new UsageError(`${origin}: http:// would send your key in the clear: use https://`);
+  throw new UsageError(`${origin}: write https://HOST:PORT[/PATH] or ssh://[USER@]HOST[:PORT]`);
 }
 
 /** Reads pins with commas between them, or in the form that curl takes. Throws `UsageError`. */
-export function parsePins(from: string, text: string): string[] {
+export function parsePins(origin: string, text: string): string[] {
   const pins = text.split(/[,;]/).map((one) => one.trim().replace(/^sha256\/\//, ''));
   if (pins.every(isPin)) return pins;
-  throw new UsageError(`${from}: a pin has 44 characters and ends with =: "n3xctl whoami" on a host shows the pins`);
+  throw new UsageError(`${origin}: a pin has 44 characters and ends with =: "n3xctl whoami" on a host shows the pins`);
 }
 
 /** Reads a key. Throws `UsageError`. */
-export function parseKeyText(from: string, text: string): string {
+export function parseKeyText(origin: string, text: string): string {
   const key = text.trim();
   if (parseKey(key) !== undefined) return key;
-  if (key.startsWith('n3xl')) throw new UsageError(`${from}: this is an invitation: use it with "n3xctl login"`);
-  if (key.startsWith('n3xk_')) throw new UsageError(`${from}: the key has a typo or is cut short: paste it whole`);
-  throw new UsageError(`${from}: a key starts with "n3xk_": create one with "n3xctl key create"`);
+  if (key.startsWith('n3xl')) throw new UsageError(`${origin}: this is an invitation: use it with "n3xctl login"`);
+  if (key.startsWith('n3xk_')) throw new UsageError(`${origin}: the key has a typo or is cut short: paste it whole`);
+  throw new UsageError(`${origin}: a key starts with "n3xk_": create one with "n3xctl key create"`);
 }
 
 /** The certificates in a file, in PEM. Throws `UsageError`. */

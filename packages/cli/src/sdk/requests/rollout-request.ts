@@ -22,8 +22,11 @@ export interface RolloutRuleFlags {
   readonly soak?: string;
   readonly hostTimeout?: string;
   readonly health?: readonly string[];
+  /** How long VMs may take to leave a host that reboots. */
   readonly drain?: string;
+  /** Whether to skip unreachable hosts or wait for them. */
   readonly offline?: string;
+  /** A host is updated only while it holds a slot of this lock. */
   readonly lock?: string;
   readonly lockSlots?: string;
 }
@@ -32,8 +35,10 @@ export interface RolloutRuleFlags {
 export interface RolloutFlags extends RolloutRuleFlags {
   readonly flake?: string;
   readonly name?: string;
+  /** Also switch hosts to a system that they have rolled back from before. */
   readonly retry?: true;
   readonly rebootOnly?: true;
+  /** Try the new system on each host, then roll back. */
   readonly testOnly?: true;
 }
 
@@ -48,17 +53,22 @@ const DAY_SECONDS = 86_400;
 const CHECK_FORMS = 'unit:NAME, http://HOST[:PORT]/PATH, command:PROGRAM [ARGUMENT...]';
 
 /** Reads a number of hosts, or a percentage of them. Throws `UsageError`. */
-function parseShare(flag: string, text: string): number | string {
+function parseCountOrPercent(flag: string, text: string): number | string {
   if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
   if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= HOSTS_MAX) return Number(text);
   throw new UsageError(`${flag}: "${text}" is not a number of hosts from 1 to ${HOSTS_MAX}, or a share like 25%`);
 }
 
 /** Reads whole seconds within a range. Throws `UsageError`. */
-export function parseSpan(flag: string, text: string, [least, most]: readonly [number, number], range: string): number {
+export function parseSpan(
+  flag: string,
+  text: string,
+  [min, max]: readonly [number, number],
+  rangeText: string,
+): number {
   const seconds = /^0[a-z]*$/.test(text) ? 0 : parseSeconds(flag, text);
-  if (seconds >= least && seconds <= most) return seconds;
-  throw new UsageError(`${flag}: "${text}" is out of range: ${range}`);
+  if (seconds >= min && seconds <= max) return seconds;
+  throw new UsageError(`${flag}: "${text}" is out of range: ${rangeText}`);
 }
 
 /** Reads a health check of a host. Throws `UsageError`. */
@@ -86,10 +96,10 @@ export function parseHostsFlake(flag: string, text: string, base: PathBase): str
   if (!/^(?:path|git\+file):/.test(ref)) return ref;
   // Hosts build as root, for whom Git refuses the repositories of other users.
   const asPath = ref.replace(/^git\+file:\/\//, 'path:');
-  const ofGit = asPath === ref ? '' : `, or --flake ${ref} if the repository belongs to root`;
+  const gitAlternative = asPath === ref ? '' : `, or --flake ${ref} if the repository belongs to root`;
   throw new UsageError(
     `${flag}: ${text} is a directory on this machine, and each host has to fetch the flake itself`,
-    `push it, and name for example github:me/infra. If every host has it at the same path: --flake ${asPath}${ofGit}`,
+    `push it, and name for example github:me/infra. If every host has it at the same path: --flake ${asPath}${gitAlternative}`,
   );
 }
 
@@ -121,7 +131,9 @@ export function rolloutRules(flags: RolloutRuleFlags): FollowSettings['rollout']
   return {
     ...(select === undefined ? {} : { select: parseLabels('--select', select) }),
     ...(canary === undefined ? {} : { canary: parseWholeNumber('--canary', canary, 0, HOSTS_MAX) }),
-    ...(maxUnavailable === undefined ? {} : { maxUnavailable: parseShare('--max-unavailable', maxUnavailable) }),
+    ...(maxUnavailable === undefined
+      ? {}
+      : { maxUnavailable: parseCountOrPercent('--max-unavailable', maxUnavailable) }),
     ...(soak === undefined ? {} : { soakSeconds: parseSpan('--soak', soak, [0, WEEK_SECONDS], '0s to 7d') }),
     ...(hostTimeout === undefined
       ? {}

@@ -2,7 +2,7 @@
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { parseDurationMs } from '@n3x/core/model/duration';
 import { parseRetention, type Retention } from '@n3x/core/model/snapshot/retention';
-import { plainTime } from '@n3x/core/model/spellings';
+import { normaliseTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';
 
@@ -12,10 +12,13 @@ type MaintenanceFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', st
 /** Flags of a schedule, as written. */
 export interface ScheduleFlags extends MaintenanceFlags {
   readonly select?: readonly string[];
+  /** The times of day, separated by commas. */
   readonly at: string;
+  /** The retention rule. */
   readonly keep: string;
   readonly timeZone?: string;
   readonly target?: string;
+  /** Ask guests to freeze their file systems for the snapshot. */
   readonly quiesce?: true;
 }
 
@@ -26,7 +29,7 @@ export function localZone(): string {
 
 /** Reads `--at`. Throws `UsageError`. */
 function readTimes(text: string): string[] {
-  const times = text.split(',').map(plainTime);
+  const times = text.split(',').map(normaliseTime);
   const wrong = times.find((time) => !/^(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}$/.test(time));
   if (wrong !== undefined) throw new UsageError(`--at: "${wrong}" is not a time of day: write one like 02:30`);
   return [...new Set(times)].sort();
@@ -40,10 +43,10 @@ function readKeep(text: string): Retention {
 }
 
 /** Reads `--select`. Throws `UsageError`. */
-function readSelect(given: readonly string[]): Record<string, string> {
+function readSelect(texts: readonly string[]): Record<string, string> {
   return parseLabels(
     '--select',
-    given.flatMap((pairs) => (pairs === '' ? [] : pairs.split(','))),
+    texts.flatMap((pairs) => (pairs === '' ? [] : pairs.split(','))),
   );
 }
 

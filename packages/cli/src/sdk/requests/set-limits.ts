@@ -1,4 +1,4 @@
-/** Limits of an update of a set of VMs. */
+/** The flags that control how a set updates its VMs: how many may be down at once, and what happens after a failure. */
 
 import type { OnFailure } from '@n3x/core/model/set/vm-set';
 import { parseWholeNumber } from './number.ts';
@@ -9,7 +9,7 @@ export interface SetFlags {
 }
 
 /** The limits of a set as the API takes them. Throws `UsageError`. */
-export function setLimits(flags: SetFlags): { maxUnavailable?: number; onFailure?: OnFailure } {
+export function parseSetLimits(flags: SetFlags): { maxUnavailable?: number; onFailure?: OnFailure } {
   const { maxUnavailable, onFailure } = flags;
   return {
     ...(maxUnavailable === undefined

@@ -1,4 +1,4 @@
-/** `--share NAME:/PATH`. */
+/** Parses `--share NAME:/PATH`, which mounts a named folder of the host in the guest. */
 import { UsageError } from '../errors/usage-error.ts';
 
 /** Reads one share. Throws `UsageError`. */

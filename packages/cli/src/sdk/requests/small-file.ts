@@ -15,7 +15,8 @@ export function readStart(file: string | 0, maxBytes: number): Buffer {
   const fd = file === 0 ? file : openSync(file, 'r');
   try {
     let length = 0;
-    for (let got = 1; got > 0 && length < maxBytes; length += got) got = readSync(fd, bytes, { offset: length });
+    for (let bytesRead = 1; bytesRead > 0 && length < maxBytes; length += bytesRead)
+      bytesRead = readSync(fd, bytes, { offset: length });
     return bytes.subarray(0, length);
   } finally {
     if (file !== 0) closeSync(fd);
@@ -30,7 +31,7 @@ export function readSmallFile(path: string): Buffer {
 }
 
 /** Like {@link decodeText}, but throws a `UsageError` that begins with `where`. */
-export function textOf(where: string, bytes: Uint8Array, parse?: (text: string) => unknown): string {
+export function decodeInput(where: string, bytes: Uint8Array, parse?: (text: string) => unknown): string {
   try {
     return decodeText(bytes, parse);
   } catch (error) {

@@ -45,10 +45,12 @@ function keyText(value: string, base: PathBase): string {
   if (!text.split('\n').some((line) => !line.trimStart().startsWith('#') && containsSshKey(line)))
     throw new UsageError(`--ssh-key: ${path} contains no ssh public key`);
   const lines = text.split('\n').map((line) => line.trim());
-  const wrong = lines.findIndex((line) => line !== '' && !line.startsWith('#') && parseSshKey(line) === undefined);
-  if (wrong >= 0) {
+  const badLineIndex = lines.findIndex(
+    (line) => line !== '' && !line.startsWith('#') && parseSshKey(line) === undefined,
+  );
+  if (badLineIndex >= 0) {
     throw new UsageError(
-      `--ssh-key: ${path}:${wrong + 1} is not a plain public key`,
+      `--ssh-key: ${path}:${badLineIndex + 1} is not a plain public key`,
       'give each key as its type, the key and a comment; options before a key are not supported',
     );
   }
@@ -62,6 +64,7 @@ export async function callerKeys(env: Readonly<Record<string, string | undefined
   return sshKeysIn(`${files}\n${agent}`).slice(0, SSH_KEYS_MAX);
 }
 
+/** The contents of the `id_*.pub` files in a directory, joined by newlines. */
 function publicKeyFiles(directory: string): string {
   const texts: string[] = [];
   try {
@@ -74,6 +77,7 @@ function publicKeyFiles(directory: string): string {
   return texts.join('\n');
 }
 
+/** The public keys that ssh-agent holds, one per line. Empty if it cannot be asked. */
 function agentKeys(env: Readonly<Record<string, string | undefined>>): Promise<string> {
   return new Promise((done) => {
     // ssh-add exits with 1 when the agent has no keys, and with 2 when there is no agent.

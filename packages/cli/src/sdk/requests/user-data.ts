@@ -4,7 +4,7 @@ import { USER_DATA_MAX } from '@n3x/core/model/vm/boot-limits';
 import { reasonOf } from '../errors/file-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';
-import { readStart, textOf } from './small-file.ts';
+import { decodeInput, readStart } from './small-file.ts';
 
 /** Reads the file of `--user-data`, which may be a pipe. Throws `UsageError`. */
 export function readUserData(flag: string, file: string, { cwd, withoutFiles }: PathBase): string {
@@ -18,9 +18,10 @@ export function readUserData(flag: string, file: string, { cwd, withoutFiles }: 
   }
   if (bytes.length > USER_DATA_MAX)
     throw new UsageError(`${flag}: ${file} is larger than 64 KiB: let it #include the rest`);
+  // These two bytes begin a gzip file.
   if (bytes[0] === 0x1f && bytes[1] === 0x8b)
     throw new UsageError(`${flag}: ${file} is packed: run gunzip on it first`);
-  const text = textOf(`${flag}: ${file}`, bytes);
+  const text = decodeInput(`${flag}: ${file}`, bytes);
   if (text.trim() === '') throw new UsageError(`${flag}: ${file} is empty`);
   return text;
 }

@@ -3,7 +3,7 @@
 import { N3xError } from '@n3x/core/base/errors';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
-import { otherKindText } from '@n3x/core/model/vm/ways-around';
+import { kindChangeText } from '@n3x/core/model/vm/ways-around';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseAnnotations } from './annotations.ts';
 import { changedDisks } from './boot.ts';
@@ -13,7 +13,7 @@ import { listEditFlags, withListEdits } from './list-edits.ts';
 import { parseNetworkChoice, withKeptMacs } from './network.ts';
 import { nameInProject } from './project-name.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
-import { fieldsOf, flakeSource, guestFlags, isSet, type VmFlags } from './vm-request.ts';
+import { fieldsOf, flakeSource, guestFlags, hasFields, type VmFlags } from './vm-request.ts';
 import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 
 /** A spec as the API gives it. */
@@ -29,15 +29,15 @@ function givenGuestFlags(flags: VmFlags): string[] {
  * Splits off the flags that remove a setting, such as `--host any`. Returns the remaining flags, and the spec paths to
  * remove. Throws `UsageError`.
  */
-function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly string[])[] } {
-  const flags = { ...given };
+function splitRemovals(allFlags: VmFlags): { flags: VmFlags; paths: (readonly string[])[] } {
+  const flags = { ...allFlags };
   const paths: (readonly string[])[] = [];
   for (const { name, long, path, removes } of VM_FLAGS) {
-    const texts = textsOf(given, name);
-    const word = removes.find((one) => texts.includes(one));
+    const texts = textsOf(allFlags, name);
+    const removalWord = removes.find((one) => texts.includes(one));
     // Among several `--iso` values, the removal word stands for an empty drive.
-    if (word === undefined || (name === 'iso' && texts.length > 1)) continue;
-    if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
+    if (removalWord === undefined || (name === 'iso' && texts.length > 1)) continue;
+    if (texts.length > 1) throw new UsageError(`${long}: "${removalWord}" cannot go with other values`);
     // `--volume` covers only the additional disks, so the disk of `--disk` or `--image` stays.
     if (name === 'volume') flags.volume = [];
     else {
@@ -86,13 +86,13 @@ function changedSource(
 ): SpecInput['source'] {
   if (flags.flake !== undefined) {
     const before = source.kind === 'flake' ? source : undefined;
-    const named = flakeSource(before?.attribute ?? nameInProject(name), flags.flake, flags.network, base);
-    if (before === undefined) return named;
-    // If the attribute names the same NixOS host as before, keep the same guest of that host, even if the VM was
-    // renamed.
+    const fromFlags = flakeSource(before?.attribute ?? nameInProject(name), flags.flake, flags.network, base);
+    if (before === undefined) return fromFlags;
+    // An attribute may name a NixOS configuration and one of the guests in it. If the flag names the same configuration
+    // as before, keep the same guest, even if the VM was renamed.
     const { configuration, guest } = parseAttribute(before.attribute);
-    const isSameHost = guest !== undefined && named.attribute === configuration;
-    return { ...before, ...named, attribute: isSameHost ? before.attribute : named.attribute };
+    const isSameConfiguration = guest !== undefined && fromFlags.attribute === configuration;
+    return { ...before, ...fromFlags, attribute: isSameConfiguration ? before.attribute : fromFlags.attribute };
   }
   if (flags.network !== undefined) {
     if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };
@@ -102,32 +102,36 @@ function changedSource(
   const { volumes, ...named } = set;
   const interfaces = flags.net ? withKeptMacs(source.interfaces, flags.net) : source.interfaces;
   const { sshKeys, ...kept } = source;
-  const login = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
-  const changed = { ...kept, ...login, ...named, interfaces };
+  const keptSshKeys = flags.ssh === false || sshKeys === undefined ? {} : { sshKeys };
+  const changed = { ...kept, ...keptSshKeys, ...named, interfaces };
   if (source.boot !== undefined)
     return {
       ...changed,
       boot: { ...source.boot, ...boot },
       volumes: changedDisks(name, source.volumes, flags, volumes),
     };
-  if (isSet(boot) || flags.image !== undefined) throw new UsageError(otherKindText(name, source.volumes));
+  if (hasFields(boot) || flags.image !== undefined) throw new UsageError(kindChangeText(name, source.volumes));
   return { ...changed, volumes: changedVolumes(name, source.volumes, flags.disk, volumes) };
 }
 
-/** `--volume` replaces the other volumes, and `--disk` changes only the size of the one at `/`. */
+/**
+ * Returns the volumes of a generated NixOS VM after an update. `--disk` changes only the size of the volume at `/`, and
+ * `--volume` replaces the other volumes.
+ */
 function changedVolumes(
   name: string,
   before: readonly VolumeInput[],
   disk: string | undefined,
-  given: readonly VolumeInput[] | undefined,
+  volumeFlags: readonly VolumeInput[] | undefined,
 ): VolumeInput[] {
   const isRoot = ({ mountPoint }: VolumeInput) => mountPoint === DISK_MOUNT;
   const root = before.find(isRoot);
-  // An update takes no `from=`, and a volume that was attached must keep it.
-  const all = (given ?? before).map((one) => {
+  // `from` names the existing volume that was attached. An update cannot set it, so copy it from the old spec.
+  const all = (volumeFlags ?? before).map((one) => {
     const from = before.find((old) => old.name === one.name)?.from;
     return from === undefined ? one : { ...one, from };
   });
+  // Keep the root volume at its position if `--volume` does not list it.
   if (root !== undefined && !all.some((one) => isRoot(one) || one.name === root.name)) {
     all.splice(before.indexOf(root), 0, root);
   }
@@ -148,36 +152,37 @@ function changedVolumes(
  * Returns the spec with the changes that the flags name. A list is replaced as a whole, except by `--add-NAME` and
  * `--remove-NAME`. The result is not validated yet. Throws `UsageError` that names the flag.
  */
-export function changedSpec(spec: Spec, name: string, given: VmFlags, base: PathBase): unknown {
-  const guest = [...givenGuestFlags(given), ...listEditFlags(given)];
-  if (spec.source.kind === 'flake' && given.flake === undefined && guest.length > 0) {
-    throw new UsageError(`the guest of ${name} is defined by its flake: ${guest.join(', ')} cannot change it`);
+export function changedSpec(spec: Spec, name: string, allFlags: VmFlags, base: PathBase): unknown {
+  const guestFlagNames = [...givenGuestFlags(allFlags), ...listEditFlags(allFlags)];
+  if (spec.source.kind === 'flake' && allFlags.flake === undefined && guestFlagNames.length > 0) {
+    throw new UsageError(`the guest of ${name} is defined by its flake: ${guestFlagNames.join(', ')} cannot change it`);
   }
-  const { flags, paths } = splitRemovals(given);
+  const { flags, paths } = splitRemovals(allFlags);
   const { label, require, disk: _, ...others } = flags;
-  const before = spec.placement.requireLabels;
+  const oldRequired = spec.placement.requireLabels;
   const labels = editedLabels('--label', label, spec.labels);
-  const required = editedLabels('--require', require, before);
-  const whole = {
+  const required = editedLabels('--require', require, oldRequired);
+  // Pass on `--label` and `--require` only if they replace all labels. Edits of single labels were handled above.
+  const replacingFlags = {
     ...others,
     ...(label === undefined || labels !== undefined ? {} : { label }),
     ...(require === undefined || required !== undefined ? {} : { require }),
   };
-  const fields = fieldsOf(whole, base);
+  const fields = fieldsOf(replacingFlags, base);
   const { placement, health, restart } = fields;
-  // --zone changes that one label only.
-  const kept = whole.require === undefined ? (required ?? before) : {};
+  // Without a replacing `--require`, keep the required labels, so that `--zone` changes only its own label.
+  const keptRequired = replacingFlags.require === undefined ? (required ?? oldRequired) : {};
   const changed = {
     ...spec,
     source: changedSource(spec, name, flags, fields, base),
     ...fields.spec,
     ...(labels === undefined ? {} : { labels }),
     // `health` and `restart` each have several flags. Their fields that no flag names are kept.
-    ...(isSet(health) && { health: { ...spec.health, ...health } }),
-    ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
-    placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
+    ...(hasFields(health) && { health: { ...spec.health, ...health } }),
+    ...(hasFields(restart) && { restart: { ...spec.restart, ...restart } }),
+    placement: { ...spec.placement, ...placement, requireLabels: { ...keptRequired, ...placement.requireLabels } },
   };
-  return withListEdits(paths.reduce<unknown>(without, changed), spec, name, given, base);
+  return withListEdits(paths.reduce<unknown>(without, changed), spec, name, allFlags, base);
 }
 
 /**
@@ -186,26 +191,26 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
  * change.
  */
 export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec, 'failover'>> {
-  const { failoverWord, vmFailover } = await import('@n3x/core/model/vm/vm');
+  const { failoverFlagValue: failoverWord, vmFailover } = await import('@n3x/core/model/vm/vm');
   return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === vmFailover(before)
     ? {}
     : { failover: failoverWord(before) };
 }
 
 /**
- * Sends `asked` with the setting from {@link keptFailover}. If `off` is refused, retries with `stay`, which is its only
- * equivalent before command format 7.
+ * Sends the spec with the setting from {@link keptFailover}. If `off` is refused, retries with `stay`. That is its only
+ * equivalent in a cluster whose log still uses a command format before version 7.
  */
 export async function sendWithFailover<T>(
-  asked: Spec,
+  requested: Spec,
   kept: Pick<Spec, 'failover'>,
   send: (spec: Spec) => Promise<T>,
 ): Promise<T> {
   try {
-    return await send({ ...asked, ...kept });
+    return await send({ ...requested, ...kept });
   } catch (error) {
-    const mayBeOld = error instanceof N3xError && (error.code === 'N3X_VERSION' || error.code === 'N3X_INVALID');
-    if (kept.failover !== 'off' || !mayBeOld) throw error;
-    return await send({ ...asked, failover: 'stay' });
+    const mayBeOldCluster = error instanceof N3xError && (error.code === 'N3X_VERSION' || error.code === 'N3X_INVALID');
+    if (kept.failover !== 'off' || !mayBeOldCluster) throw error;
+    return await send({ ...requested, failover: 'stay' });
   }
 }

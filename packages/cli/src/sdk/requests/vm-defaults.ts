@@ -28,17 +28,17 @@ interface OverrideFlags {
 type Spec = VmCreateRequest['spec'];
 type Inline = Extract<Spec['source'], { kind: 'inline' }>;
 
-/** Adds the defaults to a spec; `keys` are the caller's. */
+/** Adds the defaults to a spec. `keys` are the caller's ssh public keys. */
 export function withDefaults(spec: Spec, flags: OverrideFlags, keys: readonly string[]): Spec {
   const { source } = spec;
   if (source.kind !== 'inline') return spec;
-  const user = source.interfaces === undefined && WITH_USER_NETWORK.includes(source.hypervisor ?? 'qemu');
+  const addsUserNic = source.interfaces === undefined && WITH_USER_NETWORK.includes(source.hypervisor ?? 'qemu');
   return {
     memoryMib: DEFAULT_MEMORY_MIB,
     ...spec,
     source: {
       ...source,
-      ...(user ? { interfaces: [{ type: 'user' as const }] } : {}),
+      ...(addsUserNic ? { interfaces: [{ type: 'user' as const }] } : {}),
       ...(hasLoginFlag(flags) || keys.length === 0 ? {} : { sshKeys: [...keys] }),
     },
   };
@@ -54,12 +54,12 @@ function hasLoginFlag({ sshKey, ssh }: OverrideFlags): boolean {
  */
 export function withExistingSettings(spec: Spec, flags: OverrideFlags, before: VmView['spec']): Spec | undefined {
   const { source } = spec;
-  const was = before.source;
-  if (source.kind !== 'inline' || was.kind !== 'inline') return undefined;
+  const oldSource = before.source;
+  if (source.kind !== 'inline' || oldSource.kind !== 'inline') return undefined;
   const { sshKeys, interfaces, ...rest } = source;
-  const login = hasLoginFlag(flags) ? sshKeys : was.sshKeys;
-  const network = flags.net === undefined && flags.forward === undefined ? was.interfaces : interfaces;
-  const same: Inline = {
+  const login = hasLoginFlag(flags) ? sshKeys : oldSource.sshKeys;
+  const network = flags.net === undefined && flags.forward === undefined ? oldSource.interfaces : interfaces;
+  const mergedSource: Inline = {
     ...rest,
     ...(network === undefined ? {} : { interfaces: network }),
     ...(login === undefined ? {} : { sshKeys: login }),
@@ -68,5 +68,10 @@ export function withExistingSettings(spec: Spec, flags: OverrideFlags, before: V
     ...(flags.readyTimeout === undefined && { readyTimeoutSeconds: before.readyTimeoutSeconds }),
     ...(flags.stopTimeout === undefined && { stopTimeoutSeconds: before.stopTimeoutSeconds }),
   };
-  return { ...spec, ...timeouts, source: same, ...(flags.memory === undefined ? { memoryMib: before.memoryMib } : {}) };
+  return {
+    ...spec,
+    ...timeouts,
+    source: mergedSource,
+    ...(flags.memory === undefined ? { memoryMib: before.memoryMib } : {}),
+  };
 }

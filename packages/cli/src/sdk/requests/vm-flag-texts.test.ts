@@ -1,7 +1,7 @@
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { changedSpec } from './vm-change.ts';
-import { presentTexts } from './vm-flag-texts.ts';
+import { currentFlagTexts } from './vm-flag-texts.ts';
 import { VM_FLAGS } from './vm-flags.ts';
 import { checkedSpec } from './vm-request.ts';
 
@@ -79,7 +79,7 @@ for (const [kind, source] of Object.entries(SOURCES)) {
     const readiness = kind === 'flake' ? { type: 'http', port: 80, path: '/up' } : undefined;
     const spec = await checkedSpec({ ...COMMON, source, readiness });
     for (const flag of VM_FLAGS.filter(({ path }) => path.length > 0)) {
-      const texts = presentTexts(spec, flag);
+      const texts = currentFlagTexts(spec, flag);
       const isSet = [valueAt(spec, flag.path) ?? []].flat().length > 0;
       t.equal(texts.length > 0, isSet, `${flag.long} has a text if it is set`);
       if (!isSet) continue;

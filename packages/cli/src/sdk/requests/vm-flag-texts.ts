@@ -29,8 +29,8 @@ export function networkChoiceText({ network, ipv4, ipv6 }: NetworkChoice): strin
 
 /** A value of `--forward`. It cannot name both a port of the host and one of the cluster. */
 export function forwardText({ protocol, hostPort, guestPort, clusterPort }: Forward): string {
-  const outer = clusterPort ?? hostPort;
-  const ports = `${outer === undefined ? '' : `${outer}:`}${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
+  const outerPort = clusterPort ?? hostPort;
+  const ports = `${outerPort === undefined ? '' : `${outerPort}:`}${guestPort}${protocol === 'udp' ? '/udp' : ''}`;
   return joined(ports, clusterPort !== undefined && 'cluster');
 }
 
@@ -66,26 +66,26 @@ export function secondsText(seconds: number): string {
   return seconds > 0 && seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
 }
 
-type Writer = (spec: VmSpec) => readonly string[] | undefined;
+type Formatter = (spec: VmSpec) => readonly string[] | undefined;
 
-const inline = ({ source }: VmSpec) => (source.kind === 'inline' ? source : undefined);
+const inlineSource = ({ source }: VmSpec) => (source.kind === 'inline' ? source : undefined);
 const pairs = (labels: Readonly<Record<string, string>>) => Object.entries(labels).map((pair) => pair.join('='));
 const affinityTexts = (all: VmSpec['placement']['spread']) =>
   all?.map(({ label, per, weight }) => `${label}:${per}:${weight}`);
 
 /** Formatters for the flags whose settings are more complex than a word, a number or a list of words. */
-const WRITERS: Readonly<Record<string, Writer>> = {
+const FORMATTERS: Readonly<Record<string, Formatter>> = {
   flake: ({ source }) => (source.kind === 'flake' ? [`${source.ref}#${source.attribute}`] : []),
   network: ({ source }) => (source.kind === 'flake' ? source.networks?.map(networkChoiceText) : []),
-  net: (spec) => inline(spec)?.interfaces.map(interfaceText),
-  forward: (spec) => inline(spec)?.forwards.map(forwardText),
-  volume: (spec) => inline(spec)?.volumes.map(volumeText),
-  share: (spec) => inline(spec)?.shares?.map(({ name, mountPoint }) => `${name}:${mountPoint}`),
+  net: (spec) => inlineSource(spec)?.interfaces.map(interfaceText),
+  forward: (spec) => inlineSource(spec)?.forwards.map(forwardText),
+  volume: (spec) => inlineSource(spec)?.volumes.map(volumeText),
+  share: (spec) => inlineSource(spec)?.shares?.map(({ name, mountPoint }) => `${name}:${mountPoint}`),
   module: (spec) =>
-    inline(spec)?.modules.map((one) => (one.kind === 'flake' ? `${one.ref}#${one.attribute}` : one.name)),
-  iso: (spec) => driveTexts(inline(spec)?.boot?.cdroms ?? []),
-  boot: (spec) => [inline(spec)?.boot?.order.join() ?? []].flat(),
-  cloudInit: (spec) => [inline(spec)?.boot ?? []].flat().map(({ cloudInit }) => (cloudInit ? 'on' : 'off')),
+    inlineSource(spec)?.modules.map((one) => (one.kind === 'flake' ? `${one.ref}#${one.attribute}` : one.name)),
+  iso: (spec) => driveTexts(inlineSource(spec)?.boot?.cdroms ?? []),
+  boot: (spec) => [inlineSource(spec)?.boot?.order.join() ?? []].flat(),
+  cloudInit: (spec) => [inlineSource(spec)?.boot ?? []].flat().map(({ cloudInit }) => (cloudInit ? 'on' : 'off')),
   label: ({ labels }) => pairs(labels),
   require: ({ placement }) => pairs(placement.requireLabels),
   atMost: ({ placement }) => placement.limits?.map(({ max, label, per }) => `${max}:${label}:${per}`),
@@ -100,8 +100,8 @@ const WRITERS: Readonly<Record<string, Writer>> = {
  * Returns the arguments with which a flag would produce the spec's current setting. For a flag without a value that is
  * `true` or nothing. A module from a file gives only its name, which cannot be parsed back.
  */
-export function presentTexts(spec: VmSpec, { name, path }: Pick<VmFlag, 'name' | 'path'>): readonly string[] {
-  const writer = WRITERS[name];
+export function currentFlagTexts(spec: VmSpec, { name, path }: Pick<VmFlag, 'name' | 'path'>): readonly string[] {
+  const writer = FORMATTERS[name];
   if (writer !== undefined) return writer(spec) ?? [];
   const field = path.at(-1);
   if (field === undefined) return [];

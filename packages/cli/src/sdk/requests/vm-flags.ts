@@ -1,4 +1,8 @@
-/** Every flag of a VM: its help, its place in a spec, its parser, and the word that removes it. A new flag is one row. */
+/**
+ * The table of all flags of a VM. A new flag is one row, built with the methods of `VmFlag`. A row gives the flag's
+ * help, the field of the spec that it sets, its parser, the words with which `vm update` removes the setting, and
+ * whether it describes the guest and so conflicts with `--flake`.
+ */
 import { DISK_BUSES, FIRMWARES, GUEST_SYSTEMS, NIC_MODELS } from '@n3x/core/model/vm/boot-limits';
 import { DISK_CACHES, FIRST_HARDWARE, NET_QUEUES_MAX, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import { parseBootOrder, parsePasswordHash } from './boot.ts';
@@ -12,7 +16,7 @@ import {
   UNLISTED_HYPERVISORS,
 } from './choices.ts';
 import { parseSeconds } from './duration.ts';
-import { all, each, one, oneOf, VmFlag, whole } from './flag-kinds.ts';
+import { all, each, one, oneOf, VmFlag, wholeNumber } from './flag-kinds.ts';
 import { parseLabels } from './labels.ts';
 import { parseModule, parseSshKeys, parseWholeFlake, readUserData } from './local-input.ts';
 import { parseForward, parseInterfaces } from './network.ts';
@@ -31,8 +35,8 @@ import { parseDiskRate, parseSize } from './volume.ts';
 
 const flag = (usage: string, help: string) => new VmFlag(usage, help);
 const SECONDS = one(parseSeconds);
-const plain = (_flag: string, text: string) => text;
-const pair = (name: string, text: string) => parsePair(name, text, 'app=web');
+const verbatim = (_flag: string, text: string) => text;
+const labelPair = (name: string, text: string) => parsePair(name, text, 'app=web');
 
 /** The flags, by their heading in help. */
 export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
@@ -41,12 +45,12 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       '--flake <ref>',
       'flake that defines the guest: REF[#NAME], where NAME defaults to the name of the VM, or REF#HOST for a guest of its microvm.vms',
     ).at('source', 'ref'),
-    flag('--vcpu <n>', 'virtual CPUs (default: 1)').sets('spec', 'vcpu', whole(1, 1024)),
+    flag('--vcpu <n>', 'virtual CPUs (default: 1)').sets('spec', 'vcpu', wholeNumber(1, 1024)),
     flag('--memory <size>', 'memory, for example 512M or 4G (default: 1G)').sets('spec', 'memoryMib', one(parseSize)),
     flag(
       '--disk <size>',
       'a new VM keeps all its files on a disk of this size, from 256M (default: it starts empty each time; with --image, 10G or the size of a larger image)',
-    ).ofGuest(),
+    ).describesGuest(),
     flag(
       '--volume <volume>',
       'further disk: NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, image=, bus=, from=VOLUME, keep',
@@ -54,7 +58,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .at('source', 'volumes')
       .written({ repeats: true })
       .removedBy('none')
-      .ofGuest(),
+      .describesGuest(),
     flag(
       '--forward <ports>',
       "forward a port of the host to the guest: [HOST:]GUEST[/udp]. With ,cluster it is a port of the cluster's virtual IP",
@@ -65,7 +69,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
         each((_, text) => parseForward(text)),
       )
       .removedBy('none')
-      .ofGuest(),
+      .describesGuest(),
     flag('--module <module>', 'NixOS module for the guest: a file, or FLAKE#ATTRIBUTE')
       .sets(
         'source',
@@ -73,29 +77,29 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
         each((_, text, base) => parseModule(text, base)),
       )
       .removedBy('none')
-      .ofGuest(),
+      .describesGuest(),
     flag('--ssh-key <key>', 'public ssh key that may log in as root: a file or the key (default: your own keys)')
       .sets(
         'source',
         'sshKeys',
         all((_, texts, base) => parseSshKeys(texts, base)),
       )
-      .ofGuest(),
+      .describesGuest(),
     flag('--no-ssh', 'no ssh server and no login'),
-    flag('--host <host>', 'run only on this host').sets('placement', 'host', one(plain)).removedBy('any'),
+    flag('--host <host>', 'run only on this host').sets('placement', 'host', one(verbatim)).removedBy('any'),
     flag('--label <key=value>', 'label of the VM').sets('spec', 'labels', all(parseLabels)).removedBy('none'),
   ],
   'Guest:': [
     flag('--hypervisor <name>', 'hypervisor (default: qemu)')
       .sets('source', 'hypervisor', oneOf(HYPERVISORS, UNLISTED_HYPERVISORS))
-      .ofGuest(),
+      .describesGuest(),
     flag(
       '--cpu <model>',
       'host, x86-64-v2, x86-64-v2-AES, x86-64-v3, x86-64-v4 or a model of QEMU, then any ,+FLAG or ,-FLAG (default: the best that its hosts share)',
     )
-      .sets('spec', 'cpu', one(plain))
+      .sets('spec', 'cpu', one(verbatim))
       .removedBy('default')
-      .ofGuest(),
+      .describesGuest(),
     flag('--secret <secret-name>', "secret of the VM's project, as a file in /run/n3x/secrets")
       .sets(
         'spec',
@@ -104,13 +108,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       )
       .removedBy('none'),
     flag('--device <device>', 'PCI or USB passthrough: a device from "n3xctl device list"')
-      .sets('source', 'devices', each(plain))
+      .sets('source', 'devices', each(verbatim))
       .removedBy('none')
-      .ofGuest(),
+      .describesGuest(),
     flag('--share <share>', 'folder from "n3xctl device list", and where the guest mounts it: NAME:/PATH')
       .sets('source', 'shares', each(parseShare))
       .removedBy('none')
-      .ofGuest(),
+      .describesGuest(),
     flag('--switch', 'a NixOS guest switches to each new build in place, and reboots only if it must')
       .sets(
         'spec',
@@ -121,11 +125,11 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--nixpkgs <ref>', 'nixpkgs to build the guest from')
       .sets('source', 'nixpkgs', one(parseWholeFlake))
       .removedBy('default')
-      .ofGuest(),
+      .describesGuest(),
     flag('--microvm <ref>', 'microvm.nix to build the guest with')
       .sets('source', 'microvm', one(parseWholeFlake))
       .removedBy('default')
-      .ofGuest(),
+      .describesGuest(),
   ],
   'An image-based VM (it boots from a disk image, an ISO or the network):': [
     flag('--image <image>', 'source of its disk: an image, an entry of the catalogue like debian/13, or a file'),
@@ -163,7 +167,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
     flag('--machine <type>', 'q35, i440fx, or a version like pc-q35-9.2 (default: q35)').sets(
       'boot',
       'machine',
-      one(plain),
+      one(verbatim),
     ),
     flag('--disk-bus <bus>', 'bus of its disks (default: virtio)').sets('boot', 'diskBus', oneOf(DISK_BUSES)),
     flag('--nic <model>', 'model of its NICs (default: virtio)').sets('boot', 'nic', oneOf(NIC_MODELS)),
@@ -171,12 +175,12 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       '--net-queues <n>',
       'queues of each virtio NIC on a tap or a network of n3x (default: one for each vCPU, up to 8)',
     )
-      .sets('boot', 'netQueues', whole(1, NET_QUEUES_MAX))
+      .sets('boot', 'netQueues', wholeNumber(1, NET_QUEUES_MAX))
       .removedBy('default'),
-  ].map((row) => row.ofGuest()),
+  ].map((row) => row.describesGuest()),
   'Hardware, with qemu:': [
     flag('--hardware <revision>', `revision of its virtual hardware (new VMs: ${NEWEST_HARDWARE})`)
-      .sets('source', 'hardware', whole(FIRST_HARDWARE, NEWEST_HARDWARE))
+      .sets('source', 'hardware', wholeNumber(FIRST_HARDWARE, NEWEST_HARDWARE))
       .removedBy('default'),
     flag('--disk-cache <mode>', "writeback uses the host's page cache (default: none, which is direct I/O)")
       .sets('source', 'diskCache', oneOf(DISK_CACHES))
@@ -185,16 +189,16 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('source', 'diskMibPerSecond', one(parseDiskRate))
       .removedBy('none', 'default', '0'),
     flag('--disk-iops <n>', 'maximum IOPS of all its volumes together')
-      .sets('source', 'diskIops', whole(1, 10_000_000))
+      .sets('source', 'diskIops', wholeNumber(1, 10_000_000))
       .removedBy('none', 'default', '0'),
-  ].map((row) => row.ofGuest()),
+  ].map((row) => row.describesGuest()),
   'Network:': [
     flag(
       '--net <interface>',
       'interface: the name of a network, user, tap, bridge:BRIDGE, macvtap:LINK[:MODE] or none. Add ,network=NAME and ,address=IP to all but user, ,routed to tap, and ,mac=MAC or ,mac=auto to any',
     )
       .sets('source', 'interfaces', all(parseInterfaces))
-      .ofGuest(),
+      .describesGuest(),
     flag('--network <network>', 'with --flake: reserve addresses of a network, NAME[,address=IP]')
       .at('source', 'networks')
       .written({ repeats: true })
@@ -218,13 +222,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       )
       .removedBy('false'),
     flag('--feature <feature>', 'run only on hosts with this feature, for example kvm')
-      .sets('placement', 'features', each(plain))
+      .sets('placement', 'features', each(verbatim))
       .removedBy('none'),
     flag('--near <key=value>', 'affinity: run only beside another VM with this label')
-      .sets('placement', 'near', each(pair))
+      .sets('placement', 'near', each(labelPair))
       .removedBy('none'),
     flag('--apart <key=value>', 'anti-affinity: never run beside another VM with this label')
-      .sets('placement', 'apart', each(pair))
+      .sets('placement', 'apart', each(labelPair))
       .removedBy('none'),
     flag('--at-most <limit>', 'limit VMs with a label per host or zone: N:KEY=VALUE[:host|zone]')
       .sets('placement', 'limits', each(parseLimit))
@@ -242,7 +246,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('placement', 'pack', each(parseAffinity))
       .removedBy('none'),
     flag('--cost-weight <weight>', 'prefer cheap hosts, 1 to 1000')
-      .sets('placement', 'costWeight', whole(1, WEIGHT_MAX))
+      .sets('placement', 'costWeight', wholeNumber(1, WEIGHT_MAX))
       .removedBy('default'),
   ],
   'Priority and high availability (HA):': [
@@ -321,10 +325,10 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('health', 'timeoutSeconds', SECONDS)
       .removedBy('default'),
     flag('--health-failures <n>', 'failed checks in a row until the VM is unhealthy (default: 3)')
-      .sets('health', 'failures', whole(1, 100))
+      .sets('health', 'failures', wholeNumber(1, 100))
       .removedBy('default'),
     flag('--health-successes <n>', 'successful checks in a row until it is healthy again (default: 1)')
-      .sets('health', 'successes', whole(1, 100))
+      .sets('health', 'successes', wholeNumber(1, 100))
       .removedBy('default'),
     flag(
       '--restart <policy>',
@@ -333,7 +337,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .sets('restart', 'policy', oneOf(RESTART_POLICIES))
       .removedBy('default'),
     flag('--restart-max <n>', 'give up after this many restarts within the window (default: 10)')
-      .sets('restart', 'maxRestarts', whole(1, 64))
+      .sets('restart', 'maxRestarts', wholeNumber(1, 64))
       .removedBy('default'),
     flag('--restart-window <duration>', 'window in which restarts are counted (default: 10m)')
       .sets('restart', 'windowSeconds', SECONDS)

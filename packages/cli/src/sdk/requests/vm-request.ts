@@ -13,7 +13,7 @@ import { parseNetworkChoice } from './network.ts';
 import { nameInProject } from './project-name.ts';
 import { withDefaults } from './vm-defaults.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
-import { type AskedVolume, parseDisk, parseVolume, type VolumeInput } from './volume.ts';
+import { type ParsedVolume, parseDisk, parseVolume, type VolumeInput } from './volume.ts';
 
 /**
  * The unparsed flags of a VM. This type lists only those that code reads directly, outside the table in `vm-flags.ts`.
@@ -57,20 +57,20 @@ export type FindVolume = (ref: string) => Promise<KnownVolume>;
 type KnownVolumes = ReadonlyMap<string, KnownVolume>;
 
 /** A volume as the API takes it. A copy has the size and file system of the original. */
-function volumeInput(asked: AskedVolume, found: KnownVolumes): VolumeInput {
-  const { from, sizeMib } = asked;
-  const known = from === undefined ? undefined : found.get(from);
-  if (from !== undefined && known === undefined) {
+function volumeInput(parsed: ParsedVolume, originals: KnownVolumes): VolumeInput {
+  const { from, sizeMib } = parsed;
+  const original = from === undefined ? undefined : originals.get(from);
+  if (from !== undefined && original === undefined) {
     throw new UsageError(`--volume: from= works only for a single new VM`);
   }
-  const size = sizeMib ?? known?.sizeMib;
-  if (size === undefined) throw new UsageError(`--volume: ${asked.name} needs a size`);
-  if (known === undefined) return { ...asked, sizeMib: size };
-  if (known.fsType === 'share')
+  const size = sizeMib ?? original?.sizeMib;
+  if (size === undefined) throw new UsageError(`--volume: ${parsed.name} needs a size`);
+  if (original === undefined) return { ...parsed, sizeMib: size };
+  if (original.fsType === 'share')
     throw new UsageError(
-      `--volume: ${known.uid} holds a share, and is not a disk: attach it to a VM with \`n3xctl volume attach\``,
+      `--volume: ${original.uid} holds a share, and is not a disk: attach it to a VM with \`n3xctl volume attach\``,
     );
-  return { ...asked, sizeMib: size, fsType: asked.fsType ?? known.fsType, from: known.uid };
+  return { ...parsed, sizeMib: size, fsType: parsed.fsType ?? original.fsType, from: original.uid };
 }
 
 /** The volumes to copy from, by their names in the flags. */
@@ -88,12 +88,13 @@ async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): 
 export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
   const fields: Fields = { spec: {}, source: {}, boot: {}, placement: {}, health: {}, restart: {} };
   const { spec, source } = fields;
-  const given = {
+  // `--zone ZONE` is short for `--require zone=ZONE`.
+  const expandedFlags = {
     ...flags,
     require: [...(flags.require ?? []), ...textsOf(flags, 'zone').map((zone) => `zone=${zone}`)],
   };
   for (const { name, write } of VM_FLAGS) {
-    const texts = textsOf(given, name);
+    const texts = textsOf(expandedFlags, name);
     if (texts.length > 0) write?.(fields, texts, base);
   }
   const volumes = withDisk(
@@ -119,7 +120,7 @@ export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = n
 }
 
 /** Whether flags have set a field of this part. */
-export function isSet(part: object): boolean {
+export function hasFields(part: object): boolean {
   return Object.keys(part).length > 0;
 }
 
@@ -187,9 +188,9 @@ export async function vmRequest(
   findVolume?: FindVolume,
   findKeys: () => Promise<readonly string[]> = async () => [],
 ): Promise<VmCreateRequest> {
-  const inline = guestFlags(flags);
-  if (flags.flake !== undefined && inline.length > 0) {
-    throw new UsageError(`--flake defines the whole guest and cannot go with ${inline.join(', ')}`);
+  const guestFlagNames = guestFlags(flags);
+  if (flags.flake !== undefined && guestFlagNames.length > 0) {
+    throw new UsageError(`--flake defines the whole guest and cannot go with ${guestFlagNames.join(', ')}`);
   }
   if (flags.flake === undefined && flags.network !== undefined) {
     throw new UsageError('--network goes with --flake; without a flake use --net network=NAME');
@@ -198,21 +199,21 @@ export async function vmRequest(
     fieldsOf(flags, base, await findVolumes(flags, findVolume)),
     flags,
   );
-  const asked: SpecInput = {
+  const requested: SpecInput = {
     source:
       flags.flake === undefined
         ? { kind: 'inline', ...source }
         : flakeSource(nameInProject(name), flags.flake, flags.network, base),
-    ...(isSet(placement) && { placement }),
+    ...(hasFields(placement) && { placement }),
     ...spec,
-    ...(isSet(health) && { health }),
-    ...(isSet(restart) && { restart }),
+    ...(hasFields(health) && { health }),
+    ...(hasFields(restart) && { restart }),
   };
   const needsKeys =
     flags.flake === undefined && flags.sshKey === undefined && flags.ssh !== false && source.boot?.cloudInit !== false;
   return {
     name,
-    spec: withDefaults(asked, flags, needsKeys ? await findKeys() : []),
+    spec: withDefaults(requested, flags, needsKeys ? await findKeys() : []),
     power: flags.start ? 'running' : 'stopped',
   };
 }

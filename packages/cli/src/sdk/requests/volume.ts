@@ -12,7 +12,7 @@ type InlineInput = Extract<VmSpecInput['source'], { kind: 'inline' }>;
 export type VolumeInput = NonNullable<InlineInput['volumes']>[number];
 
 /** A parsed `--volume`. It may lack a size, because a copy takes its size and file system from the volume in `from`. */
-export type AskedVolume = Omit<VolumeInput, 'sizeMib'> & { readonly sizeMib?: number };
+export type ParsedVolume = Omit<VolumeInput, 'sizeMib'> & { readonly sizeMib?: number };
 
 const EXAMPLES = 'for example data:10G:/var/lib/data:ext4, or name=data,size=10G,mount=/var/lib/data,pool=fast,keep';
 
@@ -52,7 +52,7 @@ export function parseMountPoint(flag: string, text: string): string {
 }
 
 /** Reads `NAME:SIZE[:MOUNT[:FSTYPE]]`. */
-function parseShort(flag: string, text: string): AskedVolume {
+function parseShort(flag: string, text: string): ParsedVolume {
   const [name, size, mount, fsType, ...rest] = text.split(':');
   if (!name || !size || rest.length > 0 || mount === '' || fsType === '') {
     throw new UsageError(`${flag}: "${text}" is not NAME:SIZE[:MOUNT[:FSTYPE]], ${EXAMPLES}`);
@@ -77,6 +77,7 @@ function parsePairs(flag: string, text: string): Map<string, string> {
       throw new UsageError(`${flag}: "${key}" is not one of ${KEYS.join(', ')}, ${EXAMPLES}`);
     }
     if (values.has(key)) throw new UsageError(`${flag}: ${key} is given twice`);
+    // `keep` must have no value, and every other key must have one.
     if ((key === 'keep') !== at < 0) {
       throw new UsageError(key === 'keep' ? `${flag}: keep takes no value` : `${flag}: ${key} needs a value`);
     }
@@ -86,7 +87,7 @@ function parsePairs(flag: string, text: string): Map<string, string> {
 }
 
 /** Reads `NAME:SIZE[:MOUNT[:FSTYPE]]` or `name=NAME,size=SIZE[,mount=PATH][,fs=TYPE][,pool=POOL][,keep][,from=VOLUME]`. Throws `UsageError`; `flag` is named in it. */
-export function parseVolume(text: string, flag = '--volume'): AskedVolume {
+export function parseVolume(text: string, flag = '--volume'): ParsedVolume {
   if (!/^[a-z]+=/.test(text)) return parseShort(flag, text);
   const values = parsePairs(flag, text);
   const [name, size, mount, fsType] = ['name', 'size', 'mount', 'fs'].map((key) => values.get(key));

@@ -34,7 +34,7 @@ function errorAt(node: Node | undefined, code: YAMLParseError['code'], message: 
   return new YAMLParseError([offset, offset], code, message);
 }
 
-function checkKeys(node: Node): void {
+function assertUniqueKeys(node: Node): void {
   const seen = new Set<unknown>();
   for (const { key } of isMap(node) ? node.items : []) {
     if (!isScalar(key)) continue;
@@ -46,7 +46,7 @@ function checkKeys(node: Node): void {
 /** Replaces each alias by the node of its anchor, within the limits on size and depth. */
 class Expansion {
   readonly #anchors = new Map<string, Expanded>();
-  #added = 0;
+  #valuesAdded = 0;
 
   run(document: Document): void {
     this.#anchors.clear();
@@ -64,7 +64,7 @@ class Expansion {
     if (!isNode(node)) return { node, size: 1, height: 0 };
     if (isAlias(node)) return this.#resolveAlias(node, node.source, depth);
     if (depth > DEPTH_MAX) throw errorAt(node, 'RESOURCE_EXHAUSTION', TOO_DEEP);
-    checkKeys(node);
+    assertUniqueKeys(node);
     const expanded = { node, size: 1, height: 0 };
     if (isScalar(node)) expanded.size += (node.source?.length ?? 0) / CHARACTERS_PER_VALUE;
     const items: unknown[] = isCollection(node) ? node.items : [];
@@ -88,8 +88,8 @@ class Expansion {
         `a value that begins with * is an alias, and no anchor &${name} comes before it`,
       );
     if (depth + found.height > DEPTH_MAX) throw errorAt(alias, 'RESOURCE_EXHAUSTION', TOO_DEEP);
-    this.#added += found.size;
-    if (this.#added > EXPANSION_MAX) throw errorAt(alias, 'RESOURCE_EXHAUSTION', 'its aliases repeat too much');
+    this.#valuesAdded += found.size;
+    if (this.#valuesAdded > EXPANSION_MAX) throw errorAt(alias, 'RESOURCE_EXHAUSTION', 'its aliases repeat too much');
     return found;
   }
 }
@@ -113,7 +113,7 @@ export function readYaml(text: string, options: Parameters<typeof parseAllDocume
   }
   const expansion = new Expansion();
   for (const document of documents) {
-    // yq writes the key << with its tag.
+    // Ignore the error about a merge key that has its tag (`!!merge <<`), because yq writes it that way.
     const errors = document.errors.filter(
       ({ code, pos }) => code !== 'NON_STRING_KEY' || !text.startsWith('!!merge <<', pos[0]),
     );

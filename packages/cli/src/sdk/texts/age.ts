@@ -23,6 +23,6 @@ export function formatTime(atMs: number): string {
   if (offset === 0) return `${local}Z`;
   const hours = Math.floor(Math.abs(offset) / 60);
   const minutes = Math.abs(offset) % 60;
-  const two = (part: number) => String(part).padStart(2, '0');
-  return `${local}${offset < 0 ? '-' : '+'}${two(hours)}:${two(minutes)}`;
+  const twoDigits = (part: number) => String(part).padStart(2, '0');
+  return `${local}${offset < 0 ? '-' : '+'}${twoDigits(hours)}:${twoDigits(minutes)}`;
 }

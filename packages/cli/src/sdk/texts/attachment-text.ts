@@ -7,7 +7,7 @@ import type { Forward, Interface } from '@n3x/core/model/vm/vm';
 export const USER_NETWORK = 'User networking with NAT';
 
 /** Describes what a NIC is connected to. */
-export function cardPlace(card: Interface): string {
+export function nicConnectionText(card: Interface): string {
   if (card.type === 'user') return USER_NETWORK;
   const { network } = card;
   if (card.type === 'tap' && !card.routed) return network ?? 'A tap without a network';
@@ -16,8 +16,8 @@ export function cardPlace(card: Interface): string {
   return network === undefined ? `The ${how}` : `${network} (${how})`;
 }
 
-/** The addresses of the card at a position. */
-export function cardAddresses(vm: VmView, position: number): string[] {
+/** The addresses of the NIC at a position in the VM's list of interfaces. */
+export function nicAddresses(vm: VmView, position: number): string[] {
   return addressTexts(vm, vm.allocation.addresses?.filter((one) => one.position === position) ?? []);
 }
 

@@ -1,7 +1,7 @@
 /** Backup schedules and jobs in a few words. */
 import type { BackupView, JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
-import type { Standing } from '@n3x/core/model/backup/backup-maintenance';
-import { isAhead } from '@n3x/core/model/volume/copies';
+import type { MaintenanceStatus } from '@n3x/core/model/backup/backup-maintenance';
+import { isInFuture } from '@n3x/core/model/volume/copies';
 import { formatAge, formatSpan } from './age.ts';
 import { formatBytes } from './memory.ts';
 
@@ -27,7 +27,8 @@ export function jobVm({ type, vm, creates }: JobView): string | undefined {
   return type === 'test' ? vm : (creates?.name ?? vm);
 }
 
-function doingText({ state, host, waitsFor, paused }: JobView): string {
+/** Says where an active job runs, or what it waits for. */
+function activityText({ state, host, waitsFor, paused }: JobView): string {
   if (state !== 'waiting') return `runs on ${host}`;
   if (waitsFor?.name !== undefined) return `waits for job ${waitsFor.name} (${waitsFor.type})`;
   if (waitsFor !== undefined) return `waits for a job of another project (${waitsFor.type})`;
@@ -38,7 +39,7 @@ function doingText({ state, host, waitsFor, paused }: JobView): string {
 export function progressText(job: JobView): string {
   const { bytes, progress, paused } = job;
   const parts = [
-    doingText(job),
+    activityText(job),
     progress !== undefined && `${Math.floor(progress.percent)}%`,
     bytes > 0 && `${formatBytes(bytes)} so far`,
     progress?.leftMs !== undefined && `about ${formatSpan(progress.leftMs)} left`,
@@ -46,20 +47,20 @@ export function progressText(job: JobView): string {
   return `${parts.filter(Boolean).join(', ')}${paused === undefined ? '' : `; it was interrupted: ${paused.message}`}`;
 }
 
-/** When a maintenance task last passed, such as `3h ago`. */
-export function passedText({ passedAtMs }: Standing, nowMs: number): string {
+/** When a maintenance task (copying, verifying or testing backups) last passed, such as `3h ago`. */
+export function passedText({ passedAtMs }: MaintenanceStatus, nowMs: number): string {
   if (passedAtMs === null) return 'never';
-  return isAhead(passedAtMs, nowMs) ? 'in the future' : `${formatAge(passedAtMs, nowMs)} ago`;
+  return isInFuture(passedAtMs, nowMs) ? 'in the future' : `${formatAge(passedAtMs, nowMs)} ago`;
 }
 
 /** What a maintenance task does, and when it has last passed. */
-export function maintenanceText({ settings }: ScheduleView, one: Standing, nowMs: number): string {
+export function maintenanceText({ settings }: ScheduleView, task: MaintenanceStatus, nowMs: number): string {
   const what = {
-    copy: `to ${one.target}`,
-    verify: `${one.target} every ${settings.verifyDays}d`,
+    copy: `to ${task.target}`,
+    verify: `${task.target} every ${settings.verifyDays}d`,
     test: `each VM every ${settings.testDays}d`,
-  }[one.type];
-  return `${what}, ${one.passedAtMs === null ? 'not passed yet' : `passed ${passedText(one, nowMs)}`}`;
+  }[task.type];
+  return `${what}, ${task.passedAtMs === null ? 'not passed yet' : `passed ${passedText(task, nowMs)}`}`;
 }
 
 /** The cluster of a backup, with the first digits of its id: clusters may have the same name. */

@@ -14,7 +14,9 @@ type State =
   | { readonly at: 'text' }
   /** After 0xC2, the first UTF-8 byte of a C1 control character and of some printable characters. */
   | { readonly at: 'lead' }
+  // After ESC.
   | { readonly at: 'escape' }
+  // Inside a control sequence, which begins with `ESC [`.
   | { readonly at: 'control'; readonly parameters: number[] }
   /** Inside a control string, such as a window title. It ends at a bell, a newline or an escape. */
   | { readonly at: 'string' };
@@ -43,11 +45,14 @@ export class ControlFilter {
         shown.push(0xc2);
         return stepText(byte, shown);
       case 'escape':
+        // `ESC [` begins a control sequence. `ESC P`, `ESC X`, `ESC ]`, `ESC ^` and `ESC _` begin a control string.
         if (byte === 0x5b) return { at: 'control', parameters: [] };
         if ([0x50, 0x58, 0x5d, 0x5e, 0x5f].includes(byte)) return { at: 'string' };
+        // Skip intermediate bytes. Any other byte ends the sequence.
         return byte >= 0x20 && byte <= 0x2f ? state : TEXT;
       case 'control':
         if (byte === ESCAPE) return { at: 'escape' };
+        // A byte in this range is the final byte of the sequence.
         if (byte >= 0x40 && byte <= 0x7e) {
           // Only SGR (`ESC [ ... m`), which sets colours and text styles, is passed on.
           if (byte === 0x6d && state.parameters.length <= PARAMETERS_MAX) {

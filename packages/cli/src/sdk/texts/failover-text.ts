@@ -6,7 +6,9 @@ export interface DataPlaces {
   readonly spec: Pick<VmView['spec'], 'maxLossSeconds' | 'disposable'>;
   readonly volumes?: readonly { readonly created: boolean; readonly mirror?: object | undefined }[] | undefined;
   readonly replicas?: object | undefined;
+  /** The places where the guest keeps data. `keeping: 'host'` marks a place on the host, outside any volume. */
   readonly data?: VmView['data'];
+  /** The host that may hold data of the VM outside its volumes. */
   readonly home?: object | undefined;
   readonly status?: { readonly evaluated?: { readonly disks?: number | undefined } | undefined };
 }
@@ -21,9 +23,10 @@ export function volumesWaitText({ spec, volumes = [], replicas, data, home, stat
     return 'it waits for its host, which has data outside of volumes';
   if (spec.maxLossSeconds !== undefined) return undefined;
   if (replicas !== undefined) return 'it waits for its host, or for your failover to its replica';
-  // Before command format 8 a view has no `data` list, so the evaluated number of disks decides.
-  const isDiskless = data !== undefined || (spec.disposable === undefined && status?.evaluated?.disks === 0);
-  if (home !== undefined && !isDiskless) return 'it waits for its host, where its own flake may keep data';
+  // A cluster whose log uses a command format before version 8 reports no `data` list, so the evaluated number of disks
+  // decides. If there is a list, the check above has found no data on the host.
+  const hasNoHostData = data !== undefined || (spec.disposable === undefined && status?.evaluated?.disks === 0);
+  if (home !== undefined && !hasNoHostData) return 'it waits for its host, where its own flake may keep data';
   if (!volumes.some(({ created, mirror }) => created && mirror === undefined)) return undefined;
   return 'it waits for its host, which has its volumes. On a pool with snapshots, --max-loss replicates them for a failover';
 }

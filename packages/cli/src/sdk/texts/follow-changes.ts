@@ -31,6 +31,7 @@ export function rollbackText({ rollback }: FollowDetail['settings']): string {
 /** What a host has yet to do: `reboot`, or `switching (live)`. Empty if nothing. */
 export function hostPendingText({ pending }: FollowedHost): string {
   if (pending === null) return '';
+  // `way` is how the host takes its new system: live, or by a reboot.
   const { step, way } = pending;
   if (step === 'ready') return way === 'reboot' ? 'reboot' : 'switch';
   return way === null ? step : `${step} (${way})`;
@@ -57,11 +58,12 @@ export function approvalText({ approval, objects, notes = [] }: FollowDetail): s
       'needs another approval if it deletes anything',
     ];
   const effects = objects.flatMap(({ kind, name, pending }) => {
+    // Without a deletion, the only effect to approve is an empty volume where a former guest has left one behind.
     if (!pending?.deletes) return pending?.startsEmpty ? `gives ${kind} ${name} an empty volume beside a kept one` : [];
     if (pending.action === 'delete') return `deletes ${kind} ${name}`;
     const fields = pending.fields.length === 0 ? '' : `, by a change of ${pending.fields.join(', ')}`;
     return `deletes ${kind === 'vmset' ? 'VMs or data' : 'data'} of ${kind} ${name}${fields}`;
   });
-  const own = notes.filter(({ commit }) => commit === approval?.commit);
-  return [...effects, ...own.map(({ kind, name, message }) => `${kind} ${name}: ${message}`)];
+  const commitNotes = notes.filter(({ commit }) => commit === approval?.commit);
+  return [...effects, ...commitNotes.map(({ kind, name, message }) => `${kind} ${name}: ${message}`)];
 }

@@ -23,19 +23,19 @@ export function reportFields(guest: GuestReport, wide = true): [string, string |
   const keys = rootKeys?.map(
     ({ fingerprint, comment, isInSpec }) => `${comment || fingerprint}${isInSpec ? '' : ' (not in the spec)'}`,
   );
-  const detail = (text: string | undefined, matters = false) => (wide || matters ? text : undefined);
-  const isOff = Math.abs(clockOffsetMs ?? 0) >= CLOCK_TOLERANCE_MS;
+  const ifWide = (text: string | undefined, showAnyway = false) => (wide || showAnyway ? text : undefined);
+  const isClockWrong = Math.abs(clockOffsetMs ?? 0) >= CLOCK_TOLERANCE_MS;
   return [
-    ['Guest agent', guest.problem?.message ?? detail(guest.agentVersion)],
+    ['Guest agent', guest.problem?.message ?? ifWide(guest.agentVersion)],
     ['Guest system', [system, kernel && `kernel ${kernel}`].filter(Boolean).join(', ')],
-    ['Guest name', detail(guest.hostName)],
+    ['Guest name', ifWide(guest.hostName)],
     ['Guest IPs', addresses?.map(({ address, prefix, link }) => `${address}/${prefix} on ${link}`).join(', ')],
     ['Guest disks', fileSystems?.map((one) => `${one.mountPoint} ${freeText(one)}`).join(', ')],
     ['Guest memory', memory && freeText(memory)],
-    ['Guest clock', clockOffsetMs === undefined ? undefined : detail(clockText(clockOffsetMs), isOff)],
+    ['Guest clock', clockOffsetMs === undefined ? undefined : ifWide(clockText(clockOffsetMs), isClockWrong)],
     [
       'Keys of root',
-      detail(
+      ifWide(
         keys && (keys.join(', ') || 'none'),
         rootKeys?.some(({ isInSpec }) => !isInSpec),
       ),

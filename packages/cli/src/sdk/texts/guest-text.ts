@@ -44,24 +44,24 @@ export function filesText(source: InlineSource, noteCodes: readonly string[] = [
   if (keepsAllFiles(source)) return isInMemory ? 'keeps its files only in a pool on a disk' : 'keeps all its files';
   const { volumes, modules } = source;
   const paths = volumes.flatMap(({ mountPoint }) => mountPoint ?? []);
-  const own = modules.length === 0 ? '' : ', except for what its modules mount';
-  if (paths.length === 0) return `starts empty each time${own} (${remedy} keeps its files)`;
+  const modulesNote = modules.length === 0 ? '' : ', except for what its modules mount';
+  if (paths.length === 0) return `starts empty each time${modulesNote} (${remedy} keeps its files)`;
   const kept = isInMemory
     ? `the files in ${paths.join(', ')} only in a pool on a disk`
     : `only the files in ${paths.join(', ')}`;
-  return printable(`keeps ${kept}, the rest starts empty each time${own}`);
+  return printable(`keeps ${kept}, the rest starts empty each time${modulesNote}`);
 }
 
 /** Sizes, network, volumes and login in one line that ends with the command to log in; empty for a VM with a flake of the user's. */
 export function guestText({ name, spec }: Pick<VmView, 'name' | 'spec'>, noteCodes?: readonly string[]): string {
   const { source, vcpu, memoryMib } = spec;
   if (source.kind === 'flake') return '';
-  const has = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source, noteCodes)}`;
+  const summary = `${vcpu} vcpu, ${formatMemory(memoryMib)}, ${networkText(source)}${volumesText(source)}, ${filesText(source, noteCodes)}`;
   if (source.sshKeys === undefined && source.boot !== undefined)
-    return `${has}; its VNC console: n3xctl vm screen ${name}`;
+    return `${summary}; its VNC console: n3xctl vm screen ${name}`;
   if (source.sshKeys === undefined)
-    return `${has}, no ssh login (to add one: n3xctl vm update ${name} --ssh-key FILE); its console: n3xctl vm console ${name}`;
-  return `${has}, ssh login for ${keysText(source.sshKeys)}: n3xctl vm ssh ${name}`;
+    return `${summary}, no ssh login (to add one: n3xctl vm update ${name} --ssh-key FILE); its console: n3xctl vm console ${name}`;
+  return `${summary}, ssh login for ${keysText(source.sshKeys)}: n3xctl vm ssh ${name}`;
 }
 
 /** Where a guest comes from, in a few words. */

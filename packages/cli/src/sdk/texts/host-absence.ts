@@ -2,6 +2,10 @@
 import type { HostView } from '@n3x/core/api/schemas';
 import { TROUBLE_TEXT } from '@n3x/core/model/host/host-trouble-text';
 
+/**
+ * A host has `trouble` if it counts as unreachable although its messages reach the leader. `overloaded` is a more
+ * precise cause, and takes precedence.
+ */
 const TROUBLE_WORDS = { disk: 'slow disk', link: 'bad link', load: 'overloaded' } as const;
 
 /** The state of a host that counts as unreachable, in a word or two. */

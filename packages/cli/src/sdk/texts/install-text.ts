@@ -1,4 +1,4 @@
-/** Installs in words. The web page uses it too. */
+/** Describes the installs of new machines that boot from the network, for n3xctl and the web UI. */
 
 import type { Discovered, Discovery } from '@n3x/core/api/netboot-routes';
 
@@ -16,7 +16,7 @@ export function installText({ step, message, waitsFor }: InstallView): string {
   return step === 'failed' ? `failed: ${message}` : waitsFor || STEPS[step];
 }
 
-/** A machine, an install, or both. */
+/** A machine that n3x has discovered, its install, or both. */
 export interface NewMachine {
   readonly machine?: Discovered | undefined;
   readonly install?: InstallView | undefined;

@@ -5,7 +5,7 @@ export const formatMemory = roughSizeMib;
 
 /** A number of bytes in at most five characters, like `12B`, `3.4K` or `560M`. */
 export function formatBytes(bytes: number): string {
-  const power = Math.min(5, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const value = bytes / 1024 ** power;
-  return `${value.toFixed(power > 0 && value < 99.95 ? 1 : 0)}${'BKMGTP'[power]}`;
+  const unitIndex = Math.min(5, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const value = bytes / 1024 ** unitIndex;
+  return `${value.toFixed(unitIndex > 0 && value < 99.95 ? 1 : 0)}${'BKMGTP'[unitIndex]}`;
 }

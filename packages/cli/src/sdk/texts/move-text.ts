@@ -32,8 +32,9 @@ export function cpuText({ spec, status }: VmView): string | undefined {
 /** The lines of `vm show`. */
 export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
   const { liveObstacle, moveFailure, moving, status } = vm;
-  const cpu = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
-  const limit = vm.notLiveTo === undefined ? cpu : `, but not to ${vm.notLiveTo}`;
+  const cpuLimit = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
+  const limit = vm.notLiveTo === undefined ? cpuLimit : `, but not to ${vm.notLiveTo}`;
+  // `liveObstacle` is empty if a live migration is possible, and absent if that is unknown.
   const live = liveObstacle === '' ? `possible${limit}` : liveObstacle && `no, because ${liveObstacle}`;
   return [
     moving === undefined ? ['Live migration', live] : ['Move', moveText(vm)],

@@ -1,7 +1,10 @@
 /** Which volumes `volume prune` deletes. The web UI uses it too. */
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 
-/** Whether another volume has taken its place, and it still takes space. */
+/**
+ * Whether another volume has replaced this one, after a restore, a failover or `vm recreate-volumes`, and this one is
+ * not being deleted yet.
+ */
 export const isPrunable = ({ replaced, recreatedAs, state }: VolumeView): boolean =>
   (replaced ?? recreatedAs) !== undefined && state !== 'deleting';
 

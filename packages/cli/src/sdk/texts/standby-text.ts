@@ -8,11 +8,11 @@ export function standbyText({ ready, others, warning }: StandbyView): string {
   return [`ready on ${ready.join(', ')}`, ...others.map(({ host, message }) => `${host} ${message}`)].join('; ');
 }
 
-const RUNNER = { ready: 'ready', copies: 'copied first', builds: 'built first' } as const;
+const RUNNER_TEXTS = { ready: 'ready', copies: 'copied first', builds: 'built first' } as const;
 
 /** How the next host of a VM gets its runner. Empty for a VM that does not fail over. */
 export function runnerText({ runner }: Pick<VmFate, 'runner'>): string {
-  return runner === undefined ? '' : RUNNER[runner];
+  return runner === undefined ? '' : RUNNER_TEXTS[runner];
 }
 
 /** The warning about VMs that a failover would have to build. Undefined when there are none. */

@@ -16,8 +16,8 @@ export type Curve = readonly {
 /** The curve of a metric, or of its share of the metric `per`. */
 export function curveOf(points: readonly Point[], metric: Metric, per?: Metric): Curve {
   return points.map(({ atMs, samples, average, peak }) => {
-    const whole = per === undefined ? 1 : average[per];
-    const share = (value: number | undefined) => (value === undefined || !whole ? null : value / whole);
+    const denominator = per === undefined ? 1 : average[per];
+    const share = (value: number | undefined) => (value === undefined || !denominator ? null : value / denominator);
     return { atMs, samples, average: share(average[metric]), peak: share(peak[metric]) };
   });
 }

@@ -44,7 +44,7 @@ export interface Work {
 }
 
 /** The work of one object, with optional details. Undefined if the object is idle. */
-type Found = (Pick<Work, 'name' | 'work'> & Partial<Work>) | undefined;
+type ObjectWork = (Pick<Work, 'name' | 'work'> & Partial<Work>) | undefined;
 
 /**
  * Returns the operation that a VM is busy with, if any. The phase alone is not enough: a VM stays `running` until its
@@ -68,6 +68,7 @@ export function vmWork({
 /** What a host is busy with. */
 export function hostWork(host: HostView): string | undefined {
   const { membership, restarting, shutdownIndex, reachable, drain } = host;
+  // `membership` is the host's place in the Raft group. Joining and leaving count as work, but being lost does not.
   if (membership !== 'voter' && membership !== 'learner') return membership === 'lost' ? undefined : membership;
   if (shutdownIndex !== undefined) return reachable ? 'shutting down' : undefined;
   // If `restarting` has a cause, the host is not restarting: it only holds a longer lease.
@@ -81,17 +82,19 @@ export function countFinishedHosts({ total, steps }: RolloutView): number {
   return total - building - ready - draining - switching - keeping;
 }
 
-function ofRollout(rollout: RolloutView): Found {
+function rolloutWorkOf(rollout: RolloutView): ObjectWork {
   const { name, state, steps, total, createdAtMs: sinceMs } = rollout;
   if (state === 'planned' && steps.building) {
     return { name, work: 'planning', detail: `${total - steps.building} of ${total}`, sinceMs };
   }
+  // `returning` means that the hosts roll back.
   if (state !== 'running' && state !== 'stopping' && state !== 'returning') return undefined;
   return { name, work: 'rollout', detail: `${countFinishedHosts(rollout)} of ${total}`, sinceMs };
 }
 
-function ofFollow({ name, state, change, waitsOn }: FollowView): Found {
+function followWorkOf({ name, state, change, waitsOn }: FollowView): ObjectWork {
   if (state === 'fetching') return { name, work: state };
+  // A commit that waits for its maintenance window is not in progress.
   if (change === null || (state !== 'deploying' && state !== 'returning') || waitsOn === 'window') return undefined;
   return {
     name,
@@ -101,7 +104,7 @@ function ofFollow({ name, state, change, waitsOn }: FollowView): Found {
   };
 }
 
-function ofHost(host: HostView): Found {
+function hostWorkOf(host: HostView): ObjectWork {
   const { name, drain, restarting, vms } = host;
   const work = hostWork(host);
   if (work !== 'draining')
@@ -115,17 +118,17 @@ function ofHost(host: HostView): Found {
   };
 }
 
-function ofInstall(install: ObjectsByKind['install']): Found {
+function installWorkOf(install: ObjectsByKind['install']): ObjectWork {
   const { name, step, createdAtMs: sinceMs } = install;
   return step === 'failed' ? undefined : { name, work: 'installing', detail: installText(install), sinceMs };
 }
 
-function ofSet({ name, state, waitsFor: detail }: SetView): Found {
+function setWorkOf({ name, state, waitsFor: detail }: SetView): ObjectWork {
   if (state !== 'working' && state !== 'deleting') return undefined;
   return { name, work: state === 'working' ? 'updating' : state, detail };
 }
 
-function ofVm(vm: ObjectsByKind['vm']): Found {
+function vmWorkOf(vm: ObjectsByKind['vm']): ObjectWork {
   const { name, hostName: host, movingTo, phase, message, sinceMs } = vm;
   const work = vmWork(vm);
   if (work === undefined) return undefined;
@@ -141,7 +144,7 @@ function ofVm(vm: ObjectsByKind['vm']): Found {
   };
 }
 
-function ofVolume({ uid: name, state, host, move, restoring, growing, sizeMib }: VolumeView): Found {
+function volumeWorkOf({ uid: name, state, host, move, restoring, growing, sizeMib }: VolumeView): ObjectWork {
   if (state === 'deleting') return { name, work: state, host };
   if (state === 'lost') return undefined;
   if (move !== null) {
@@ -152,14 +155,15 @@ function ofVolume({ uid: name, state, host, move, restoring, growing, sizeMib }:
   return change && { name, work: restoring ? 'restoring' : 'growing', host, detail: change.problem ?? '' };
 }
 
-function ofSnapshot({ id: name, state, vm, hosts, atMs: sinceMs }: SnapshotView): Found {
-  const busy = hosts.find((one) => one.state === (state === 'pending' ? 'taking' : 'copying'));
-  if (state !== 'pending' && (state !== 'ready' || busy === undefined)) return undefined;
+/** A snapshot has work while it is being taken, and afterwards while a host copies it. */
+function snapshotWorkOf({ id: name, state, vm, hosts, atMs: sinceMs }: SnapshotView): ObjectWork {
+  const busyHost = hosts.find((one) => one.state === (state === 'pending' ? 'taking' : 'copying'));
+  if (state !== 'pending' && (state !== 'ready' || busyHost === undefined)) return undefined;
   const work = state === 'pending' ? 'snapshot' : 'replicating';
-  return { name, work, host: busy?.host ?? null, detail: busy?.problem ?? `of ${vm}`, sinceMs };
+  return { name, work, host: busyHost?.host ?? null, detail: busyHost?.problem ?? `of ${vm}`, sinceMs };
 }
 
-function ofJob(job: JobView): Found {
+function jobWorkOf(job: JobView): ObjectWork {
   const { name, type, state, host, target, progress, createdAtMs: sinceMs } = job;
   if (state !== 'waiting' && state !== 'running') return undefined;
   const done = progress === undefined ? '' : `, ${Math.floor(progress.percent)}%`;
@@ -167,33 +171,42 @@ function ofJob(job: JobView): Found {
   return { name, work: type, host, detail, sinceMs };
 }
 
-function ofImage({ name, state, message, hosts, createdAtMs: sinceMs }: ImageView): Found {
-  const busy = hosts.find(({ isWhole }) => !isWhole);
-  if (state === 'pending') return { name, work: 'adding', host: busy?.host ?? null, detail: message, sinceMs };
-  return state === 'ready' ? busy && { name, work: 'copying', host: busy.host, detail: busy.problem ?? '' } : undefined;
+/** An image has work while it is being added, and afterwards while one of its hosts lacks a complete copy. */
+function imageWorkOf({ name, state, message, hosts, createdAtMs: sinceMs }: ImageView): ObjectWork {
+  const busyHost = hosts.find(({ isWhole }) => !isWhole);
+  if (state === 'pending') return { name, work: 'adding', host: busyHost?.host ?? null, detail: message, sinceMs };
+  return state === 'ready'
+    ? busyHost && { name, work: 'copying', host: busyHost.host, detail: busyHost.problem ?? '' }
+    : undefined;
 }
 
-/** All work of these objects, the largest kinds of work first. A kind that the user may not see is left out. */
+/**
+ * Returns the work of all these objects, from cluster-wide operations down to single volumes and snapshots. The caller
+ * leaves out the kinds that the user may not see.
+ */
 export function workOf(
   lists: { readonly [Kind in keyof ObjectsByKind]?: readonly ObjectsByKind[Kind][] | undefined },
 ): Work[] {
-  const each = <Kind extends keyof ObjectsByKind>(kind: Kind, of: (object: ObjectsByKind[Kind]) => Found): Work[] =>
+  const collect = <Kind extends keyof ObjectsByKind>(
+    kind: Kind,
+    workOfObject: (object: ObjectsByKind[Kind]) => ObjectWork,
+  ): Work[] =>
     (lists[kind] ?? []).flatMap((object) => {
-      const found = of(object);
+      const found = workOfObject(object);
       if (found === undefined) return [];
       const { name, work, host = null, detail = '', sinceMs = null } = found;
       return { kind, name, work, host, detail, sinceMs };
     });
   return [
-    each('follow', ofFollow),
-    each('rollout', ofRollout),
-    each('host', ofHost),
-    each('install', ofInstall),
-    each('backup', ofJob),
-    each('image', ofImage),
-    each('vmset', ofSet),
-    each('vm', ofVm),
-    each('volume', ofVolume),
-    each('snapshot', ofSnapshot),
+    collect('follow', followWorkOf),
+    collect('rollout', rolloutWorkOf),
+    collect('host', hostWorkOf),
+    collect('install', installWorkOf),
+    collect('backup', jobWorkOf),
+    collect('image', imageWorkOf),
+    collect('vmset', setWorkOf),
+    collect('vm', vmWorkOf),
+    collect('volume', volumeWorkOf),
+    collect('snapshot', snapshotWorkOf),
   ].flat();
 }

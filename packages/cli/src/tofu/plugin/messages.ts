@@ -14,15 +14,21 @@ import type { Message, Received } from './protobuf.ts';
 const NESTING = { single: 1, list: 2, map: 4 };
 const SEVERITY = { error: 1, warning: 2 };
 
+/** The type in tofu's notation, such as `"string"` or `["list", "string"]`. */
 function typeOf(shape: Shape): unknown {
   return 'of' in shape ? [shape.type, typeOf(shape.of)] : shape.type;
 }
 
+/** A `Schema.Attribute`. Its fields: 1 name, 2 type, 4 required, 5 optional, 6 computed, 7 sensitive, 11 write-only. */
 function attribute({ name, shape, use, isSensitive, isWriteOnly }: Field): Message {
   const uses = { 4: use === 'required', 5: use === 'optional', 6: use === 'computed' };
   return { 1: name, 2: JSON.stringify(typeOf(shape)), ...uses, 7: isSensitive, 11: isWriteOnly };
 }
 
+/**
+ * A `Schema.Block`. Field 2 has its attributes, and field 3 its nested blocks, each with 1 name, 2 block and 3 nesting
+ * mode.
+ */
 function block({ fields }: ObjectShape): Message {
   const nested = fields.flatMap(({ name, shape }) => {
     const inner = blockOf(shape);
@@ -47,7 +53,7 @@ export function valuesIn(shape: ObjectShape, message: Received): Values | undefi
   return isRecord(values) ? values : undefined;
 }
 
-/** An `AttributePath`. */
+/** An `AttributePath`. Each step is an attribute name (field 1), a map key (2) or a list index (3). */
 export function pathMessage(shape: ObjectShape, path: Path): Message {
   const steps = stepsAlong(shape, path).map((step): Message => {
     if (typeof step === 'object') return { 1: step.name };

@@ -1,13 +1,16 @@
-/** MessagePack as tofu uses it: JSON's values, and two extensions for an unknown value. */
+/**
+ * Encodes and decodes MessagePack as tofu uses it: JSON's values, and two extensions for a value that is unknown until
+ * the apply.
+ */
 import { addExtension, Packr } from 'msgpackr/pack';
 import { mapParts, UNKNOWN } from '../values/paths.ts';
 
 /** The extension for an unknown value with hints, such as its prefix. A provider may drop them. */
-const REFINED = 12;
+const REFINED_UNKNOWN = 12;
 
 // msgpackr registers extensions for the whole process. So extension 0, the plain unknown value, keeps its meaning in
 // msgpackr: `undefined`.
-addExtension({ type: REFINED, unpack: () => undefined });
+addExtension({ type: REFINED_UNKNOWN, unpack: () => undefined });
 
 const packr = new Packr({ useRecords: false, variableMapSize: true, int64AsType: 'number' });
 

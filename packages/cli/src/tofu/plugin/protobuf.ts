@@ -8,8 +8,9 @@ export interface Message {
   readonly [field: number]: Item | Item[] | undefined;
 }
 
+/** The wire types. The tag of a field is its number times 8, plus its wire type. */
 const VARINT = 0;
-const WITH_LENGTH = 2;
+const LENGTH_DELIMITED = 2;
 
 function varint(value: number): number[] {
   return value < 128 ? [value] : [128 + (value % 128), ...varint(Math.floor(value / 128))];
@@ -21,7 +22,7 @@ function encodeField(field: number, item: Item | undefined): Buffer[] {
     return [Buffer.of(...varint(field * 8 + VARINT), ...varint(Number(item)))];
   }
   const bytes = typeof item === 'string' || Buffer.isBuffer(item) ? Buffer.from(item) : encodeMessage(item);
-  return [Buffer.of(...varint(field * 8 + WITH_LENGTH), ...varint(bytes.length)), bytes];
+  return [Buffer.of(...varint(field * 8 + LENGTH_DELIMITED), ...varint(bytes.length)), bytes];
 }
 
 /** The bytes of a message. */
@@ -40,14 +41,14 @@ export class Received {
   /** Throws if the message is cut off. */
   constructor(bytes: Buffer) {
     let at = 0;
-    const next = (): number => {
+    const readVarint = (): number => {
       const byte = bytes.readUInt8(at++);
-      return byte < 128 ? byte : byte - 128 + 128 * next();
+      return byte < 128 ? byte : byte - 128 + 128 * readVarint();
     };
     while (at < bytes.length) {
-      const tag = next();
-      const value = next();
-      const hasLength = tag % 8 === WITH_LENGTH;
+      const tag = readVarint();
+      const value = readVarint();
+      const hasLength = tag % 8 === LENGTH_DELIMITED;
       assert(hasLength ? at + value <= bytes.length : tag % 8 === VARINT, 'a field is whole, and of a known type');
       this.#fields.set(tag >>> 3, hasLength ? bytes.subarray(at, at + value) : value);
       if (hasLength) at += value;

@@ -74,9 +74,11 @@ export async function listen(
   const directory = await mkdtemp(join(tmpdir(), 'n3x-tofu-'));
   const socket = join(directory, 's');
   await once(server.listen(socket), 'listening');
-  const anchor = new X509Certificate(anchorCertificate(privateKey)).raw.toString('base64').replaceAll('=', '');
+  // The handshake line has the plugin system's version, the provider protocol's version, the socket, and the
+  // certificate that tofu must trust.
+  const caCertificate = new X509Certificate(anchorCertificate(privateKey)).raw.toString('base64').replaceAll('=', '');
   return {
-    handshake: `1|6|unix|${socket}|grpc|${anchor}\n`,
+    handshake: `1|6|unix|${socket}|grpc|${caCertificate}\n`,
     async close() {
       server.close();
       for (const session of sessions) session.close();

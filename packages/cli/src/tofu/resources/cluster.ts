@@ -18,7 +18,10 @@ export interface ClusterOptions {
   readonly formerClusterId?: string | undefined;
 }
 
-/** Time in ms between two checks. Ten waits together stay below the rate limit of a key. */
+/**
+ * Time in ms between two checks of a wait. Ten waits together stay below the rate limit of a key. `clearCacheIfOld` also
+ * keeps lists that are younger than this.
+ */
 const PAUSE_MS = 500;
 
 /** One cluster. All its reads are linearizable. */
@@ -35,8 +38,8 @@ export class Cluster {
   readonly states = new Map<string, Values>();
   /** The objects that this run has planned to create, by the same keys. */
   readonly coming = new Set<string>();
-  #changes = 0;
-  #forgottenAtMs = performance.now();
+  #cacheVersion = 0;
+  #clearedAtMs = performance.now();
   #id: Promise<string> | undefined;
 
   constructor(context: Context, options: ClusterOptions) {
@@ -44,31 +47,31 @@ export class Cluster {
     this.options = options;
   }
 
-  /** Wraps `read` so that its answer is cached until the next `forget`. */
+  /** Wraps `read` so that its answer is cached until the next `clearCache`. */
   #cached<T>(read: () => Promise<T>): () => Promise<T> {
     let last: { readonly changes: number; readonly answer: Promise<T> } | undefined;
     return () => {
-      if (last?.changes !== this.#changes) last = { changes: this.#changes, answer: read() };
+      if (last?.changes !== this.#cacheVersion) last = { changes: this.#cacheVersion, answer: read() };
       return last.answer;
     };
   }
 
   /** Drops the cached lists, because they may be out of date. */
-  forget(): void {
-    this.#changes += 1;
-    this.#forgottenAtMs = performance.now();
+  clearCache(): void {
+    this.#cacheVersion += 1;
+    this.#clearedAtMs = performance.now();
   }
 
   /** Drops the cached lists unless they are recent, so that concurrent calls still share them. */
-  forgetOld(): void {
-    if (performance.now() - this.#forgottenAtMs >= PAUSE_MS) this.forget();
+  clearCacheIfOld(): void {
+    if (performance.now() - this.#clearedAtMs >= PAUSE_MS) this.clearCache();
   }
 
   /**
    * Returns the cluster's id. Rejects if `stored`, the id in the state, is that of a different cluster. In the wrong
    * cluster, objects would seem gone, or unrelated objects with the same names would be deleted.
    */
-  async identify(stored: unknown): Promise<string> {
+  async checkedClusterId(stored: unknown): Promise<string> {
     this.#id ??= this.context.call('whoami').then(({ cluster }) => cluster.id);
     const id = await this.#id;
     if (stored === undefined || stored === id || stored === this.options.formerClusterId) return id;
@@ -80,7 +83,7 @@ export class Cluster {
    * Rejects unless the caller may list this kind in the project. Only then does absence from a list mean that an object
    * is gone.
    */
-  async requireSight(kind: string, project: string): Promise<void> {
+  async assertMayList(kind: string, project: string): Promise<void> {
     const { allowed, message } = await this.context.call('can', { query: { action: `${kind}.list`, project } });
     if (!allowed) throw new N3xError(ERROR_CODES.forbidden, message);
   }
@@ -91,10 +94,10 @@ export class Cluster {
   }
 
   /** Waits for a condition. Rejects as {@link poll} does. */
-  async until(waitStatus: WaitStatus, holds: () => Promise<boolean>): Promise<void> {
+  async until(waitStatus: WaitStatus, condition: () => Promise<boolean>): Promise<void> {
     await poll(this.context, {
       deadline: this.deadline(),
-      check: async () => (await holds()) || undefined,
+      check: async () => (await condition()) || undefined,
       onRetry: (text) => this.context.note(text),
       waitStatus: () => waitStatus,
       pauseMs: PAUSE_MS,

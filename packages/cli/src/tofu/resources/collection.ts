@@ -29,19 +29,23 @@ interface Change extends PromiseWithResolvers<PlanView> {
 /** The waiting changes. A cluster has an entry while {@link drain} runs. */
 const QUEUES = new WeakMap<Cluster, Change[]>();
 
+/**
+ * The request that declares these objects in the collection `tofu`. `take` lets it take over objects that were made by
+ * hand or by another collection.
+ */
 function requestFor(objects: Declaration[]) {
   const name = qualifiedName(projectOf(objects[0]?.name ?? ''), 'tofu');
   return { params: { name }, body: { objects, take: true } };
 }
 
-function partOf({ objects }: PlanView, { kind, name }: Declaration): Planned {
+function plannedObject({ objects }: PlanView, { kind, name }: Declaration): Planned {
   const planned = objects.find((one) => one.kind === kind && one.name === name);
   assert(planned !== undefined, 'a plan has each declared object');
   return planned;
 }
 
 /** Throws if the plan refuses the object, or if the object exists although it should be new, or the reverse. */
-function requireAsAsked({ kind, name, action, notes, fields, errorCode }: Planned, isNew: boolean): void {
+function assertPlannedAsExpected({ kind, name, action, notes, fields, errorCode }: Planned, isNew: boolean): void {
   // A refusal names fields only if the object exists.
   if (isNew && (action === 'refuse' ? fields.length > 0 : action !== 'create')) throw existsAlready(kind, name);
   if (action === 'refuse') throw new N3xError(errorCode ?? ERROR_CODES.refused, `${kind} ${name}: ${notes[0]}`);
@@ -54,10 +58,10 @@ function requireAsAsked({ kind, name, action, notes, fields, errorCode }: Planne
 async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 1): Promise<PlanView> {
   const { params, body } = requestFor(changes.map(({ object }) => object));
   const plan = await cluster.context.call('planCollection', { params, body });
-  for (const { object, isNew } of changes) requireAsAsked(partOf(plan, object), isNew);
+  for (const { object, isNew } of changes) assertPlannedAsExpected(plannedObject(plan, object), isNew);
   try {
     const { index } = await cluster.context.call('applyCollection', { params, body: { ...body, plan: plan.id } });
-    cluster.forget();
+    cluster.clearCache();
     return { ...plan, index };
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.conflict || attempt === ATTEMPTS_MAX) throw error;
@@ -70,7 +74,7 @@ async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 
 async function settle(cluster: Cluster, changes: readonly Change[]): Promise<void> {
   try {
     const plan = await applyAll(cluster, changes);
-    for (const { object, resolve } of changes) resolve({ ...plan, objects: [partOf(plan, object)] });
+    for (const { object, resolve } of changes) resolve({ ...plan, objects: [plannedObject(plan, object)] });
   } catch (error) {
     // A refused batch has changed nothing. Its changes are retried one by one, so that only the resource at fault gets
     // the error.
@@ -85,6 +89,7 @@ async function settle(cluster: Cluster, changes: readonly Change[]): Promise<voi
 async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
   QUEUES.set(cluster, queue);
   while (queue.length > 0) {
+    // Wait until no further change arrives within one pause.
     for (let seen = 0; seen < queue.length; await pause(GATHER_MS)) seen = queue.length;
     const byProject = Map.groupBy(queue.splice(0), ({ object }) => projectOf(object.name));
     for (const changes of byProject.values()) await settle(cluster, changes);
@@ -101,13 +106,13 @@ export async function declare(task: Task, object: Declaration, isNew: boolean): 
   else queue.push(change);
   const plan = await change.promise;
   // The notes of an update were already shown during tofu's plan.
-  if (isNew) showNotes(task, `${object.kind} ${id}`, partOf(plan, object));
+  if (isNew) showNotes(task, `${object.kind} ${id}`, plannedObject(plan, object));
   return plan;
 }
 
 /** What {@link declare} would do to an existing object. Rejects for settings that can never work. */
 export async function preview({ cluster }: Task, object: Declaration): Promise<Preview> {
-  const { action, notes, noteCodes, errorCode } = partOf(
+  const { action, notes, noteCodes, errorCode } = plannedObject(
     await cluster.context.call('planCollection', requestFor([object])),
     object,
   );
@@ -126,6 +131,7 @@ export async function findExported<Kind extends Declaration['kind']>(
   { cluster, id }: Task,
   kind: Kind,
 ): Promise<Omit<Declared<Kind>, 'kind'> | undefined> {
+  // `more` has the kinds that clients of release 0.2.0 cannot apply.
   const { items, more = [] } = await cluster.exported();
   const found = [...items, ...more]
     .filter(({ object }) => object.name === id)

@@ -3,6 +3,7 @@ import { type Declaration, declarationSchema, type PlanView } from '@n3x/core/ap
 import { declare, findExported, preview } from './collection.ts';
 import { type Named, namesOf, type Resource, type Task, type Written } from './resource.ts';
 
+/** The two skipped kinds of declaration are not needed here. */
 const [network, project, , , schedule, image, vm, set] = declarationSchema.options;
 
 /** The schemas of the declarations. */
@@ -12,7 +13,7 @@ export const DECLARED = { network, project, schedule, image, vm, set };
  * Builds a resource's `preview` and `write`, which go through a collection. `wait` returns the function that waits for
  * the hosts, if a change needs one.
  */
-export function declared<T extends Named>(
+export function collectionMethods<T extends Named>(
   declarationOf: (task: Task, settings: T) => Declaration | Promise<Declaration>,
   wait?: (task: Task, settings: T, plan: PlanView) => Written['finish'],
 ): Required<Pick<Resource<T>, 'preview' | 'write'>> {

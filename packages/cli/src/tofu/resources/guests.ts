@@ -12,10 +12,10 @@ import { IN_PROJECT, type Resource, type Task, type Written } from './resource.t
 export const GUEST_ATTRIBUTES = { ...IN_PROJECT, deleteData: z.boolean().optional() };
 
 /** The attributes whose change forces a replacement. A changed list of volumes does not: it is refused instead. */
-export const FIXED_PARTS = ['name', 'project'];
+export const FIXED_PATHS = ['name', 'project'];
 
 /** Returns the paths at which a VM spec refers to other objects. `spec` is the path of the spec itself. */
-export function neededParts(spec: string): NonNullable<Resource['needs']> {
+export function referencePaths(spec: string): NonNullable<Resource['needs']> {
   return {
     [`${spec}.source.interfaces.*.network`]: 'network',
     [`${spec}.source.networks.*.network`]: 'network',
@@ -40,7 +40,7 @@ export function waitForGuests(
   if (!hasWork || !cluster.options.wait) return undefined;
   return () =>
     waitForCollection(cluster.context, plan, plan.index, cluster.deadline(), () => {
-      cluster.forgetOld();
+      cluster.clearCacheIfOld();
       return Promise.all([cluster.vms(), cluster.sets()]);
     });
 }
@@ -50,17 +50,17 @@ export function waitForGuests(
  * `delete_data`.
  */
 export async function checkDelete({ cluster, id, state, warn }: Task): Promise<void> {
-  const deletes = state['deleteData'] === true;
+  const deletesData = state['deleteData'] === true;
   const { items } = await cluster.vms();
   for (const vm of items.filter(({ name, memberOf }) => (memberOf?.set ?? name) === id)) {
     const refusal = (why: string) => new N3xError(ERROR_CODES.refused, `vm ${vm.name} ${why}`);
     if (vm.protected) throw refusal(`is protected: to delete or replace it, run \`n3xctl vm unprotect ${vm.name}\``);
-    if (!deletes && leavesDataBehind(vm)) {
+    if (!deletesData && leavesDataBehind(vm)) {
       const hint = `apply delete_data = true first, or run \`n3xctl vm delete ${id} --keep-volumes\``;
       throw refusal(`has a flake or modules that keep data outside of volumes: ${hint}`);
     }
     for (const { name, uid, keep } of vmVolumes(vm).filter(({ created }) => created)) {
-      const fate = deletes && !keep ? 'is deleted with its data' : `is kept: a new VM gets it with from = "${uid}"`;
+      const fate = deletesData && !keep ? 'is deleted with its data' : `is kept: a new VM gets it with from = "${uid}"`;
       warn(`volume ${name} of vm ${vm.name} ${fate}`);
     }
   }

@@ -4,7 +4,7 @@ import type { z } from 'zod';
 import { waitForImage } from '../../wait/image-wait.ts';
 import { WrongAttribute } from '../values/check.ts';
 import { valueAt } from '../values/paths.ts';
-import { DECLARED, declared, findInProject } from './declared.ts';
+import { collectionMethods, DECLARED, findInProject } from './declared.ts';
 import { IN_PROJECT, type Resource } from './resource.ts';
 
 const schema = DECLARED.image.omit({ kind: true }).extend(IN_PROJECT);
@@ -15,7 +15,7 @@ export const IMAGE: Resource<Settings> = {
   kind: 'image',
   schema,
   fixed: ['name', 'project', 'source.*', 'format', 'system', 'spares'],
-  ...declared<Settings>(
+  ...collectionMethods<Settings>(
     ({ id }, { project: _project, ...rest }) => ({ ...rest, kind: 'image', name: id }),
     ({ cluster: { context }, id }) =>
       async () =>
@@ -25,10 +25,10 @@ export const IMAGE: Resource<Settings> = {
     const path = ['source', 'type'];
     const type = valueAt(config, path);
     if (type !== 'upload' && type !== 'vm') return;
-    const never = type === 'vm' ? 'copies no disk' : 'uploads nothing';
+    const limitation = type === 'vm' ? 'copies no disk' : 'uploads nothing';
     throw new WrongAttribute(
       path,
-      `source.type: the provider ${never}: run \`n3xctl image create\`, and import the image`,
+      `source.type: the provider ${limitation}: run \`n3xctl image create\`, and import the image`,
     );
   },
   uid: async ({ cluster, id }) => (await cluster.images()).items.find(({ name }) => name === id)?.id,

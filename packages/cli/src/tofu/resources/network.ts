@@ -2,7 +2,7 @@
 import { mtuOf, type NetworkSpec, withNetworkDefaults } from '@n3x/core/model/network/network';
 import { z } from 'zod';
 import { findExported } from './collection.ts';
-import { DECLARED, declared } from './declared.ts';
+import { collectionMethods, DECLARED } from './declared.ts';
 import type { Resource } from './resource.ts';
 
 /**
@@ -26,11 +26,12 @@ export const NETWORK: Resource<Settings> = {
   kind: 'network',
   schema,
   fixed: ['name', 'spec.ipv4.subnet', 'spec.ipv6.subnet', 'spec.link.*'],
-  ...declared<Settings>(({ id }, settings) => ({ kind: 'network', name: id, spec: specOf(settings) })),
+  ...collectionMethods<Settings>(({ id }, settings) => ({ kind: 'network', name: id, spec: specOf(settings) })),
   async find(task) {
     const found = await findExported(task, 'network');
     return found && settingsOf(found.name, found.spec);
   },
+  /** With `vxlan = "auto"`, whichever number the cluster has chosen is the expected one. */
   expected(settings, actual) {
     const spec = withNetworkDefaults(specOf(settings));
     const vxlan = actual.spec.link?.vxlan ?? 'auto';
@@ -44,8 +45,8 @@ export const NETWORK: Resource<Settings> = {
     // minutes.
     if (uses === 0 && held > 0) {
       await cluster.context.call('setNetwork', { params, body: { holdSeconds: 0 } });
-      const standing = { what: `network ${id} to free its addresses`, show: `n3xctl network show ${id}` };
-      await cluster.until(standing, async () => (await read()).held === 0);
+      const waitStatus = { what: `network ${id} to free its addresses`, show: `n3xctl network show ${id}` };
+      await cluster.until(waitStatus, async () => (await read()).held === 0);
     }
     await cluster.context.call('deleteNetwork', { params });
   },

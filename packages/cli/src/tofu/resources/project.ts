@@ -2,7 +2,7 @@
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
 import { findExported } from './collection.ts';
-import { DECLARED, declared } from './declared.ts';
+import { collectionMethods, DECLARED } from './declared.ts';
 import type { Resource } from './resource.ts';
 
 const schema = DECLARED.project.omit({ kind: true });
@@ -21,7 +21,7 @@ export const PROJECT: Resource<Settings> = {
   kind: 'project',
   schema,
   fixed: ['name'],
-  ...declared<Settings>((_task, settings) => ({ kind: 'project', ...settings })),
+  ...collectionMethods<Settings>((_task, settings) => ({ kind: 'project', ...settings })),
   find: async (task) =>
     (await findExported(task, 'project')) ?? (task.id === DEFAULT_PROJECT ? { name: task.id, quotas: {} } : undefined),
   expected: (settings, { approved }) => ({

@@ -38,6 +38,7 @@ export function existsAlready(kind: string, id: string): N3xError {
 /** One call of tofu about one object. */
 export interface Task {
   readonly cluster: Cluster;
+  /** The object's full name in the API. For a volume, its uid. */
   readonly id: string;
   /** What tofu has stored. Empty before a creation or an import. */
   readonly state: Values;
@@ -95,7 +96,9 @@ export interface Resource<T extends Named = Named> {
   expected(settings: T, actual: T): T;
   /** Throws if this configuration can only describe an existing object. Any part of it may be unknown. */
   checkNew?(config: Values): void;
+  /** Asks the cluster what an update to these settings would do, without changing anything. */
   preview?(task: Task, settings: T): Promise<Preview>;
+  /** Creates or updates the object. Resolves once the cluster has accepted the change. */
   write(task: Task, settings: T, isNew: boolean): Promise<Written>;
   /** Warns of the consequences of a deletion, and rejects if the object must stay. */
   checkDelete?(task: Task): Promise<void>;

@@ -1,6 +1,6 @@
 /** The OpenTofu resource `n3x_backup_schedule`. */
 import type { z } from 'zod';
-import { DECLARED, declared, findInProject } from './declared.ts';
+import { collectionMethods, DECLARED, findInProject } from './declared.ts';
 import { IN_PROJECT, type Resource } from './resource.ts';
 
 const schema = DECLARED.schedule.omit({ kind: true }).extend(IN_PROJECT);
@@ -11,7 +11,11 @@ export const SCHEDULE: Resource<Settings> = {
   kind: 'backupschedule',
   schema,
   fixed: ['name', 'project', 'target'],
-  ...declared<Settings>(({ id }, { project: _project, ...rest }) => ({ ...rest, kind: 'backupschedule', name: id })),
+  ...collectionMethods<Settings>(({ id }, { project: _project, ...rest }) => ({
+    ...rest,
+    kind: 'backupschedule',
+    name: id,
+  })),
   find: (task) => findInProject(task, 'backupschedule'),
   expected: (settings) => settings,
   delete: ({ cluster, id }) => cluster.context.call('removeBackupSchedule', { params: { name: id } }),

@@ -7,7 +7,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { secretHostsSchema } from '@n3x/core/model/secret/secret';
 import { z } from 'zod';
 import { WrongAttribute } from '../values/check.ts';
-import { alike } from '../values/drift.ts';
+import { isEquivalent } from '../values/drift.ts';
 import { existsAlready, IN_PROJECT, namesOf, type Resource, showNotes, type Task, type Written } from './resource.ts';
 
 const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
@@ -15,11 +15,14 @@ const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
 const schema = z
   .strictObject({
     ...IN_PROJECT,
+    /** The value. `Wo` means write-only: tofu passes it to the provider, but does not store it. */
     valueWo: value.optional(),
     /** A plan cannot see the write-only value, so the user changes this number to have a new value written. */
     valueWoVersion: z.int().optional(),
     encoding,
+    /** What running VMs do about a new value: `restart`, or `none` to get it at their next start. */
     follow: follow.default('restart'),
+    /** The hosts that get the secret as a file. */
     hosts: secretHostsSchema.options[1].optional(),
     allHosts: z.literal(true).optional(),
   })
@@ -56,23 +59,23 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   const { cluster, id } = task;
   const params = { name: id };
   // The API would overwrite a secret that the caller does not see.
-  if (isNew) await cluster.requireSight('secret', settings.project);
-  cluster.forget();
+  if (isNew) await cluster.assertMayList('secret', settings.project);
+  cluster.clearCache();
   const actual = await find(task);
   if (isNew && actual !== undefined) throw existsAlready('secret', id);
   const { valueWo, valueWoVersion } = settings;
-  const isRaised = valueWoVersion !== undefined && valueWoVersion !== actual?.valueWoVersion;
-  if (isRaised || settings.follow !== actual?.follow) {
+  const hasNewVersion = valueWoVersion !== undefined && valueWoVersion !== actual?.valueWoVersion;
+  if (hasNewVersion || settings.follow !== actual?.follow) {
     if (valueWo === undefined) throw new N3xError(ERROR_CODES.invalid, `secret ${id}: this change needs value_wo`);
     const body = { value: valueWo, encoding: settings.encoding, follow: settings.follow };
     showNotes(task, `secret ${id}`, await cluster.context.call('setSecret', { params, body }));
-    cluster.forget();
+    cluster.clearCache();
   }
   const hosts = settings.allHosts ? 'all' : sorted(settings.hosts);
-  const isDelivered = alike(hosts, actual?.allHosts ? 'all' : actual?.hosts);
+  const hasSameHosts = isEquivalent(hosts, actual?.allHosts ? 'all' : actual?.hosts);
   const deliver = async () =>
     showNotes(task, `secret ${id}`, await cluster.context.call('deliverSecret', { params, body: { hosts } }));
-  return { finish: async () => isDelivered || deliver() };
+  return { finish: async () => hasSameHosts || deliver() };
 }
 
 export const SECRET: Resource<Settings> = {

@@ -1,7 +1,7 @@
 /** The OpenTofu resource `n3x_vm_set`. */
 import type { z } from 'zod';
-import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, FIXED_PARTS, GUEST_ATTRIBUTES, neededParts, waitForGuests } from './guests.ts';
+import { collectionMethods, DECLARED, findInProject } from './declared.ts';
+import { checkDelete, deleteGuests, FIXED_PATHS, GUEST_ATTRIBUTES, referencePaths, waitForGuests } from './guests.ts';
 import type { Resource } from './resource.ts';
 
 const schema = DECLARED.set.omit({ kind: true }).extend(GUEST_ATTRIBUTES);
@@ -11,9 +11,9 @@ type Settings = z.infer<typeof schema>;
 export const SET: Resource<Settings> = {
   kind: 'vmset',
   schema,
-  fixed: FIXED_PARTS,
-  needs: neededParts('template'),
-  ...declared<Settings>(
+  fixed: FIXED_PATHS,
+  needs: referencePaths('template'),
+  ...collectionMethods<Settings>(
     ({ id }, { project: _project, deleteData: _deletes, ...rest }) => ({ ...rest, kind: 'vmset', name: id }),
     waitForGuests,
   ),

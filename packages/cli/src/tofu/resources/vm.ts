@@ -6,8 +6,8 @@ import { allocatedTexts } from '@n3x/core/model/network/allocated-texts';
 import { mapVolumes, type Volume } from '@n3x/core/model/vm/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
-import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, FIXED_PARTS, GUEST_ATTRIBUTES, neededParts, waitForGuests } from './guests.ts';
+import { collectionMethods, DECLARED, findInProject } from './declared.ts';
+import { checkDelete, deleteGuests, FIXED_PATHS, GUEST_ATTRIBUTES, referencePaths, waitForGuests } from './guests.ts';
 import type { Resource, Task } from './resource.ts';
 
 const schema = DECLARED.vm.omit({ kind: true }).extend(GUEST_ATTRIBUTES);
@@ -17,7 +17,7 @@ async function viewOf({ cluster, id }: Task): Promise<VmView | undefined> {
   return (await cluster.vms()).items.find(({ name }) => name === id);
 }
 
-function entryOf({ spec: { source } }: Pick<Settings, 'spec'>, volume: string): Volume | undefined {
+function specVolume({ spec: { source } }: Pick<Settings, 'spec'>, volume: string): Volume | undefined {
   return source.kind === 'inline' ? source.volumes.find(({ name }) => name === volume) : undefined;
 }
 
@@ -33,36 +33,41 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
     task.warn(`vm ${id} stays protected until you run \`n3xctl vm unprotect ${id}\``);
   }
   const spec = mapVolumes(settings.spec, (volume) => {
-    const real = vm?.volumes?.find(({ name }) => name === volume.name);
-    if (vm === undefined || real === undefined) return volume;
+    const actualVolume = vm?.volumes?.find(({ name }) => name === volume.name);
+    if (vm === undefined || actualVolume === undefined) return volume;
     // Refuse a size below the actual one. The cluster would accept the volume's original size without shrinking it, so
     // every plan would show this change again.
-    if (real.sizeMib > volume.sizeMib) {
-      const message = `volume ${real.name} of vm ${id} cannot shrink: set size_mib to at least ${real.sizeMib}`;
+    if (actualVolume.sizeMib > volume.sizeMib) {
+      const message = `volume ${actualVolume.name} of vm ${id} cannot shrink: set size_mib to at least ${actualVolume.sizeMib}`;
       throw new N3xError(ERROR_CODES.refused, message);
     }
-    // The same holds for the pool that it began in.
+    // Likewise refuse the pool in the stored spec if the volume has since moved to another pool. An apply would not
+    // move it back.
     if (
       volume.pool !== undefined &&
-      volume.pool !== real.pool &&
-      volume.pool === (entryOf(vm, real.name)?.pool ?? DEFAULT_POOL)
+      volume.pool !== actualVolume.pool &&
+      volume.pool === (specVolume(vm, actualVolume.name)?.pool ?? DEFAULT_POOL)
     ) {
-      const message = `volume ${real.name} of vm ${id} is in the pool ${real.pool}: set pool to that, or run \`n3xctl volume move ${real.uid} --pool ${volume.pool}\``;
+      const message = `volume ${actualVolume.name} of vm ${id} is in the pool ${actualVolume.pool}: set pool to that, or run \`n3xctl volume move ${actualVolume.uid} --pool ${volume.pool}\``;
       throw new N3xError(ERROR_CODES.refused, message);
     }
-    if (real.sizeMib < volume.sizeMib && entryOf(vm, volume.name)?.sizeMib === volume.sizeMib) {
-      task.warn(`volume ${real.name} of vm ${id} grows only by \`n3xctl volume grow ${real.uid} ${volume.sizeMib}M\``);
+    // If the stored spec already has the larger size, an apply sees no change and does not grow the volume.
+    if (actualVolume.sizeMib < volume.sizeMib && specVolume(vm, volume.name)?.sizeMib === volume.sizeMib) {
+      task.warn(
+        `volume ${actualVolume.name} of vm ${id} grows only by \`n3xctl volume grow ${actualVolume.uid} ${volume.sizeMib}M\``,
+      );
     }
+    // After a restore from a backup, `from` must name the restored volume, or the one that the stored spec names.
     if (
       volume.from !== undefined &&
-      real.madeFrom?.type === 'backup' &&
-      ![real.uid, entryOf(vm, real.name)?.from].includes(volume.from)
+      actualVolume.madeFrom?.type === 'backup' &&
+      ![actualVolume.uid, specVolume(vm, actualVolume.name)?.from].includes(volume.from)
     ) {
-      const message = `vm ${id} has its restored ${real.name} in volume ${real.uid}, not in ${volume.from}: remove that n3x_volume from the state, and \`tofu import\` it as ${real.uid}`;
+      const message = `vm ${id} has its restored ${actualVolume.name} in volume ${actualVolume.uid}, not in ${volume.from}: remove that n3x_volume from the state, and \`tofu import\` it as ${actualVolume.uid}`;
       throw new N3xError(ERROR_CODES.refused, message);
     }
     // A restore gives a volume a new uid, which the stored spec does not have.
-    return volume.from === real.uid ? { ...volume, from: undefined } : volume;
+    return volume.from === actualVolume.uid ? { ...volume, from: undefined } : volume;
   });
   return { ...rest, kind: 'vm', name: id, spec };
 }
@@ -72,8 +77,9 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
  * spec keep their actual values.
  */
 function expected(settings: Settings, actual: Settings): Settings {
+  // Ignore `from`, and use the actual spec's spelling of the pool if the settings name no pool or the same one.
   const spec = mapVolumes(settings.spec, ({ from: _from, ...volume }) => {
-    const pool = entryOf(actual, volume.name)?.pool;
+    const pool = specVolume(actual, volume.name)?.pool;
     return volume.pool === undefined || volume.pool === (pool ?? DEFAULT_POOL) ? { ...volume, pool } : volume;
   });
   return {
@@ -91,8 +97,8 @@ function expected(settings: Settings, actual: Settings): Settings {
 export const VM: Resource<Settings> = {
   kind: 'vm',
   schema,
-  fixed: FIXED_PARTS,
-  needs: neededParts('spec'),
+  fixed: FIXED_PATHS,
+  needs: referencePaths('spec'),
   outputs: {
     schemas: { addresses: z.array(z.string()) },
     renewed: ['network', 'ipv4', 'ipv6'].flatMap((field) =>
@@ -104,7 +110,7 @@ export const VM: Resource<Settings> = {
       return { addresses: [...allocatedTexts(vm?.allocation.addresses), ...leased] };
     },
   },
-  ...declared(declarationOf, waitForGuests),
+  ...collectionMethods(declarationOf, waitForGuests),
   uid: async (task) => (await viewOf(task))?.uid,
   find: (task) => findInProject(task, 'vm'),
   expected,

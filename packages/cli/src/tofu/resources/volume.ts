@@ -53,9 +53,13 @@ async function mustGrow(task: Task, settings: Settings): Promise<boolean> {
   if (wanted.project === project && wanted.fsType === fsType && wanted.pool === pool && wanted.sizeMib >= sizeMib) {
     return wanted.sizeMib > sizeMib;
   }
-  const now = `project = "${project}", fs_type = "${fsType}", pool = "${pool}" and at least size_mib = ${sizeMib}`;
-  const move = wanted.pool === pool ? '' : `. \`n3xctl volume move ${task.id} --pool ${wanted.pool}\` changes its pool`;
-  throw new N3xError(ERROR_CODES.refused, `volume ${task.id} can only grow: keep ${now}, or add another volume${move}`);
+  const currentSettings = `project = "${project}", fs_type = "${fsType}", pool = "${pool}" and at least size_mib = ${sizeMib}`;
+  const moveHint =
+    wanted.pool === pool ? '' : `. \`n3xctl volume move ${task.id} --pool ${wanted.pool}\` changes its pool`;
+  throw new N3xError(
+    ERROR_CODES.refused,
+    `volume ${task.id} can only grow: keep ${currentSettings}, or add another volume${moveHint}`,
+  );
 }
 
 async function create({ cluster, id: name }: Task, { sizeMib, fsType, pool, host }: Settings): Promise<Written> {
@@ -64,7 +68,7 @@ async function create({ cluster, id: name }: Task, { sizeMib, fsType, pool, host
   assert(volume !== null, 'a new volume exists');
   const id = volume.uid;
   if (!changed) throw existsAlready('volume', id);
-  cluster.forget();
+  cluster.clearCache();
   return { id, finish: () => waitForVolumeWork(cluster.context, 'restoring', id, cluster.deadline(), 'created') };
 }
 
@@ -76,7 +80,7 @@ async function grow(task: Task, settings: Settings): Promise<Written> {
       body: { sizeMib: settings.sizeMib },
     });
     showNotes(task, `volume ${id}`, answer);
-    cluster.forget();
+    cluster.clearCache();
   }
   return { finish: () => waitForVolumeWork(cluster.context, 'growing', id, cluster.deadline()) };
 }

@@ -25,13 +25,13 @@ export class WrongAttribute extends N3xError {
 }
 
 /** The settings with their defaults; undefined while a part is unknown. Throws for the first known part that is wrong. */
-export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown): T | undefined {
+export function parseSettings<T>(schema: z.ZodType<T>, shape: Shape, values: unknown): T | undefined {
   const input = normalized(toInput(shape, values));
   const { data, error } = schema.safeParse(input);
   const issue = error && describeIssues(error, schema, input).find(({ steps }) => valueAt(input, steps) !== UNKNOWN);
   if (issue === undefined) return data;
   const steps = stepsAlong(shape, issue.steps);
-  const place = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
+  const pathParts = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
   let { message } = issue;
   // The schema's message for `passwordHash` never quotes the value, so it can stay.
   const isSensitive =
@@ -39,5 +39,8 @@ export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown):
   const value = valueAt(input, issue.steps);
   if (isSensitive || (typeof value === 'string' && PRIVATE_URL.test(value))) message = 'has a wrong form or length';
   if (issue.unknownField) message = 'does not go with the kind or type of its block: leave it out';
-  throw new WrongAttribute(issue.steps, place.length === 0 ? message : `${place.join('').slice(1)}: ${message}`);
+  throw new WrongAttribute(
+    issue.steps,
+    pathParts.length === 0 ? message : `${pathParts.join('').slice(1)}: ${message}`,
+  );
 }

@@ -1,4 +1,7 @@
-/** Converts values between tofu and the API. */
+/**
+ * Converts values between OpenTofu and the API. A `Shape` describes the type of a value. A shape with `of` is a list or
+ * a map, and `of` is the shape of its items.
+ */
 import { z } from 'zod';
 import { isRecord } from '../../sdk/client/answers.ts';
 import { keysOf, mapParts, UNKNOWN } from './paths.ts';
@@ -15,19 +18,20 @@ function isEmpty(value: unknown): boolean {
 export function fromTofu(shape: Shape, value: unknown): unknown {
   if ('of' in shape) return mapParts(value, (part) => fromTofu(shape.of, part));
   if (shape.type !== 'object' || !isRecord(value)) return value;
-  const given = shape.fields.filter(({ name, shape: inner }) => {
+  // tofu sends an omitted attribute as null, and omitted blocks as an empty list or map.
+  const presentFields = shape.fields.filter(({ name, shape: inner }) => {
     const part = value[name] ?? null;
     return part !== null && !('of' in inner && blockOf(inner) && isEmpty(part));
   });
-  return Object.fromEntries(given.map((field) => [field.key, fromTofu(field.shape, value[field.name])]));
+  return Object.fromEntries(presentFields.map((field) => [field.key, fromTofu(field.shape, value[field.name])]));
 }
 
 /** Converts a value for tofu: it gets every attribute of its shape, and no other. Write-only attributes are null. */
 export function toTofu(shape: Shape, value: unknown): unknown {
   if (value === UNKNOWN) return value;
   if ('of' in shape) {
-    const none = blockOf(shape) ? { list: [], map: {} }[shape.type] : null;
-    return mapParts(value ?? none, (part) => toTofu(shape.of, part));
+    const absentValue = blockOf(shape) ? { list: [], map: {} }[shape.type] : null;
+    return mapParts(value ?? absentValue, (part) => toTofu(shape.of, part));
   }
   if (shape.type === 'string' && typeof value === 'number') return String(value);
   if (shape.type !== 'object' || !isRecord(value)) return value ?? null;
@@ -55,6 +59,6 @@ export function toInput(shape: Shape, value: unknown): unknown {
     return shape.takesNumbers && typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
   }
   if (!isRecord(value)) return value;
-  const given = shape.fields.filter((field) => !isOmitted(field, value[field.key]));
-  return Object.fromEntries(given.map((field) => [field.key, toInput(field.shape, value[field.key])]));
+  const presentFields = shape.fields.filter((field) => !isOmitted(field, value[field.key]));
+  return Object.fromEntries(presentFields.map((field) => [field.key, toInput(field.shape, value[field.key])]));
 }

@@ -43,9 +43,9 @@ export function fillUnknowns(value: unknown, before: unknown): unknown {
 }
 
 /** The paths in two values that fit a pattern, in which `*` is any key. A path ends early at an unknown part. */
-export function pathsLike([step, ...rest]: Path, before: unknown, after: unknown): Path[] {
+export function matchingPaths([step, ...rest]: Path, before: unknown, after: unknown): Path[] {
   if (step === undefined || after === UNKNOWN) return [[]];
   return (step === '*' ? keysOf(before, after) : [step]).flatMap((key) =>
-    pathsLike(rest, valueAt(before, [key]), valueAt(after, [key])).map((path) => [key, ...path]),
+    matchingPaths(rest, valueAt(before, [key]), valueAt(after, [key])).map((path) => [key, ...path]),
   );
 }

@@ -3,7 +3,10 @@ import { assert } from '@n3x/core/base/assert';
 import { z } from 'zod';
 import type { Path } from './paths.ts';
 
-/** A type of tofu. A string that `takesNumbers` stands for a word or a number, like `auto` or 7. */
+/**
+ * The type of a value in tofu. `of` is the type of the items of a list or map. A string that `takesNumbers` holds a
+ * word or a number, like `auto` or 7.
+ */
 export type Shape =
   | { readonly type: 'string' | 'number' | 'bool'; readonly takesNumbers?: true }
   | { readonly type: 'list' | 'map'; readonly of: Shape }
@@ -50,6 +53,7 @@ export function fieldsOf(schemas: z.core.$ZodShape, use?: Field['use']): Field[]
  */
 function mergeShapes(a: Shape, b: Shape): Shape {
   if (a.type === 'object' && b.type === 'object') {
+    // A field keeps its `use` only if both alternatives agree on it. Otherwise it is optional.
     const fields = [...Map.groupBy([...a.fields, ...b.fields], ({ key }) => key).values()].map(
       ([first, second]): Field => {
         assert(first !== undefined, 'a group has a member');
@@ -77,6 +81,7 @@ function shapeOf(schema: z.core.$ZodType): Shape {
   if (schema instanceof z.ZodArray) return { type: 'list', of: shapeOf(schema.element) };
   if (schema instanceof z.ZodRecord) return { type: 'map', of: shapeOf(schema.valueType) };
   if (schema instanceof z.ZodUnion) return schema.options.map(shapeOf).reduce(mergeShapes);
+  // A literal or an enum has the type of its first value.
   const [example] = schema._zod.values ?? [];
   const type = example === undefined ? schema._zod.def.type : typeof example;
   assert(type === 'string' || type === 'number' || type === 'boolean', `tofu has a type for ${type}`);

@@ -10,14 +10,15 @@ const WINDOW_MS = 10 * 60_000;
 /** Minimum measuring time in ms for an estimate. */
 const MEASURED_MS = 3_000;
 
+/** The completed fraction of the job at one time. */
 interface Sample {
   readonly atMs: number;
   readonly share: number;
 }
 
 /**
- * Converts the completed fraction of an action to that of its whole job. Both are from 0 to 1. A check counts all its
- * slices.
+ * Converts the completed fraction of an action to that of its whole job. Both are from 0 to 1. Only a copy needs
+ * converting, because it works in batches. A check already counts all its slices.
  */
 export function shareOfJob(action: BackupAction, share: number): number {
   if (action.type !== 'copy') return share;
@@ -27,6 +28,7 @@ export function shareOfJob(action: BackupAction, share: number): number {
 
 /** The progress of one attempt. Times are monotonic. */
 export class Pace {
+  /** The samples at the starts of the previous and the current window. The speed is measured from the previous one. */
   #older: Sample | undefined;
   #newer: Sample | undefined;
   #share = 0;

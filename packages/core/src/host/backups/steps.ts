@@ -1,13 +1,16 @@
 /**
  * Decides the next step of a running backup job: an action for the driver, a wait, or its end. The step follows from
  * the state, and from the results of the job's earlier actions.
+ *
+ * A template is an image that was made from a VM, which backups also store. An untidy target may hold unused data, and
+ * needs a prune.
  */
 
 import { assert } from '../../base/assert.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
 import { exchangeOf } from '../../machine/backup/in-place.ts';
-import { awaitedVm } from '../../machine/backup/lost-snapshot.ts';
+import { vmNeedingSnapshot } from '../../machine/backup/lost-snapshot.ts';
 import { getsCopies, getsOnlyCopies } from '../../machine/backup/maintenance-due.ts';
 import { expiredStates, savesState } from '../../machine/backup/saved-states.ts';
 import { expired, isOwn, madeBy, vanished } from '../../machine/backup/stored.ts';
@@ -16,7 +19,7 @@ import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup/backup-job.ts';
 import type { BackupTarget } from '../../model/backup/backup-target.ts';
-import type { Stored } from '../../model/backup/stored-backup.ts';
+import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { shortId } from '../../model/backup/vm-backups.ts';
 import { sizeText } from '../../model/quantity.ts';
 import { canRead, hasViewed, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
@@ -31,9 +34,9 @@ import { missingCopies, rewrittenCopies } from './copy-plan.ts';
  * Time limits in ms: for taking a snapshot, which may be a full copy; for a report to reach the log; and for the build
  * and boot of a test.
  */
-const SNAPSHOT_MS = 12 * 3_600_000;
-const REPORT_MS = 10 * 60_000;
-const TEST_MS = 120 * 60_000;
+const SNAPSHOT_LIMIT_MS = 12 * 3_600_000;
+const REPORT_LIMIT_MS = 10 * 60_000;
+const TEST_LIMIT_MS = 120 * 60_000;
 /** Maximum number of snapshots that one action copies. */
 const COPIES_MAX = 500;
 
@@ -43,7 +46,7 @@ export interface StartedJob {
   readonly job: BackupJob;
   /** The results of its actions so far, all of which succeeded. */
   readonly results: readonly BackupResult[];
-  /** Bytes of volumes that they have read or written. */
+  /** Bytes of volumes that its actions have read or written. */
   readonly bytes: number;
   /** Whether it has had an earlier attempt. */
   readonly isRepeated: boolean;
@@ -60,11 +63,11 @@ export interface Wait {
   readonly type: 'wait';
   readonly what: string;
   readonly limitMs: number;
-  /** A command that ends the wait. */
+  /** A command to propose meanwhile, which ends the wait. */
   readonly offer?: BackupCommand;
 }
 
-const UNREPORTED: Wait = { type: 'wait', what: 'the host has not reported the new volumes', limitMs: REPORT_MS };
+const UNREPORTED: Wait = { type: 'wait', what: 'the host has not reported the new volumes', limitMs: REPORT_LIMIT_MS };
 
 /** What a job does next. */
 export type Step = BackupAction | Wait | End;
@@ -103,8 +106,9 @@ function manifestOf({ state, job }: StartedJob, snapshot: Snapshot | undefined):
   return { format: 1, ...job.saved, cluster: state.cluster.id, atMs, consistency, volumes };
 }
 
+/** Returns the facts that are stored with a backup: its cluster, its order among the VM's backups, and its schedule. */
 function factsOf({ state, job: { schedule, index, snapshot } }: StartedJob): BackupFacts {
-  const since = state.table('backupschedule').get(schedule)?.createdIndex;
+  const scheduleCreatedIndex = state.table('backupschedule').get(schedule)?.createdIndex;
   // Order by the snapshot, because a job may have got its snapshot after later jobs did.
   const order = snapshot === undefined ? index : snapshotIndex(snapshot);
   return {
@@ -112,7 +116,8 @@ function factsOf({ state, job: { schedule, index, snapshot } }: StartedJob): Bac
     // Omit the order before command format 6, because an older build may still make a later backup without one.
     order: inForce(state, 6) ? order : undefined,
     schedule: schedule ?? null,
-    scheduleIndex: since !== undefined && since < index ? since : undefined,
+    scheduleIndex:
+      scheduleCreatedIndex !== undefined && scheduleCreatedIndex < index ? scheduleCreatedIndex : undefined,
   };
 }
 
@@ -136,10 +141,12 @@ function withTemplates(end: End, { templates }: BackupResult = {}): End {
     ...end,
     message: parts.filter(Boolean).join('; '),
     templates: [...saved],
+    // `hasSteps`: the action may have left partial snapshots in the repository.
     ...(hasSteps && { isUntidy: true }),
   };
 }
 
+/** Returns the action that saves the VM, or the job's end once that action has succeeded. */
 function backupStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
   const { state, job, results, bytes } = begun;
   const manifest = manifestOf(begun, snapshot);
@@ -159,17 +166,20 @@ function backupStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
       ...(job.full || parent === undefined ? {} : { parent }),
     };
   }
-  const saved = results[0]?.state;
-  const unsaved = saved?.failure === undefined ? '' : `; the cluster's state is not saved: ${saved.failure}`;
+  const savedState = results[0]?.state;
+  const stateFailureNote =
+    savedState?.failure === undefined ? '' : `; the cluster's state is not saved: ${savedState.failure}`;
   const host = state.host(job.hostId);
-  const again = begun.isRepeated ? ' in the last attempt' : '';
+  const attemptNote = begun.isRepeated ? ' in the last attempt' : '';
   const isViewed = snapshot !== undefined && hasViewed(snapshot, job.hostId);
+  // Keep the snapshot as the base of the next backup if the host can tell what has changed since it. That holds for a
+  // view (a temporary snapshot without a copy), and for pools that track changes.
   const isBase = isViewed || snapshot?.parts.every(({ pool }) => host && poolAbilities(host, pool)?.changes) === true;
   const end: End = {
     ...succeeded(
-      `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${again}${noteOf(snapshot)}${unsaved}`,
+      `read ${sizeText(bytes)}, stored ${sizeText(made.addedBytes)} of new data${attemptNote}${noteOf(snapshot)}${stateFailureNote}`,
     ),
-    ...(saved && { state: saved }),
+    ...(savedState && { state: savedState }),
     made: { id: made.id, atMs: manifest.atMs, isBase },
     ...(made.hasSteps || begun.isRepeated ? { isUntidy: true } : {}),
   };
@@ -189,39 +199,46 @@ function exportStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
 function withSnapshot(begun: StartedJob, step: (begun: StartedJob, snapshot: Snapshot | undefined) => Step): Step {
   if (begun.job.snapshot === undefined) return step(begun, undefined);
   const snapshot = begun.state.table('snapshot').get(begun.job.snapshot);
-  const mayGetOther = awaitedVm(begun.state, begun.job) && ({ isPassing: true } as const);
-  if (snapshot === undefined) return { ...failed('its snapshot was deleted'), ...mayGetOther };
-  if (snapshot.failure !== undefined) return { ...failed(`its snapshot failed: ${snapshot.failure}`), ...mayGetOther };
-  if (isPending(snapshot)) return { type: 'wait', what: 'the snapshot was not taken', limitMs: SNAPSHOT_MS };
+  // If the job can get a new snapshot, mark the failure as transient (`isPassing`), so that it is tried again.
+  const retryHint = vmNeedingSnapshot(begun.state, begun.job) && ({ isPassing: true } as const);
+  if (snapshot === undefined) return { ...failed('its snapshot was deleted'), ...retryHint };
+  if (snapshot.failure !== undefined) return { ...failed(`its snapshot failed: ${snapshot.failure}`), ...retryHint };
+  if (isPending(snapshot)) return { type: 'wait', what: 'the snapshot was not taken', limitMs: SNAPSHOT_LIMIT_MS };
   if (begun.results.length === 0 && !canRead(snapshot, begun.job.hostId))
-    return { ...failed(`its snapshot is gone from ${begun.job.host}`), ...mayGetOther };
+    return { ...failed(`its snapshot is gone from ${begun.job.host}`), ...retryHint };
   return step(begun, snapshot);
 }
 
 /** Boots the VM of a restore test, and waits for the outcome. The VM is deleted when the job ends. */
 function testStep({ job, hasBooted }: StartedJob, { status, generation, spec }: Vm): Step {
-  // This probe proves nothing about the boot. An earlier version of n3xd may have planned such a test.
+  // The probe `process` proves nothing about the boot. An earlier version of n3xd may have planned such a test.
   if (spec.readiness.type === 'process')
     return failed('its boot was not checked, because it has only the probe process');
   const offer = { type: 'backupBoot', hostId: job.hostId, job: job.name } as const;
-  if (!hasBooted) return { type: 'wait', what: 'its VM was not started', limitMs: REPORT_MS, offer };
+  if (!hasBooted) return { type: 'wait', what: 'its VM was not started', limitMs: REPORT_LIMIT_MS, offer };
   const phase = status.observedGeneration < generation ? 'pending' : status.phase;
   if (phase === 'running') return succeeded('its guest booted without a network, and was ready');
   if (phase !== 'failed' && phase !== 'unhealthy' && phase !== 'stopped')
-    return { type: 'wait', what: 'its guest was not ready', limitMs: TEST_MS };
-  const seen = status.message || status.reason || phase;
+    return { type: 'wait', what: 'its guest was not ready', limitMs: TEST_LIMIT_MS };
+  const statusText = status.message || status.reason || phase;
   if (status.reason !== 'NotReadyInTime' || bootOf(spec.source) === undefined)
-    return failed(`its guest did not get ready: ${seen}`);
+    return failed(`its guest did not get ready: ${statusText}`);
   const cause = 'it does not boot, or it has neither a serial login nor a guest agent';
   return failed(
-    `its data is intact, but its boot was not checked. The guest showed no sign of life: ${cause} (${seen})`,
+    `its data is intact, but its boot was not checked. The guest showed no sign of life: ${cause} (${statusText})`,
   );
 }
 
 /** Returns a wait while the mirror of one of these volumes is not ready for the job to write; otherwise undefined. */
 function mirrorWait({ state, mirrors }: StartedJob, volumes: readonly VmVolume[]): Step | undefined {
-  const late = volumes.find((volume) => !isReadyForJob(state, volume, mirrors));
-  return late && { type: 'wait', what: `the mirror of ${late.name} was not ready on its hosts`, limitMs: REPORT_MS };
+  const notReady = volumes.find((volume) => !isReadyForJob(state, volume, mirrors));
+  return (
+    notReady && {
+      type: 'wait',
+      what: `the mirror of ${notReady.name} was not ready on its hosts`,
+      limitMs: REPORT_LIMIT_MS,
+    }
+  );
 }
 
 /**
@@ -258,6 +275,7 @@ function fillStep(begun: StartedJob, last: BackupAction | undefined): Step {
     if (job.backup === undefined) return { type: 'import', job: job.name, volumes };
     return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
   }
+  // A volume keeps the origin `outside` until the log has recorded its data.
   if (volumes.some(({ origin }) => origin?.type === 'outside')) return reportWait(volumes, last);
   return withEmptyVolumeNote(
     job,
@@ -278,11 +296,12 @@ function inPlaceStep(begun: StartedJob, replaces: Replaces, last: BackupAction |
     const backup = job.backup ?? '';
     return mirrorWait(begun, volumes) ?? { type: 'restore', job: job.name, target: targetOf(begun), backup, volumes };
   }
-  const limitMs = REPORT_MS + Math.ceil(vm.spec.stopTimeoutSeconds / 60) * 60_000;
+  const limitMs = REPORT_LIMIT_MS + Math.ceil(vm.spec.stopTimeoutSeconds / 60) * 60_000;
   const offer = { type: 'backupExchange', hostId: job.hostId, job: job.name, bytes } as const;
   return { type: 'wait', what: `VM ${vm.name} has not stopped`, limitMs, ...(next !== 'stopping' && { offer }) };
 }
 
+/** Returns the next step of a check. One attempt reads one slice, and `slices` in its end says that more are left. */
 function verifyStep(begun: StartedJob): Step {
   const { name, backup, slices: after = 'none', progress } = begun.job;
   if (begun.results.length === 0)
@@ -306,11 +325,13 @@ function deleteStep(begun: StartedJob): Step {
   if (listing === undefined) return { type: 'list', job: job.name, target };
   if (results.length > 1) return succeeded('deleted');
   const ids = listing.stored.flatMap(({ id }) => (id === job.backup ? id : []));
+  // `gap` says that a part of the repository could not be read, so the listing may be incomplete.
   if (ids.length === 0 && listing.gap !== undefined) return failed(`it may still be there: ${listing.gap}`);
   return { type: 'forget', job: job.name, target, ids };
 }
 
-function countWhole(stored: readonly Stored[]): number {
+/** Counts the complete backups, without the partial snapshots of unfinished ones. */
+function countWhole(stored: readonly StoredBackup[]): number {
   return stored.filter(({ isWhole }) => isWhole).length;
 }
 
@@ -330,7 +351,7 @@ function pruneStep(begun: StartedJob, forgotten: readonly string[]): Step {
   if (results[1]?.isAppendOnly) return succeeded('its server is append-only, and keeps all copies');
   const ids = results.length > 1 ? [] : expired(state, listing.stored).map(({ id }) => id);
   const mayHaveUnused = results.length === 1 && (job.full || isRepeated);
-  // Old states alone are not worth a prune, and an append-only target would refuse it.
+  // Old cluster states alone are not worth a prune, and an append-only target would refuse it.
   if (ids.length > 0 || mayHaveUnused)
     return {
       type: 'forget',
@@ -341,15 +362,15 @@ function pruneStep(begun: StartedJob, forgotten: readonly string[]): Step {
     };
   const gone = new Set(forgotten);
   const count = countWhole(listing.stored.filter(({ id }) => gone.has(id)));
-  const held = target.unreadable === undefined ? '' : '; none expires until `n3xctl backup verify` passes';
+  const unreadableNote = target.unreadable === undefined ? '' : '; none expires until `n3xctl backup verify` passes';
   const missing = vanished(state, target.name, listing.stored).slice(0, VANISHED_MAX);
   return {
-    ...succeeded(`deleted ${count} of ${countWhole(listing.stored)} backups${held}`),
+    ...succeeded(`deleted ${count} of ${countWhole(listing.stored)} backups${unreadableNote}`),
     ...(missing.length > 0 && { vanished: missing }),
   };
 }
 
-function rewrittenText(copies: readonly Stored[], target: string): string {
+function rewrittenText(copies: readonly StoredBackup[], target: string): string {
   const ids = copies.map(({ id }) => shortId(id));
   const remedy = `run \`n3xctl backup delete ${ids[0]} --target ${target}\` for each, and n3x copies them again`;
   return `another program, such as restic repair, has changed these copies, so they may lack data: ${firstFew(ids, 12)}; ${remedy}`;
@@ -365,26 +386,29 @@ function copyStep(begun: StartedJob): Step {
   assert(schedule !== undefined, 'a copy ends with its schedule');
   const copy = { type: 'copy', job: job.name, target: targetOf(begun), source: targetOf(begun, job.source) } as const;
   // Keep the first listing of the source, so that this job ends. Later backups are left to the next job.
-  const first = results[0]?.sourceListing;
-  const second = results.findLast(({ listing }) => listing)?.listing;
-  if (first === undefined || second === undefined) return { ...copy, ids: [] };
-  const { urgent, older } = missingCopies(state, schedule, first, second);
+  const firstListing = results[0]?.sourceListing;
+  const secondListing = results.findLast(({ listing }) => listing)?.listing;
+  // A copy without ids only lists both targets.
+  if (firstListing === undefined || secondListing === undefined) return { ...copy, ids: [] };
+  const { urgent, older } = missingCopies(state, schedule, firstListing, secondListing);
   const tried = new Set(results.flatMap((one) => one.tried?.ids ?? []));
-  const left = [urgent, older].map((some) => some.filter((id) => !tried.has(id)));
-  const ids = left.find(({ length }) => length > 0)?.slice(0, COPIES_MAX);
-  if (ids !== undefined) return { ...copy, ids, before: tried.size, after: left.flat().length - ids.length };
-  // Also save the current cluster state. The copied state may be older than this target, whose key would then open none
-  // of its secrets.
+  const untried = [urgent, older].map((some) => some.filter((id) => !tried.has(id)));
+  const ids = untried.find(({ length }) => length > 0)?.slice(0, COPIES_MAX);
+  if (ids !== undefined) return { ...copy, ids, before: tried.size, after: untried.flat().length - ids.length };
+  // Also save the current cluster state. The copied state may be from before the second target was added, and that
+  // target's key would then open none of its secrets.
   const saved = results.at(-1)?.state;
   if (saved === undefined)
     return { type: 'saveState', job: job.name, target: copy.target, templates: templatesFor(state, job, true) };
   const skipped = urgent[0] ?? older[0];
-  const cause = results.find((one) => one.tried?.failure)?.tried?.failure ?? second.gap;
-  const problem = skipped === undefined ? first.gap : (cause ?? `restic has not copied backup ${shortId(skipped)}`);
+  const cause = results.find((one) => one.tried?.failure)?.tried?.failure ?? secondListing.gap;
+  // If a backup is still missing, report why. Otherwise fail only if the listing of the source was incomplete.
+  const problem =
+    skipped === undefined ? firstListing.gap : (cause ?? `restic has not copied backup ${shortId(skipped)}`);
   if (problem !== undefined) return { ...failed(problem), state: saved };
-  const rewritten = rewrittenCopies(state, schedule, first, second);
+  const rewritten = rewrittenCopies(state, schedule, firstListing, secondListing);
   if (rewritten.length > 0) return { ...failed(rewrittenText(rewritten, copy.target.name)), state: saved };
-  const count = madeBy(schedule, second.stored).filter((one) => isOwn(state, one)).length;
+  const count = madeBy(schedule, secondListing.stored).filter((one) => isOwn(state, one)).length;
   const backups = count === 1 ? '1 backup' : `${count} backups`;
   return withTemplates(
     { ...succeeded(`it has ${backups} of ${schedule.name}, and lacks none`), state: saved },
@@ -395,6 +419,7 @@ function copyStep(begun: StartedJob): Step {
 /** The next step of a job without an action in progress. `last` is its previous action. */
 export function nextStep(begun: StartedJob, last: BackupAction | undefined): Step {
   const { job, isRepeated } = begun;
+  // An export or import has no target. It cannot be repeated, because its client's connection is gone.
   if (job.target === undefined && isRepeated) return failed(`n3xd on ${job.host} was restarted: try again`);
   switch (job.type) {
     case 'backup':

@@ -32,24 +32,27 @@ const BLOCKED: Wait = { type: 'wait', what: 'the previous job with this target h
 const IN_FAILED_POOL: Wait = { type: 'wait', what: 'its pool has failed, and was not back', limitMs: 60_000 };
 
 /** An attempt of a job that this n3xd process has asked to start. */
-interface Task {
+interface JobAttempt {
   /** The job's `starts` at the time of the request. The attempt has begun once the log shows a higher number. */
   readonly startsBefore: number;
   readonly askedAtMs: number;
   readonly results: BackupResult[];
-  /** Its latest action, and the token while that is in progress. */
+  /** Its latest action. */
   last?: BackupAction;
+  /** The driver's token of that action, while it is in progress. */
   token: number | undefined;
   bytes: number;
   readonly pace: Pace;
   reportedAtMs: number;
+  /** Whether the VM of a restore test has been started. */
   hasBooted: boolean;
+  /** The current wait, and when it began. */
   waits: { readonly what: string; readonly sinceMs: number } | undefined;
-  /** It never changes once it is set. */
+  /** The job's result. It never changes once it is set. */
   end: End | undefined;
 }
 
-function isBegun(job: BackupJob, task: Task | undefined): task is Task {
+function isBegun(job: BackupJob, task: JobAttempt | undefined): task is JobAttempt {
   return task !== undefined && job.starts > task.startsBefore;
 }
 
@@ -64,9 +67,9 @@ function volumesOf(action: BackupAction | undefined): readonly Pooled[] {
 /** Runs one action at a time for each job. */
 export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #mirrors: MirrorWorker;
-  readonly #tasks = new Map<string, Task>();
+  readonly #tasks = new Map<string, JobAttempt>();
   /** The latest and the next due time of each schedule. A changed schedule is a new object, so it is computed again. */
-  readonly #slots = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
+  readonly #dueTimes = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
   /** While a job runs, any change of the state wakes the worker. Otherwise only a change of the jobs does. */
   protected override readonly schedule: Schedule = {
     needs: 'backups',
@@ -120,17 +123,18 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       wallMs,
       active,
       isBegun: (job) => isBegun(job, this.#tasks.get(job.name)),
-      slotMs: (schedule) => this.#slotMs(schedule, wallMs),
+      slotMs: (schedule) => this.#lastDueTimeMs(schedule, wallMs),
     });
     for (const job of starts) this.#requestStart(job, turn.nowMs);
     for (const [target, command] of due) this.host.offer(`backupDue/${target}`, command);
   }
 
-  #slotMs(schedule: BackupSchedule, wallMs: number): number {
-    const known = this.#slots.get(schedule);
+  /** Returns the latest time at which a schedule was due. */
+  #lastDueTimeMs(schedule: BackupSchedule, wallMs: number): number {
+    const known = this.#dueTimes.get(schedule);
     if (known !== undefined && known.lastMs <= wallMs && wallMs < known.nextMs) return known.lastMs;
     const slots = slotsAround(schedule.settings, wallMs);
-    this.#slots.set(schedule, slots);
+    this.#dueTimes.set(schedule, slots);
     return slots.lastMs;
   }
 
@@ -151,28 +155,29 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   }
 
   /** Drops an attempt that the log has ended, and cancels its action. */
-  #forget(job: string, { token, end }: Task): void {
+  #forget(job: string, { token, end }: JobAttempt): void {
     this.#tasks.delete(job);
     if (token !== undefined) this.host.ports.backups?.cancel(token);
     if (end === undefined || end.slices !== undefined) return;
     this.host.ports.journal.log(end.ok ? 'info' : 'warn', 'backup.jobEnded', { job, message: end.message });
   }
 
-  #advance(turn: WholeTurn, job: BackupJob, task: Task): void {
+  /** Takes the job's next step, and proposes its progress or its end to the log. */
+  #advance(turn: WholeTurn, job: BackupJob, task: JobAttempt): void {
     const { name, hostId } = job;
-    task.end ??= this.#work(turn, job, task);
+    task.end ??= this.#runStep(turn, job, task);
     const { end, bytes } = task;
     const progress = inForce(turn.state, 8) ? task.pace.at(turn.nowMs) : undefined;
     if (end === undefined) {
-      const isKnown = bytes === job.bytes && same(progress ?? job.progress, job.progress);
-      if (isKnown || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;
+      const isReported = bytes === job.bytes && same(progress ?? job.progress, job.progress);
+      if (isReported || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;
       task.reportedAtMs = turn.nowMs;
       const report = { type: 'backupProgress', hostId, job: name, bytes, ...(progress && { progress }) } as const;
       this.host.offer(`backupProgress/${name}`, report);
       return;
     }
     // A backup that has failed may have written something.
-    const left = !end.ok && job.type === 'backup' && (bytes > 0 || task.startsBefore > 0);
+    const mayHaveLeftData = !end.ok && job.type === 'backup' && (bytes > 0 || task.startsBefore > 0);
     this.host.offer(`backupEnd/${name}`, {
       ...end,
       type: 'backupEnd',
@@ -183,13 +188,13 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       ...(progress && { progress }),
       tookMs: Math.round(turn.nowMs - task.askedAtMs),
       message: clip(end.message, 512),
-      ...(left ? { isUntidy: true } : {}),
+      ...(mayHaveLeftData ? { isUntidy: true } : {}),
     });
   }
 
   /** Takes the next step. Returns the job's end once it is reached. */
-  #work({ state, nowMs }: WholeTurn, job: BackupJob, task: Task): End | undefined {
-    const step = this.#step(state, job, task);
+  #runStep({ state, nowMs }: WholeTurn, job: BackupJob, task: JobAttempt): End | undefined {
+    const step = this.#chooseStep(state, job, task);
     if (step === undefined || step.type === 'end') return step;
     if (step.type !== 'wait') {
       task.last = step;
@@ -208,21 +213,21 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
    * Returns the job's next step, or undefined while the driver is working on a target. That needs no time limit here,
    * because the driver ends an action whose target stays silent.
    */
-  #step(state: ClusterState, job: BackupJob, task: Task): Step | undefined {
+  #chooseStep(state: ClusterState, job: BackupJob, task: JobAttempt): Step | undefined {
     const exchange = job.replaces && exchangeOf(state, job, job.replaces);
     if (typeof exchange === 'string') return failed(exchange);
     const vm = createdVm(state, job);
-    const isOrphan = job.creates !== undefined && vm === undefined;
-    if (task.token !== undefined && !isOrphan) {
+    const isVmDeleted = job.creates !== undefined && vm === undefined;
+    if (task.token !== undefined && !isVmDeleted) {
       if (job.target === undefined) return STALLED;
       if (this.#hasFailedPool(state, volumesOf(task.last))) return IN_FAILED_POOL;
       task.waits = undefined;
       return undefined;
     }
     const snapshot = state.table('snapshot').get(job.snapshot);
-    const needed = snapshot?.parts ?? (exchange ?? vm)?.volumes ?? [];
+    const neededVolumes = snapshot?.parts ?? (exchange ?? vm)?.volumes ?? [];
     const isUnderWay = task.results.length > 0 || snapshot?.failure !== undefined;
-    if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, needed)) return IN_FAILED_POOL;
+    if (job.target !== undefined && !isUnderWay && this.#hasFailedPool(state, neededVolumes)) return IN_FAILED_POOL;
     if (this.#isBlocked(state, job)) return BLOCKED;
     task.hasBooted ||= vm?.power === 'running';
     const { results, bytes, hasBooted } = task;

@@ -6,7 +6,7 @@ import type { DriverInput } from '../../ports/driver-input.ts';
 import type { NotifyAction } from '../../ports/notify.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 
-/** It sends each attempt once, and reports the result until the log has it. */
+/** Sends each delivery attempt once, and reports the result until the log has it. */
 export class ChannelWorker extends Worker<'notify', NotifyAction> {
   /** The attempts that it has begun, by index, with the result once they have ended. */
   readonly #attempts = new Map<number, { readonly failure?: string } | undefined>();
@@ -40,6 +40,7 @@ export class ChannelWorker extends Worker<'notify', NotifyAction> {
       if (result !== undefined) {
         this.host.offer(`channelSent/${index}`, { type: 'channelSent', name, hostId, index, ...result });
       }
+      // Skip an attempt that has already begun. What remains in the set is no longer assigned, and is forgotten below.
       if (over.delete(index)) continue;
       this.#attempts.set(index, undefined);
       const cluster = { name: state.cluster.name, id: state.cluster.id };

@@ -2,6 +2,9 @@
  * Drives one version of a follow on the leader. All its memory belongs to that version, so a new version or a new
  * leader starts with a fresh fetch. A commit therefore begins, or continues after a wait, only if it has just been the
  * head of the branch.
+ *
+ * A trouble is a temporary failure to fetch or evaluate. The step `trouble` records one, or clears it if it has no
+ * message. A lag is a host or guest that has missed a deployed commit.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import { dueLags, lagsOf } from '../../machine/follow/behind.ts';
@@ -12,7 +15,7 @@ import { same } from '../../machine/state/difference.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
 import {
-  type Changing,
+  type DeployingFollow,
   FOLLOW_TEXT_MAX,
   type Follow,
   goesBack,
@@ -78,10 +81,10 @@ export class Follower {
     lane.token = undefined;
     lane.outcome = outcome;
     lane.attempts += 1;
-    const isSteady = lane === this.#fetch && outcome.type === 'fetched';
+    const isSuccessfulFetch = lane === this.#fetch && outcome.type === 'fetched';
     // An evaluation is expensive, so it backs off further than the others.
     const longestMs = lane === this.#work && !hasBegun(this.follow) ? 15 * intervalMs : intervalMs;
-    lane.notBeforeMs = nowMs + (isSteady ? intervalMs : backoffDelay(lane.attempts, [1000, longestMs]));
+    lane.notBeforeMs = nowMs + (isSuccessfulFetch ? intervalMs : backoffDelay(lane.attempts, [1000, longestMs]));
   }
 
   /** Ends its actions. */
@@ -94,20 +97,23 @@ export class Follower {
     const { follow } = this;
     this.#firstRunMs ??= now.nowMs;
     if (follow.paused) return undefined;
+    // Some recorded lags no longer apply. `advance` drops them.
     if (!isChanging(follow) && lagsOf(now.state, follow).length < (follow.behind?.length ?? 0))
       return { type: 'advance' };
+    // A commit is being deployed, and no new head can replace it now, so do not fetch.
     if (isChanging(follow) && !isReplaceable(now.state, follow))
       return follow.trouble === undefined ? this.#stepForChange(follow, now) : { type: 'trouble' };
-    this.#repeat(this.#fetch, { type: 'fetch', follow }, now.nowMs);
+    this.#beginIfDue(this.#fetch, { type: 'fetch', follow }, now.nowMs);
     const fetched = this.#fetch.outcome;
     if (fetched === undefined) return undefined;
-    if (fetched.type !== 'fetched') return this.#trouble(now, setbackOf(fetched)?.message ?? '');
+    if (fetched.type !== 'fetched') return this.#troubleStep(now, setbackOf(fetched)?.message ?? '');
     if (fetched.head.commit !== follow.head) return this.#stepForNewHead(fetched.head, now);
     if (follow.trouble !== undefined) return { type: 'trouble' };
     return isChanging(follow) ? this.#stepForChange(follow, now) : this.#stepForLags(now);
   }
 
-  #repeat(lane: Lane, action: FollowAction, nowMs: number): void {
+  /** Begins the action, unless the lane is busy or its back-off is not over. */
+  #beginIfDue(lane: Lane, action: FollowAction, nowMs: number): void {
     if (lane.token === undefined && nowMs >= lane.notBeforeMs) lane.token = this.#actions.begin(action);
   }
 
@@ -125,7 +131,7 @@ export class Follower {
    * Returns the step that records a trouble, unless its cause is already stored or was updated too recently. So a Git
    * server that is down for a day costs one log entry.
    */
-  #trouble({ state, nowMs }: Now, cause: string, commit?: string): FollowControl | undefined {
+  #troubleStep({ state, nowMs }: Now, cause: string, commit?: string): FollowControl | undefined {
     const { trouble } = this.follow;
     const message = clip(cause, FOLLOW_TEXT_MAX);
     if (!inForce(state, UNATTENDED_SINCE)) return trouble === undefined ? { type: 'trouble', message } : undefined;
@@ -146,7 +152,7 @@ export class Follower {
     if (lane.outcome?.type === 'planned') return { type: 'catchUp', plan: lane.outcome.plan };
     const setback = lane.outcome && setbackOf(lane.outcome);
     if (setback?.retriable === false) return { type: 'fail', message: setback.message };
-    this.#repeat(lane, { type: 'plan', follow, commit }, now.nowMs);
+    this.#beginIfDue(lane, { type: 'plan', follow, commit }, now.nowMs);
     return undefined;
   }
 
@@ -161,26 +167,27 @@ export class Follower {
     const setback = lane.outcome && setbackOf(lane.outcome);
     if (setback?.retriable === false) return refusal(head, 'refused', setback.message);
     // Clear an earlier trouble now: the fetch works again, and the evaluation may take an hour.
-    const isOver = follow.trouble !== undefined && follow.trouble.commit !== commit;
-    if (isOver && inForce(now.state, UNATTENDED_SINCE)) return { type: 'trouble' };
+    const isTroubleOver = follow.trouble !== undefined && follow.trouble.commit !== commit;
+    if (isTroubleOver && inForce(now.state, UNATTENDED_SINCE)) return { type: 'trouble' };
     if (keyProblem(now.state, follow, now.wallMs) === undefined)
-      this.#repeat(lane, { type: 'plan', follow, commit }, now.nowMs);
+      this.#beginIfDue(lane, { type: 'plan', follow, commit }, now.nowMs);
     const cause = setback && `commit ${shortCommit(commit)} cannot be planned yet: ${setback.message}`;
-    return cause === undefined ? undefined : this.#trouble(now, cause, commit);
+    return cause === undefined ? undefined : this.#troubleStep(now, cause, commit);
   }
 
   /**
    * Advances the commit that is being deployed: tracks the window, sends the next request, and fails a step that takes
    * too long.
    */
-  #stepForChange(follow: Changing, { state, nowMs, wallMs }: Now): FollowControl | undefined {
+  #stepForChange(follow: DeployingFollow, { state, nowMs, wallMs }: Now): FollowControl | undefined {
     const { settings, change } = follow;
-    const coming = settings.window && !goesBack(change) ? nextOpening(settings.window, wallMs) : undefined;
-    const opening = isWithin(coming, wallMs) ? coming : undefined;
+    const nextWindow = settings.window && !goesBack(change) ? nextOpening(settings.window, wallMs) : undefined;
+    const opening = isWithin(nextWindow, wallMs) ? nextWindow : undefined;
     if (!same(opening, change.opening)) return { type: 'window', opening };
     const lane = this.#workFor(change.commit);
     const next = nextOf(state, follow, wallMs);
     const isRequest = next.type === 'apply' || next.type === 'rollout';
+    // Only requests and waits for guests have a time limit.
     if (!isRequest && (next.type !== 'wait' || next.on !== 'guests')) {
       this.#sinceMs = undefined;
       return next.type === 'wait' ? undefined : { type: 'advance' };
@@ -198,7 +205,7 @@ export class Follower {
         message: clip(`a step took longer than ${settings.stepSeconds} s: ${why}`, FOLLOW_TEXT_MAX),
       };
     }
-    if (next.type !== 'wait') this.#repeat(lane, { type: next.type, follow }, nowMs);
+    if (next.type !== 'wait') this.#beginIfDue(lane, { type: next.type, follow }, nowMs);
     return undefined;
   }
 }

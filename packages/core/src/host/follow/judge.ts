@@ -59,7 +59,9 @@ export function headRefusal(follow: Follow, head: FetchedHead): FollowControl | 
     const remedy = `push a commit on top of that one, or accept the new history with \`n3xctl follow approve ${name}\``;
     return refusal(head, 'rewritten', `the history of the branch no longer contains ${shortCommit(base)}: ${remedy}`);
   }
-  // The head can return to a failed commit, if somebody removes a refused commit on top of it.
+  // `base` is the last commit whose deployment has begun. Refuse it as the head unless it was deployed and stayed so
+  // (`returned` means rolled back), or a user has asked for another try (`retries`). The head can return to such a
+  // commit, if somebody removes a refused commit on top of it.
   const last = outcomes.findLast(({ result }) => result === 'deployed' || result === 'returned');
   const hasFailed = head.commit === base && (deployed?.commit !== base || last?.result === 'returned') && !retries;
   return hasFailed

@@ -2,7 +2,7 @@
 import { type Declaration, declarationSchema } from '../../api/collection-routes.ts';
 import { assert } from '../../base/assert.ts';
 import { N3xError } from '../../base/errors.ts';
-import { complete } from '../../base/steps.ts';
+import { runToEnd } from '../../base/steps.ts';
 import { planCommit } from '../../collection/commit-plan.ts';
 import { applyRequest, rolloutRequest } from '../../collection/follow-requests.ts';
 import { planCollection } from '../../collection/plan.ts';
@@ -20,7 +20,13 @@ import { SampleCluster } from '../../machine/sample.ts';
 import { sampleSystem } from '../../machine/sample-rollout.ts';
 import { encodeRecord, readRecord } from '../../machine/state/record-codec.ts';
 import { warningsOf } from '../../machine/warning/warnings.ts';
-import { type Changing, type Follow, type FollowSettings, isChanging, nextStepOf } from '../../model/follow/follow.ts';
+import {
+  type DeployingFollow,
+  type Follow,
+  type FollowSettings,
+  isChanging,
+  nextStepOf,
+} from '../../model/follow/follow.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -364,22 +370,22 @@ export class FollowCluster extends SampleCluster {
       collections: declared.length === 0 ? [] : [{ name: 'home', objects: declared }],
       hosts: Object.keys(systems),
     };
-    return { type: 'planned', plan: complete(planCommit(this.state, follow, content, () => this.#uid())) };
+    return { type: 'planned', plan: runToEnd(planCommit(this.state, follow, content, () => this.#uid())) };
   }
 
-  #commandFor(type: 'rollout' | 'apply', follow: Changing): Command | undefined {
+  #commandFor(type: 'rollout' | 'apply', follow: DeployingFollow): Command | undefined {
     const step = type === 'apply' ? nextStepOf(follow.change) : undefined;
     if (step === undefined) return rolloutCommand(this.state, rolloutRequest(this.state, follow));
     const request = applyRequest(this.state, follow, [step], follow.change.phase === 'stepsBack');
     const context = { uid: () => this.#uid(), sees: () => true, refusal: () => undefined };
-    const { view, command, writes } = complete(planCollection(this.state, step.collection, request, context));
+    const { view, command, writes } = runToEnd(planCollection(this.state, step.collection, request, context));
     const refused = view.objects.find(({ action }) => action === 'refuse');
     if (refused !== undefined)
       throw new N3xError('N3X_REFUSED', refused.notes[0] ?? '', { details: { errorCode: refused.errorCode } });
     return writes ? command : undefined;
   }
 
-  #request({ name, modifiedIndex, change }: Changing, command: Command): CommandResult {
+  #request({ name, modifiedIndex, change }: DeployingFollow, command: Command): CommandResult {
     const index = this.state.index + 1;
     const by = {
       principal: 'key:follow-infra',

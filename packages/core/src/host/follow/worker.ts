@@ -9,7 +9,7 @@ import type { FollowAction } from '../../ports/follow.ts';
 import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
 import { type Actions, Follower } from './follower.ts';
 
-/** It reacts to a change of a follow immediately, and to the progress of hosts and guests at its next poll. */
+/** Reacts to a change of a follow immediately, and to the progress of hosts and guests at its next poll. */
 export class FollowWorker extends Worker<'follow', FollowAction, WholeTurn> {
   /** By the name of the follow. */
   readonly #followers = new Map<string, Follower>();
@@ -55,6 +55,10 @@ export class FollowWorker extends Worker<'follow', FollowAction, WholeTurn> {
     }
   }
 
+  /**
+   * Reports this host's running system if the follow has recorded another one, except during a deployment. `runs` is
+   * the last reported system, and `system` the deployed one.
+   */
   #reportSystem(follow: Follow): void {
     const { name } = follow;
     const { id: hostId } = this.host;

@@ -1,6 +1,7 @@
 /**
  * The reconciler of a host's images. It creates and fetches the images that the log assigns to the host, reports what
- * is on the disks, and keeps a complete copy as long as its image exists. Pure and level-triggered.
+ * is on the disks, and keeps a complete copy as long as its image exists. It is pure, and depends only on the present
+ * state and not on events.
  */
 import type { ImageCommand } from '../../machine/image/commands.ts';
 import { originOn } from '../../machine/image/from-vm.ts';
@@ -26,9 +27,9 @@ import type { ActionFailure } from '../attempts.ts';
 import { isLostOrUnapplied } from '../lost-future.ts';
 
 /** Number of attempts without progress after which a host abandons a download, or reports the problem of a fetch. */
-const ATTEMPTS = 3;
+const ATTEMPTS_MAX = 3;
 /** The size of the largest volume. */
-const LIMIT_MIB = 64 * 1_048_576;
+const VOLUME_MIB_MAX = 64 * 1_048_576;
 
 /** The last failure of an action on an image. */
 export interface ImageTrouble {
@@ -49,6 +50,7 @@ export interface ImageView {
   readonly running: ReadonlyMap<string, ImageAction>;
   /** The progress to report, by id. */
   readonly progress: ReadonlyMap<string, ImageProgress>;
+  /** Returns the last failure of this type of action on an image, if any. */
   readonly trouble: (id: string, action: ImageAction['type']) => ImageTrouble | undefined;
 }
 
@@ -64,10 +66,14 @@ export interface ImageStep {
  */
 function limitMib(state: ClusterState, { name }: Image): number {
   const pools = [...state.hosts()].flatMap((host) => poolNames(host).map((pool) => poolCapacity(host, pool) ?? 0));
-  const quota = findProject(state, projectOf(name))?.quotas.diskMib?.maximum ?? LIMIT_MIB;
-  return Math.min(LIMIT_MIB, quota, Math.max(0, ...pools));
+  const quota = findProject(state, projectOf(name))?.quotas.diskMib?.maximum ?? VOLUME_MIB_MAX;
+  return Math.min(VOLUME_MIB_MAX, quota, Math.max(0, ...pools));
 }
 
+/**
+ * Returns the step that deletes the host's copy of an image. An image is kept if this host has not yet applied its
+ * creation, or if that was lost in a recovery of the cluster.
+ */
 function drop({ state, observed, running, trouble }: ImageView, id: string): ImageStep {
   if (!(observed.has(id) || running.has(id)) || isLostOrUnapplied(state, imageIndex(id))) return {};
   return trouble(id, 'drop')?.isDue === false ? {} : { action: { type: 'drop', id } };
@@ -96,13 +102,16 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
   const failed = view.trouble(id, 'make');
   if (content !== undefined) return { report: { type: 'imageMade', name, id, hostId, since, content } };
   if (view.running.has(id)) return { report: lackingReport(view, image, copy) };
-  const data = source.type === 'snapshot' ? originOn(view.state, source.snapshot, hostId) : 'held';
-  if (data === 'pending') return {};
-  if (data !== 'held') {
-    const failure = clip(data.failure, IMAGE_PROBLEM_MAX);
+  const sourceState = source.type === 'snapshot' ? originOn(view.state, source.snapshot, hostId) : 'held';
+  if (sourceState === 'pending') return {};
+  if (sourceState !== 'held') {
+    const failure = clip(sourceState.failure, IMAGE_PROBLEM_MAX);
     return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal: true } };
   }
-  if (failed !== undefined && (!failed.failure.retriable || source.type === 'upload' || failed.attempts >= ATTEMPTS)) {
+  if (
+    failed !== undefined &&
+    (!failed.failure.retriable || source.type === 'upload' || failed.attempts >= ATTEMPTS_MAX)
+  ) {
     const failure = clip(failed.failure.message, IMAGE_PROBLEM_MAX);
     const isFinal = !failed.failure.retriable;
     return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal } };
@@ -112,33 +121,38 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
 }
 
 /** Returns the step that restores a lost image from a backup. After a failure, it tries the image's next backup. */
-function restore(view: ImageView, image: Image, copy: ImageCopy, content: ImageContent): ImageStep {
+function restoreStep(view: ImageView, image: Image, copy: ImageCopy, content: ImageContent): ImageStep {
   const { id, backups = [] } = image;
   const failed = view.trouble(id, 'restore');
   const attempts = failed?.attempts ?? 0;
-  const report = lackingReport(view, image, copy, attempts >= ATTEMPTS ? failed : undefined);
+  const report = lackingReport(view, image, copy, attempts >= ATTEMPTS_MAX ? failed : undefined);
   const { target: name = '', id: backup = '' } = backups[attempts % backups.length] ?? {};
   const target = view.state.table('backuptarget').get(name);
   if (target === undefined || view.running.has(id) || failed?.isDue === false) return { report };
   return { report, action: { type: 'restore', id, pool: copy.pool, content, target, backup } };
 }
 
+/** Returns this host's step for an image that exists in the state. */
 function stepFor(view: ImageView, image: Image): ImageStep {
   const { state, hostId, observed, running } = view;
   const { name, id, content } = image;
   const copy = copyOn(image, hostId);
   const found = observed.get(id);
+  // An image has no `content` until a host has created it.
   if (content === undefined) return copy === undefined ? drop(view, id) : make(view, image, copy);
   if (found?.content !== undefined) {
     // The local file differs: another host took the download over, and the server gave it different content.
     if (found.content.digest !== content.digest) return drop(view, id);
+    // If the cluster would not accept this host as a holder, delete the copy, but only while other hosts have the
+    // image.
     if (!mayHold(state, image, hostId)) return sourcesOf(state, image).length > 0 ? drop(view, id) : {};
     return copy?.isWhole ? {} : { report: { type: 'imageHeld', name, id, hostId, pool: found.pool } };
   }
+  // Clean up if this host is not assigned a copy, or is still creating an image that another host has finished.
   if (copy === undefined || running.get(id)?.type === 'make') return drop(view, id);
-  if (image.backups !== undefined && imageState(image) === 'lost') return restore(view, image, copy, content);
+  if (image.backups !== undefined && imageState(image) === 'lost') return restoreStep(view, image, copy, content);
   const failed = view.trouble(id, 'fetch');
-  const report = lackingReport(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS ? failed : undefined);
+  const report = lackingReport(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS_MAX ? failed : undefined);
   const sources = sourcesOf(state, image).filter((one) => one !== hostId);
   // Spread hosts over the sources by their id. After a failure, try the next source.
   const sourceId = sources[(hostId + (failed?.attempts ?? 0)) % sources.length];

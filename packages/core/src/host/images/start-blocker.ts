@@ -1,7 +1,7 @@
 /** Decides whether a VM has the images that it needs on its host. An image counts once the log says that it is there. */
 
 import { poolFor, sourcesOf } from '../../machine/image/places.ts';
-import { imageOf, mirroredText, mismatchOf, troubleOf } from '../../machine/image/uses.ts';
+import { imageOf, imageTroubleText, mirroredText, mismatchOf } from '../../machine/image/uses.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { copyOn, type Image, type ImageCopy, imageNameFor } from '../../model/image/image.ts';
@@ -14,7 +14,7 @@ import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Returns the image's id if this host has a complete copy and the image suits this use. */
-function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
+function usableImageId(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
   return image && copyOn(image, hostId)?.isWhole && mismatchOf(image, use) === undefined ? image.id : undefined;
 }
 
@@ -25,7 +25,7 @@ function idOn(image: Image | undefined, use: ImageUse, hostId: number): string |
 export function cdromsOn(state: ClusterState, vm: Vm, hostId: number): (string | null | undefined)[] {
   return (bootOf(vm.spec.source)?.cdroms ?? []).map((ref) => {
     const image = ref === null ? undefined : imageOf(state, vm.name, ref);
-    return ref === null || image === undefined ? null : idOn(image, { ref }, hostId);
+    return ref === null || image === undefined ? null : usableImageId(image, { ref }, hostId);
   });
 }
 
@@ -35,11 +35,11 @@ export function cdromsOn(state: ClusterState, vm: Vm, hostId: number): (string |
  */
 export function volumeImageOn(state: ClusterState, vm: Vm, volume: string, hostId: number): string | null | undefined {
   const use = startImages(vm).find((one) => one.volume?.name === volume);
-  return use === undefined ? null : idOn(imageOf(state, vm.name, use.ref), use, hostId);
+  return use === undefined ? null : usableImageId(imageOf(state, vm.name, use.ref), use, hostId);
 }
 
-/** Describes the progress of a host's copy of an image. The percentage is rounded down to a multiple of `steps`. */
-export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps = 1): string {
+/** Describes the progress of a host's copy of an image. The percentage is rounded down to a multiple of `stepPercent`. */
+export function copyText(state: ClusterState, copy: ImageCopy | undefined, stepPercent = 1): string {
   if (copy === undefined) return 'no host with enough free space has been chosen yet';
   const { progress, problem } = copy;
   const host = state.host(copy.hostId);
@@ -47,32 +47,36 @@ export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps
   if (problem !== undefined) return `${host.name} tries again: ${problem}`;
   if (progress === undefined) return `${host.name} is about to get it`;
   const { step, bytes, totalBytes } = progress;
-  const part = totalBytes ? `, ${Math.min(100, steps * Math.floor((100 * bytes) / totalBytes / steps))}%` : '';
-  return `${step} ${step === 'downloading' || step === 'converting' ? 'on' : 'to'} ${host.name}${part}`;
+  const percentText = totalBytes
+    ? `, ${Math.min(100, stepPercent * Math.floor((100 * bytes) / totalBytes / stepPercent))}%`
+    : '';
+  return `${step} ${step === 'downloading' || step === 'converting' ? 'on' : 'to'} ${host.name}${percentText}`;
 }
 
 function failed(reason: string, message: string): StartBlocker {
   return { phase: 'failed', reason, message };
 }
 
-/** Why a host cannot get an image now. */
+/** Returns why a host cannot get an image now, worded to follow the image's name. Undefined if it only has to wait. */
 function obstacleOf(state: ClusterState, image: Image, hostId: number): string | undefined {
   const { content } = image;
   const copy = copyOn(image, hostId);
   const host = state.host(hostId);
-  const trouble = troubleOf(image);
-  if (trouble !== undefined || content === undefined || host === undefined) return trouble;
+  const imageFailure = imageTroubleText(image);
+  if (imageFailure !== undefined || content === undefined || host === undefined) return imageFailure;
   if (sourcesOf(state, image).length === 0) return 'is only on hosts that are unreachable: bring one back';
   if (copy?.problem !== undefined) return `does not reach ${host.name}: ${copy.problem}`;
   if (copy !== undefined || poolFor(state, host, image) !== undefined) return undefined;
   return `needs ${formatSizeMib(content.usedMib)}, which no pool of ${host.name} has: free some space, or move the VM`;
 }
 
+/** Returns why one image keeps a VM from starting. A deleted image blocks only a volume: a CD-ROM drive stays empty. */
 function blockerOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): StartBlocker | undefined {
   const { ref, volume } = use;
   const image = imageOf(state, vm.name, ref);
   const name = imageNameFor(vm.name, ref);
   const pool = volume?.pool ?? DEFAULT_POOL;
+  // An image can fill a volume in a mirrored pool only from command format 7 (a version of the log's rules).
   if (volume !== undefined && poolEngine(state.host(hostId), pool) !== undefined && !inForce(state, 7)) {
     return failed('ImageUnfit', mirroredText(volume.name, pool));
   }
@@ -84,6 +88,7 @@ function blockerOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): 
   if (copyOn(image, hostId)?.isWhole) return undefined;
   const obstacle = obstacleOf(state, image, hostId);
   if (obstacle !== undefined) return failed('ImageMissing', `its ${volume ? 'image' : 'CD-ROM'} ${name} ${obstacle}`);
+  // Until an image has its content, show the copy of the host that creates it. Afterwards show this host's copy.
   const copy = image.content === undefined ? image.copies[0] : copyOn(image, hostId);
   // Report progress in steps of 10 %, because each new message is a log entry for every waiting VM.
   const detail = copy === undefined ? '' : `: ${copyText(state, copy, 10)}`;

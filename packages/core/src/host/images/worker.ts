@@ -1,4 +1,4 @@
-/** The worker for a host's images. */
+/** The worker that runs the reconciler of a host's images, starts its actions, and proposes its reports. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ImageProgress } from '../../model/image/image.ts';
 import type { DriverOutcome } from '../../ports/driver.ts';
@@ -12,7 +12,9 @@ import { imageFor, reconcileImages } from './reconcile.ts';
 /** Shortest time in ms between two reports of progress. Each is an entry in the log. */
 const REPORT_MS = 2_000;
 
-/** Runs one action at a time for each image, except that a drop may abort another action. */
+/**
+ * Runs one action at a time for each image, except that a `drop` (deleting the local copy) may abort another action.
+ */
 export class ImageWorker extends Worker<'images', ImageAction> {
   readonly #attempts = new Attempts<{ readonly failure: ActionFailure }>();
   /**
@@ -77,6 +79,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
     const marks = ownMarks(state, hostId);
     if (this.#found === null || marks === undefined) return;
     const observed = new Map<string, ObservedImage>();
+    // Keep only the images with this host's ownership mark. Of several with one id, prefer one that has its content.
     for (const found of this.#found) {
       const isOwn = found.mark !== undefined && isOwnMark(marks, found.mark);
       if (isOwn && observed.get(found.id)?.content === undefined) observed.set(found.id, found);

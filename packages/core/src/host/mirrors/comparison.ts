@@ -1,6 +1,8 @@
 /**
- * The owner of a DRBD mirror compares both images, one part after the other. The log has the progress, so that a restart or a
- * move loses at most one part.
+ * Plans the periodic comparison of a DRBD mirror's two images. The mirror's owner (the host of its volume) compares
+ * them one part after the other. The log has the progress, so that a restart or a move loses at most one part.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed.
  */
 import { awaitsContent } from '../../machine/mirror/awaited.ts';
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
@@ -28,11 +30,12 @@ export interface Part {
   readonly toMib: number;
 }
 
-function isDue({ comparedAtMs, difference }: Mirror, wallMs: number): boolean {
+function isComparisonDue({ comparedAtMs, difference }: Mirror, wallMs: number): boolean {
   const everyMs = difference === undefined ? COMPARE_MS.usual : COMPARE_MS.afterDifference;
   return comparedAtMs === undefined || Math.abs(wallMs - comparedAtMs) >= everyMs;
 }
 
+/** Whether the part belongs to the running comparison, and starts where its recorded progress ends. */
 function isNextPart({ name, comparison }: Mirror, part: Part): boolean {
   return part.name === name && part.begunAtMs === comparison?.begunAtMs && part.fromMib === comparison?.doneMib;
 }
@@ -53,18 +56,26 @@ export function comparisonStep(
   if (found === undefined || drbd?.setup.compares !== true || place.hostId !== hostId) return {};
   if (drbd.link !== 'equal' || drbd.isComparing === true) return {};
   const fromMib = comparison?.doneMib ?? 0;
-  const hasEnded = ended !== undefined && isNextPart(mirror, ended);
-  const report = { type: 'mirrorCompared', hostId, name, revision, doneMib: hasEnded ? ended.toMib : fromMib } as const;
+  const hasPartEnded = ended !== undefined && isNextPart(mirror, ended);
+  const report = {
+    type: 'mirrorCompared',
+    hostId,
+    name,
+    revision,
+    doneMib: hasPartEnded ? ended.toMib : fromMib,
+  } as const;
   const { differingKib } = drbd;
-  // Repair only after the log has recorded the difference, which rules the peer out.
+  // Repair only after the log has recorded the difference. From then on the peer counts as behind, and cannot take
+  // over.
   if (differingKib !== undefined && mirror.difference?.isPending === true) return { work: { type: 'repair' } };
   // Ignore differences while the volume grows, because DRBD marks the new space as differing too.
   if (volume.growing === true && found.isOpen) return {};
   if (differingKib !== undefined) return { command: { ...report, differingKib } };
   if (link.peer?.inSync !== true || awaitsContent(volume)) return {};
-  if (hasEnded) return { command: report };
+  if (hasPartEnded) return { command: report };
   if (vm?.moving !== undefined || mirror.nextPeer !== undefined) return {};
-  if (comparison === undefined) return isDue(mirror, wallMs) ? { command: report } : {};
+  // The first report, with no progress yet, begins a comparison.
+  if (comparison === undefined) return isComparisonDue(mirror, wallMs) ? { command: report } : {};
   const toMib = fromMib + Math.min(PART_MIB.maximum, Math.max(PART_MIB.minimum, Math.ceil(sizeMib / 8)));
   return { work: { type: 'compare', fromMib, ...(toMib < sizeMib && { toMib }) } };
 }
@@ -109,8 +120,8 @@ export class ComparedPart {
     if (this.#stage === 'ended') return;
     const { link, ask, isComparing, hasCompared } = (this.#part && observed?.get(this.#part.name))?.drbd ?? {};
     const hasEnded = this.#stage === 'runs' && isComparing !== true;
-    // Discard the part if the connection broke, even briefly between two polls. A primary then has a request to
-    // continue without its peer, and a secondary has read too little.
+    // Discard the part if the connection broke, even briefly between two polls. After a brief break, a primary has a
+    // request to continue without its peer (`ask`), and a secondary has read too little (no `hasCompared`).
     if (link !== 'equal' || ask !== undefined || (hasEnded && hasCompared !== true)) this.#part = undefined;
     if (hasEnded) this.#stage = 'ended';
   }

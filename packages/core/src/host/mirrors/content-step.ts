@@ -1,24 +1,31 @@
 /**
- * Plans the steps that write a mirror's initial content, and checks whether a mirror is open for snapshots and
- * restores. Pure.
+ * Plans the steps that write a mirror's initial content, and checks whether a mirror is open for backup jobs, snapshots
+ * and restores. Pure.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed.
  */
 import { inForce } from '../../machine/in-force.ts';
 import { awaitsContent, isForMirror } from '../../machine/mirror/awaited.ts';
-import { type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
+import { findMirrored, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { holds } from '../../model/snapshot/snapshot.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedMirror, OpenMirror } from '../../ports/mirrors.ts';
 import { volumeImageOn } from '../images/start-blocker.ts';
-import { assignedEpoch, isBusy, isRecorded, type MirrorStep } from './step.ts';
+import { assignedEpoch, isNonEmptyStep, isRecorded, type MirrorStep } from './step.ts';
 
 /** The mirrors of a host, by name; undefined before the first observation. */
 export type ObservedMirrors = ReadonlyMap<string, ObservedMirror> | undefined;
 
-function isOpenFor(known: Mirrored, found: ObservedMirror | undefined, hostId: number): found is ObservedMirror {
+function isOpenForAssignedEpoch(
+  known: Mirrored,
+  found: ObservedMirror | undefined,
+  hostId: number,
+): found is ObservedMirror {
   return found?.isOpen === true && found.epoch === assignedEpoch(known, hostId);
 }
 
+/** Returns the command that records the initial content as begun, complete (`whole`) or lost. */
 function report({ mirror: { name }, place: { hostId } }: Mirrored, stage: 'begun' | 'whole' | 'lost'): MirrorStep {
   return { command: { type: 'mirrorContent', hostId, name, stage } };
 }
@@ -42,6 +49,10 @@ function writeStep(state: ClusterState, { volume, vm, place: { hostId } }: Mirro
   return image !== undefined && inForce(state, 7) ? { work: { ...work, from: { image } } } : {};
 }
 
+/**
+ * Returns the step for a cluster below command format 7 (a version of the log's rules), which lacks `mirrorContent`:
+ * write the content, and then report the volume as created.
+ */
 function stepBeforeFormat7(state: ClusterState, known: Mirrored, found: ObservedMirror): MirrorStep {
   const { volume, vm, place } = known;
   if (vm === undefined) return {};
@@ -52,8 +63,8 @@ function stepBeforeFormat7(state: ClusterState, known: Mirrored, found: Observed
 }
 
 /**
- * Runs the mirror engine's step, and then the steps that write the initial content. The engine sees a volume without
- * that content as not yet created.
+ * Runs `engineStep`, the rules of DRBD or Ceph, and then the steps that write the initial content. Those rules see a
+ * volume without that content as not yet created.
  */
 export function withContent(
   state: ClusterState,
@@ -68,18 +79,23 @@ export function withContent(
   // content is complete may still be in flight.
   if (found === undefined && mirror.isBegun && place.hostId === hostId) return report(known, 'lost');
   const step = engineStep({ ...known, volume: { ...volume, created: false } });
-  if (isBusy(step) || !isOpenFor(known, found, hostId)) return step;
+  if (isNonEmptyStep(step) || !isOpenForAssignedEpoch(known, found, hostId)) return step;
   if (!inForce(state, 7)) return stepBeforeFormat7(state, known, found);
   if (!mirror.isBegun) return report(known, 'begun');
   return found.isFormatted ? report(known, 'whole') : writeStep(state, known);
 }
 
-/** Whether a backup job may write this volume now, or has no mirror to wait for. */
+/**
+ * Whether a backup job may write this volume now. True for a volume that is not being restored or needs no mirror.
+ * Otherwise the mirror must be open, with its initial content begun but not complete.
+ */
 export function isReadyForJob(state: ClusterState, volume: VmVolume, observed: ObservedMirrors): boolean {
   if (volume.origin === undefined || !isForMirror(state, volume)) return true;
-  const known = mirrored(state, volume.mirror?.name ?? '');
+  const known = findMirrored(state, volume.mirror?.name ?? '');
   const found = volume.mirror && observed?.get(volume.mirror.name);
-  return known?.mirror.isBegun === true && isOpenFor(known, found, known.place.hostId) && !found.isFormatted;
+  return (
+    known?.mirror.isBegun === true && isOpenForAssignedEpoch(known, found, known.place.hostId) && !found.isFormatted
+  );
 }
 
 /**
@@ -92,10 +108,10 @@ export function openingToRead(
   hostId: number,
   observed: ObservedMirrors,
 ): OpenMirror | string | undefined {
-  const known = mirrored(state, name);
+  const known = findMirrored(state, name);
   const found = observed?.get(name);
   if (known === undefined) return undefined;
-  if (isOpenFor(known, found, hostId) && (!known.vm?.assignment || isRecorded(known, found)))
+  if (isOpenForAssignedEpoch(known, found, hostId) && (!known.vm?.assignment || isRecorded(known, found)))
     return { name, epoch: found.epoch };
   const problem = known.mirror.members.find((one) => one.hostId === hostId)?.problem;
   return problem && `the mirror of ${known.volume.name} is not open: ${problem}`;

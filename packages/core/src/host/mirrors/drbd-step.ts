@@ -1,7 +1,11 @@
 /**
  * Decides the next step for one of the two hosts of a DRBD mirror. Pure. The "owner" is the host in the volume's
  * `place`, and the other host is its "peer". An image's "stamp" (`found.epoch`) is the last epoch whose data it is
- * known to hold.
+ * known to hold. A host "opens" a mirror by becoming its DRBD primary.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed. `drbd.link` is the
+ * connection: `alone` (not looking for the peer), `searching`, `blank` (neither image is complete), `unequal` (one is
+ * behind) or `equal`.
  *
  * docs/internals/decisions/mirrors.md explains why these rules lose no acknowledged write.
  */
@@ -27,6 +31,10 @@ interface Resource extends Mirrored {
   readonly drbd: ObservedDrbd;
 }
 
+/**
+ * Returns this host's DRBD configuration, or undefined while it is incomplete. Comparing images needs command format 8
+ * (a version of the log's rules).
+ */
 function setupOf(state: ClusterState, { members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
   const node = members.findIndex((one) => one.hostId === hostId);
   const address = members[node]?.address;
@@ -35,6 +43,7 @@ function setupOf(state: ClusterState, { members, drbd }: Mirror, hostId: number)
   return { ...drbd, node, address, peerAddress, ...(inForce(state, 8) && { compares: true }) };
 }
 
+/** Returns the last epoch for which, according to the log, this host has opened the mirror, or 0. */
 function recordedEpoch({ mirror, hostId }: Resource): number {
   return mirror.members.find((one) => one.hostId === hostId)?.epoch ?? 0;
 }
@@ -89,7 +98,8 @@ function stepToOnePrimary(state: ClusterState, resource: Resource): MirrorStep |
   if (drbd.allowsSecond !== true) return undefined;
   if (!found.isOpen || drbd.isPeerOpen !== true)
     return isMovingLive(resource) ? undefined : { work: { type: 'forbidSecond' } };
-  // The other primary has a paused process, and its n3xd demotes it soon. After a takeover, it may still have writes in
+  // Both hosts are primary. That is temporary during a live migration, or if the other host is reachable: its process
+  // is paused, and its n3xd demotes it soon. Otherwise disconnect, because after a takeover it may still have writes in
   // flight.
   const isTemporary = isMovingLive(resource) || state.host(link.peer?.hostId)?.reachable === true;
   return isTemporary && isRecorded(resource, found) ? undefined : { work: { type: 'disconnect' } };
@@ -99,6 +109,7 @@ function stepToOnePrimary(state: ClusterState, resource: Resource): MirrorStep |
 function stepOfPeer(state: ClusterState, resource: Resource, failures: number): MirrorStep {
   const { link, hostId, found, drbd } = resource;
   const epoch = incomingEpoch(resource, hostId);
+  // Act as the target of a live migration if the mirror is already open for it, or is closed and both images are equal.
   if (epoch !== undefined && (found.isOpen ? found.epoch === epoch : drbd.link === 'equal'))
     return stepOfReceiver(resource, found, hostId, { type: 'open', epoch, isNew: false, isSecond: true }, failures);
   if (found.isOpen) return { work: { type: 'close', isTakenOver: true } };
@@ -109,8 +120,8 @@ function stepOfPeer(state: ClusterState, resource: Resource, failures: number): 
     const failure = `the image of its volume ${volume.name} on ${place.host} is not up to date: migrate it offline with --cold`;
     return refuseStream(resource, hostId, epoch, failure);
   }
-  const single = stepToOnePrimary(state, resource);
-  if (single !== undefined) return single;
+  const onePrimaryStep = stepToOnePrimary(state, resource);
+  if (onePrimaryStep !== undefined) return onePrimaryStep;
   if (drbd.link !== 'alone') return {};
   // After a recovery, the log may have forgotten that this host wrote the newest data.
   const isForgotten = isLostOrUnapplied(state, found.epoch);
@@ -125,7 +136,8 @@ function stepToRecordSync(resource: Resource, isUsed: boolean): MirrorStep | und
   const { name, revision } = mirror;
   const isEqual = drbd.link === 'equal';
   const behind = { command: { type: 'mirrorBehind', hostId, name } } as const;
-  // The difference is reported and repaired when the comparison ends, which may take hours.
+  // A running comparison has found a difference, so record the peer as behind now. The difference itself is reported
+  // and repaired when the comparison ends, which may take hours.
   if (drbd.isComparing === true && drbd.differingKib !== undefined && link.peer?.inSync === true) return behind;
   if (isEqual === link.peer?.inSync) return undefined;
   // A peer that is merely disconnected misses no writes while the mirror is unused.
@@ -196,7 +208,8 @@ export function drbdStep(
   if (drbd.isStuck === true) return { work: { type: 'disconnect' } };
   if (drbd.hasLostWrites === true) return stepAfterLoss(known);
   if (drbd.disk === 'failed') {
-    // DRBD calls any whole image up to date while its peer has none.
+    // DRBD calls any complete image up to date while its peer has none. So `isSpare` passes on what the log says: the
+    // other image has all data, and this one may be filled again.
     const isSpare = known.place.hostId !== hostId || known.link.peer?.inSync === true;
     const problem = 'its image cannot be written: see the kernel log';
     return { work: { ...setUp, ...(isSpare && { isSpare }) }, problem };

@@ -1,6 +1,8 @@
 /**
- * Decides the steps that grow a mirror. With DRBD, both hosts enlarge their images, and then the owner grows the
- * device. Pure.
+ * Decides the steps that grow a mirror. Pure. With DRBD, both hosts first `enlarge` their images. Then the owner (the
+ * host of the volume) must `grow` the device, and `announce` the new size to the guest.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed.
  */
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -48,8 +50,11 @@ export function growthStep(
   const { volume, vm, place } = known;
   const { uid, sizeMib } = volume;
   const isSmall = (found?.drbd?.imageMib ?? Number.POSITIVE_INFINITY) < drbdImageMib(sizeMib);
+  // Do nothing if no growth is due, or while a snapshot at the old size is still to be taken.
   if (found === undefined || (!isSmall && volume.growing !== true) || hasSmallerPending(state, volume)) return {};
   const enlarge = isSmall ? ({ work: { type: 'enlarge' } } as const) : undefined;
+  // Only the owner of a VM's growing volume does more than enlarge its image, and only once the log records that it has
+  // the mirror open.
   if (volume.growing !== true || place.hostId !== hostId || vm === undefined || !isRecorded(known, found))
     return { ...enlarge };
   const report = { type: 'volumeGrown', hostId, uid, sizeMib } as const;
@@ -58,6 +63,7 @@ export function growthStep(
   const isCopying = begunMib === sizeMib && (found.drbd?.link === 'unequal' || found.drbd?.link === 'equal');
   const problem = (failure ?? peerProblem(state, known, isCopying))?.slice(0, 256);
   const problemReport = problem !== undefined && problem !== volume.problem && { command: { ...report, problem } };
+  // Ceph may always grow. DRBD needs equal images and no running comparison.
   const mayGrow = (found.drbd?.link ?? 'equal') === 'equal' && found.drbd?.isComparing !== true;
   return { ...problemReport, ...(enlarge ?? (mayGrow && { work: { type: 'grow' } })) };
 }

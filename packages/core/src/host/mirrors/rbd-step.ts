@@ -1,11 +1,24 @@
-/** Decides one host's next step for a mirror that Ceph holds (an RBD image). Pure. */
+/**
+ * Decides one host's next step for a mirror that Ceph holds (an RBD image). Pure.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed.
+ */
 import { incomingEpoch, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 import { stepOfReceiver } from './receiver.ts';
 import { assignedEpoch, isKeptOpen, type MirrorStep, stepWhenOpen } from './step.ts';
 
-function open({ volume }: Mirrored, epoch: number, ...clients: readonly (string | undefined)[]): MirrorWork {
-  return { type: 'open', epoch, isNew: !volume.created, formerClients: clients.filter((one) => one !== undefined) };
+function open(
+  { volume }: Mirrored,
+  epoch: number,
+  ...formerClientsOrNone: readonly (string | undefined)[]
+): MirrorWork {
+  return {
+    type: 'open',
+    epoch,
+    isNew: !volume.created,
+    formerClients: formerClientsOrNone.filter((one) => one !== undefined),
+  };
 }
 
 /**
@@ -21,13 +34,14 @@ export function rbdStep(
 ): MirrorStep {
   const { opened, formerClient } = known.mirror;
   const incoming = incomingEpoch(known, hostId);
-  // The hand-over will replace `formerClient`, so this is the last chance to shut it out.
+  // This host is the target of a live migration. `formerClient` is the Ceph client of the host that handed the VM over
+  // last time. The next hand-over overwrites that field, so this is the last chance to shut the client out.
   if (incoming !== undefined)
     return stepOfReceiver(known, found, hostId, open(known, incoming, formerClient), failures);
   const epoch = assignedEpoch(known, hostId);
   if (epoch === undefined) {
-    const isClosed = found === undefined || isKeptOpen(known, found, hostId);
-    return isClosed ? {} : { work: { type: 'close', isTakenOver: known.place.hostId !== hostId } };
+    const needsNoClose = found === undefined || isKeptOpen(known, found, hostId);
+    return needsNoClose ? {} : { work: { type: 'close', isTakenOver: known.place.hostId !== hostId } };
   }
   if (found?.isOpen !== true || found.epoch !== epoch)
     return { work: open(known, epoch, opened?.client, formerClient) };

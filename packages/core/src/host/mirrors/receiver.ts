@@ -1,8 +1,10 @@
 /**
- * Opens a VM's mirrors on the target of a live migration, while the owner still has them open. The "receiver" is the
- * VM's paused process on that target. It writes nothing before the hand-over.
+ * Opens a VM's mirrors on the target of a live migration, while the source host still has them open. The "receiver" is
+ * the VM's paused process on that target. It writes nothing before the hand-over.
+ *
+ * `known` is what the log says about a mirror, and `found` is what this host has observed.
  */
-import { incomingEpoch, type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
+import { findMirrored, incomingEpoch, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
@@ -20,7 +22,10 @@ function isRecorded({ mirror: { incoming } }: Mirrored, found: ObservedMirror): 
   return incoming?.epoch === found.epoch && incoming.client === found.client;
 }
 
-/** Returns the command that fails the live migration to this host. */
+/**
+ * Returns the command that fails the live migration to this host. `index` is the log index that identifies the
+ * migration.
+ */
 export function refuseStream({ vm }: Mirrored, hostId: number, index: number, failure: string): MirrorStep {
   if (vm === undefined) return {};
   return { command: { type: 'vmMoveStreaming', hostId, name: vm.name, uid: vm.uid, index, failure } };
@@ -60,7 +65,7 @@ export function hasOpenedMirrors(
 ): boolean {
   return vmVolumes(vm).every(({ mirror }) => {
     if (mirror === undefined) return true;
-    const known = mirrored(state, mirror.name);
+    const known = findMirrored(state, mirror.name);
     const found = observed?.get(mirror.name);
     return known !== undefined && isOpenFor(found, incomingEpoch(known, hostId)) && isRecorded(known, found);
   });

@@ -1,9 +1,10 @@
 /**
- * The reconciler of a host's mirrors. It compares the log with what DRBD and Ceph report, and returns the next actions
- * and commands. Pure and level-triggered. It deletes only mirrors that the log knows and whose volume is gone.
+ * The reconciler of a host's mirrors. It compares the log (`known`) with what DRBD and Ceph report (`found`), and
+ * returns the next actions and commands. Pure: it decides from the current situation alone. It deletes only mirrors
+ * that the log knows and whose volume is gone.
  */
-import { removers } from '../../machine/mirror/mirror.ts';
-import { type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
+import { hostsToCleanUp } from '../../machine/mirror/mirror.ts';
+import { findMirrored, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import { announcedAddress, choosePairing, needsPairing } from '../../machine/mirror/pair.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
@@ -18,7 +19,7 @@ import { withContent } from './content-step.ts';
 import { answerStep, drbdStep, hasGoodImage } from './drbd-step.ts';
 import { type Growth, growthStep } from './growth.ts';
 import { rbdStep } from './rbd-step.ts';
-import { isBusy, type MirrorProposal, type MirrorStep } from './step.ts';
+import { isNonEmptyStep, type MirrorProposal, type MirrorStep } from './step.ts';
 
 /**
  * A failed `close` is reported as a problem only after this many attempts. After a live migration, the source's process
@@ -38,9 +39,10 @@ export interface MirrorInput {
   readonly storageAddress: string | null | undefined;
   /** Whether this host has deleted its part of a mirror. */
   readonly isRemoved: (name: string) => boolean;
+  /** What this host remembers of a mirror's growth. */
   readonly growth: (name: string) => Growth | undefined;
   readonly wallMs: number;
-  /** The last part of a comparison that DRBD has finished here. */
+  /** The last range that DRBD has finished here while comparing a mirror's two images. */
   readonly ended: Part | undefined;
   /** Why the last action on a mirror failed, and how often in a row it was tried. */
   readonly failure: (name: string) => { readonly message: string; readonly count: number } | undefined;
@@ -64,19 +66,19 @@ function pairingStep({ state, host }: MirrorInput, volume: VmVolume | StoredVolu
 /** Returns the next step of a removal: close the mirror, delete this host's part, and report that. */
 function stepToRemoved({ state, host, observed, isRemoved }: MirrorInput, mirror: Mirror): MirrorStep {
   const { name } = mirror;
-  const hosts = removers(state, mirror);
+  const pendingHosts = hostsToCleanUp(state, mirror);
   const command = { type: 'mirrorRemoved', hostId: host.id, name } as const;
   const found = observed.get(name);
   if (found?.isOpen === true) return { work: { type: 'close', isTakenOver: true } };
-  if (hosts.includes(host.id)) return isRemoved(name) ? { command } : { work: { type: 'remove' } };
-  return hosts.length === 0 ? { command } : {};
+  if (pendingHosts.includes(host.id)) return isRemoved(name) ? { command } : { work: { type: 'remove' } };
+  return pendingHosts.length === 0 ? { command } : {};
 }
 
 /**
  * Denies a pending DRBD request to continue without the peer. A mirror without a volume has no owner, and a promotion
  * that still waits for its answer would block the removal.
  */
-function denyPendingAsk(found: ObservedMirror | undefined): MirrorStep {
+function denyPendingRequest(found: ObservedMirror | undefined): MirrorStep {
   const ask = found?.drbd?.ask;
   return ask === undefined ? {} : { work: { type: 'answer', ask, isGranted: false } };
 }
@@ -85,6 +87,8 @@ function denyPendingAsk(found: ObservedMirror | undefined): MirrorStep {
 function closeForgotten({ state, host, observed }: MirrorInput): MirrorAction[] {
   return [...observed.values()].flatMap(({ name, pool }) => {
     if (state.table('mirror').get(name) !== undefined || poolEngine(host, pool) !== 'rbd') return [];
+    // A mirror's name ends in the log index that created it. Skip names from other clusters, and from lost or unapplied
+    // entries.
     const index = Number(name.split('-').at(-1));
     if (name !== mirrorName(state.cluster?.id ?? '', index) || isLostOrUnapplied(state, index)) return [];
     return [{ type: 'close', isTakenOver: false, mirror: { name, engine: 'rbd', pool, sizeMib: 0 } }];
@@ -99,8 +103,8 @@ function stepsOfFormerPeer(input: MirrorInput, { mirror, link: { peer } }: Mirro
   const { state, host, observed } = input;
   if (mirror.formerPeers?.includes(host.id) !== true) return [];
   const found = observed.get(mirror.name);
-  const isSpare = peer?.inSync === true || mirror.nextPeer === host.id || state.host(peer?.hostId) === undefined;
-  return [denyPendingAsk(found), isSpare || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
+  const mayDeleteImage = peer?.inSync === true || mirror.nextPeer === host.id || state.host(peer?.hostId) === undefined;
+  return [denyPendingRequest(found), mayDeleteImage || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
 }
 
 /** Returns this host's steps for a mirror that a volume uses. */
@@ -109,29 +113,30 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   const { name, engine, members } = known.mirror;
   const found = input.observed.get(name);
   const { count: failures = 0, message: failure } = input.failure(name) ?? {};
-  const stepOf = (engineStep: (one: Mirrored) => MirrorStep): MirrorStep => {
+  const firstDueStep = (engineStep: (one: Mirrored) => MirrorStep): MirrorStep => {
     const step = withContent(state, known, found, host.id, engineStep);
-    if (isBusy(step)) return step;
+    if (isNonEmptyStep(step)) return step;
     const comparing = comparisonStep(known, found, host.id, input);
-    if (isBusy(comparing)) return comparing;
+    if (isNonEmptyStep(comparing)) return comparing;
     return growthStep(state, known, found, host.id, { ...input.growth(name), failure });
   };
-  if (engine === 'rbd') return [stepOf((one) => rbdStep(one, found, host.id, failures))];
+  if (engine === 'rbd') return [firstDueStep((one) => rbdStep(one, found, host.id, failures))];
   const member = members.find(({ hostId }) => hostId === host.id);
   if (member === undefined) return stepsOfFormerPeer(input, known);
   const answer = answerStep(known, found, host.id);
   if (storageAddress === null && found?.drbd === undefined) {
     return [{ problem: 'this host has no address on its storage network' }];
   }
-  // A host listens only at an address that it has reported itself, so no data is sent over the wrong network.
+  // Without a storage network, use the host's announced address. While that network gives it none, keep the recorded
+  // one. A host listens only at an address that it has reported itself, so no data is sent over the wrong network.
   const address = storageAddress === undefined ? announcedAddress(host) : (storageAddress ?? member.address);
   if (address !== undefined && address !== member.address) {
     return [answer, { command: { type: 'mirrorReport', hostId: host.id, name, address } }];
   }
   return [
     answer,
-    stepOf((one) => drbdStep(state, one, found, host.id, failures)),
-    // The former peer deletes its image, so this host must have a good image.
+    firstDueStep((one) => drbdStep(state, one, found, host.id, failures)),
+    // A switch to a new peer makes the former peer delete its image. So switch only if this host has a good image.
     known.mirror.nextPeer === undefined || hasGoodImage(known, found, host.id)
       ? pairingStep(input, known.volume, known.vm)
       : {},
@@ -146,9 +151,11 @@ function problemReportStep(
 ): MirrorStep {
   const member = members.find(({ hostId }) => hostId === host.id);
   const failed = failure(name);
-  const isClosing = steps.some(({ work }) => work?.type === 'close') && (failed?.count ?? 0) < CLOSES_BEFORE_REPORT;
-  const said = steps.find((step) => step.problem !== undefined)?.problem ?? (isClosing ? undefined : failed?.message);
-  const problem = said?.slice(0, 256);
+  const isEarlyCloseAttempt =
+    steps.some(({ work }) => work?.type === 'close') && (failed?.count ?? 0) < CLOSES_BEFORE_REPORT;
+  const fullProblem =
+    steps.find((step) => step.problem !== undefined)?.problem ?? (isEarlyCloseAttempt ? undefined : failed?.message);
+  const problem = fullProblem?.slice(0, 256);
   if (member === undefined || problem === member.problem) return {};
   return { command: { type: 'mirrorReport', hostId: host.id, name, ...(problem === undefined ? {} : { problem }) } };
 }
@@ -165,6 +172,7 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
       if (volume.mirror === undefined) propose(volume.uid, pairingStep(input, volume, vm));
     }
   }
+  // Volumes that are being restored here need a mirror too, even if no VM with a host has them.
   for (const uid of state.indexes.snapshots.restoringOn(host.id)) {
     const { volume, vm } = volumeOf(state, uid) ?? {};
     if (volume !== undefined && volume.mirror === undefined && !vm?.assignment)
@@ -172,10 +180,10 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
   }
   for (const mirror of state.table('mirror').all()) {
     const { name, engine, pool, sizeMib } = mirror;
-    const known = mirrored(state, name);
+    const known = findMirrored(state, name);
     const steps =
       known === undefined
-        ? [denyPendingAsk(input.observed.get(name)), stepToRemoved(input, mirror)]
+        ? [denyPendingRequest(input.observed.get(name)), stepToRemoved(input, mirror)]
         : stepsInUse(input, known);
     for (const step of [...steps, problemReportStep(input, mirror, steps)]) {
       propose(name, step);

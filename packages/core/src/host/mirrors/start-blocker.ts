@@ -1,6 +1,6 @@
 /** Decides whether a VM may start with its mirrored volumes. */
 import { awaitsContent, isForMirror } from '../../machine/mirror/awaited.ts';
-import { mirrored } from '../../machine/mirror/mirrored.ts';
+import { findMirrored } from '../../machine/mirror/mirrored.ts';
 import { choosePairing } from '../../machine/mirror/pair.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -17,6 +17,7 @@ function waitingBlocker(message: string): StartBlocker {
   return { phase: 'building', reason: 'WaitsForMirror', message };
 }
 
+/** Returns why one volume's mirror keeps the VM from starting on this host, if it does. */
 function blockerOf(
   state: ClusterState,
   vm: Vm,
@@ -26,28 +27,29 @@ function blockerOf(
 ): StartBlocker | undefined {
   const { name, pool, mirror: link } = volume;
   if (!isForMirror(state, volume)) return undefined;
-  const restoring = originBlocker(state, vm, volume);
-  if (restoring?.phase === 'failed') return restoring;
+  const restoreBlocker = originBlocker(state, vm, volume);
+  if (restoreBlocker?.phase === 'failed') return restoreBlocker;
   if (link === undefined) {
     const pairing = poolEngine(host, pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
-    if (!('problem' in pairing)) return restoring ?? waitingBlocker(`creates its volume ${name}`);
+    if (!('problem' in pairing)) return restoreBlocker ?? waitingBlocker(`creates its volume ${name}`);
     return {
       phase: 'failed',
       reason: 'NoMirrorPeer',
       message: `volume ${name} cannot be mirrored: ${pairing.problem}`,
     };
   }
-  const known = mirrored(state, link.name);
+  const known = findMirrored(state, link.name);
   const found = observed?.get(link.name);
   const isOpen = known !== undefined && found !== undefined && isRecorded(known, found);
   const isUsable = isOpen && found.drbd?.hasLostWrites !== true;
   if (isUsable && found.epoch === assignedEpoch(known, host.id)) return undefined;
   const problems = (known?.mirror.members ?? []).flatMap(({ hostId, problem }) => {
+    // The peer's problem matters only while the volume lacks its initial content.
     const matters = hostId === host.id || awaitsContent(volume);
     return problem === undefined || !matters ? [] : [`on ${state.host(hostId)?.name ?? 'its peer'}: ${problem}`];
   });
   if (problems.length > 0) return waitingBlocker(`waits for its volume ${name} ${problems.join('; ')}`);
-  if (restoring !== undefined) return restoring;
+  if (restoreBlocker !== undefined) return restoreBlocker;
   const peer = link.peer === undefined ? '' : ` here and on ${link.peer.host}`;
   return waitingBlocker(volume.created ? `opens its volume ${name}` : `creates its volume ${name}${peer}`);
 }

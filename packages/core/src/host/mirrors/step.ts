@@ -12,6 +12,7 @@ export type MirrorProposal =
 
 /** The next step for one mirror. */
 export interface MirrorStep {
+  /** The action for this host's driver. */
   readonly work?: MirrorWork;
   readonly command?: MirrorProposal;
   /** Why nothing can be done, for users. */
@@ -19,13 +20,15 @@ export interface MirrorStep {
 }
 
 /** Whether a step has an action, a command or a problem. */
-export function isBusy({ work, command, problem }: MirrorStep): boolean {
+export function isNonEmptyStep({ work, command, problem }: MirrorStep): boolean {
   return (work ?? command ?? problem) !== undefined;
 }
 
 /**
- * The epoch for which a host may have the mirror open; undefined when it must close it. A restore writes with epoch 0,
- * which no guest has. A snapshot of a volume that no host may start reads it with the last epoch.
+ * Returns the epoch for which a host may have the mirror open, or undefined if it must close it.
+ * - A volume that is being restored (`origin`) is written with epoch 0, which no guest has.
+ * - A VM with a host uses the epoch of that assignment.
+ * - Otherwise a pending snapshot (`isRead`) reads the volume with the epoch of its last opening.
  */
 export function assignedEpoch({ vm, volume, mirror, place, isRead }: Mirrored, hostId: number): number | undefined {
   if (place.hostId !== hostId || ('deleting' in volume && volume.deleting === true)) return undefined;

@@ -20,8 +20,8 @@ const COMPARE_TICKS = 20;
 type MirrorTurn = Turn & Pick<WholeTurn, 'wallMs'>;
 
 /**
- * Returns the lane of an action. A lane runs one action at a time. Answers have their own lane, because another action
- * may wait for one. So do comparisons, so that a failed one blocks nothing.
+ * Returns the lane of an action. A lane runs one action at a time. Answers to DRBD's requests have their own lane,
+ * because another action may wait for one. So do comparisons of the two images, so that a failed one blocks nothing.
  */
 function laneOf({ type, mirror }: MirrorAction): string {
   return type === 'answer' || type === 'compare' ? `${mirror.name}/${type}` : mirror.name;
@@ -40,14 +40,15 @@ function mustWait(action: MirrorAction, running: MirrorAction | undefined): bool
 export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
   /** The last action of each lane, while the reconciler keeps asking for it. */
   readonly #attempts = new Attempts<{ readonly failure?: string }>(RETRY);
+  /** The mirrors of which this host has deleted its part, by name. */
   readonly #removed = new Set<string>();
   readonly #growths = new Map<string, Growth>();
-  readonly #part = new ComparedPart();
+  readonly #comparedPart = new ComparedPart();
   #hasDrbd = false;
   #observed: ReadonlyMap<string, ObservedMirror> | undefined;
   #storageAddress: FoundMirrors['storageAddress'];
   /** Whether the last run left actions, proposals or back-offs pending, so that the worker must run again. */
-  #isWaiting = false;
+  #hasPendingWork = false;
   protected override readonly schedule: Schedule = { needs: 'mirrors', pollTicks: 1, revision: (state) => state.index };
 
   /** The mirrors as last found, by name; undefined before the first look, and on a host without mirrored pools. */
@@ -61,7 +62,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
     this.#observed = new Map(input.mirrors.map((mirror) => [mirror.name, mirror]));
     this.#storageAddress = input.storageAddress;
     this.#hasDrbd = input.mirrors.some(({ drbd }) => drbd !== undefined);
-    this.#part.observe(this.#observed);
+    this.#comparedPart.observe(this.#observed);
     this.wake();
   }
 
@@ -73,7 +74,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
     const failure = outcome.ok ? {} : { failure: outcome.message };
     if (outcome.ok && type === 'compare') this.#attempts.delete(laneOf(action));
     else this.#attempts.record(laneOf(action), type, nowMs, failure);
-    if (type === 'compare') this.#part.started(outcome.ok, this.#observed);
+    if (type === 'compare') this.#comparedPart.started(outcome.ok, this.#observed);
     if (outcome.ok && type === 'remove') this.#removed.add(mirror.name);
     // A former peer may become the peer again.
     if (type === 'setUp') this.#removed.delete(mirror.name);
@@ -87,15 +88,15 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
   }
 
   protected override isSettled(): boolean {
-    return !this.#isWaiting && (!this.#hasDrbd || this.ticks.sinceRun < COMPARE_TICKS);
+    return !this.#hasPendingWork && (!this.#hasDrbd || this.ticks.sinceRun < COMPARE_TICKS);
   }
 
   #begin(state: ClusterState, action: MirrorAction, nowMs: number): void {
     const { type, mirror } = action;
     if (type === 'compare') {
       const record = state.table('mirror').get(mirror.name);
-      if (record === undefined || !this.#part.isFree(nowMs)) return;
-      this.#part.begin(record, action, nowMs);
+      if (record === undefined || !this.#comparedPart.isFree(nowMs)) return;
+      this.#comparedPart.begin(record, action, nowMs);
     } else this.host.ports.journal.log('info', 'host.mirrorAction', { mirror: mirror.name, action: type });
     this.begin(this.host.ports.mirrors, action);
   }
@@ -109,7 +110,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
       observed: this.#observed,
       storageAddress: this.#storageAddress,
       wallMs,
-      ended: this.#part.ended,
+      ended: this.#comparedPart.ended,
       isRemoved: (name) => this.#removed.has(name),
       growth: (name) => this.#growths.get(name),
       failure: (name) => {
@@ -117,16 +118,19 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
         return last?.failure === undefined ? undefined : { message: last.failure, count: last.attempts };
       },
     });
-    this.#isWaiting = actions.some(({ type }) => type !== 'compare') || proposals.length + this.#attempts.size > 0;
-    const busy = this.lanes(laneOf);
+    this.#hasPendingWork = actions.some(({ type }) => type !== 'compare') || proposals.length + this.#attempts.size > 0;
+    const runningByLane = this.lanes(laneOf);
     for (const action of actions) {
-      if (mustWait(action, busy.get(laneOf(action))) || this.#attempts.isWaiting(laneOf(action), action.type, nowMs))
+      if (
+        mustWait(action, runningByLane.get(laneOf(action))) ||
+        this.#attempts.isWaiting(laneOf(action), action.type, nowMs)
+      )
         continue;
       if (action.type === 'grow') this.#growths.set(action.mirror.name, { begunMib: action.mirror.sizeMib });
       this.#begin(state, action, nowMs);
     }
     for (const { key, command } of proposals) this.host.offer(key, command);
-    const wanted = new Set([...busy.keys(), ...actions.map(laneOf)]);
+    const wanted = new Set([...runningByLane.keys(), ...actions.map(laneOf)]);
     this.#attempts.forget((lane, { notBeforeMs }) => !wanted.has(lane) && nowMs >= notBeforeMs);
     for (const name of this.#removed) if (state.table('mirror').get(name) === undefined) this.#removed.delete(name);
     for (const name of this.#growths.keys()) if (this.#observed.get(name)?.isOpen !== true) this.#growths.delete(name);

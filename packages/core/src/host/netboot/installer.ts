@@ -11,9 +11,13 @@ import { clip } from '../../machine/state/transaction.ts';
 import type { BareMachine } from '../../model/host/hardware.ts';
 import type { InstallerAnswer, InstallerReport, InstallOrder } from './messages.ts';
 
+/** The server's permission to write to the disks, with the join token and the files to install. */
 type Grant = NonNullable<InstallerAnswer['grant']>;
 
-/** One action. Only `layOut` and `write` change disks. */
+/**
+ * One action. Only `layOut` and `write` change disks. The script is from disko, the tool that partitions and mounts
+ * them.
+ */
 export type InstallerAction = { readonly order: InstallOrder; readonly server: string } & (
   | /** Fetch disko's script into memory. */ { readonly type: 'fetch'; readonly script: string }
   /** Read the hardware again. */
@@ -37,18 +41,20 @@ export class Installer {
   #isBusy = false;
 
   /** Returns the install step that the next report asks this server to record. */
-  wantsOf(server: string): InstallerReport['wants'] {
+  stepToRecordAt(server: string): InstallerReport['wants'] {
     return server === this.#job?.server ? this.#wants : undefined;
   }
 
   /** Handles a server's answer to a report. */
   heard(server: string, { order, grant }: InstallerAnswer): InstallerAction | undefined {
     if (this.#isBusy || order === undefined) return undefined;
+    // Take on an order only if it is ready, and newer than the last one.
     if (order.createdIndex > (this.#job?.order.createdIndex ?? 0) && order.step === 'ready') {
       this.#job = { order, server };
       return this.#begin({ type: 'fetch', ...this.#job, script: scriptOf(order) });
     }
-    if (order.createdIndex !== this.wantsOf(server)?.createdIndex) return undefined;
+    // Otherwise continue only once the server has recorded the step that this installer asked for.
+    if (order.createdIndex !== this.stepToRecordAt(server)?.createdIndex) return undefined;
     if (this.#wants?.step === 'installed' && order.step === 'installed')
       return this.#begin({ type: 'reboot', order, server });
     if (this.#wants?.step !== 'writing' || grant === undefined) return undefined;
@@ -61,6 +67,7 @@ export class Installer {
     if (type === 'write') return this.#want(order, 'installed');
     if (type === 'layOut') return this.#grant && { type: 'write', order, server, grant: this.#grant };
     if (type === 'reboot') return undefined;
+    // Check the disks after `fetch`, before asking for permission to write, and again after `look`.
     const choice = chooseDisks(machine, order);
     if ('error' in choice) return this.#want(order, 'failed', choice.error.message);
     if (type === 'fetch') return this.#want(order, 'writing');

@@ -33,7 +33,7 @@ export const installerAnswerSchema = z.object({
 });
 /** The answer of a boot server. */
 export type InstallerAnswer = z.infer<typeof installerAnswerSchema>;
-/** What an installer must do. */
+/** What an installer must do: the install that a boot server assigns to it. */
 export type InstallOrder = NonNullable<InstallerAnswer['order']>;
 
 /**
@@ -59,10 +59,11 @@ export function commandForInstaller(
 ): NetbootCommand<'installReport'> | undefined {
   const install = installOfPeer(state, peerId);
   if (install === undefined || install.createdIndex !== wants?.createdIndex) return undefined;
-  const about = { type: 'installReport', name: install.name, createdIndex: install.createdIndex } as const;
+  const commandBase = { type: 'installReport', name: install.name, createdIndex: install.createdIndex } as const;
   const { step, message } = wants;
+  // Record `installed` only once, and only if the log has allowed the installer to write.
   if (step === 'installed')
-    return install.step === step || !install.hasWritten ? undefined : { ...about, report: { step } };
+    return install.step === step || !install.hasWritten ? undefined : { ...commandBase, report: { step } };
   if (!isInstalling(install)) return undefined;
-  return { ...about, report: step === 'failed' ? { step, message } : { step, ...newToken() } };
+  return { ...commandBase, report: step === 'failed' ? { step, message } : { step, ...newToken() } };
 }

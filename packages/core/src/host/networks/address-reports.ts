@@ -3,17 +3,18 @@
  * each VM back off.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import { mayBeGuest } from '../../machine/network/bridged.ts';
+import { isValidGuestAddress } from '../../machine/network/bridged.ts';
 import type { NetworkCommand } from '../../machine/network/commands.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { SeenAddress } from '../../model/network/vm-address.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { connected } from './connected.ts';
+import { connectedInterfaces } from './connected.ts';
 
 /**
- * The back-off in ms between two reports about one VM. It is reset once no report has followed for the maximum pause.
+ * The minimum and maximum back-off in ms between two reports about one VM. It is reset once no report has followed for
+ * the maximum pause.
  */
 const PAUSE: BackoffLimits = [5_000, 900_000];
 
@@ -24,23 +25,27 @@ type Observed = ReadonlyMap<string, ObservedNetwork>;
  * known address stays until packets contradict it, because a guest may be silent for days.
  */
 function seenAddressesOf(state: ClusterState, vm: Vm, observed: Observed): SeenAddress[] {
-  const isPossible = (address: string | undefined) => address !== undefined && mayBeGuest(state, address);
-  return connected(state, vm).flatMap(({ given: { position, network }, tap }) => {
+  const isGuestAddress = (address: string | undefined) => address !== undefined && isValidGuestAddress(state, address);
+  return connectedInterfaces(state, vm).flatMap(({ given: { position, network }, tap }) => {
     const known = vm.seenAddresses?.find((one) => one.position === position);
     const found = observed.get(network)?.sightings?.find((one) => one.tap === tap);
-    const leased = [found?.leased, known?.leased].find(isPossible);
-    const recent = found?.claimed.filter(isPossible) ?? [];
+    const leased = [found?.leased, known?.leased].find(isGuestAddress);
+    const observedClaims = found?.claimed.filter(isGuestAddress) ?? [];
+    // Keep the recorded ARP address while the guest is silent and its DHCP address is unchanged.
     const claims: readonly (string | undefined)[] =
-      recent.length === 0 && leased === known?.leased ? [known?.claimed].filter(isPossible) : recent;
+      observedClaims.length === 0 && leased === known?.leased
+        ? [known?.claimed].filter(isGuestAddress)
+        : observedClaims;
+    // Record an ARP address only if the guest does not use its DHCP address. Of several, prefer the recorded one.
     const claimed = claims.includes(leased) ? undefined : (claims.find((one) => one === known?.claimed) ?? claims[0]);
     if (leased === undefined && claimed === undefined) return [];
     return { position, network, ...(leased && { leased }), ...(claimed && { claimed }) };
   });
 }
 
-/** The reports of one host. */
+/** Decides which address reports one host sends, and when. */
 export class AddressReports {
-  /** By uid of the VM. */
+  /** By uid of the VM: how many reports were sent in a row, and the earliest time of the next. */
   readonly #sent = new Map<string, { readonly count: number; readonly nextMs: number }>();
   /** Whether the state already had all observed addresses at the last call of `due`. */
   isSettled = true;

@@ -1,5 +1,8 @@
-/** Computes the targets to which a host forwards the ports of the cluster's virtual IP. */
-import { claimText, isOwnPort, type PortClaim, portClaims, setClaims } from '../../machine/network/cluster-ports.ts';
+/**
+ * Computes the targets to which a host forwards the ports of the cluster's virtual IP. A VM or set "claims" such a port
+ * through a port forward in its spec.
+ */
+import { claimsOfSet, claimText, isN3xPort, type PortClaim, portClaims } from '../../machine/network/cluster-ports.ts';
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -19,14 +22,16 @@ function forwardIndexOf({ spec }: Vm, claim: PortClaim): number | undefined {
 /** Returns the address and port at which this host reaches the VM for a claimed port. Empty if it cannot be reached. */
 function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
   const { source } = vm.spec;
-  const at = forwardIndexOf(vm, claim);
+  const forwardIndex = forwardIndexOf(vm, claim);
   const host = state.host(vm.assignment?.hostId);
-  if (at === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined) return [];
+  if (forwardIndex === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined)
+    return [];
   // A firewall translates a packet only once, so a local guest is addressed directly and not through its host port.
+  // That does not apply if its hypervisor forwards the port (`forwardsItself`).
   const [address, port] =
     host.id === hostId && !forwardsItself(source)
-      ? [publishedAddress(state, vm), source.forwards[at]?.guestPort]
-      : [addressOf(host, 'ipv4'), vm.allocation.hostPorts[at]];
+      ? [publishedAddress(state, vm), source.forwards[forwardIndex]?.guestPort]
+      : [addressOf(host, 'ipv4'), vm.allocation.hostPorts[forwardIndex]];
   return address === undefined || port === undefined ? [] : [{ address, port }];
 }
 
@@ -37,21 +42,21 @@ function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim
 export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort[] {
   const address = state.cluster?.settings.address;
   if (!address || parseAddress(address)?.family !== 'ipv4') return [];
-  const portsOf = (claims: readonly PortClaim[], choose: (claim: PortClaim) => readonly Vm[]) =>
+  const portsOf = (claims: readonly PortClaim[], vmsServing: (claim: PortClaim) => readonly Vm[]) =>
     [...new Map(claims.map((claim) => [claimText(claim), claim])).values()]
-      .filter((claim) => !isOwnPort(state, claim))
+      .filter((claim) => !isN3xPort(state, claim))
       .map((claim) => ({
         address,
         protocol: claim.protocol,
         port: claim.port,
-        targets: choose(claim).flatMap((vm) => targetsOf(state, hostId, vm, claim)),
+        targets: vmsServing(claim).flatMap((vm) => targetsOf(state, hostId, vm, claim)),
       }));
-  const single = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
-  const ofSets = [...state.table('vmset').all()].flatMap((set) => {
+  const standaloneVms = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
+  const setPorts = [...state.table('vmset').all()].flatMap((set) => {
     const members = membersOf(state, set);
-    const having = (claim: PortClaim) => members.filter((vm) => forwardIndexOf(vm, claim) !== undefined);
-    const claims = [...setClaims(set), ...members.flatMap(({ spec }) => portClaims(spec))];
-    return portsOf(claims, (claim) => backends(state, having(claim)));
+    const membersClaiming = (claim: PortClaim) => members.filter((vm) => forwardIndexOf(vm, claim) !== undefined);
+    const claims = [...claimsOfSet(set), ...members.flatMap(({ spec }) => portClaims(spec))];
+    return portsOf(claims, (claim) => backends(state, membersClaiming(claim)));
   });
-  return [...single.flatMap((vm) => portsOf(portClaims(vm.spec), () => [vm])), ...ofSets];
+  return [...standaloneVms.flatMap((vm) => portsOf(portClaims(vm.spec), () => [vm])), ...setPorts];
 }

@@ -1,13 +1,16 @@
 /** Looks up the addresses of hosts, and the network interfaces of VMs. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
-import { findProfile, type OwnProfile, type Shape } from '../../model/host/link-profile.ts';
+import { type BuiltInShape, type CustomProfile, findProfile } from '../../model/host/link-profile.ts';
 import { type Family, parseAddress } from '../../model/network/ip.ts';
 import type { Network } from '../../model/network/network.ts';
 import type { AllocatedAddress } from '../../model/network/vm-address.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 
-/** The first address of a host by which others can reach it. */
+/**
+ * Returns the first IP address of a host by which others can reach it. Its `addresses` are texts such as
+ * `/ip4/192.0.2.1/...`.
+ */
 export function addressOf({ addresses }: Host, family: Family): string | undefined {
   const protocol = family === 'ipv4' ? 'ip4' : 'ip6';
   for (const text of addresses) {
@@ -20,7 +23,9 @@ export function addressOf({ addresses }: Host, family: Family): string | undefin
 
 /** An interface of a VM on a network that n3x connects. */
 interface Connected {
+  /** The network that the interface is on. */
   readonly on: Network;
+  /** The addresses that the cluster has allocated to the interface. */
   readonly given: AllocatedAddress;
   readonly tap: string;
   readonly mac: string;
@@ -30,38 +35,38 @@ interface Connected {
  * Returns the interfaces of a VM on networks that n3x connects. A user's flake chooses its own taps: the first tap is
  * on the VM's first network, and so on.
  */
-export function connected(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
+export function connectedInterfaces(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
   const { source } = spec;
   return (allocation.addresses ?? []).flatMap((given) => {
     const on = state.table('network').get(given.network);
     if (on?.spec.link === undefined) return [];
     if (source.kind === 'flake') {
-      const own = status.evaluated?.taps?.[given.position];
-      return own === undefined ? [] : [{ on, given, tap: own.name, mac: own.mac }];
+      const flakeTap = status.evaluated?.taps?.[given.position];
+      return flakeTap === undefined ? [] : [{ on, given, tap: flakeTap.name, mac: flakeTap.mac }];
     }
-    const asked = source.interfaces[given.position];
-    if (asked?.type !== 'tap' || asked.routed === true) return [];
+    const interfaceSpec = source.interfaces[given.position];
+    if (interfaceSpec?.type !== 'tap' || interfaceSpec.routed === true) return [];
     const { macs, interfaceNames } = allocation;
     return [{ on, given, tap: interfaceNames[given.position] ?? '', mac: macs[given.position] ?? '' }];
   });
 }
 
-/** The address that a router gave to this interface. */
-export function leaseOf({ seenAddresses }: Vm, { position }: AllocatedAddress): string | undefined {
+/** Returns the address that a DHCP server gave to this interface. */
+export function dhcpAddressOf({ seenAddresses }: Vm, { position }: AllocatedAddress): string | undefined {
   return seenAddresses?.find((one) => one.position === position)?.leased;
 }
 
 /** The IPv4 address to which a host's firewall forwards the ports of a VM. */
 export function publishedAddress(state: ClusterState, vm: Vm): string | undefined {
-  const given = connected(state, vm)[0]?.given;
-  return given && (given.ipv4?.address ?? leaseOf(vm, given));
+  const given = connectedInterfaces(state, vm)[0]?.given;
+  return given && (given.ipv4?.address ?? dhcpAddressOf(vm, given));
 }
 
 /**
  * Looks up a traffic shaping profile by name, and returns it as the optional `shape` field that the networks port
  * expects.
  */
-export function shapeField(state: ClusterState, name: string | undefined): { shape?: Shape | OwnProfile } {
+export function shapeField(state: ClusterState, name: string | undefined): { shape?: BuiltInShape | CustomProfile } {
   const shape = findProfile(state.cluster, name);
   return shape === undefined ? {} : { shape };
 }

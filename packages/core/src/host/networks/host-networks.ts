@@ -1,4 +1,4 @@
-/** The networks that a host must have, and whether a VM may start on them. */
+/** Computes the network configuration that a host must have, and decides whether a VM may start on its networks. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
 import { moveOf } from '../../model/move/move.ts';
@@ -17,15 +17,16 @@ import {
 } from '../../ports/networks.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
-import { addressOf, connected, leaseOf, publishedAddress, shapeField } from './connected.ts';
+import { addressOf, connectedInterfaces, dhcpAddressOf, publishedAddress, shapeField } from './connected.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
 
 /** Returns the destinations outside the network that the VM may reach, if a rule limits them. */
 function outsideLimitOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
-  const own = enforcedRules(on.spec)?.filter(({ from, outside }) => outside !== undefined && fits(vm, from)) ?? [];
-  if (own.length === 0) return {};
-  return { outside: own.flatMap(({ outside: to = 'none', ports }) => (to === 'none' ? [] : { to, ports })) };
+  const matchingRules =
+    enforcedRules(on.spec)?.filter(({ from, outside }) => outside !== undefined && fits(vm, from)) ?? [];
+  if (matchingRules.length === 0) return {};
+  return { outside: matchingRules.flatMap(({ outside: to = 'none', ports }) => (to === 'none' ? [] : { to, ports })) };
 }
 
 /**
@@ -37,27 +38,29 @@ function guestsOf(state: ClusterState, hostId: number) {
   const gateways = new Map<string, Set<string>>();
   // Two flakes may choose the same tap name. The running VM then gets the tap.
   const taps = new Set<string>();
-  const running = ({ status }: Vm) => (status.pid === undefined ? 1 : 0);
+  const runningFirstRank = ({ status }: Vm) => (status.pid === undefined ? 1 : 0);
   const incoming = [...state.vmsMovingTo(hostId)].filter((vm) => moveOf(vm)?.live !== undefined);
-  for (const vm of [...state.vmsOnHost(hostId)].sort((a, b) => running(a) - running(b)).concat(incoming)) {
-    for (const { on, given, tap, mac } of connected(state, vm)) {
+  for (const vm of [...state.vmsOnHost(hostId)]
+    .sort((a, b) => runningFirstRank(a) - runningFirstRank(b))
+    .concat(incoming)) {
+    for (const { on, given, tap, mac } of connectedInterfaces(state, vm)) {
       if (taps.has(tap)) continue;
       taps.add(tap);
       const ips = FAMILIES.flatMap((family) => given[family] ?? []);
       const links = guests.get(on.name) ?? [];
-      const known = gateways.get(on.name) ?? new Set<string>();
+      const networkGateways = gateways.get(on.name) ?? new Set<string>();
       links.push({
         vm: vm.name,
         tap,
         mac,
-        addresses: [ips.map(({ address }) => address), leaseOf(vm, given) ?? []].flat(),
+        addresses: [ips.map(({ address }) => address), dhcpAddressOf(vm, given) ?? []].flat(),
         ...outsideLimitOf(vm, on),
         ...(incoming.includes(vm) && { isIncoming: true }),
         ...shapeField(state, vm.shape),
       });
-      for (const { gateway, prefix } of ips) if (gateway !== undefined) known.add(`${gateway}/${prefix}`);
+      for (const { gateway, prefix } of ips) if (gateway !== undefined) networkGateways.add(`${gateway}/${prefix}`);
       guests.set(on.name, links);
-      gateways.set(on.name, known);
+      gateways.set(on.name, networkGateways);
     }
   }
   return { guests, gateways };
@@ -67,7 +70,7 @@ function guestsOf(state: ClusterState, hostId: number) {
  * Returns the host ports that the firewall forwards to guests. A port is forwarded only while its guest runs: before
  * the start, n3xd checks whether a program of the host uses it, such as the ssh server.
  */
-function portsOf(state: ClusterState, hostId: number): PublishedPort[] {
+function publishedPortsOf(state: ClusterState, hostId: number): PublishedPort[] {
   return [...state.vmsOnHost(hostId)].flatMap((vm) => {
     const { source } = vm.spec;
     if (source.kind !== 'inline' || forwardsItself(source) || vm.status.pid === undefined) return [];
@@ -114,11 +117,11 @@ function allowedBy(
     isEverybody(selector)
       ? undefined
       : guests.filter(({ vm }) => fits(vm, selector)).flatMap(({ addresses }) => addresses);
-  const ofHosts = hosts.flatMap((host) => FAMILIES.flatMap((family) => host[family] ?? []));
+  const hostAddresses = hosts.flatMap((host) => FAMILIES.flatMap((family) => host[family] ?? []));
   return [
-    // Otherwise a guest could only talk with its own host.
-    { from: ofHosts, to: undefined, ports: undefined },
-    { from: undefined, to: ofHosts, ports: undefined },
+    // Always allow traffic from and to all hosts. Otherwise a guest could only talk with its own host.
+    { from: hostAddresses, to: undefined, ports: undefined },
+    { from: undefined, to: hostAddresses, ports: undefined },
     ...rules
       .filter(({ outside }) => outside === undefined)
       .map(({ from, to, ports }) => ({ from: addressesOf(from), to: addressesOf(to), ports })),
@@ -133,23 +136,25 @@ export function underlayOf(host: Host): string | undefined {
 /** Returns the complete network configuration that this host must have. */
 export function hostNetworks(state: ClusterState, hostId: number | undefined): HostNetworks {
   if (hostId === undefined) return NO_NETWORKS;
-  const linked = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
+  const connectedNetworks = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
   const self = state.host(hostId);
   const clusterPorts = clusterPortsOf(state, hostId);
-  if (linked.length + clusterPorts.length === 0 || self === undefined) return NO_NETWORKS;
+  if (connectedNetworks.length + clusterPorts.length === 0 || self === undefined) return NO_NETWORKS;
   const { guests, gateways } = guestsOf(state, hostId);
   const members = membersOf(state);
-  const networks = linked.flatMap((network): HostNetwork | [] => {
+  const networks = connectedNetworks.flatMap((network): HostNetwork | [] => {
     const { name, createdIndex, spec, hosts = [], nameServer } = network;
+    // The carrier is the VXLAN or VLAN between the hosts. Networks on a bridge have none, and follow as `lans`.
     const carrier = carrierOf(network);
     if (carrier === undefined) return [];
+    // Leave out a VLAN if this host has no trunk and no guest on it.
     if (carrier.kind === 'vlan' && self.facts?.trunk === undefined && !guests.has(name)) return [];
-    const prefixed = (addressIn: (family: Family) => string | undefined) =>
+    const withPrefixLength = (addressIn: (family: Family) => string | undefined) =>
       FAMILIES.flatMap((family) => {
         const address = addressIn(family);
         return address === undefined ? [] : [`${address}/${spec[family]?.subnet.split('/')[1]}`];
       });
-    const mine = hosts.find(({ id }) => id === hostId);
+    const ownAddresses = hosts.find(({ id }) => id === hostId);
     const all = members.get(name) ?? [];
     const rules = enforcedRules(spec);
     const common = {
@@ -158,21 +163,24 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
       carrier,
       mtu: mtuOf(spec) ?? 0,
       subnets: FAMILIES.flatMap((family) => spec[family]?.subnet ?? []),
-      own: prefixed((family) => mine?.[family]),
+      own: withPrefixLength((family) => ownAddresses?.[family]),
       guests: guests.get(name) ?? [],
       dns: spec.dns ?? [],
       ...(rules === undefined ? {} : { allowed: allowedBy(network, all, rules) }),
       ...shapeField(state, spec.shape),
     };
+    // Without `nameServer`, the hosts are the network's gateway. With it, an external router is.
     if (nameServer === undefined) {
-      const now = prefixed((family) => spec[family]?.gateway);
-      return { ...common, gateways: [...new Set([...now, ...(gateways.get(name) ?? [])])].sort() };
+      const currentGateways = withPrefixLength((family) => spec[family]?.gateway);
+      return { ...common, gateways: [...new Set([...currentGateways, ...(gateways.get(name) ?? [])])].sort() };
     }
-    const ofOthers = hosts.flatMap((host) => (host === mine ? [] : FAMILIES.flatMap((family) => host[family] ?? [])));
+    const otherHostAddresses = hosts.flatMap((host) =>
+      host === ownAddresses ? [] : FAMILIES.flatMap((family) => host[family] ?? []),
+    );
     const external = {
       routers: FAMILIES.flatMap((family) => spec[family]?.gateway ?? []),
-      nameServers: prefixed((family) => nameServer[family]),
-      members: [...ofOthers, ...all.flatMap(({ addresses }) => addresses)],
+      nameServers: withPrefixLength((family) => nameServer[family]),
+      members: [...otherHostAddresses, ...all.flatMap(({ addresses }) => addresses)],
     };
     return { ...common, gateways: [], external };
   });
@@ -186,8 +194,8 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
     ...(clusterPorts.length === 0 ? {} : { clusterPorts }),
     local: underlayOf(self),
     peers,
-    ports: portsOf(state, hostId),
-    names: namesOf(state, linked),
+    ports: publishedPortsOf(state, hostId),
+    names: namesOf(state, connectedNetworks),
   };
 }
 
@@ -197,9 +205,9 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
 function vmWithSameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
   if (vm.spec.source.kind !== 'flake') return undefined;
   for (const other of state.vms()) {
-    const hasIt = other.allocation.macs.includes(mac) || other.status.evaluated?.taps?.some((tap) => tap.mac === mac);
-    if (other.name === vm.name || !hasIt) continue;
-    if (connected(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
+    const hasMac = other.allocation.macs.includes(mac) || other.status.evaluated?.taps?.some((tap) => tap.mac === mac);
+    if (other.name === vm.name || !hasMac) continue;
+    if (connectedInterfaces(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
   }
   return undefined;
 }
@@ -210,7 +218,7 @@ export function networkBlocker(
   vm: Vm,
   observed: ReadonlyMap<string, ObservedNetwork>,
 ): StartBlocker | undefined {
-  for (const { on, mac } of connected(state, vm)) {
+  for (const { on, mac } of connectedInterfaces(state, vm)) {
     const twin = vmWithSameMac(state, vm, on.name, mac);
     if (twin !== undefined) {
       const message = `VM ${twin} on its network ${on.name} has the same MAC ${mac}: give one of them another`;

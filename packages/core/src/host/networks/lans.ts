@@ -6,14 +6,14 @@ import { FAMILIES } from '../../model/network/ip.ts';
 import { enforcedRules, type Network } from '../../model/network/network.ts';
 import { fits, type GuestSelector, isEverybody } from '../../model/network/network-rule.ts';
 import type { GuestLink, HostLan } from '../../ports/networks.ts';
-import { addressOf, connected, shapeField } from './connected.ts';
+import { addressOf, connectedInterfaces, shapeField } from './connected.ts';
 
 /** Resolves the rules of a LAN to MACs, because a guest there can choose its IP address but not its MAC. */
 function rulesOf(state: ClusterState, { name, spec }: Network): Pick<HostLan, 'allowed' | 'members'> {
   const rules = enforcedRules(spec)?.filter(({ outside }) => outside === undefined);
   if (rules === undefined) return {};
   const members = [...state.vms()].flatMap((vm) =>
-    connected(state, vm).flatMap(({ on, mac }) => (on.name === name ? { vm, mac } : [])),
+    connectedInterfaces(state, vm).flatMap(({ on, mac }) => (on.name === name ? { vm, mac } : [])),
   );
   const macsOf = (selector: GuestSelector) =>
     isEverybody(selector) ? undefined : members.filter(({ vm }) => fits(vm, selector)).map(({ mac }) => mac);
@@ -34,8 +34,10 @@ export function lansOf(
     const { bridge, vlan, trunk, untagged } = spec.link ?? {};
     const guests = byNetwork.get(name) ?? [];
     if (bridge === undefined || (guests.length === 0 && bridgeProblem(self.facts?.bridges ?? [], bridge))) return [];
-    const hosts = [...state.hosts()].flatMap((host) => FAMILIES.flatMap((family) => addressOf(host, family) ?? []));
-    const shared = state.cluster?.settings.address;
+    const hostAddresses = [...state.hosts()].flatMap((host) =>
+      FAMILIES.flatMap((family) => addressOf(host, family) ?? []),
+    );
+    const virtualIp = state.cluster?.settings.address;
     return {
       name,
       createdIndex,
@@ -44,7 +46,7 @@ export function lansOf(
       ...(trunk && { trunk }),
       ...(untagged && { untagged }),
       guests,
-      hosts: shared ? [...hosts, shared] : hosts,
+      hosts: virtualIp ? [...hostAddresses, virtualIp] : hostAddresses,
       ...rulesOf(state, network),
       ...shapeField(state, spec.shape),
     };

@@ -25,18 +25,18 @@ function withoutTaken(taken: readonly NetworkName[], names: readonly NetworkName
  * Returns all names of the cluster, because each host's name server must also resolve the guests of other hosts. If
  * names collide, a VM wins over a host, and a host over a set.
  */
-export function namesOf(state: ClusterState, linked: readonly Network[]): NetworkName[] {
-  const ofHosts = linked.flatMap(({ name, hosts = [] }) =>
+export function namesOf(state: ClusterState, connectedNetworks: readonly Network[]): NetworkName[] {
+  const hostNames = connectedNetworks.flatMap(({ name, hosts = [] }) =>
     hosts.map((one) => ({
       name: `${state.host(one.id)?.name}.${name}`,
       addresses: FAMILIES.flatMap((family) => one[family] ?? []),
     })),
   );
-  const ofVms = [...state.vms()].flatMap((vm) => vmNames(vm.name, vm));
-  const ofSets = [...state.table('vmset').all()].flatMap((set) =>
+  const namesOfVms = [...state.vms()].flatMap((vm) => vmNames(vm.name, vm));
+  const setNames = [...state.table('vmset').all()].flatMap((set) =>
     backends(state, membersOf(state, set)).flatMap((vm) => vmNames(set.name, vm)),
   );
   // Sets come last, because dnsmasq answers a reverse lookup with the first name of an address.
-  const all = [...withoutTaken(ofVms, ofHosts), ...ofVms, ...withoutTaken(ofHosts, ofSets)];
+  const all = [...withoutTaken(namesOfVms, hostNames), ...namesOfVms, ...withoutTaken(hostNames, setNames)];
   return all.filter(({ addresses }) => addresses.length > 0);
 }

@@ -15,10 +15,11 @@ import { hostNetworks } from './host-networks.ts';
 const REST = { vmsPerTick: 500, ticksMin: 2, ticksMax: 20 };
 
 function restTicks(state: ClusterState, hostId: number): number {
-  const more = Math.floor(state.vmCount / REST.vmsPerTick);
-  const moves =
-    more > 0 && [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)].some(({ moving }) => moving !== undefined);
-  return Math.min(REST.ticksMax, REST.ticksMin + (moves ? 0 : more));
+  const extraTicks = Math.floor(state.vmCount / REST.vmsPerTick);
+  const hasMovingGuest =
+    extraTicks > 0 &&
+    [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)].some(({ moving }) => moving !== undefined);
+  return Math.min(REST.ticksMax, REST.ticksMin + (hasMovingGuest ? 0 : extraTicks));
 }
 
 /** The networks of one host. */
@@ -65,7 +66,7 @@ export class NetworkWorker extends Worker<'networks'> {
     return this.#reports.isSettled;
   }
 
-  /** Call this when a VM may have started: its taps are new. */
+  /** Call this when a VM may have started. Its tap devices are new, so the configuration must be sent again. */
   guestsChanged(): void {
     if (!this.#hasNetworks) return;
     this.#lastSent = undefined;

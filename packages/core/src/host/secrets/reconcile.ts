@@ -1,10 +1,10 @@
 /**
  * Compares a host's seal keys, wraps and decrypted files with the state, and plans the changes. A "wrap" is a secret's
- * data key, encrypted for one reader. A "recipient" is the public key that it is encrypted to.
+ * data key, encrypted for one reader, such as a host. A "recipient" is the public key that it is encrypted to.
  */
 
 import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
-import { canOpen, neededKeys, type Reader, wrapWork } from '../../machine/secret/readers.ts';
+import { canOpen, neededKeys, type Reader, secretsToRewrap } from '../../machine/secret/readers.ts';
 import { secretUses } from '../../machine/secret/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -20,7 +20,7 @@ export interface SecretsView {
   readonly current: boolean;
   readonly host: Host;
   readonly found: FoundSecrets;
-  /** Set once a request has asked for a key. */
+  /** Set once an API request has asked for a seal key. `replaces` names a key that must not stay the newest. */
   readonly keyRequest: { readonly replaces: string | undefined } | undefined;
   /** By host id: the last recipient for which no wrap could be made. */
   readonly invalid: ReadonlyMap<number, string>;
@@ -29,7 +29,9 @@ export interface SecretsView {
 /** All that is left to do. */
 export interface SecretsPlan {
   readonly actions: readonly SecretAction[];
+  /** The secrets to write as decrypted files. */
   readonly writes: readonly Secret[];
+  /** The wraps to make: each order is a secret with the readers that still lack one. */
   readonly orders: readonly WrapOrder[];
   /** The seal keys to report to the cluster. */
   readonly announce?: readonly string[];
@@ -42,16 +44,16 @@ export function isAnnounced(host: Host | undefined, keys: readonly string[]): bo
 
 /** Returns as many readers as fit into one command, this host first. */
 export function firstReaders(hostId: number, readers: readonly Reader[]): Reader[] {
-  const own = (reader: Reader): number => Number(reader.hostId === hostId);
-  return readers.toSorted((a, b) => own(b) - own(a)).slice(0, WRAPS_PER_COMMAND);
+  const ownRank = (reader: Reader): number => Number(reader.hostId === hostId);
+  return readers.toSorted((a, b) => ownRank(b) - ownRank(a)).slice(0, WRAPS_PER_COMMAND);
 }
 
 /**
  * Drops the new wraps that are no longer wanted. Every member reads the log, so even a wrap that `apply` refuses would
  * be disclosed.
  */
-export function stillWanted(made: readonly Wrapped[], orders: readonly WrapOrder[]): Wrapped[] {
-  return made.flatMap((one) => {
+export function stillWanted(newWraps: readonly Wrapped[], orders: readonly WrapOrder[]): Wrapped[] {
+  return newWraps.flatMap((one) => {
     const order = orders.find(({ secret }) => secret.name === one.name && secret.valueIndex === one.valueIndex);
     if (order === undefined) return [];
     const isMissing = (wrap: Reader): boolean =>
@@ -70,8 +72,8 @@ function keyAction({ state, host, found: { keys }, keyRequest }: SecretsView): S
   const needed = neededKeys(state, host.id, keys);
   const recipients = keys.filter((key) => !needed.includes(key));
   if (recipients.length > 0) return { type: 'dropKeys', recipients };
-  const mayGrow = keys.length < SEAL_KEYS_MAX && isAnnounced(host, keys);
-  return mayGrow && keys[0] === keyRequest?.replaces ? { type: 'addKey' } : undefined;
+  const mayAddKey = keys.length < SEAL_KEYS_MAX && isAnnounced(host, keys);
+  return mayAddKey && keys[0] === keyRequest?.replaces ? { type: 'addKey' } : undefined;
 }
 
 /**
@@ -81,6 +83,7 @@ function keyAction({ state, host, found: { keys }, keyRequest }: SecretsView): S
  */
 function fileWork({ state, current, host, found }: SecretsView): { writes: Secret[]; unwanted: string[] } {
   const files = new Map(found.files.map(({ name, valueIndex }) => [name, valueIndex]));
+  // A file of an earlier n3xd is known by its missing `valueIndex`.
   const mayChange = (name: string): boolean => current || !files.has(name) || files.get(name) !== undefined;
   const wanted = [...state.table('secret').all()].filter((secret) => isForHost(secret, host.name));
   const names = new Set(wanted.map(({ name }) => name));
@@ -109,11 +112,11 @@ export function reconcileSecrets(view: SecretsView): SecretsPlan {
   const disks = leftoverDisks(view);
   if (disks.length > 0) actions.push({ type: 'removeDisks', names: disks });
   if (state.table('secret').size === 0 && view.keyRequest === undefined) return plan;
-  const change = keyAction(view);
-  if (change !== undefined) actions.push(change);
+  const keyChange = keyAction(view);
+  if (keyChange !== undefined) actions.push(keyChange);
   if (found.keys === undefined || found.keys.length === 0) return plan;
   // Announce the keys first. Otherwise the host could replace its own wrap with one for a key that it no longer has.
   if (!isAnnounced(host, found.keys)) return { ...plan, announce: found.keys };
-  const work = wrapWork(state, host.id, secretUses(state), (one) => invalid.get(one.hostId) !== one.recipient);
+  const work = secretsToRewrap(state, host.id, secretUses(state), (one) => invalid.get(one.hostId) !== one.recipient);
   return { ...plan, orders: work.map(({ secret, missing }) => ({ secret, missing: firstReaders(host.id, missing) })) };
 }

@@ -5,7 +5,7 @@
 import type { BackoffLimits } from '../../base/backoff.ts';
 import { SECRETS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { RECOVERY, type Secret } from '../../model/secret/secret.ts';
+import { NO_HOST_ID, type Secret } from '../../model/secret/secret.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import {
   type FoundSecrets,
@@ -19,13 +19,17 @@ import { Attempts } from '../attempts.ts';
 import { type Turn, Worker } from '../worker.ts';
 import { reconcileSecrets, type SecretsView, stillWanted } from './reconcile.ts';
 
+/** The minimum and maximum back-off in ms before an action is repeated. */
 const RETRY: BackoffLimits = [1_000, 4_000];
 /** Time in ms for which a follower leaves the wraps of a secret to the leader. */
 const LEADER_FIRST_MS = 1_000;
 /** Minimum ticks between two runs that state changes trigger, because a run reads all VMs. */
 const REST_TICKS = 2;
 
-/** Identifies an order, so that a changed secret or a new recipient does not wait for an earlier back-off. */
+/**
+ * Identifies an order (the wraps that one secret lacks), so that a changed secret or a new recipient (a reader's public
+ * key) does not wait for an earlier back-off.
+ */
 function purposeOf({ secret, missing }: WrapOrder): string {
   return [secret.modifiedIndex, ...missing.map(({ recipient }) => recipient)].join();
 }
@@ -34,7 +38,8 @@ function purposeOf({ secret, missing }: WrapOrder): string {
 export class SecretWorker extends Worker<'secrets', SecretAction> {
   #found: FoundSecrets | undefined;
   #keyRequest: SecretsView['keyRequest'];
-  readonly #invalid = new Map<number, string>();
+  /** By host id: the last recipient for which no wrap could be made. */
+  readonly #invalidRecipients = new Map<number, string>();
   /** Failed actions, by type. */
   readonly #failed = new Attempts<{ readonly failure: string }>(RETRY);
   /**
@@ -43,14 +48,14 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
    */
   #begunBeforeRequest = new Set<number>();
   /**
-   * The back-offs are per secret, so that a damaged secret delays no other. Wraps that never reach the log are made
-   * again.
+   * The back-offs of file writes and of wraps are per secret, so that a damaged secret delays no other. Wraps that
+   * never reach the log are made again.
    */
-  readonly #writes = new Attempts<object>(RETRY);
-  readonly #wraps = new Attempts<object>(RETRY);
+  readonly #writeAttempts = new Attempts<object>(RETRY);
+  readonly #wrapAttempts = new Attempts<object>(RETRY);
   /** Since when each secret has needed wraps. */
   #dueSinceMs = new Map<string, number>();
-  #made: { readonly token: number; readonly wrapped: readonly Wrapped[] } | undefined;
+  #unproposedWraps: { readonly token: number; readonly wrapped: readonly Wrapped[] } | undefined;
   /**
    * The state in which the last run found nothing to do. It is compared by identity, because a Raft snapshot replaces
    * the state and resets its versions.
@@ -92,12 +97,13 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
       this.#failed.record(action.type, '', nowMs, { failure });
     }
     if (action.type === 'writeFiles') {
-      for (const { name, modifiedIndex } of action.secrets) this.#writes.record(name, `${modifiedIndex}`, nowMs, {});
+      for (const { name, modifiedIndex } of action.secrets)
+        this.#writeAttempts.record(name, `${modifiedIndex}`, nowMs, {});
     }
     if (action.type !== 'wrap') return;
-    this.#made = { token, wrapped };
+    this.#unproposedWraps = { token, wrapped };
     for (const order of action.orders) {
-      this.#wraps.record(order.secret.name, purposeOf(order), nowMs, {});
+      this.#wrapAttempts.record(order.secret.name, purposeOf(order), nowMs, {});
       const made = wrapped.find(({ name }) => name === order.secret.name);
       if (made !== undefined) this.#noteInvalid(order, made);
     }
@@ -106,8 +112,8 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
   /** Remembers and logs each recipient for which the driver could make no wrap. */
   #noteInvalid({ missing }: WrapOrder, { wraps }: Wrapped): void {
     for (const { hostId, recipient } of missing) {
-      if (wraps.some((wrap) => wrap.hostId === hostId) || this.#invalid.get(hostId) === recipient) continue;
-      this.#invalid.set(hostId, recipient);
+      if (wraps.some((wrap) => wrap.hostId === hostId) || this.#invalidRecipients.get(hostId) === recipient) continue;
+      this.#invalidRecipients.set(hostId, recipient);
       this.host.ports.journal.log('warn', 'secrets.invalidRecipient', { hostId, recipient });
     }
   }
@@ -127,11 +133,12 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     if (isIdle || host === undefined) return;
     this.schedule.restTicks = REST_TICKS;
     if (found === undefined) {
-      this.#attempt({ type: 'look' }, nowMs);
+      this.#beginIfDue({ type: 'look' }, nowMs);
       return;
     }
-    const invalid = this.#invalid;
-    for (const id of invalid.keys()) if (id !== RECOVERY && state.host(id) === undefined) invalid.delete(id);
+    const invalid = this.#invalidRecipients;
+    // Forget hosts that have left. `NO_HOST_ID` is no host, but the id of the recovery key and of backup targets' keys.
+    for (const id of invalid.keys()) if (id !== NO_HOST_ID && state.host(id) === undefined) invalid.delete(id);
     const { actions, writes, orders, announce } = reconcileSecrets({
       state,
       current,
@@ -140,15 +147,15 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
       keyRequest,
       invalid,
     });
-    for (const action of actions) this.#attempt(action, nowMs);
-    this.#write(writes, nowMs);
-    this.#share(orders, turn);
+    for (const action of actions) this.#beginIfDue(action, nowMs);
+    this.#writeFiles(writes, nowMs);
+    this.#proposeAndMakeWraps(orders, turn);
     if (announce !== undefined) {
       this.host.offer('hostSealKeys', { type: 'hostSealKeys', hostId: host.id, sealKeys: [...announce] });
     } else if (current && actions.length + writes.length + orders.length === 0) this.#settledIn = state;
   }
 
-  #attempt(action: SecretAction, nowMs: number): void {
+  #beginIfDue(action: SecretAction, nowMs: number): void {
     if (!this.#failed.isWaiting(action.type, '', nowMs)) this.#beginIfFree(action);
   }
 
@@ -157,27 +164,28 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
       this.begin(this.host.ports.secrets, action);
   }
 
-  #write(writes: readonly Secret[], nowMs: number): void {
+  #writeFiles(writes: readonly Secret[], nowMs: number): void {
     const names = new Set(writes.map(({ name }) => name));
-    this.#writes.forget((name) => !names.has(name));
+    this.#writeAttempts.forget((name) => !names.has(name));
     const secrets = writes.filter(
-      ({ name, modifiedIndex }) => !this.#writes.isWaiting(name, `${modifiedIndex}`, nowMs),
+      ({ name, modifiedIndex }) => !this.#writeAttempts.isWaiting(name, `${modifiedIndex}`, nowMs),
     );
     if (secrets.length > 0) this.#beginIfFree({ type: 'writeFiles', secrets });
   }
 
   /** Proposes the finished wraps that are still wanted, and starts to make the missing ones. */
-  #share(orders: readonly WrapOrder[], { nowMs, isLeader }: Turn): void {
-    const secrets = stillWanted(this.#made?.wrapped ?? [], orders);
-    if (secrets.length > 0) this.host.offer(`secretWrap/${this.#made?.token}`, { type: 'secretWrap', secrets });
-    this.#made = undefined;
+  #proposeAndMakeWraps(orders: readonly WrapOrder[], { nowMs, isLeader }: Turn): void {
+    const secrets = stillWanted(this.#unproposedWraps?.wrapped ?? [], orders);
+    if (secrets.length > 0)
+      this.host.offer(`secretWrap/${this.#unproposedWraps?.token}`, { type: 'secretWrap', secrets });
+    this.#unproposedWraps = undefined;
     this.#dueSinceMs = new Map(orders.map(({ secret: { name } }) => [name, this.#dueSinceMs.get(name) ?? nowMs]));
-    this.#wraps.forget((name) => !this.#dueSinceMs.has(name));
+    this.#wrapAttempts.forget((name) => !this.#dueSinceMs.has(name));
     const due = orders.filter((order) => {
       const { name } = order.secret;
-      // Followers step in, because a new leader may be unable to read a secret.
+      // Followers make the wraps too if the leader is late, because a new leader may be unable to read a secret.
       const isLate = nowMs - (this.#dueSinceMs.get(name) ?? nowMs) >= LEADER_FIRST_MS;
-      return (isLeader === true || isLate) && !this.#wraps.isWaiting(name, purposeOf(order), nowMs);
+      return (isLeader === true || isLate) && !this.#wrapAttempts.isWaiting(name, purposeOf(order), nowMs);
     });
     if (due.length > 0) this.#beginIfFree({ type: 'wrap', orders: due.slice(0, SECRETS_PER_COMMAND) });
   }

@@ -1,6 +1,6 @@
 /**
- * Executes an order to shape this host's traffic, at most once. The shaping port enforces the time limit. See
- * docs/internals/decisions/shaping.md.
+ * Executes an order to shape this host's traffic (to imitate a slow or lossy link), at most once. The shaping port
+ * enforces the time limit. See docs/internals/decisions/shaping.md.
  */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
@@ -12,17 +12,20 @@ import { SHAPING_MIN_MS, type ShapingAction } from '../../ports/shaping.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 
 /** Time in ms between two checks that the shaping is still in place. */
-const LOOK_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 const MISSED = 'the host was unreachable or has restarted, so its traffic may never have been shaped';
 const REMOVED = 'something on the host has removed it early, such as a reload of the firewall';
 
 /** What this daemon knows of an order. */
 interface Order {
+  /** The log index of the order, which identifies it. */
   readonly index: number;
   readonly untilMs: number;
+  /** Whether the log already had the shaping as active when this daemon first saw the order. */
   readonly wasConfirmed: boolean;
   /** `over`: the shaping has no effect any more. `gone`: the port has also cleaned up after it. */
   stage: 'new' | 'on' | 'over' | 'gone';
+  /** When the port last answered, or the order was first seen. */
   lookedMs: number;
   failure?: string | undefined;
 }
@@ -51,7 +54,8 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     if (action.type === 'end') order.stage = 'gone';
     else if (input.index === order.index) order.stage = 'on';
     else {
-      if (nowMs < order.untilMs - LOOK_MS) order.failure ??= REMOVED;
+      // The shaping is not in effect. That is a failure if its time is not up yet, or if it was never seen in effect.
+      if (nowMs < order.untilMs - CHECK_INTERVAL_MS) order.failure ??= REMOVED;
       if (order.stage === 'new' && !order.wasConfirmed) order.failure ??= MISSED;
       order.stage = 'over';
     }
@@ -71,10 +75,11 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
       this.#order = { index: shape.index, untilMs, wasConfirmed, stage: 'new', lookedMs: nowMs };
     }
     this.#report(shape, this.#order);
-    const action = this.#next(state, shape, this.#order, nowMs);
+    const action = this.#nextAction(state, shape, this.#order, nowMs);
     if (action !== undefined) this.begin(this.host.ports.shaping, action);
   }
 
+  /** Reports that the shaping has begun, or that it has ended and is cleaned up. */
   #report({ index, step }: HostShape, { stage, failure }: Order): void {
     const isOn = stage === 'on' && step === 'asked';
     if (!isOn && stage !== 'gone') return;
@@ -83,7 +88,7 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
   }
 
   /** Returns the next action for the order, if one is due. */
-  #next(
+  #nextAction(
     state: ClusterState,
     { index, step, profile }: HostShape,
     order: Order,
@@ -91,9 +96,10 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
   ): ShapingAction | undefined {
     if (order.stage === 'gone') return undefined;
     if (order.stage === 'over' || step === 'ending') return { type: 'end' };
-    if (order.stage === 'on') return nowMs - order.lookedMs < LOOK_MS ? undefined : { type: 'look' };
+    if (order.stage === 'on') return nowMs - order.lookedMs < CHECK_INTERVAL_MS ? undefined : { type: 'look' };
     const links = linkParamsOf(state.cluster, profile);
     const forMs = Math.floor(order.untilMs - nowMs);
+    // With an unknown profile or too little time left, only check whether the shaping is already in effect.
     if (links === undefined || forMs < SHAPING_MIN_MS) return { type: 'look' };
     return { type: 'begin', index, links, peers: peersOf(state, this.host.id), forMs };
   }

@@ -1,9 +1,11 @@
 /**
  * The reconciler of a host's snapshots. It takes and fetches what the log asks for, reports what is on the disks, and
- * deletes a snapshot only when the log no longer wants it here. Pure and level-triggered.
+ * deletes a snapshot only when the log no longer wants it here. Pure: it decides from the current situation alone.
  *
- * A "target" is a host that must fetch a snapshot. A "view" is a snapshot that takes no space, is not durable, and can
- * end at any time. A "line" is the history of a volume, which continues across restores and failovers.
+ * A "part" is one volume of a snapshot. A "target" is a host that must fetch a snapshot, and a "holder" is one that has
+ * it. A "view" is a snapshot that takes no space, is not durable, and can end at any time. A "line" is the history of a
+ * volume, which continues across restores and failovers. `inForce(state, n)` says that the cluster has reached version
+ * n of the log's rules (its command format).
  */
 
 import { activeJobs } from '../../machine/backup/queue.ts';
@@ -26,7 +28,7 @@ import {
   snapshotIndex,
 } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { lateVolumes } from '../../model/volume/hot-plug.ts';
+import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { unusedVolumes } from '../../model/volume/vm-data.ts';
 import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
@@ -37,7 +39,7 @@ import { hostVolume } from '../volumes/copies.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Attempts without progress after which a target reports its problem. */
-const QUIET_ATTEMPTS = 3;
+const ATTEMPTS_BEFORE_REPORT = 3;
 /** The part of its interval that a replica may spend on comparing data that has not changed. */
 const COMPARED_SHARE = 0.2;
 /** The progress of a copy is reported only if it has at least this many MiB, in steps of `PERCENT_STEP`. */
@@ -46,7 +48,7 @@ const PERCENT_STEP = 5;
 const MIB = 1_048_576;
 
 /** The last failure of an action on a snapshot. */
-export interface SnapshotTrouble {
+export interface SnapshotFailure {
   readonly type: SnapshotAction['type'];
   readonly failure: ActionFailure;
   /** Consecutive failed attempts without any progress. */
@@ -65,7 +67,8 @@ export interface SnapshotInput {
   readonly observed: ReadonlyMap<string, ObservedSnapshot>;
   /** The actions in progress, by id. */
   readonly running: ReadonlyMap<string, SnapshotAction['type']>;
-  readonly trouble: (id: string) => SnapshotTrouble | undefined;
+  /** Returns the last failure of an action on the snapshot. */
+  readonly trouble: (id: string) => SnapshotFailure | undefined;
   /** Returns why a volume does not hold the data of its VM's guest, if so. */
   readonly wrongDisk?: (uid: string) => string | undefined;
   readonly mirrors?: ObservedMirrors;
@@ -83,6 +86,8 @@ export interface SnapshotSteps {
  */
 function promisedMibField({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snapshot, pool: string) {
   const host = state.host(hostId);
+  // A volume is filled from this snapshot if it is restored from it. A snapshot that is neither a user's nor a
+  // scheduled one also fills the volumes of its lines that are still on another host.
   const isFilled = (volume: VmVolume): boolean =>
     volume.origin?.type === 'snapshot'
       ? volume.origin.snapshot === id
@@ -96,20 +101,21 @@ function promisedMibField({ state, hostId }: SnapshotInput, { id, purpose, parts
 
 type VolumeToTake = Extract<SnapshotAction, { type: 'take' }>['volumes'][number];
 
-/** The volumes of a `take`, or why it must fail. Undefined while this host opens a mirror for it. */
+/** The volumes of a `addTakeStep`, or why it must fail. Undefined while this host opens a mirror for it. */
 function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[] | string | undefined {
   const { state, hostId, mirrors } = input;
   // Only user and scheduled snapshots respect promised capacity. The others soon free their space, and a backup must
   // not fail over space that no guest uses yet.
-  const isKept = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
+  const isLongLived = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
   const volumes: VolumeToTake[] = [];
   for (const { uid, sizeMib } of snapshot.parts) {
     const volume = volumeOf(state, uid)?.volume;
     if (volume === undefined) continue;
+    // No guest will fill the empty space of the pool's replaced volumes and old copies.
     const unfillableMib = state.indexes.unused.emptyMib(hostId, volume.pool);
     const taken = { ...hostVolume(volume), writer: volume.writer, ...(unfillableMib > 0 && { unfillableMib }) };
     if (volume.mirror === undefined) {
-      volumes.push({ ...taken, ...(isKept && promisedMibField(input, snapshot, volume.pool)) });
+      volumes.push({ ...taken, ...(isLongLived && promisedMibField(input, snapshot, volume.pool)) });
       continue;
     }
     const mirror = openingToRead(state, volume.mirror.name, hostId, mirrors);
@@ -128,10 +134,11 @@ function mayStayView(state: ClusterState, { purpose, of }: Snapshot): boolean {
 }
 
 /** Adds the step for a pending snapshot: the action that takes it, or the report of its result. */
-function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
+function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const { state, hostId, observed, running, trouble } = input;
   const { id, parts, quiesce } = snapshot;
   if (running.has(id) || !canBeTaken(state, snapshot)) return;
+  // The driver reports a `moment` only for a snapshot that this host has taken.
   const moment = observed.get(id)?.isWhole === true ? observed.get(id)?.moment : undefined;
   const failed = trouble(id);
   const [wrongDisk] = parts.flatMap(({ uid }) => input.wrongDisk?.(uid) ?? []);
@@ -154,14 +161,15 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
     const volumes = volumesToTake(input, snapshot);
     if (typeof volumes === 'string') steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: volumes });
     if (!Array.isArray(volumes)) return;
-    const owned = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
-    const owner = owned.find((one) => one.vm !== undefined)?.vm;
+    const volumesWithVms = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
+    const owner = volumesWithVms.find((one) => one.vm !== undefined)?.vm;
     const vm = owner?.name;
     const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
     // The snapshot of a stopped VM comes before its next start.
     const shouldRun = isUp && snapshot.of?.stopped !== true;
+    // The volumes that the VM's process was started without, and may not have.
     const late = [
-      ...lateVolumes(owner ?? {}, owner?.status.bootedRunner),
+      ...hotPluggedVolumes(owner ?? {}, owner?.status.bootedRunner),
       ...unusedVolumes(owner ?? {}).map(({ uid }) => uid),
     ];
     steps.actions.push({
@@ -195,13 +203,14 @@ function fetchReport(
     if (isNews) return { problem: '', percent };
     return target.problem === undefined ? undefined : { problem: '' };
   }
-  if (failed === undefined || failed.attempts < QUIET_ATTEMPTS) return undefined;
+  if (failed === undefined || failed.attempts < ATTEMPTS_BEFORE_REPORT) return undefined;
   const problem = failureText(failed.failure);
   const isFull = failed.failure.reason === DISK_FULL && inForce(state, 6);
   if (problem === target.problem && isFull === (target.fullSinceMs !== undefined)) return undefined;
   return isFull ? { problem, isFull } : { problem };
 }
 
+/** Returns the action that fetches a snapshot. Undefined during a back-off, or if no reachable host can send it. */
 function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction | undefined {
   const { state, hostId, trouble } = input;
   const { id, parts } = snapshot;
@@ -246,7 +255,7 @@ function mayBeLastCopy(state: ClusterState, snapshot: Snapshot | undefined): boo
 }
 
 /** Deletes a snapshot that the log does not want here, unless it may be needed after a recovery. */
-function drop({ state, observed, running, trouble }: SnapshotInput, id: string, steps: SnapshotSteps): void {
+function addDropStep({ state, observed, running, trouble }: SnapshotInput, id: string, steps: SnapshotSteps): void {
   const snapshot = state.table('snapshot').get(id);
   const found = observed.get(id);
   if (found?.isWhole === true && mayBeLastCopy(state, snapshot)) return;
@@ -305,7 +314,8 @@ function reportOrFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<
   const found = observed.get(id);
   const isThere = found?.isWhole === true;
   const target = snapshot.targets.find((one) => one.hostId === hostId);
-  // This host fetches its own snapshot only for a restore.
+  // The host that took a view has nothing more to do, unless the view has ended and the host is also a target. That
+  // happens only for a restore.
   if (hasViewed(snapshot, hostId) && (endView(input, snapshot, steps) || target === undefined)) return;
   if (target === undefined) {
     if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
@@ -333,13 +343,14 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
   const ids = new Set([...state.indexes.snapshots.onHost(hostId), ...observed.keys(), ...running.keys()]);
   // Snapshots of one volume come one after the other, so that each is the base of the next.
   const busyLines = new Set([...running].flatMap(([id, type]) => (type === 'fetch' ? linesOf(table.get(id)) : [])));
-  const isUrgent = (id: string): number => Number(state.indexes.snapshots.usersOf(id).length > 0);
-  for (const id of [...ids].sort((a, b) => isUrgent(b) - isUrgent(a))) {
+  // Snapshots come first if a volume is being made from them, or a failover has replaced a volume with them.
+  const urgencyOf = (id: string): number => Number(state.indexes.snapshots.usersOf(id).length > 0);
+  for (const id of [...ids].sort((a, b) => urgencyOf(b) - urgencyOf(a))) {
     const snapshot = table.get(id);
     // A snapshot that is being deleted must not be reported, even if the log wants it again.
     if (running.get(id) === 'drop') continue;
-    if (snapshot === undefined || !isWanted(state, hostId, id)) drop(input, id, steps);
-    else if (isPending(snapshot)) take(input, snapshot, steps);
+    if (snapshot === undefined || !isWanted(state, hostId, id)) addDropStep(input, id, steps);
+    else if (isPending(snapshot)) addTakeStep(input, snapshot, steps);
     else reportOrFetch(input, snapshot, busyLines, steps);
   }
   return steps;

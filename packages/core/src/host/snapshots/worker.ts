@@ -1,4 +1,4 @@
-/** The worker for a host's snapshots. */
+/** The worker that runs the reconciler of a host's snapshots, starts its actions, and proposes its reports. */
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverOutcome } from '../../ports/driver.ts';
@@ -11,15 +11,16 @@ import { wrongDiskProblem } from '../volumes/guest-volumes.ts';
 import { VolumeWorker } from '../volumes/worker.ts';
 import type { Schedule } from '../worker.ts';
 import { type FindWorker, type Turn, Worker, type WorkerHost } from '../worker.ts';
-import { reconcileSnapshots, type SnapshotTrouble } from './reconcile.ts';
+import { reconcileSnapshots, type SnapshotFailure } from './reconcile.ts';
 
-/** One action at a time for each snapshot, except for a drop that aborts a fetch or a take. */
+/** Runs one action at a time for each snapshot, except that a `drop` (a deletion) may abort a `fetch` or a `take`. */
 export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
   readonly #volumes: VolumeWorker;
   readonly #mirrors: MirrorWorker;
-  readonly #attempts = new Attempts<Omit<SnapshotTrouble, 'attempts' | 'isDue'>>();
+  readonly #attempts = new Attempts<Omit<SnapshotFailure, 'attempts' | 'isDue'>>();
   /** Everything on the disks, whoever left it; null before the first look. */
   #found: readonly ObservedSnapshot[] | null = null;
+  /** This host's own snapshots, by id: those with its ownership mark. */
   #observed: ReadonlyMap<string, ObservedSnapshot> = new Map();
   protected override readonly schedule: Schedule = {
     needs: 'snapshots',

@@ -1,6 +1,7 @@
 /**
- * The reconciler of builds in advance: while a follow's commit waits, a host builds the VMs that the commit will create
- * or change. Pure and level-triggered.
+ * The reconciler of builds in advance. While a follow's Git commit waits to be applied, a host builds the VMs that the
+ * commit will create or change. A commit is applied as a list of "steps". Pure: it decides from the current situation
+ * alone.
  */
 import { builderOf, buildsFor } from '../../machine/follow/builds.ts';
 import { BUILT_BATCH, type FollowCommand } from '../../machine/follow/commands.ts';
@@ -16,7 +17,7 @@ import { driverVm } from '../vm/want.ts';
 import type { StandbyInput } from './reconcile.ts';
 
 /** A retriable build failure is reported to the cluster only after this many attempts. */
-const QUIET_ATTEMPTS = 3;
+const ATTEMPTS_BEFORE_REPORT = 3;
 
 /** Why a build has failed. */
 export interface AheadFailure {
@@ -49,15 +50,16 @@ function futureVm(state: ClusterState, hostId: number, build: AheadBuild): Drive
   const vm = state.vm(name);
   const blank = { name, uid, epoch: 0, generation: 1, fenced: false, rebuilds: 0, ...(hardware && { hardware }) };
   const present: Omit<DriverVm, 'spec' | 'allocation'> = vm ? vouchedVm(state, hostId, vm, driverVm(vm, 0)) : blank;
+  // Drop what describes the present build. Keep its pins (the locked versions of its sources) for a generated VM.
   const { made: _made, claimed: _claimed, restore: _restore, pins: own = [], ...rest } = present;
-  const shared = spec.source.kind === 'inline' ? [...own, ...clusterPins(state.cluster?.sources)] : [];
-  const pins = pinsFor(spec, shared);
+  const availablePins = spec.source.kind === 'inline' ? [...own, ...clusterPins(state.cluster?.sources)] : [];
+  const pins = pinsFor(spec, availablePins);
   return { ...rest, spec, allocation, ...(pins.length > 0 && { pins }) };
 }
 
 /** Returns the builds that this host must do for steps that are not applied yet. */
 function ownBuilds({ state, hostId }: AheadInput, change: Change): AheadBuild[] {
-  // While the hosts are updated, VMs move away and return.
+  // Build nothing in the other phases. While the hosts are updated, VMs move away and return.
   if (change.phase !== 'planned' && change.phase !== 'steps') return [];
   return buildsFor(change, change.steps.slice(change.applied)).filter((one) => builderOf(state, one) === hostId);
 }
@@ -68,7 +70,7 @@ function reportOf({ hostId, held, failures }: AheadInput, commit: string, build:
   const known = build.report?.hostId === hostId ? build.report : undefined;
   if (held.get(vm) === commit) return known?.result === 'built' ? undefined : { vm, result: 'built', message: '' };
   const failure = failures.of(vm, commit);
-  if (failure === undefined || (failure.retriable && failure.attempts < QUIET_ATTEMPTS)) return undefined;
+  if (failure === undefined || (failure.retriable && failure.attempts < ATTEMPTS_BEFORE_REPORT)) return undefined;
   const report = { vm, result: failure.retriable ? 'retrying' : 'failed', message: failure.message } as const;
   return known?.result === report.result && known.message === report.message ? undefined : report;
 }
@@ -83,7 +85,7 @@ export function reconcileAhead(input: AheadInput): AheadWork {
   for (const follow of state.table('follow').all()) {
     if (!isChanging(follow)) continue;
     const { commit, builds = [] } = follow.change;
-    // The runner of a replaced commit has most of what the next one needs.
+    // Keep these VMs' runners even if they were built for an earlier commit: they have most of what this one needs.
     for (const { name } of builds) needed.add(name);
     const own = ownBuilds(input, follow.change);
     for (const { name } of own) wanted.set(name, commit);
@@ -99,8 +101,8 @@ export function reconcileAhead(input: AheadInput): AheadWork {
     if (reports.some(({ result }) => areAllAttempted || result !== 'built'))
       commands.push({ type: 'followBuilt', name: follow.name, hostId, commit, reports });
   }
-  const present = [...running.values()].find((one) => one.type === 'build');
-  const [next] = present === undefined ? due.sort((a, b) => a.attempts - b.attempts) : [];
+  const runningBuild = [...running.values()].find((one) => one.type === 'build');
+  const [next] = runningBuild === undefined ? due.sort((a, b) => a.attempts - b.attempts) : [];
   return {
     action: next && {
       type: 'build',
@@ -111,6 +113,6 @@ export function reconcileAhead(input: AheadInput): AheadWork {
     reports: commands,
     wanted,
     needed,
-    unwanted: present && wanted.get(present.name) !== present.runner ? present.name : undefined,
+    unwanted: runningBuild && wanted.get(runningBuild.name) !== runningBuild.runner ? runningBuild.name : undefined,
   };
 }

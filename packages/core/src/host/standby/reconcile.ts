@@ -1,4 +1,7 @@
-/** The reconciler of the runners that a host holds in advance. Pure and level-triggered. */
+/**
+ * The reconciler of the runners that a standby host holds in advance. It copies missing runners (the action `hold`),
+ * releases unneeded ones, and reports what it has. Pure: it decides from the current situation alone.
+ */
 
 import { STANDBY_BATCH, type StandbyReport } from '../../machine/standby/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -12,12 +15,12 @@ import { vouchedVm } from '../vm/vouched.ts';
 import { driverVm } from '../vm/want.ts';
 
 /** A failed copy is reported to the cluster only after this many attempts. */
-const QUIET_ATTEMPTS = 3;
+const ATTEMPTS_BEFORE_REPORT = 3;
 /** Maximum number of releases in progress. */
 const RELEASES_MAX = 32;
 
 /** The failed attempts at the last action for a VM. */
-export interface StandbyTrouble {
+export interface StandbyFailure {
   /** Undefined for a release. */
   readonly runner: string | undefined;
   readonly problem: StandbyProblem;
@@ -34,8 +37,9 @@ export interface StandbyInput {
   /** The runners that the driver has found. */
   readonly held: ReadonlyMap<string, string>;
   readonly running: ReadonlyMap<string, StandbyAction>;
-  readonly troubles: ReadonlyMap<string, StandbyTrouble>;
-  /** The VMs whose held runner a commit still needs; see `ahead.ts`. */
+  /** The last failure for each VM. */
+  readonly troubles: ReadonlyMap<string, StandbyFailure>;
+  /** The VMs whose held runner a follow's Git commit still needs; see `ahead.ts`. */
   readonly ahead?: ReadonlySet<string>;
 }
 
@@ -49,22 +53,26 @@ export interface StandbyWork {
 }
 
 /** What the host must tell the cluster about a VM; undefined when the cluster knows it. */
-function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
+function reportOf(vm: Vm, recorded: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
   const { name, uid } = vm;
   const wanted = wantedBuild(vm)?.runner;
   const has = isBuiltAhead(held.get(name)) ? undefined : held.get(name);
   const trouble = troubles.get(name);
   if (wanted !== undefined && has !== wanted) {
-    const isRefused = known.runner === wanted && known.problem !== undefined;
-    if (trouble?.runner === wanted && (trouble.problem.reason !== NOT_COPIED || trouble.attempts >= QUIET_ATTEMPTS)) {
+    const hasRecordedProblem = recorded.runner === wanted && recorded.problem !== undefined;
+    // Report a copy that no host has sent only after several attempts, and any other failure at once.
+    if (
+      trouble?.runner === wanted &&
+      (trouble.problem.reason !== NOT_COPIED || trouble.attempts >= ATTEMPTS_BEFORE_REPORT)
+    ) {
       // Compare only the reason, because the message has numbers that change all the time.
-      const isKnown = isRefused && known.problem?.reason === trouble.problem.reason;
+      const isKnown = hasRecordedProblem && recorded.problem?.reason === trouble.problem.reason;
       return isKnown ? undefined : { name, uid, runner: wanted, problem: trouble.problem };
     }
     // A restarted daemon has forgotten its failures. The recorded problem stands until a new attempt has a result.
-    if (isRefused) return undefined;
+    if (hasRecordedProblem) return undefined;
   }
-  if (known.runner === has && known.problem === undefined) return undefined;
+  if (recorded.runner === has && recorded.problem === undefined) return undefined;
   return has === undefined ? { name, uid } : { name, uid, runner: has };
 }
 
@@ -77,7 +85,7 @@ function isArriving(vm: Vm | undefined, hostId: number): boolean {
 }
 
 /** A runner that this host must still copy. */
-interface Missing extends HeldRunner {
+interface MissingRunner extends HeldRunner {
   readonly vm: Vm;
   readonly attempts: number;
   readonly priority: number;
@@ -87,7 +95,7 @@ interface Missing extends HeldRunner {
  * Whether `a` is copied before `b`. Fewer failed attempts come first, so that a failing runner does not starve the
  * others. Then priority and name decide.
  */
-function comesFirst(a: Missing, b: Missing): boolean {
+function comesFirst(a: MissingRunner, b: MissingRunner): boolean {
   return (a.attempts - b.attempts || b.priority - a.priority || (a.name < b.name ? -1 : 1)) < 0;
 }
 
@@ -95,8 +103,9 @@ function comesFirst(a: Missing, b: Missing): boolean {
  * Returns the action that copies and holds a runner. No runner is copied from a confined host, so this host may have to
  * build it.
  */
-function holdAction({ state, hostId }: StandbyInput, { vm, name, runner }: Missing): StandbyAction {
+function holdAction({ state, hostId }: StandbyInput, { vm, name, runner }: MissingRunner): StandbyAction {
   const own = vouchedVm(state, hostId, vm, driverVm(vm, 0));
+  // `claimed` is a build that only an agent host vouches for.
   const mayBuild = own.claimed !== undefined || (vm.assignment !== null && isConfined(state, vm.assignment.hostId));
   return { type: 'hold', name, runner, ...(mayBuild && { vm: own }) };
 }
@@ -109,7 +118,7 @@ function runnerToCopy({ hostId, held }: StandbyInput, vm: Vm): string | undefine
 }
 
 /** A candidate for the next copy; undefined while the VM has an action in progress or waits for a retry. */
-function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: string): Missing | undefined {
+function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: string): MissingRunner | undefined {
   const { name } = vm;
   const trouble = troubles.get(name)?.runner === runner ? troubles.get(name) : undefined;
   if (running.has(name) || nowMs < (trouble?.notBeforeMs ?? nowMs)) return undefined;
@@ -117,18 +126,19 @@ function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: str
 }
 
 /** Returns the actions that release the runners of VMs for which this host is no longer a standby host. */
-function releases(
+function releaseActions(
   { state, hostId, nowMs, held, running, troubles, ahead }: StandbyInput,
-  names: ReadonlySet<string>,
+  standbyVms: ReadonlySet<string>,
 ): StandbyAction[] {
   const actions: StandbyAction[] = [];
   for (const name of held.keys()) {
     if (running.size + actions.length >= RELEASES_MAX) break;
     const isNeeded = isBuiltAhead(held.get(name))
       ? ahead?.has(name)
-      : names.has(name) || isArriving(state.vm(name), hostId);
+      : standbyVms.has(name) || isArriving(state.vm(name), hostId);
     if (isNeeded || running.has(name)) continue;
     const trouble = troubles.get(name);
+    // Only a failed release delays the next one. A failed copy, which names a runner, does not.
     if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
       actions.push({ type: 'release', name });
   }
@@ -142,7 +152,7 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
   const reports: StandbyReport[] = [];
   const copy = [...running.values()].find((action) => action.type === 'hold');
   let isCopyWanted = false;
-  let next: Missing | undefined;
+  let next: MissingRunner | undefined;
   for (const name of names) {
     const vm = state.vm(name);
     const known = vm?.standbyHosts?.find((one) => one.hostId === hostId);
@@ -155,7 +165,7 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     const missing = dueCopy(input, vm, runner);
     if (missing !== undefined && (next === undefined || comesFirst(missing, next))) next = missing;
   }
-  const actions = releases(input, names).filter(({ name }) => name !== next?.name);
+  const actions = releaseActions(input, names).filter(({ name }) => name !== next?.name);
   if (copy === undefined && next !== undefined) actions.push(holdAction(input, next));
   return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
 }

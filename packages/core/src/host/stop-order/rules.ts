@@ -17,7 +17,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm, ShutdownOrder } from '../../ports/driver.ts';
 
 /** What a host knows while a stop waits. */
-export interface StopMoment {
+export interface StopContext {
   readonly state: ClusterState;
   readonly hostId: number;
   readonly observed: readonly ObservedVm[];
@@ -28,7 +28,7 @@ export interface StopMoment {
 }
 
 /** Returns the host on which the VM has a process, as far as this host can tell. */
-function runningHostOf({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Host | undefined {
+function runningHostOf({ state, hostId, observed, isInformed }: StopContext, vm: Vm): Host | undefined {
   const host = state.host(vm.assignment?.hostId);
   if (host?.id === hostId)
     return observed.some(({ managed, process }) => managed?.uid === vm.uid && process !== undefined) ? host : undefined;
@@ -41,7 +41,7 @@ function runningHostOf({ state, hostId, observed, isInformed }: StopMoment, vm: 
  * Returns the running successors of a VM for which `isEnding` holds. Empty once the VM's time limit for waiting has
  * passed.
  */
-function endingFirst(moment: StopMoment, vm: Vm, isEnding: (successor: Vm, host: Host) => boolean): Vm[] {
+function endingFirst(moment: StopContext, vm: Vm, isEnding: (successor: Vm, host: Host) => boolean): Vm[] {
   const ending = successorsOf(moment.state, vm).filter((successor) => {
     const host = runningHostOf(moment, successor);
     return host !== undefined && isEnding(successor, host);
@@ -49,12 +49,13 @@ function endingFirst(moment: StopMoment, vm: Vm, isEnding: (successor: Vm, host:
   return ending.length > 0 && moment.waitedMs < stopWaitSeconds(moment.state, vm) * 1000 ? ending : [];
 }
 
+/** Whether a user has stopped or deleted the VM. A released VM (`releasing`) only leaves n3x, and keeps running. */
 function isTurnedOff({ power, deleting, releasing }: Vm): boolean {
   return power === 'stopped' || (deleting && releasing !== true);
 }
 
 /** The names of the successors that a user has stopped or deleted along with this VM, and that still run. Sorted. */
-export function stoppingFirst(moment: StopMoment, vm: Vm): string[] {
+export function stoppingFirst(moment: StopContext, vm: Vm): string[] {
   const first = isTurnedOff(vm) ? endingFirst(moment, vm, isTurnedOff) : [];
   return first.map(({ name }) => name).sort();
 }
@@ -63,7 +64,7 @@ export function stoppingFirst(moment: StopMoment, vm: Vm): string[] {
  * Whether the given host may be shutting down too. At first any host may be, because `cluster shutdown` gives its
  * orders one after another.
  */
-function mayGoDown({ hostId, waitedMs }: StopMoment, { id, shutdownIndex }: Host): boolean {
+function mayGoDown({ hostId, waitedMs }: StopContext, { id, shutdownIndex }: Host): boolean {
   return id === hostId || shutdownIndex !== undefined || waitedMs < ANNOUNCEMENT_SECONDS * 1000;
 }
 
@@ -71,14 +72,14 @@ function mayGoDown({ hostId, waitedMs }: StopMoment, { id, shutdownIndex }: Host
  * Whether any host that shuts down waits for a successor on another host. Only the log can tell it that the successor
  * has stopped.
  */
-function needsLog(moment: StopMoment): boolean {
+function needsLog(moment: StopContext): boolean {
   const { state } = moment;
   return [...state.indexes.successors.keys()].some((name) => {
     const one = vmOrSet(state, name);
     return (one === undefined ? [] : vmsOf(state, one)).some((vm) => {
-      const home = runningHostOf(moment, vm);
-      if (home === undefined || !mayGoDown(moment, home)) return false;
-      return endingFirst(moment, vm, (_, host) => host !== home && mayGoDown(moment, host)).length > 0;
+      const vmHost = runningHostOf(moment, vm);
+      if (vmHost === undefined || !mayGoDown(moment, vmHost)) return false;
+      return endingFirst(moment, vm, (_, host) => host !== vmHost && mayGoDown(moment, host)).length > 0;
     });
   });
 }
@@ -87,7 +88,7 @@ function needsLog(moment: StopMoment): boolean {
  * Whether the cluster may lose its quorum if this host stops. When several voters stop together, only the log can tell
  * which of them is not needed.
  */
-function keepsQuorum({ state, hostId, waitedMs }: StopMoment): boolean {
+function keepsQuorum({ state, hostId, waitedMs }: StopContext): boolean {
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter').map(({ id }) => id);
   if (!voters.includes(hostId)) return false;
   const isUnannounced = state.host(hostId)?.shutdownIndex === undefined && waitedMs < ANNOUNCEMENT_SECONDS * 1000;
@@ -109,7 +110,7 @@ export function orderInAdvance(state: ClusterState, hostId: number): ShutdownOrd
 }
 
 /** Returns the guests that must still wait while the host shuts down, and whether n3xd must stay up for the quorum. */
-export function orderAtShutdown(moment: StopMoment): ShutdownOrder {
+export function orderAtShutdown(moment: StopContext): ShutdownOrder {
   const isHeld = (vm: Vm) => endingFirst(moment, vm, (_, host) => mayGoDown(moment, host)).length > 0;
   return {
     held: namesOnHost(moment.state, moment.hostId, isHeld),

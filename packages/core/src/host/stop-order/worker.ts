@@ -1,4 +1,7 @@
-/** Tells the driver which guests must wait for their successors when the host shuts down. */
+/**
+ * Tells the driver which guests must wait for their successors (the VMs that start after them) when the host shuts
+ * down.
+ */
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ObservedVm, ShutdownOrder } from '../../ports/driver.ts';
@@ -10,7 +13,7 @@ import { orderAtShutdown, orderInAdvance } from './rules.ts';
  * After this many ms without a current state, successors on other hosts are no longer awaited. A change of leader takes
  * less.
  */
-const UNINFORMED_MS = 5_000;
+const STALE_STATE_MS = 5_000;
 
 /** Runs even on a stale state: a power failure may have cost the quorum, and the order on this host still applies. */
 export class StopOrderWorker extends Worker<'driver'> {
@@ -19,15 +22,15 @@ export class StopOrderWorker extends Worker<'driver'> {
     revision: ({ index, indexes }) => (indexes.successors.size === 0 ? 0 : index),
   };
   #observed: readonly ObservedVm[] = [];
-  #order: ShutdownOrder | undefined;
+  #lastSentOrder: ShutdownOrder | undefined;
   /** Monotonic times of the start of the shutdown, and of the last current state since then. */
   #downSinceMs: number | undefined;
-  #informedMs = Number.NEGATIVE_INFINITY;
+  #lastCurrentMs = Number.NEGATIVE_INFINITY;
 
   /** Call this when the host begins to shut down. */
-  goesDown(nowMs: number): void {
+  beginShutdown(nowMs: number): void {
     this.#downSinceMs ??= nowMs;
-    this.#informedMs = nowMs;
+    this.#lastCurrentMs = nowMs;
     this.wake();
   }
 
@@ -42,20 +45,20 @@ export class StopOrderWorker extends Worker<'driver'> {
   }
 
   protected reconcile({ state, current, nowMs }: Turn): void {
-    if (current) this.#informedMs = nowMs;
+    if (current) this.#lastCurrentMs = nowMs;
     const order =
       this.#downSinceMs === undefined
         ? orderInAdvance(state, this.host.id)
         : this.#atShutdown(state, nowMs, nowMs - this.#downSinceMs);
-    if (same(order, this.#order)) return;
-    this.#order = order;
+    if (same(order, this.#lastSentOrder)) return;
+    this.#lastSentOrder = order;
     this.host.ports.driver.orderShutdown(order);
   }
 
   #atShutdown(state: ClusterState, nowMs: number, waitedMs: number): ShutdownOrder {
-    const isInformed = nowMs - this.#informedMs < UNINFORMED_MS;
+    const isInformed = nowMs - this.#lastCurrentMs < STALE_STATE_MS;
     const order = orderAtShutdown({ state, hostId: this.host.id, observed: this.#observed, isInformed, waitedMs });
-    // A guest that has begun to shut down cannot be held again.
-    return { ...order, held: order.held.filter((name) => this.#order?.held.includes(name)) };
+    // Hold only guests that were held before, because the others may have begun to shut down.
+    return { ...order, held: order.held.filter((name) => this.#lastSentOrder?.held.includes(name)) };
   }
 }

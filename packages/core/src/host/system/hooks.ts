@@ -1,6 +1,7 @@
 /**
- * The hooks around a host's turn in a rollout. A change begins only after `before` has succeeded. Once `before` has begun,
- * `after` runs too, however the turn ends. The cluster hears of the end only then, so the next host waits for it.
+ * Decides when a host's hooks run around its turn, which is the part of a rollout in which this host is updated. A
+ * change begins only after `before` has succeeded. Once `before` has begun, `after` runs too, however the turn ends.
+ * The cluster hears of the end only after that hook, so the next host waits for it.
  */
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
@@ -13,8 +14,8 @@ import type { ObservedSystem, ObservedTurn, SystemAction, SystemChange } from '.
 type Ended = Extract<RolloutReport, { type: 'ended' }>;
 
 /**
- * Returns what must happen before a change is armed: an action, or the reason why the turn must end. Undefined when the
- * change may begin.
+ * Returns what must happen before a change is armed (given its rollback timer): an action, or the reason why the turn
+ * must end. Undefined when the change may begin.
  */
 export function beforeChange(
   state: ClusterState,
@@ -25,13 +26,13 @@ export function beforeChange(
   const { hostId, back, mayStop } = one;
   if (hasHooks !== true) return undefined;
   if (turn?.before === undefined) return { type: 'hook', hook: 'before', turn: change };
-  // A rollback ignores a failed hook, so that the hook cannot trap the host on the system that installed it.
+  // A rollback (`back`) ignores a failed hook, so that the hook cannot trap the host on the system that installed it.
   if (!turn.before.ok && back !== true) return turn.before.message;
   // Check again that the host can be spared: the cluster granted the turn before the hook, which may have taken
-  // minutes.
+  // minutes. With `mayStop`, its reboot may stop more VMs of a set than the set allows.
   const host = state.host(hostId);
-  const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootBlocker(state, one, host)));
-  if (need === undefined && turn.after === undefined) return undefined;
+  const whyNotSpared = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootBlocker(state, one, host)));
+  if (whyNotSpared === undefined && turn.after === undefined) return undefined;
   return 'another voter or a VM of a set became unavailable while the hook ran, so the host was not changed';
 }
 
@@ -46,6 +47,7 @@ export function afterChange(report: Ended, { turn }: ObservedSystem): SystemActi
     .filter((text) => text !== '')
     .join('; ')
     .slice(0, 1024);
+  // A host that has kept the new system counts as unhealthy (`ill`) if the hook has failed.
   return { ...report, message, ...(report.kept && { ill: true }) };
 }
 

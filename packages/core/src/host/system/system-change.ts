@@ -5,6 +5,9 @@
  * A change is "armed" with a timer that rolls the host back. The host keeps a new system only after the log has allowed
  * it. If the log cannot be reached in time, the timer fires. So the cluster may have allowed a system that the host did
  * not keep, and only the host's final report tells what happened.
+ *
+ * A change's `token` is the log index that allowed it. `back` means a rollback, `commit` makes a kept system the boot
+ * default, and `ill` means that an updated host fails its checks.
  */
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
@@ -12,7 +15,7 @@ import { isQueuedBuilder } from '../../machine/rollout/fleet.ts';
 import { awaitsTurn, followOf, isUnattended } from '../../machine/rollout/followed.ts';
 import { hostOf } from '../../machine/rollout/guard.ts';
 import { revisionStep } from '../../machine/rollout/revision.ts';
-import { activeOf } from '../../machine/rollout/rollout.ts';
+import { activeRolloutOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isFinished, type Rollout } from '../../model/rollout/rollout.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
@@ -61,26 +64,31 @@ function builtFor({ createdIndex }: Rollout, { built, running }: ObservedSystem)
   return built?.createdIndex === createdIndex && (built.from ?? running) === running ? built : undefined;
 }
 
+/** Returns the step of a host that must build the new system: wait, build, or report the result. */
 function whileBuilding(
   state: ClusterState,
   rollout: Rollout,
-  one: RolloutHost,
+  rolloutHost: RolloutHost,
   system: ObservedSystem,
 ): SystemStep | undefined {
   const { running, next } = system;
   const built = builtFor(rollout, system);
-  if (built === undefined && isQueuedBuilder(state, rollout, one.hostId)) return undefined;
-  const step = revisionStep(state, rollout, one.hostId);
-  if (step === 'wait') return undefined;
-  if (built === undefined) return lockOrBuildStep(rollout, system, step === 'lock');
+  if (built === undefined && isQueuedBuilder(state, rollout, rolloutHost.hostId)) return undefined;
+  const flakeStep = revisionStep(state, rollout, rolloutHost.hostId);
+  if (flakeStep === 'wait') return undefined;
+  if (built === undefined) return lockOrBuildStep(rollout, system, flakeStep === 'lock');
   const { to, way, message } = built;
   const { action } = rollout.spec;
+  // A follow's rollout retries a transient failure by itself. Report the failure first, and then build again.
   if (built.retriable && isUnattended(state, rollout)) {
-    if (one.retrying && one.message === message) return lockOrBuildStep(rollout, system, step === 'lock');
+    if (rolloutHost.retrying && rolloutHost.message === message)
+      return lockOrBuildStep(rollout, system, flakeStep === 'lock');
     return { type: 'report', rollout, report: { type: 'retrying', message } };
   }
   if (to === null) return { type: 'report', rollout, report: { type: 'failed', message } };
-  // With `reboot`, the host runs the new system on the kernel of an earlier one.
+  // Nothing changes if the host already runs the new system and, unless this is a `test`, also boots it `next`. `way`
+  // says how the system is activated. With the action `reboot`, the host may run the new system on the kernel of an
+  // earlier one, so it never counts as unchanged.
   const unchanged = way === 'live' && action !== 'reboot' && running === to && (action === 'test' || next === to);
   return { type: 'report', rollout, report: { type: 'built', from: running, to, way, changes: message, unchanged } };
 }
@@ -95,14 +103,19 @@ function allowedChange(
 }
 
 /** Returns the next step of a change that is neither kept nor rolled back yet. */
-function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, found: ObservedChange): SystemStep {
+function whileUndecided(
+  rollout: Rollout,
+  rolloutHost: RolloutHost,
+  change: SystemChange,
+  found: ObservedChange,
+): SystemStep {
   const { token } = change;
   const back = (reason: string, interrupted?: Interruption): SystemStep =>
     act({ type: 'back', token, reason, ...(interrupted === undefined ? {} : { interrupted }) });
-  if (rollout.state === 'returning' && one.back !== true) return back('the rollout was aborted', 'aborted');
+  if (rollout.state === 'returning' && rolloutHost.back !== true) return back('the rollout was aborted', 'aborted');
   // A restart of the host has ended the timer, so nothing would roll the host back any more.
   if (!found.armed) return back('the host restarted before the change was complete', 'restarted');
-  if (one.step === 'keeping') return act({ type: 'keep', token });
+  if (rolloutHost.step === 'keeping') return act({ type: 'keep', token });
   const { activated, checked } = found;
   if (activated === undefined) return act({ type: 'activate', change });
   if (!activated.ok) return back(activated.message, activated.interrupted);
@@ -116,12 +129,13 @@ function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, fou
 function continueChange(
   state: ClusterState,
   rollout: Rollout,
-  one: RolloutHost,
+  rolloutHost: RolloutHost,
   change: SystemChange,
   system: ObservedSystem,
 ): SystemStep {
   const { token } = change;
   const found = system.change;
+  // Returns the step that reports the end of the change, or first runs the `after` hook.
   const ended = (kept: boolean, message: string, isInterrupted = true): SystemStep => {
     const report = { type: 'ended', token, kept, message: message.slice(0, 1024) } as const;
     const next = afterChange({ ...report, ...(!kept && isInterrupted ? { interrupted: true } : {}) }, system);
@@ -130,15 +144,15 @@ function continueChange(
   if (found === undefined) {
     // Somebody has switched the host since it has built, or its disk was replaced.
     if (system.running !== change.from) return ended(false, `the host runs another system by now: ${system.running}`);
-    if (one.step === 'keeping') return ended(false, 'the record of the change was lost');
-    const first = beforeChange(state, one, change, system);
-    return typeof first === 'string' ? ended(false, first) : act(first ?? { type: 'arm', change });
+    if (rolloutHost.step === 'keeping') return ended(false, 'the record of the change was lost');
+    const beforeArming = beforeChange(state, rolloutHost, change, system);
+    return typeof beforeArming === 'string' ? ended(false, beforeArming) : act(beforeArming ?? { type: 'arm', change });
   }
-  if (found.decision === 'open') return whileOpen(rollout, one, change, found);
-  const netboots = state.host(one.hostId)?.netboot !== undefined;
+  if (found.decision === 'open') return whileUndecided(rollout, rolloutHost, change, found);
+  const netboots = state.host(rolloutHost.hostId)?.netboot !== undefined;
   if (netboots && found.isOver && found.decision === 'keep' && system.running !== change.to)
     return ended(false, 'the host restarted before its boot servers knew that it keeps the new system');
-  // A system that was kept has a message only if the host still runs another one.
+  // A change that was decided as `keep` has a message only if the host still runs another system.
   if (found.isOver)
     return ended(found.decision === 'keep' && found.message === '', found.message, found.interrupted !== undefined);
   return found.decision === 'keep'
@@ -165,19 +179,22 @@ function mayRollBack(state: ClusterState, hostId: number): boolean {
 
 /** The next step of this host; undefined when there is nothing to do. */
 export function nextSystemStep(state: ClusterState, hostId: number, system: ObservedSystem): SystemStep | undefined {
-  const rollout = activeOf(state, hostId);
-  const one = rollout === undefined ? undefined : hostOf(state, rollout, hostId);
+  const rollout = activeRolloutOf(state, hostId);
+  const rolloutHost = rollout === undefined ? undefined : hostOf(state, rollout, hostId);
   const found = system.change;
-  const mayChange = one?.step === 'switching' || one?.step === 'keeping';
-  const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowedChange(rollout, one);
+  const mayChange = rolloutHost?.step === 'switching' || rolloutHost?.step === 'keeping';
+  const change =
+    rollout === undefined || rolloutHost === undefined || !mayChange ? undefined : allowedChange(rollout, rolloutHost);
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
   if (system.turn !== undefined && system.turn.token !== change?.token) return act(leaveTurn(system.turn));
+  // Release the previous system to the garbage collector once no rollback can need it.
   if (system.hasWayBack && !mayRollBack(state, hostId)) return act({ type: 'release' });
-  if (rollout === undefined || one === undefined) return undefined;
-  if (change !== undefined) return continueChange(state, rollout, one, change, system);
-  if (one.step === 'building') return whileBuilding(state, rollout, one, system);
-  const { from = system.running } = one;
-  if (from !== system.running && awaitsTurn(rollout, one) && isUnattended(state, rollout))
+  if (rollout === undefined || rolloutHost === undefined) return undefined;
+  if (change !== undefined) return continueChange(state, rollout, rolloutHost, change, system);
+  if (rolloutHost.step === 'building') return whileBuilding(state, rollout, rolloutHost, system);
+  const { from = system.running } = rolloutHost;
+  // Somebody has switched the host since it has built, so it must build again.
+  if (from !== system.running && awaitsTurn(rollout, rolloutHost) && isUnattended(state, rollout))
     return { type: 'report', rollout, report: { type: 'drifted', from } };
-  return one.step === 'updated' ? watchHealth(rollout, one, system) : undefined;
+  return rolloutHost.step === 'updated' ? watchHealth(rollout, rolloutHost, system) : undefined;
 }

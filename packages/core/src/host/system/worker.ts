@@ -1,9 +1,12 @@
-/** The worker that changes the NixOS system of a host for rollouts. While it cannot act, the timer on the host decides. */
+/**
+ * The worker that changes the NixOS system of a host for rollouts. A change is first "armed" with a timer on the host.
+ * If this worker cannot finish the change in time, that timer rolls the host back.
+ */
 
 import type { BackoffLimits } from '../../base/backoff.ts';
 import { awaitsLease } from '../../lease/planned-work.ts';
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
-import { activeOf } from '../../machine/rollout/rollout.ts';
+import { activeRolloutOf } from '../../machine/rollout/rollout.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
@@ -12,8 +15,12 @@ import { Attempts } from '../attempts.ts';
 import { type WholeTurn, Worker } from '../worker.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
+/** The minimum and maximum back-off in ms after a failed action other than a build. */
 const RETRY: BackoffLimits = [2_000, 60_000];
-/** A build for a follow is repeated until it works. One may take hours, or all the memory. */
+/**
+ * The back-off in ms after a failed build. A build for a follow is repeated until it works, and may take hours or all
+ * the memory.
+ */
 const REBUILD: BackoffLimits = [2_000, 600_000];
 /** The only key of the back-off tables, because the worker runs one action at a time. */
 const LANE = 'system';
@@ -58,7 +65,7 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
 
   protected reconcile({ state, nowMs, lease }: WholeTurn): void {
     if (this.#system === undefined) return;
-    this.#endUnwanted(state);
+    this.#cancelUnwantedBuild(state);
     const step = nextSystemStep(state, this.host.id, this.#system);
     if (step === undefined || !this.#mayTakeNow(step)) return;
     if (step.type === 'report') this.#report(step.rollout, step.report);
@@ -67,14 +74,18 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
   }
 
   /** Cancels a build for a rollout that is over for this host. The next rollout would otherwise wait for it. */
-  #endUnwanted(state: ClusterState): void {
+  #cancelUnwantedBuild(state: ClusterState): void {
     for (const [token, action] of this.running) {
       if (action.type !== 'build' && action.type !== 'lock') continue;
-      if (activeOf(state, this.host.id)?.createdIndex !== action.createdIndex) this.host.ports.system.cancel(token);
+      if (activeRolloutOf(state, this.host.id)?.createdIndex !== action.createdIndex)
+        this.host.ports.system.cancel(token);
     }
   }
 
-  /** Whether the step can be taken now. A rollback does not wait for an activation or for checks. */
+  /**
+   * Whether the step can be taken while another action may be running. A rollback does not wait for an activation or
+   * for checks, and a `watch` (the health check after an update) delays only another `watch`.
+   */
   #mayTakeNow(step: SystemStep): boolean {
     const [running] = this.running.values();
     if (running === undefined || step.type === 'report') return true;
@@ -90,15 +101,16 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
 
   #perform(state: ClusterState, { action }: Extract<SystemStep, { type: 'act' }>, nowMs: number): void {
     const failed = this.#failed.of(LANE, action.type);
-    const isLast = failed?.outcome.final === true || (failed?.attempts ?? 0) >= ARM_ATTEMPTS;
-    if (failed !== undefined && action.type === 'arm' && isLast) {
+    const wasLastAttempt = failed?.outcome.final === true || (failed?.attempts ?? 0) >= ARM_ATTEMPTS;
+    if (failed !== undefined && action.type === 'arm' && wasLastAttempt) {
       this.#giveUp(state, action.change.token, failed.outcome.message);
       return;
     }
     const { id: hostId } = this.host;
     const netboot = state.host(hostId)?.netboot;
     if (action.type === 'activate' && netboot !== undefined && netboot.trial?.token !== action.change.token) {
-      // Ask for the trial boot only now, when the armed timer can roll the host back.
+      // A host that boots from the network gets its new system for one trial boot. Ask for that only now, when the
+      // armed timer can roll the host back.
       this.host.offer('bootTrialAsk', { type: 'bootTrialAsk', hostId, token: action.change.token });
       return;
     }

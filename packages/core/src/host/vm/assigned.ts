@@ -1,6 +1,6 @@
 /**
  * Decides the next step for a VM that is assigned to this host, and adds its actions and reports to the reconciliation
- * pass.
+ * pass. `found` is the VM as the driver has observed it, and a step's `seen` is the phase and reason to report.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { inForce } from '../../machine/in-force.ts';
@@ -32,7 +32,7 @@ import { stepFor, stepToGone } from './want.ts';
 type Assignment = NonNullable<Vm['assignment']>;
 
 /** Actions that change no phase. */
-const QUIET: ReadonlySet<DriverAction['type']> = new Set([
+const PHASELESS_ACTIONS: ReadonlySet<DriverAction['type']> = new Set([
   'insert',
   'keys',
   'plug',
@@ -55,6 +55,7 @@ export function reconcileAssigned(pass: Pass, vm: Vm): void {
   const found = pass.observed.get(vm.name);
   const isNameTaken = found?.managed !== undefined && found.managed.uid !== vm.uid;
   const former = pass.misnamed.get(vm.uid);
+  // Leave the VM as it is while its files have changes that a recovery of the cluster has lost.
   const held = heldForLostChanges(pass, vm, former ?? (isNameTaken ? undefined : found));
   if (held !== undefined && !input.inFlight.has(vm.name)) {
     reportStatus(pass, vm, held);
@@ -72,8 +73,8 @@ export function reconcileAssigned(pass: Pass, vm: Vm): void {
 
   const isFrozen = found?.frozen === true && !isNameTaken && found.managed?.epoch === assignment.epoch;
   if (isFrozen && input.lease.problem === null) {
-    // A frozen guest cannot shut down, so all work waits for the thaw. Not so with a broken fencing watchdog, which
-    // would never thaw it.
+    // A frozen guest cannot shut down, so all work waits for the thaw. Work does not wait if the fencing watchdog has a
+    // problem, because the thaw would never come.
     reportStatus(pass, vm, SEEN_FROZEN);
   } else if (inProgress !== undefined) {
     reportProgress(pass, vm, inProgress, found);
@@ -121,10 +122,14 @@ function reportRenaming({ input, result }: Pass, vm: Vm, { epoch }: Assignment, 
 function reportProgress(pass: Pass, vm: Vm, action: DriverAction, found: ObservedVm | undefined): void {
   const uid = action.type === 'build' || action.type === 'start' ? action.vm.uid : action.uid;
   // An action on an earlier VM with this name says nothing about this one.
-  if (uid === vm.uid && !QUIET.has(action.type)) reportStatus(pass, vm, seenWhile(vm, action, found, pass.input));
+  if (uid === vm.uid && !PHASELESS_ACTIONS.has(action.type))
+    reportStatus(pass, vm, seenWhile(vm, action, found, pass.input));
 }
 
-/** Reports a released VM as removed, once n3x's marks are gone from it. The VM itself keeps running. */
+/**
+ * Reports a released VM, which n3x stops managing, as removed once n3x's ownership marks are gone from it. The VM
+ * itself keeps running.
+ */
 function confirmRelease({ input, result }: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
   if (found?.managed !== undefined) return;
   result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });
@@ -140,14 +145,20 @@ function withOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step
     return ordered.step;
   }
   if (action?.type !== 'stop' || action.timeoutSeconds === 0 || found?.process === undefined) return step;
-  const isPlanned =
+  const isPlannedRestart =
     action.unhealthy !== true && vm.power === 'running' && found.managed?.epoch === vm.assignment?.epoch;
-  if (isPlanned && vm.spec.after !== undefined) result.restarting.push([vm.uid, startKeyOf(vm)]);
+  if (isPlannedRestart && vm.spec.after !== undefined) result.restarting.push([vm.uid, startKeyOf(vm)]);
   const sinceMs = input.stopWaits?.get(vm.uid) ?? input.nowMs;
-  const first = stoppingFirst({ ...input, isInformed: true, waitedMs: input.nowMs - sinceMs }, vm);
-  if (first.length > 0 || input.stopWaits?.has(vm.uid) === true) result.stopWaits.push([vm.uid, sinceMs]);
-  if (first.length === 0) return step;
-  return { seen: { phase: 'stopping', reason: 'StopsLater', message: `waits for ${firstFew(first, 3)} to shut down` } };
+  const awaitedSuccessors = stoppingFirst({ ...input, isInformed: true, waitedMs: input.nowMs - sinceMs }, vm);
+  if (awaitedSuccessors.length > 0 || input.stopWaits?.has(vm.uid) === true) result.stopWaits.push([vm.uid, sinceMs]);
+  if (awaitedSuccessors.length === 0) return step;
+  return {
+    seen: {
+      phase: 'stopping',
+      reason: 'StopsLater',
+      message: `waits for ${firstFew(awaitedSuccessors, 3)} to shut down`,
+    },
+  };
 }
 
 /** Stops a VM that is deleted or leaves this host, removes its files, and reports when nothing is left. */
@@ -175,7 +186,7 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
  * Adds to a stopped VM's status that a volume exists but is unusable. Nothing else would report that before the next
  * start.
  */
-function withUnreadable({ input: { state, hostId, volumes } }: Pass, vm: Vm, step: Step): Step {
+function withUnreadableVolume({ input: { state, hostId, volumes } }: Pass, vm: Vm, step: Step): Step {
   if (volumes.unreadable === undefined || step.seen.phase !== 'stopped' || step.seen.reason !== '') return step;
   const unreadable = vm.volumes?.filter(({ uid }) => volumes.unreadable?.includes(uid));
   const blocker = volumeBlocker(state, { ...vm, volumes: unreadable }, hostId, volumes);
@@ -187,16 +198,18 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
   const { input, result } = pass;
   const { state, backoff } = input;
   let step = stepFor(vm, assignment.epoch, found, backoff, input, pass.startBlocker);
-  // The status of a stalled guest says why it does not execute, and these steps could replace that.
+  // A guest with a `runState` is paused by QEMU. Its status says why, and these steps could replace that reason.
   if (found?.runState === undefined) {
     step = withCdroms(input, vm, found, step);
     step = withLateVolumes(input, vm, found, step);
     step = withMissingDevice(found, step);
     step = withKeys(input, vm, found, step);
   }
-  step = withOrder(pass, vm, found, withUnreadable(pass, vm, step));
+  step = withOrder(pass, vm, found, withUnreadableVolume(pass, vm, step));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
+  // The log may wait for this host to confirm that failover is turned on or off, or that the VM has stopped for a
+  // restore.
   const confirmation = (vm.fenceChange ?? vm.stoppedForRestore) && confirmationOf(input, vm, found);
   if (confirmation !== undefined) result.confirmed.push(confirmation);
   // The VM will start with other ports, so do not report a failure to the user.

@@ -18,7 +18,7 @@ export interface Attempt extends LaneAttempt {
   readonly seenUpMs?: number;
   /** Absent when it succeeded. */
   readonly failure?: ActionFailure;
-  /** The sources that the attempt has looked up. The build itself is still to come. */
+  /** The versions of the sources that this attempt has looked up. The build itself is still to come. */
   readonly found?: readonly Pin[];
 }
 
@@ -32,7 +32,7 @@ export interface BackoffView {
    * Monotonic time since which every observation found the guest of the current process unhealthy; undefined while it
    * is healthy.
    */
-  unwellSinceMs(name: string): number | undefined;
+  unhealthySinceMs(name: string): number | undefined;
 }
 
 /**
@@ -69,7 +69,7 @@ export function purposeOf(action: DriverAction): string {
 export class Backoff implements BackoffView {
   readonly #stale = new Set<string>();
   readonly #attempts = new Map<string, Map<DriverAction['type'], Attempt>>();
-  #unwell: ReadonlyMap<string, { readonly pid: number; readonly sinceMs: number }> = new Map();
+  #unhealthy: ReadonlyMap<string, { readonly pid: number; readonly sinceMs: number }> = new Map();
 
   attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined {
     const attempt = this.#attempts.get(name)?.get(type);
@@ -80,8 +80,8 @@ export class Backoff implements BackoffView {
     return this.#stale.has(name);
   }
 
-  unwellSinceMs(name: string): number | undefined {
-    return this.#unwell.get(name)?.sinceMs;
+  unhealthySinceMs(name: string): number | undefined {
+    return this.#unhealthy.get(name)?.sinceMs;
   }
 
   /** Records that an action has ended. Call this once for each action, before the next reconciliation. */
@@ -101,18 +101,18 @@ export class Backoff implements BackoffView {
     const ranLongEnough = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
     // A start that failed because the host had no lease does not count as an attempt. It still gets the shortest pause,
     // in case the watchdog has lost its files.
-    const isTooLate = !outcome.ok && outcome.reason === NO_LEASE;
-    const attempts = (before === undefined || ranLongEnough ? 0 : before.attempts) + (isTooLate ? 0 : 1);
-    const final = !outcome.ok && !outcome.retriable;
-    const waitMs = backoffDelay(isTooLate ? 1 : attempts);
+    const hadNoLease = !outcome.ok && outcome.reason === NO_LEASE;
+    const attempts = (before === undefined || ranLongEnough ? 0 : before.attempts) + (hadNoLease ? 0 : 1);
+    const isFinal = !outcome.ok && !outcome.retriable;
+    const waitMs = backoffDelay(hadNoLease ? 1 : attempts);
     byType.set(action.type, {
       purpose,
       attempts,
       atMs: nowMs,
-      notBeforeMs: final ? Number.POSITIVE_INFINITY : nowMs + waitMs,
-      ...(outcome.ok || isTooLate ? {} : { failure: outcome }),
+      notBeforeMs: isFinal ? Number.POSITIVE_INFINITY : nowMs + waitMs,
+      ...(outcome.ok || hadNoLease ? {} : { failure: outcome }),
     });
-    // After a start, an earlier stop no longer matters, and the other way round.
+    // After a start, earlier attempts to stop the VM or to set its ssh keys no longer matter.
     if (action.type === 'start') byType.delete('stop');
     if (action.type === 'start') byType.delete('keys');
     if (action.type === 'remove' && outcome.ok) this.#attempts.delete(name);
@@ -122,15 +122,15 @@ export class Backoff implements BackoffView {
   /** Records an observation of the driver. Call this for each one. */
   observed(vms: readonly ObservedVm[], nowMs: number): void {
     this.#stale.clear();
-    const before = this.#unwell;
-    const unwell = new Map<string, { pid: number; sinceMs: number }>();
-    this.#unwell = unwell;
+    const before = this.#unhealthy;
+    const unhealthy = new Map<string, { pid: number; sinceMs: number }>();
+    this.#unhealthy = unhealthy;
     for (const vm of vms) {
       if (vm.process === undefined) continue;
       const { pid } = vm.process;
       const known = before.get(vm.name);
       if (vm.unhealthy === true && vm.frozen !== true && vm.runState === undefined)
-        unwell.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
+        unhealthy.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
       const byType = this.#attempts.get(vm.name);
       const start = byType?.get('start');
       if (start !== undefined) byType?.set('start', { ...start, seenUpMs: nowMs });

@@ -14,7 +14,10 @@ interface Turn {
   readonly nowMs: number;
 }
 
-/** Adds the CD-ROMs to a start, or changes the media of a running guest. A drive keeps its image until the new one is on this host. */
+/**
+ * Adds the CD-ROMs to a VM's step: to its start action, or as an `insert` action for a running guest. A drive keeps its
+ * image until the new one is on this host.
+ */
 export function withCdroms(
   { state, hostId, backoff, nowMs }: Turn,
   vm: Vm,
@@ -22,6 +25,7 @@ export function withCdroms(
   step: Step,
 ): Step {
   if (bootOf(vm.spec.source) === undefined) return step;
+  // One entry for each drive: its image's id, null if it is empty, or undefined while the image is not on this host.
   const wanted = cdromsOn(state, vm, hostId);
   const cdroms = Array.from({ length: CDROMS }, (_, drive) => wanted[drive] ?? null);
   if (step.action?.type === 'start') return { ...step, action: { ...step.action, cdroms } };

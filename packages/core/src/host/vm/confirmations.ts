@@ -1,10 +1,10 @@
 /**
- * Produces the confirmations that the log awaits from a host, apart from a VM's status: a changed fence, or a stop for
- * a restore.
+ * Produces the confirmations that the log awaits from a host, apart from a VM's status: a fence change (the fencing
+ * watchdog begins or ceases to cover the VM), or a stop for a restore.
  */
 import type { LeaseState } from '../../lease/host-lease.ts';
 import type { Command } from '../../machine/command.ts';
-import { isChangingPlace } from '../../machine/pending/fence.ts';
+import { isMovingOrDeleting } from '../../machine/pending/fence.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { awaitsFence } from '../../machine/vm/split-update.ts';
 import { notStoppedRefusal } from '../../machine/volume/quiet.ts';
@@ -21,18 +21,19 @@ interface Turn {
 }
 
 /**
- * Whether the fence change at `index` has taken effect. A VM that awaits its fence also needs a lease: one that is
- * still valid after the watchdog has listed the guest proves that the watchdog will fire for it.
+ * Whether the fence change at log index `index` has taken effect. A VM that is to become fenced also needs the host's
+ * lease. If the lease is still valid after the watchdog has listed the guest, the watchdog is certain to freeze the
+ * guest when the lease runs out.
  */
 function hasChangedFence({ lease }: Turn, vm: Vm, found: ObservedVm | undefined, index: number): boolean {
-  const isListed = found?.process === undefined || (found.fenceIndex === index && found.frozen !== true);
+  const isAppliedByWatchdog = found?.process === undefined || (found.fenceIndex === index && found.frozen !== true);
   const hasLease = lease.nowMs < lease.untilMs && lease.isShutDown !== true;
-  return isListed && (hasLease || !awaitsFence(vm)) && !isChangingPlace(vm);
+  return isAppliedByWatchdog && (hasLease || !awaitsFence(vm)) && !isMovingOrDeleting(vm);
 }
 
 /**
- * Returns the confirmation that is due for a VM, if any. Call it only for a VM without an action in progress, so that
- * no process can appear that was started under the earlier rule.
+ * Returns the confirmation that is due for a VM, if any. Call it only for a VM without an action in progress. Otherwise
+ * a process could still appear that was started with the earlier fence setting.
  */
 export function confirmationOf(turn: Turn, vm: Vm, found: ObservedVm | undefined): Confirmation | undefined {
   const { name, uid, fenceChange, stoppedForRestore } = vm;

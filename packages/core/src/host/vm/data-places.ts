@@ -1,6 +1,6 @@
 /**
  * A host's rules for the data places of its VMs. Pure. A "place" is a disk image, share or device in which a guest's
- * own Nix configuration keeps data.
+ * own Nix configuration keeps data. A "declared" volume is one that holds the data of ("serves") such a place.
  */
 
 import { pastedWord } from '../../base/shell-word.ts';
@@ -8,7 +8,7 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type DataPlace, isInVmDirectory, isSamePlace } from '../../model/volume/data-place.ts';
 import { dataPlaceText } from '../../model/volume/data-place-text.ts';
 import { canServe, nextPlaceOf, successorOf } from '../../model/volume/renamed-places.ts';
-import { declaredVolumes, keepingOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
+import { declaredVolumes, placeTypeOf, serves, storageOf } from '../../model/volume/vm-data.ts';
 import type { AttachedVolume } from '../../model/volume/volume.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
@@ -20,14 +20,15 @@ export function placesAreKnown(vm: Vm, { evaluated }: ObservedVm): boolean {
   const { dataPlaces } = vm;
   const places = evaluated?.places;
   if (dataPlaces === undefined || places === undefined) return true;
+  // The log must first reassign any volume whose place the build has replaced with another.
   if (vmVolumes(vm).some((volume) => nextPlaceOf(volume, vmVolumes(vm), places) !== undefined)) return false;
   return places.every((place) => dataPlaces.some((known) => isSamePlace(known, place)));
 }
 
 /**
- * Returns the declared volumes and paths that the next build must still have. A rollback needs none, because it may
- * return to a build from before a volume existed. Only an update must keep the paths, because otherwise a new path may
- * be meant to give an empty disk.
+ * Returns the declared volumes and their paths that the next build must still have. A rollback needs none, because it
+ * may return to a build from before a volume existed. The paths are needed only in an update: at other times a new path
+ * may be meant to give an empty disk.
  */
 export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededPaths' | 'detachedPaths'> {
   const { dataPlaces, revision, detachedPaths } = vm;
@@ -43,17 +44,17 @@ export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededP
 function volumeProblem(vm: DriverVm, volume: AttachedVolume, places: readonly DataPlace[]): string | undefined {
   const { name, declared, fsType, uid } = volume;
   if (declared === undefined || places.some((place) => serves(volume, place))) return undefined;
-  const what = `${dataPlaceText({ type: placeTypeOf(fsType), path: declared.path })}, whose data is in volume ${name}`;
+  const placeText = `${dataPlaceText({ type: placeTypeOf(fsType), path: declared.path })}, whose data is in volume ${name}`;
   const detach = `stop the VM and run \`n3xctl volume detach ${vm.name}/${name}\``;
-  const successor = successorOf(volume, vm.volumes ?? [], places);
-  if (successor === undefined)
+  const replacementPlace = successorOf(volume, vm.volumes ?? [], places);
+  if (replacementPlace === undefined)
     return vm.neededVolumes?.includes(name)
-      ? `the build no longer has ${what}: declare that path again, or ${detach}`
+      ? `the build no longer has ${placeText}: declare that path again, or ${detach}`
       : undefined;
-  const renamed = `the build has ${successor.path} instead of ${what}: write ${declared.path} in its configuration`;
-  if (!canServe(volume, successor, places)) return `${renamed}. To go on without that data, ${detach}`;
+  const renamedText = `the build has ${replacementPlace.path} instead of ${placeText}: write ${declared.path} in its configuration`;
+  if (!canServe(volume, replacementPlace, places)) return `${renamedText}. To go on without that data, ${detach}`;
   if (!vm.neededPaths?.includes(declared.path)) return undefined;
-  return `${renamed}. Or ${detach}, update the VM, and run \`n3xctl volume attach ${uid} ${vm.name} --mount ${pastedWord(successor.mountPoint ?? '')}\``;
+  return `${renamedText}. Or ${detach}, update the VM, and run \`n3xctl volume attach ${uid} ${vm.name} --mount ${pastedWord(replacementPlace.mountPoint ?? '')}\``;
 }
 
 /** Why a build with these places must not be installed: its guest would start without the data of a volume. */
@@ -61,10 +62,14 @@ export function droppedVolumeProblem(vm: DriverVm, places: readonly DataPlace[] 
   return vm.volumes?.flatMap((volume) => volumeProblem(vm, volume, places) ?? [])[0];
 }
 
-/** Returns the paths in a VM's directory that its removal deletes. The driver moves all other data aside. */
+/**
+ * Returns the paths in a VM's directory that its removal deletes: `scratch` places, which the runner's own script
+ * deletes too, and the writable local data of a disposable VM that leaves this host. The driver moves all other data
+ * aside.
+ */
 export function discardedPaths(vm: Vm): string[] {
   const isGivenUp = (place: DataPlace) =>
-    vm.spec.disposable === true && !vm.deleting && place.readOnly !== true && keepingOf(vm, place) === 'host';
+    vm.spec.disposable === true && !vm.deleting && place.readOnly !== true && storageOf(vm, place) === 'host';
   const places = (vm.dataPlaces ?? []).filter((place) => place.obstacle === 'scratch' || isGivenUp(place));
   return places.filter(isInVmDirectory).map(({ path }) => path);
 }

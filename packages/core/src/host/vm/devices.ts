@@ -1,4 +1,7 @@
-/** Gives a VM its devices at its start, and tells the cluster when a former holder has released one. */
+/**
+ * Gives a VM its devices at its start, and tells the cluster when a former holder has released one. A "former claim"
+ * reserves a device that was taken from a VM whose process may still use it.
+ */
 import type { DeviceCommand } from '../../machine/device/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { FormerClaim } from '../../model/device/device.ts';
@@ -18,8 +21,8 @@ interface Turn {
 }
 
 /**
- * Blocks the start while a former holder still uses one of the VM's devices. One apply can take a device from a VM and
- * give it to another.
+ * Blocks the start while a former holder still uses one of the VM's devices. A single `n3xctl apply` can take a device
+ * from a VM and give it to another.
  */
 export function deviceBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   for (const name of claimedDevices(vm.spec)) {
@@ -57,16 +60,14 @@ function hasLetGo({ state, hostId, observed, inFlight, backoff }: Turn, name: st
   if (inFlight.has(claim.vm) || backoff.stale(claim.vm)) return false;
   const found = observed.find(({ managed }) => managed?.uid === claim.uid);
   if (found?.process !== undefined && (found.managed?.startedGeneration ?? 0) <= claim.generation) return false;
-  // A failed update rolls back to the build with the device.
+  // A failed update rolls back to the build with the device. So wait for the update's verdict, unless a VM already has
+  // the device again.
   const vm = state.vm(claim.vm);
-  const mayGoBack = vm?.assignment?.hostId === hostId && vm.power === 'running' && vm.revision?.state === 'pending';
-  return !mayGoBack || state.load(hostId).deviceUser(name) !== undefined;
+  const mayRollBack = vm?.assignment?.hostId === hostId && vm.power === 'running' && vm.revision?.state === 'pending';
+  return !mayRollBack || state.load(hostId).deviceUser(name) !== undefined;
 }
 
-/**
- * Returns the commands that release this host's former claims, once no process needs them. A former claim reserves a
- * device that was taken from a VM whose process may still use it.
- */
+/** Returns the commands that release this host's former claims, once no process needs them. */
 export function deviceReleases(turn: Turn): DeviceCommand<'deviceRelease'>[] {
   const { state, hostId } = turn;
   const releases: DeviceCommand<'deviceRelease'>[] = [];

@@ -1,4 +1,7 @@
-/** Decides what follows when a VM's process has ended: whether and when it is restarted, and when n3x gives up. */
+/**
+ * Decides what follows when a VM's process has ended: whether and when it is restarted, and when n3x gives up. Times
+ * are on the boot clock, which counts ms since the host booted. `managed.again` lists the times of earlier restarts.
+ */
 
 import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/vm/care.ts';
@@ -9,7 +12,7 @@ import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
 
 /** How far, in ms, the time of an observation may lag behind a time that the driver has recorded. */
-const LOOK_LAG_MS = 10_000;
+const OBSERVATION_LAG_MS = 10_000;
 
 /** The decision about a process that has ended. */
 export type AfterEnd =
@@ -29,7 +32,7 @@ export function exitText(exit: LastExit): string {
 /**
  * The exit of the process that was started for the user's current request; undefined when it did not exit on its own.
  */
-export function endOf(vm: Vm, observed: ObservedVm): LastExit | undefined {
+export function ownExitOf(vm: Vm, observed: ObservedVm): LastExit | undefined {
   const { managed, lastExit } = observed;
   if (managed === undefined || managed.restarts !== vm.restarts) return undefined;
   return (managed.startedGeneration ?? 0) >= requestedGeneration(vm) ? lastExit : undefined;
@@ -41,7 +44,7 @@ export function endOf(vm: Vm, observed: ObservedVm): LastExit | undefined {
  */
 export function recentRestarts(observed: ObservedVm, { windowSeconds }: Restart, atMs: number): number {
   return (observed.managed?.again ?? []).filter(
-    (time) => time <= atMs + LOOK_LAG_MS && atMs - time < windowSeconds * 1000,
+    (time) => time <= atMs + OBSERVATION_LAG_MS && atMs - time < windowSeconds * 1000,
   ).length;
 }
 
@@ -68,7 +71,11 @@ export function afterEnd(vm: Vm, observed: ObservedVm, exit: LastExit): AfterEnd
     const message = `restarted ${times} within ${durationText(windowSeconds)}, and the process ${exitText(exit)} again; n3x has given up: see \`n3xctl vm logs ${vm.name}\`, then run \`n3xctl vm start ${vm.name}\``;
     return { type: 'halt', phase: 'failed', reason: 'GaveUp', message };
   }
-  const last = observed.managed?.again?.at(-1);
-  const ranLongEnough = last === undefined || exit.atMs - last >= BACKOFF_RESET_MS;
-  return { type: 'again', notBeforeMs: ranLongEnough ? exit.atMs : last + backoffDelay(count + 1), count: count + 1 };
+  const lastRestartMs = observed.managed?.again?.at(-1);
+  const ranLongEnough = lastRestartMs === undefined || exit.atMs - lastRestartMs >= BACKOFF_RESET_MS;
+  return {
+    type: 'again',
+    notBeforeMs: ranLongEnough ? exit.atMs : lastRestartMs + backoffDelay(count + 1),
+    count: count + 1,
+  };
 }

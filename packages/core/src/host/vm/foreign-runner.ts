@@ -5,20 +5,22 @@ import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 
 /** The runner that the VM has booted or will boot, if n3x did not build it. */
-export function foreignRunnerOf(vm: Vm, own: ObservedVm | undefined): string | undefined {
-  if (own === undefined) return undefined;
-  const { currentRunner, bootedRunner, built, managed } = own;
-  const known = vm.status.foreignRunner;
+export function foreignRunnerOf(vm: Vm, found: ObservedVm | undefined): string | undefined {
+  if (found === undefined) return undefined;
+  const { currentRunner, bootedRunner, built, managed } = found;
+  const recordedForeign = vm.status.foreignRunner;
   // A running foreign runner counts until its process ends, unless n3x has built the same runner since.
-  if (known !== undefined && known === bootedRunner && known !== built?.runner) return known;
-  // The driver reports `built` only if that has produced `current`.
+  if (recordedForeign !== undefined && recordedForeign === bootedRunner && recordedForeign !== built?.runner)
+    return recordedForeign;
+  // The driver reports `built` only if n3x's own build has produced `currentRunner`.
   if (built !== undefined || currentRunner === undefined) return undefined;
-  if (currentRunner === known) return known;
+  if (currentRunner === recordedForeign) return recordedForeign;
   const isInstalled = managed?.epoch === vm.assignment?.epoch && (managed?.builtGeneration ?? 0) >= buildGeneration(vm);
   const expected = isInstalled ? expectedRunner(vm) : undefined;
   return expected === undefined || expected === currentRunner ? undefined : currentRunner;
 }
 
+/** Returns the runner that the log expects the VM to have installed. */
 function expectedRunner(vm: Vm): string | undefined {
   const restored = vm.revision?.restores === undefined ? undefined : vm.revision.runner;
   return wantedBuild(vm)?.runner ?? restored ?? vm.status.built?.runner;

@@ -24,12 +24,14 @@ export interface CpuHost {
 function processorOf({ state, hostId, facts }: CpuHost): Processor | undefined {
   const own = (facts ?? state.host(hostId)?.facts)?.processor;
   if (own === undefined || inForce(state, 7)) return own;
-  // Before format 7, use only the fields that an older n3xd knows, so that it can reproduce the guest's CPU.
+  // Before command format 7 (a version of the log's rules), use only the fields that an older n3xd knows, so that it
+  // can reproduce the guest's CPU.
   return { id: own.id, models: own.models, flags: own.flags };
 }
 
 /** Why a VM must not start here now. */
 export function cpuBlocker(host: CpuHost, { spec }: Vm): StartBlocker | undefined {
+  // `doubt` is set while a test of the host, such as that of KVM, gives no answer.
   const doubt = host.facts?.doubt;
   if (doubt?.holdsStarts === true) {
     return { phase: 'building', reason: 'WaitsForProbe', message: `waits for its host: ${doubt.message}` };
@@ -41,11 +43,12 @@ export function cpuBlocker(host: CpuHost, { spec }: Vm): StartBlocker | undefine
 }
 
 /**
- * Returns the boot state of a guest that migrates live to this host. The receiving QEMU hides this host's extra CPU
- * features, and those that it may not know by name are added to the guest's.
+ * Returns the boot state (the virtual hardware that a guest booted with) of a guest that migrates live to this host.
+ * The receiving QEMU turns off this host's extra CPU features by name. It may not know some of the names, so those
+ * features are added to the guest's.
  */
-function receivedBootState(booted: BootState, { spec }: Vm, here: Processor): BootState {
-  const gained = surplusOf(booted, here).filter((flag) => !isNameable(flag, spec));
+function receivedBootState(booted: BootState, { spec }: Vm, hostProcessor: Processor): BootState {
+  const gained = surplusOf(booted, hostProcessor).filter((flag) => !isNameable(flag, spec));
   if (gained.length === 0) return booted;
   return { ...booted, features: CPU_FEATURES.pack([...CPU_FEATURES.unpack(booted.features), ...gained]) };
 }

@@ -1,4 +1,7 @@
-/** Decides the steps of a move's target host for a VM that is moving to it. */
+/**
+ * Decides the steps of a move's target host for a VM that is moving to it. A move is a live or offline migration. In
+ * its step `stream`, a live migration sends the running guest.
+ */
 import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { type Move, moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';

@@ -12,7 +12,10 @@ interface Turn {
   readonly nowMs: number;
 }
 
-/** Whether the guest has booted since its keys changed. Undefined if a live migration hides that: it starts a process too. */
+/**
+ * Whether the guest has booted since its keys changed. Undefined if that is unknown: the guest arrived by a live
+ * migration, which starts a new process without a boot.
+ */
 function hasBootedSince(
   vm: Vm,
   { generation, restarts }: NonNullable<Vm['keyChange']>,
@@ -24,8 +27,8 @@ function hasBootedSince(
 }
 
 /**
- * Adds the action and the status for changed ssh keys to a VM's step. Every new process gets the action, because its
- * disk may be older and its cloud-init disabled.
+ * Adds the action and the status for changed ssh keys to a VM's step. Every new process gets the action, because it may
+ * boot from a disk with older keys, on which cloud-init is disabled.
  */
 export function withKeys({ backoff, nowMs }: Turn, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
   if (vm.keyChange === undefined || found?.process === undefined || !setsKeysAtBoot(vm.spec)) return step;

@@ -5,7 +5,13 @@
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { ADDING_VOLUME, lateVolumes, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '../../model/volume/hot-plug.ts';
+import {
+  ADDING_VOLUME,
+  hotPluggedVolumes,
+  plugProblem,
+  RESTART_NEEDED,
+  VOLUME_FAILED,
+} from '../../model/volume/hot-plug.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { imageBlocker } from '../images/start-blocker.ts';
 import { type VolumeView, volumeBlocker } from '../volumes/start-blocker.ts';
@@ -26,7 +32,7 @@ interface Turn {
  * finds nothing to do.
  */
 export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
-  const uids = lateVolumes(vm, found?.bootedRunner);
+  const uids = hotPluggedVolumes(vm, found?.bootedRunner);
   const { source } = vm.spec;
   if (uids.length === 0 || source.kind !== 'inline' || found?.process === undefined || found.frozen) return step;
   // A guest that is still booting may miss the disk.
@@ -45,17 +51,19 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
       'unhealthy',
     );
   }
-  const waiting = late.filter(({ name }) => plugProblem(source, name) !== undefined).map(({ name }) => name);
-  const rest =
-    waiting.length === 0 ? step : withReason(RESTART_NEEDED, `gets its volume ${waiting.join(', ')} at its next start`);
+  const needingRestart = late.filter(({ name }) => plugProblem(source, name) !== undefined).map(({ name }) => name);
+  const settledStep =
+    needingRestart.length === 0
+      ? step
+      : withReason(RESTART_NEEDED, `gets its volume ${needingRestart.join(', ')} at its next start`);
   const { name, uid, epoch, volumes: all = [] } = driverVm(vm, vm.assignment?.epoch ?? 0);
   // Skip volumes that are moving to another pool: the action would link the image that they are leaving.
   const notMoving = late.flatMap((one) => (one.poolMove === undefined ? one.uid : []));
-  const volumes = all.filter((one) => notMoving.includes(one.uid) && !waiting.includes(one.name));
-  if (volumes.length === 0) return rest;
+  const volumes = all.filter((one) => notMoving.includes(one.uid) && !needingRestart.includes(one.name));
+  if (volumes.length === 0) return settledStep;
   const action: DriverAction = { type: 'plug', name, uid, epoch, source, volumes };
   const attempt = backoff.attempt(name, 'plug', purposeOf(action));
   if (attempt === undefined) return { ...withReason(ADDING_VOLUME, 'gives the guest its new disk'), action };
-  if (attempt.failure === undefined) return rest;
+  if (attempt.failure === undefined) return settledStep;
   return { ...withReason(VOLUME_FAILED, attempt.failure.message), ...(nowMs >= attempt.notBeforeMs && { action }) };
 }

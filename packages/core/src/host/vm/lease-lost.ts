@@ -13,21 +13,24 @@ import { isWatched, type Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 
-const LOST: Seen = {
+const SEEN_KILLED: Seen = {
   phase: 'starting',
   reason: LEASE_LOST,
   message: 'its host lost its lease, and the fencing watchdog killed the VM: it starts again once its host has a lease',
 };
 
-const SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'it has shut down with its host' };
+const SEEN_SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'it has shut down with its host' };
 
-/** Returns the status of a built VM that must wait for its host's lease; undefined if it may start. */
+/**
+ * Returns the status of a built VM that must wait for its host's lease; undefined if it may start. Only a VM that the
+ * fencing watchdog covers (`isWatched`) needs the lease. `problem` is why that watchdog cannot be armed.
+ */
 export function leaseBlocker(
   vm: Vm,
   { leaseLost }: ObservedVm,
   { nowMs, untilMs, problem, isShutDown }: LeaseState,
 ): Seen | undefined {
-  if (isWatched(vm) && isShutDown === true && problem === null) return SHUT_DOWN;
+  if (isWatched(vm) && isShutDown === true && problem === null) return SEEN_SHUT_DOWN;
   const waits = isWatched(vm) && (nowMs >= untilMs || isShutDown === true);
   if (waits && problem !== null) {
     return {
@@ -38,7 +41,7 @@ export function leaseBlocker(
   }
   // The cluster still has the pid of the ended process. Report the reason before a new process starts.
   const isUnreported = vm.status.pid !== undefined;
-  if (leaseLost === true && (waits || isUnreported)) return LOST;
+  if (leaseLost === true && (waits || isUnreported)) return SEEN_KILLED;
   if (!waits) return undefined;
   return { phase: 'starting', reason: 'WaitsForLease', message: 'its host asks the leader for a lease' };
 }
@@ -51,8 +54,8 @@ export const SEEN_FROZEN: Seen = {
 };
 
 /**
- * Whether the process may be thawed. A lease counts only once the state has every reassignment that came before it. So
- * if the VM is still assigned here under the epoch of its process, no other host can have run it.
+ * Whether the process may be thawed. A lease is valid only once this host's state has every reassignment that came
+ * before the lease. So if the VM is still assigned here under the epoch of its process, no other host can have run it.
  */
 export function mayThaw(vm: Vm, { frozen, managed }: ObservedVm, { nowMs, untilMs }: LeaseState): boolean {
   return frozen === true && managed?.uid === vm.uid && managed.epoch === vm.assignment?.epoch && nowMs < untilMs;

@@ -1,9 +1,10 @@
 /**
- * The rules of both hosts in a live migration. A guest that may be paused resumes only on the host that the applied
- * state assigns it to, and only after the stream has ended there. After a timeout, a host asks the log to end the move,
- * and waits.
+ * Decides the steps of the source and the target of a live migration. A guest that may be paused resumes only on the
+ * host that the applied state assigns it to, and only after the stream has ended there. After a timeout, a host asks
+ * the log to end the move, and waits.
  *
- * The "receiver" is the QEMU process on the target. The "hand-over" is the log entry that assigns the VM to the target.
+ * The "stream" is the transfer of the running guest. The "receiver" is the QEMU process on the target. The "hand-over"
+ * is the log entry that assigns the VM to the target. A move is identified by the log index that began it.
  */
 
 import type { MoveCommand } from '../../machine/move/commands.ts';
@@ -17,7 +18,7 @@ import { hasFailedToBoot } from '../../model/vm/run-state.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { lineOf } from '../../model/volume/volume.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
-import { isUnderWay } from '../../ports/live.ts';
+import { isMigrationUnderWay } from '../../ports/live.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
 import { imageBlocker } from '../images/start-blocker.ts';
@@ -41,6 +42,7 @@ export type LiveReport = MoveCommand<'vmMoveStreaming' | 'vmHandedOver' | 'vmArr
 export interface LiveStep {
   readonly action?: DriverAction | undefined;
   readonly report?: LiveReport;
+  /** The phase and reason to report. */
   readonly seen?: Seen;
 }
 
@@ -74,6 +76,7 @@ function tryOnce(turn: Turn, vm: Vm, move: Move, action: DriverAction): LiveStep
  */
 function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefined): LiveStep {
   const transfer = found?.transfer?.move === move.index ? found.transfer : undefined;
+  // In `letGo`, the source has sent everything and stays paused.
   if (transfer?.phase === 'letGo') {
     const isLate = turn.bootMs - (transfer.sinceMs ?? 0) >= HAND_OVER_MS;
     return isLate ? failed(turn, vm, move, 'the hand-over to the new host timed out') : {};
@@ -129,12 +132,14 @@ export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): Liv
   const stream = streamOf(vm);
   const epoch = vm.assignment?.epoch ?? 0;
   const transfer = found?.process !== undefined && found.managed?.epoch === epoch ? found.transfer : undefined;
-  if (transfer !== undefined && isUnderWay(transfer) && transfer.move !== stream?.index) {
+  // The process has an unfinished transfer of a move that is no longer streaming, so its guest may be paused.
+  if (transfer !== undefined && isMigrationUnderWay(transfer) && transfer.move !== stream?.index) {
     return resumeStep(turn, vm, transfer.move);
   }
   if (stream !== undefined) return sourceStep(turn, vm, stream, found);
   if (!isArriving(vm)) return undefined;
   const pause = transfer?.pauseMs === undefined ? {} : { pauseMs: transfer.pauseMs };
+  // Report the arrival with the length of the guest's pause, or as lost if the receiver no longer runs.
   return { report: { type: 'vmArrived', ...reportFields(turn, vm, epoch), ...(transfer ? pause : { isLost: true }) } };
 }
 
@@ -150,6 +155,7 @@ export function receiverBlocker(
   return imageBlocker(state, vm, hostId) ?? networkBlocker(state, vm, networks) ?? secretBlocker(state, vm, hostId);
 }
 
+/** Returns the step that starts the receiver. It is empty while the volumes or mirrors are not ready. */
 function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   const { state, hostId, volumes } = turn;
   const { bootState } = vm.status;
@@ -160,6 +166,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   if (!hasOpenedMirrors(state, vm, hostId, turn.mirrors)) return {};
   const copied = vmVolumes(vm).filter(({ mirror }) => mirror === undefined);
   const copies = copied.map((volume) => {
+    // `base` is a snapshot that this host already has, so that only the difference needs sending.
     const base = commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1);
     return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
   });

@@ -1,4 +1,7 @@
-/** The leader looks up the sources that confined hosts have asked for. */
+/**
+ * Plans the leader's lookups for confined hosts. A lookup resolves the sources that a VM's build needs, such as
+ * nixpkgs, to fixed versions ("pins").
+ */
 
 import { unpinnedNeeds } from '../../machine/cluster/lookups.ts';
 import { fixedPins } from '../../machine/cluster/sources.ts';
@@ -42,11 +45,14 @@ function keyOf({ uid, generation }: Pick<Vm, 'uid' | 'generation'>): string {
 /** The lookups of one host. */
 export class Lookups {
   /** Results that the log does not have yet. */
-  readonly #found = new Map<string, readonly Pin[]>();
+  readonly #results = new Map<string, readonly Pin[]>();
   /** Since when each VM has waited, on the monotonic clock. */
   #sinceMs = new Map<string, number>();
-  /** One lookup serves all VMs that waited for the same sources when it began. */
-  readonly #served = new WeakMap<Lookup, string[]>();
+  /**
+   * The keys of the VMs that each lookup is for. One lookup serves all VMs that waited for the same sources when it
+   * began.
+   */
+  readonly #vmKeysByLookup = new WeakMap<Lookup, string[]>();
 
   /**
    * Records the result of a lookup. A failure counts as an empty result: the confined host then tries itself, and its
@@ -54,7 +60,8 @@ export class Lookups {
    */
   ended(lookup: Lookup, outcome: DriverOutcome): void {
     if (!outcome.ok && outcome.reason === CANCELLED) return;
-    for (const key of this.#served.get(lookup) ?? []) this.#found.set(key, (outcome.ok && outcome.found) || []);
+    for (const key of this.#vmKeysByLookup.get(lookup) ?? [])
+      this.#results.set(key, (outcome.ok && outcome.found) || []);
   }
 
   /**
@@ -69,7 +76,7 @@ export class Lookups {
         .filter((vm) => hasConfinedHost(state, vm))
         .map((vm) => [keyOf(vm), vm]),
     );
-    for (const key of this.#found.keys()) if (!waiting.has(key)) this.#found.delete(key);
+    for (const key of this.#results.keys()) if (!waiting.has(key)) this.#results.delete(key);
     this.#sinceMs = new Map([...waiting.keys()].map((key) => [key, this.#sinceMs.get(key) ?? nowMs]));
     const work: LookupWork = {
       actions: [],
@@ -78,29 +85,31 @@ export class Lookups {
     };
     for (const [key, vm] of waiting) {
       const { name, uid, generation } = vm;
-      // The leader looks up a source of the cluster again only if its own configuration has the same reference.
+      // A source with a `role` is a default one, nixpkgs or microvm.nix. If the cluster has pinned it, the leader looks
+      // it up again only if its own configuration has the same reference.
       const needs = unpinnedNeeds(vm, fixedPins(state, vm)).filter(
         ({ role }) =>
           role === undefined || [undefined, configured?.[role]].includes(state.cluster?.sources?.[role]?.pin.ref),
       );
       const isOverdue = nowMs - (this.#sinceMs.get(key) ?? nowMs) >= LOOKUP_TIMEOUT_MS;
-      const pins = this.#found.get(key) ?? (needs.length === 0 || isOverdue ? [] : undefined);
+      const pins = this.#results.get(key) ?? (needs.length === 0 || isOverdue ? [] : undefined);
       if (pins !== undefined) work.answers.push({ type: 'vmSourcesFound', name, uid, generation, pins: [...pins] });
-      else this.#add(vm, needs, running, work.actions);
+      else this.#addLookup(vm, needs, running, work.actions);
     }
     return work;
   }
 
   /** Adds a lookup for the VM, unless an equal one exists or too many are in progress. */
-  #add(vm: Vm, needs: readonly Need[], running: readonly Lookup[], actions: Lookup[]): void {
+  #addLookup(vm: Vm, needs: readonly Need[], running: readonly Lookup[], actions: Lookup[]): void {
     const isRebuild = vm.revision?.rebuilds !== undefined;
-    const isAlike = (one: Lookup) => same(one.needs, needs) && one.vm.rebuilds > 0 === isRebuild;
-    if (running.some((one) => one.vm.name === vm.name || isAlike(one))) return;
-    const alike = actions.find(isAlike);
-    if (alike !== undefined) this.#served.get(alike)?.push(keyOf(vm));
+    // Two lookups are equivalent if they need the same sources, and both or neither are for a rebuild.
+    const isEquivalent = (one: Lookup) => same(one.needs, needs) && one.vm.rebuilds > 0 === isRebuild;
+    if (running.some((one) => one.vm.name === vm.name || isEquivalent(one))) return;
+    const equivalent = actions.find(isEquivalent);
+    if (equivalent !== undefined) this.#vmKeysByLookup.get(equivalent)?.push(keyOf(vm));
     else if (running.length + actions.length < LOOKUPS_MAX) {
       const lookup: Lookup = { type: 'build', vm: driverVm(vm, 0), sourcesOnly: true, needs };
-      this.#served.set(lookup, [keyOf(vm)]);
+      this.#vmKeysByLookup.set(lookup, [keyOf(vm)]);
       actions.push(lookup);
     }
   }

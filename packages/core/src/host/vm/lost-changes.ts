@@ -1,6 +1,9 @@
 /**
  * The rules for a VM with "lost changes": a recovery of the cluster has lost log entries about it, so its volumes may
  * differ from its record. Its guest keeps running, and no other process of the VM starts.
+ *
+ * The host reports the volumes that the guest has used, and the log keeps them in `foundVolumes` until a user decides.
+ * The changes are `unsure` while the guest has an unknown volume that the host cannot read.
  */
 
 import { inForce } from '../../machine/in-force.ts';
@@ -19,15 +22,16 @@ import { isForced } from './stop-limit.ts';
 import { seenRunning } from './want.ts';
 
 /**
- * Returns why the VM waits. Undefined while its host only has counters to report, or has not observed its pools yet.
+ * Returns why the VM waits. Undefined if only its generation or restart count differs, or if its host has not observed
+ * its pools yet.
  */
 function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   const changes = lost.get(vm.uid);
   if (changes === undefined) return volumesDifferProblem(vm);
   const host = input.state.host(input.hostId)?.name ?? '';
-  const upgrade = inForce(input.state, 7) ? '' : '. That needs this version of n3xd on all hosts';
+  const upgradeHint = inForce(input.state, 7) ? '' : '. That needs this version of n3xd on all hosts';
   if (changes !== 'unsure')
-    return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes }) + upgrade;
+    return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes }) + upgradeHint;
   if (input.volumes.observed === null) return undefined;
   return `its guest has used a volume that the cluster has not recorded for it, and ${host} cannot read it: repair its pool`;
 }
@@ -53,11 +57,11 @@ export function heldForLostChanges(pass: Pass, vm: Vm, guest: ObservedVm | undef
 }
 
 /** Whether the host that the state names may have a process of the VM. A pid from before the recovery is ignored. */
-function runsAsRecorded(state: ClusterState, { assignment, status, lostGeneration = 0 }: Vm): boolean {
+function mayRunOnRecordedHost(state: ClusterState, { assignment, status, lostGeneration = 0 }: Vm): boolean {
   const host = state.host(assignment?.hostId);
   if (host === undefined) return false;
   if (status.observedGeneration > lostGeneration) return status.pid !== undefined;
-  // An unreachable member may have started the VM, and lost contact before it learnt of the other guest.
+  // An unreachable voter or learner may have started the VM, and lost contact before it learnt of the other guest.
   return !host.reachable && (host.membership === 'voter' || host.membership === 'learner');
 }
 
@@ -76,6 +80,8 @@ export function isKeptForLostChanges(pass: Pass, guest: ObservedVm): boolean {
   if (vm.power === 'stopped' || vm.deleting || guest.frozen === true || !inForce(state, 7)) return false;
   if (!isLostIndex(state.cluster, guest.managed?.epoch ?? 0)) return false;
   if (vm.foundVolumes !== undefined)
-    return vm.foundVolumes.host === state.host(hostId)?.name && !runsAsRecorded(state, vm);
+    return vm.foundVolumes.host === state.host(hostId)?.name && !mayRunOnRecordedHost(state, vm);
+  // The log has no `foundVolumes` yet. Keep the guest until the volumes are observed, and while a report of its changes
+  // is due.
   return pass.input.volumes.observed === null || typeof pass.lost.get(vm.uid) === 'object';
 }

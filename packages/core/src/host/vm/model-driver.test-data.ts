@@ -15,6 +15,7 @@ interface ModelVm {
   process?: NonNullable<ObservedVm['process']>;
   ready: boolean;
   unhealthy?: true;
+  /** The error of its probe. */
   said?: string;
   runState?: string;
   lastExit?: LastExit;
@@ -34,9 +35,9 @@ export class ModelDriver {
   readonly breaches: string[] = [];
   /** Makes the next actions of a kind fail. */
   readonly failing = new Map<DriverAction['type'], Extract<DriverOutcome, { ok: false }>>();
-  /** Makes every build have the same result. */
+  /** If true, a new build gives the same runner as the one before. */
   same = false;
-  #pid = 100;
+  #lastPid = 100;
 
   observe(): ObservedVm[] {
     return [...this.vms].map(([name, { managed, built: _built, ...rest }]) => ({
@@ -113,9 +114,9 @@ export class ModelDriver {
       again: action.again === true ? [...(vm.managed.again ?? []), nowMs].slice(-RESTART_TIMES_MAX) : [],
     };
     vm.bootedRunner = vm.currentRunner;
-    this.#pid += 1;
-    vm.process = { pid: this.#pid, startedAtMs: nowMs };
-    this.#unwatch(vm);
+    this.#lastPid += 1;
+    vm.process = { pid: this.#lastPid, startedAtMs: nowMs };
+    this.#clearGuestState(vm);
     delete vm.lastExit;
     delete vm.leaseLost;
     return { ok: true };
@@ -127,24 +128,24 @@ export class ModelDriver {
       delete vm.lastExit;
       if (action.unhealthy === true)
         vm.lastExit = { code: null, signal: null, atMs: nowMs, unhealthy: true, crashed: action.crashed };
-      this.#unwatch(vm);
+      this.#clearGuestState(vm);
     }
     return { ok: true };
   }
 
-  #unwatch(vm: ModelVm): void {
+  #clearGuestState(vm: ModelVm): void {
     vm.ready = false;
     delete vm.runState;
     delete vm.unhealthy;
     delete vm.said;
   }
 
-  /** The fencing watchdog kills the process of a VM. */
+  /** Kills the process of a VM, as the fencing watchdog does. */
   fence(name: string): void {
     const vm = this.vms.get(name);
     if (vm?.process === undefined) return;
     delete vm.process;
-    this.#unwatch(vm);
+    this.#clearGuestState(vm);
     vm.leaseLost = true;
   }
 
@@ -153,7 +154,7 @@ export class ModelDriver {
     const vm = this.vms.get(name);
     if (vm?.process === undefined) return;
     delete vm.process;
-    this.#unwatch(vm);
+    this.#clearGuestState(vm);
     vm.lastExit = { code, signal: code === null ? 'SIGKILL' : null, atMs };
   }
 

@@ -16,8 +16,10 @@ export class Host {
   readonly driver = new ModelDriver();
   backoff = new Backoff();
   readonly inFlight = new Map<string, DriverAction>();
+  /** The starts and stops that wait because of the start order. */
   readonly order = new OrderWaits();
   freezeWaits = new Map<string, number>();
+  /** The actions that were carried out, each as its type and the name of its VM. */
   readonly log: string[] = [];
   /** Its `nix.nixpkgs` and `nix.microvm`. */
   configured: SourceRefs | undefined;
@@ -32,6 +34,7 @@ export class Host {
     return vm;
   }
 
+  /** Creates a VM and assigns it to this host. */
   run(name = 'web', changes: Parameters<SampleCluster['create']>[1] = {}): void {
     this.cluster.create(name, changes);
     const result = this.cluster.assign(name);

@@ -35,7 +35,10 @@ export function isLeftOver(state: ClusterState, { managed }: ObservedVm): boolea
   return managed !== undefined && isLostIndex(state.cluster, managed.epoch);
 }
 
-/** Clears an observed VM unless a VM with its name is assigned or moving here. Reports files that a VM without a host has here. */
+/**
+ * Stops and removes an observed microVM, unless a VM with its name is assigned or moving here. Also tells the cluster
+ * if this host has joined again, and still has the files of a VM without a host.
+ */
 export function reconcileObserved(pass: Pass, found: ObservedVm): void {
   const { state, hostId } = pass.input;
   const vm = state.vm(found.name);
@@ -68,8 +71,9 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
 }
 
 /**
- * Whether a process is kept for the return of its VM. It must be frozen. A daemon that was stalled may not have seen the
- * freeze yet, so it waits for a few polls. A process that still executes then has escaped the fencing watchdog.
+ * Whether a process is kept because its VM has no host and may be assigned here again. The process must be frozen. A
+ * daemon that was stalled may not have seen the freeze yet, so it waits for a few polls. A process that still executes
+ * then has escaped the fencing watchdog.
  */
 function awaitsReturn({ input, result }: Pass, found: ObservedVm): boolean {
   const { state, hostId, nowMs, freezeWaits } = input;
@@ -86,7 +90,8 @@ function orphanStopSeconds(owner: Vm | undefined, found: ObservedVm, hostId: num
   if (owner.assignment === null) return isFenced(owner.spec) ? ORPHAN_STOP_SECONDS : stopSecondsOf(owner, found);
   const isRenamed = owner.assignment.hostId === hostId;
   if (isRenamed) return stopSecondsOf(owner, found);
-  // It may run on its new host already, if an operator has wrongly declared this host dead.
+  // The VM belongs to another host now. A fenced one is killed at once: it may run there already, if an operator has
+  // wrongly declared this host dead.
   return isFenced(owner.spec) ? 0 : ORPHAN_STOP_SECONDS;
 }
 

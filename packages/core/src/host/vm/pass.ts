@@ -28,10 +28,10 @@ import { secretBlocker } from './secret-blocker.ts';
 import type { Seen } from './seen.ts';
 import { type Builder, type SourcesCommand, withSources } from './sources.ts';
 import { type StartWait, withOrderStatus } from './start-order.ts';
-import { statusIn, statusOf } from './status.ts';
+import { statusInFormat, statusOf } from './status.ts';
 import type { Clocks } from './want.ts';
 
-/** `vmRemoved`. */
+/** The command that reports that nothing of a VM is left on this host. */
 export type VmRemoved = Extract<Command, { type: 'vmRemoved' }>;
 
 /** Input of a reconciliation. */
@@ -45,7 +45,7 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
   /** The networks of this host, by name. */
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
-  /** The last entry of `startWaits` in a result, by the uid of the VM. */
+  /** The latest wait of each VM from the `startWaits` of earlier results, by uid. */
   readonly startWaits?: ReadonlyMap<string, StartWait>;
   /** The entries of `restarting` in earlier results, until the VM has started. */
   readonly restarting?: ReadonlyMap<string, string>;
@@ -55,7 +55,7 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly freezeWaits?: ReadonlyMap<string, number>;
 }
 
-/** `vmDataFound`. */
+/** The command that reports the files of a VM without a host, found on its former host. */
 export type VmDataFound = Extract<Command, { type: 'vmDataFound' }>;
 
 /** Result of a reconciliation. */
@@ -67,7 +67,7 @@ export interface Reconciliation {
   readonly thaw: readonly string[];
   /** Statuses that differ from the state. */
   readonly reports: readonly VmReport[];
-  /** Deleted VMs of which nothing is left here. */
+  /** Deleted or leaving VMs of which nothing is left here. */
   readonly removed: readonly VmRemoved[];
   /** VMs that are moving here and are built, or cannot be built. */
   readonly built: readonly VmMoveBuilt[];
@@ -75,15 +75,23 @@ export interface Reconciliation {
   readonly live: readonly LiveReport[];
   /** VMs that need other host ports, because other programs use theirs. */
   readonly ports: readonly VmPortsInUse[];
-  /** Steps that the log waits for: a changed fence, or a stop for a restore. */
+  /** Steps that the log waits for: failover was turned on or off, or a VM has stopped for a restore. */
   readonly confirmed: readonly Confirmation[];
-  /** Sources that the log must name before a build begins. */
+  /**
+   * Commands that ask for or record the versions of a build's sources. The log must have them before the build begins.
+   */
   readonly sources: readonly SourcesCommand[];
   /** VMs whose current build must be cancelled, because nobody needs it any more. */
   readonly unwanted: readonly string[];
-  /** Starts that wait for predecessors or have just ended their wait, each with the uid of its VM. */
+  /**
+   * Starts that wait for predecessors (the VMs that must be ready first) or have just ended their wait, each with the
+   * uid of its VM.
+   */
   readonly startWaits: readonly (readonly [string, StartWait])[];
-  /** VMs with predecessors that are stopped for a restart or an update: the uid, and the request. */
+  /**
+   * VMs with predecessors that are stopped for a restart or an update: the uid, and the key of the request
+   * (`startKeyOf`).
+   */
   readonly restarting: readonly (readonly [string, string])[];
   /** VMs whose stop waits or has waited for successors: the uid, and the monotonic time at which it became due. */
   readonly stopWaits: readonly (readonly [string, number])[];
@@ -118,6 +126,7 @@ export function beginPass(input: ReconcileInput): Pass {
     const { name, managed, process } = found;
     observed.set(name, found);
     if (managed === undefined || state.vm(name)?.uid === managed.uid) continue;
+    // Skip a stopped microVM whose assignment a recovery has lost.
     if (process !== undefined || !isLostIndex(state.cluster, managed.epoch)) misnamed.set(managed.uid, found);
   }
   const startBlocker = (vm: Vm) =>
@@ -170,7 +179,7 @@ export function reportStatus(pass: Pass, vm: Vm, seen: Seen, gate?: TrialResult)
   const report = { name: vm.name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 0, status };
   if (gate !== undefined) {
     result.reports.push({ ...report, gate });
-  } else if (!same(vm.status, asRecorded(state, vm, hostId, statusIn(state, hostId, report)))) {
+  } else if (!same(vm.status, asRecorded(state, vm, hostId, statusInFormat(state, hostId, report)))) {
     result.reports.push(report);
   }
 }

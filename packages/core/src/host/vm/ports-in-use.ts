@@ -7,12 +7,12 @@ import { PORT_IN_USE } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { driverVm } from './want.ts';
 
-/** `vmPortsInUse`. */
+/** The command that reports those ports. */
 export type VmPortsInUse = Extract<Command, { type: 'vmPortsInUse' }>;
 
 /**
  * Returns the report for a VM whose last start failed on such ports. Undefined if the user chose the ports, because
- * then only the user can solve it.
+ * then only the user can solve it. The report needs command format 3 (a version of the log's rules).
  */
 export function portsInUse(
   state: ClusterState,
@@ -26,8 +26,8 @@ export function portsInUse(
   const failure = backoff.attempt(name, 'start', purposeOf(start))?.failure;
   if (failure?.reason !== PORT_IN_USE) return;
   const ports = failure.ports ?? [];
-  const chosen = spec.source.forwards.some(
+  const isChosenByCluster = spec.source.forwards.some(
     ({ hostPort }, at) => hostPort === undefined && ports.includes(allocation.hostPorts[at] ?? 0),
   );
-  return chosen ? { type: 'vmPortsInUse', hostId, name, uid, epoch, ports: [...ports] } : undefined;
+  return isChosenByCluster ? { type: 'vmPortsInUse', hostId, name, uid, epoch, ports: [...ports] } : undefined;
 }

@@ -1,4 +1,7 @@
-/** The target of a move builds the VM while it still runs elsewhere, so that little is left to do later. */
+/**
+ * Decides how the target host of a move (a live or offline migration) builds the VM. It does so while the VM still runs
+ * elsewhere, so that little is left to do later. The "receiver" is the target's QEMU process in a live migration.
+ */
 import type { Command } from '../../machine/command.ts';
 import type { Move } from '../../model/move/move.ts';
 import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
@@ -6,7 +9,7 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { driverVm, stopOf, unmanagedText } from './want.ts';
 
-/** `vmMoveBuilt`. */
+/** The command in which the target reports that it has built the VM, or cannot. */
 export type VmMoveBuilt = Extract<Command, { type: 'vmMoveBuilt' }>;
 
 /** The next step for a VM that is moving here. */
@@ -34,13 +37,15 @@ export function bootedOf({ status: { switchedRunner, bootedRunner } }: Vm): { bo
  * runner.
  */
 function receivingRunner({ status }: Vm, { currentRunner, oldRunner }: ObservedVm): string | undefined {
+  // If the guest has switched systems without a reboot and this host has both runners, use the earlier one, which it
+  // booted.
   return currentRunner === status.switchedRunner && oldRunner === status.bootedRunner ? oldRunner : currentRunner;
 }
 
 /**
- * The next step for a VM that is moving to host `hostId` and still belongs to another one. The build is stamped with
- * the index of the move, which is not the epoch of any assignment. So nothing can be started from it before it is
- * stamped again.
+ * Returns the next step for a VM that is moving to host `hostId` and still belongs to another one. The build records
+ * the log index of the move in place of an epoch. No assignment has that epoch, so the VM cannot start normally until a
+ * later build records its real one.
  */
 export function stepToPrepared(
   hostId: number,

@@ -1,12 +1,13 @@
 /**
- * The reconciler of one host. It compares what the cluster wants with what the driver finds, and returns the next
- * actions and reports. Pure and level-triggered: it may run at any time and after any interruption.
+ * The reconciler of one host's VMs. It compares what the cluster wants with what the driver finds, and returns the next
+ * actions and reports. Pure: it decides from the current situation alone, so it may run at any time and after any
+ * interruption.
  *
  * `reconcile(input)` returns at most one action per VM, and none for a VM with an action in progress. The caller
- * performs the actions and passes each outcome to `Backoff.ended` and each observation to `Backoff.observed`. It
- * proposes `reports` (as `vmReport`, at most 256 in one) and `removed`, unless the same proposal is in progress. It
- * runs the reconciler again when the state, an observation or the time has changed. After an action on a VM has ended,
- * the VM waits for the next observation.
+ * performs the actions, and passes each outcome and each observation to its `Backoff`. It proposes `reports` (as
+ * `vmReport`, at most 256 in one) and `removed`, unless the same proposal is in progress. It runs the reconciler again
+ * when the state, an observation or the time has changed. After an action on a VM has ended, the VM waits for the next
+ * observation.
  *
  * The rules for one VM are in `want.ts`, and the memory of attempts is in `backoff.ts`.
  */
@@ -25,6 +26,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   for (const vm of state.vmsOnHost(hostId)) reconcileAssigned(pass, vm);
   for (const vm of state.vmsMovingTo(hostId)) reconcileIncoming(pass, vm);
   for (const found of observed) reconcileObserved(pass, found);
+  // Report the changes that a recovery has lost, once the host is sure of them and the cluster has command format 7.
   for (const changes of pass.lost.values())
     if (changes !== 'unsure' && inForce(state, 7)) pass.result.dataFound.push(changes);
   pass.result.unwanted.push(...unwantedBuilds(state, hostId, inFlight));

@@ -9,8 +9,8 @@ export interface Seen {
   readonly message: string;
   /** Set when n3x has given up starting it. */
   readonly halt?: Halt;
-  /** Set while it waits for its predecessors. */
+  /** Set while it waits for the VMs that must start before it: the log index at which the wait began. */
   readonly waitIndex?: number;
-  /** Set when its guest must reboot although its spec asks for a switch. */
+  /** Why its guest must reboot, although its spec asks for a switch to the new system without a reboot. */
   readonly rebootCause?: VmStatus['rebootCause'];
 }

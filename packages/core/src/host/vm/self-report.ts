@@ -12,8 +12,8 @@ export interface HostSelf {
 }
 
 /**
- * The `hostReport` to propose in `format`; undefined when the state already matches. The role is ignored, because it is
- * fixed at the join and a report does not change it.
+ * Returns the `hostReport` to propose in command format `format` (a version of the log's rules); undefined when the
+ * state already matches. The role is ignored, because it is fixed at the join and a report does not change it.
  */
 export function selfReport(
   host: Host,

@@ -1,5 +1,7 @@
 /**
- * Chooses the sources of a host's builds. A "pin" is a source, such as nixpkgs, at a fixed version.
+ * Chooses the sources of a host's builds. A "pin" is a source, such as nixpkgs, at a fixed version. A "need" is a
+ * source that a spec requires, and has a `role` if it is the default nixpkgs or microvm.nix. An "inline" VM is one
+ * without a flake of the user.
  *
  * Before a build from sources that other VMs will share, the log must name their versions. So the host first looks up
  * what is missing and proposes it, and then builds from whatever the log says.
@@ -36,11 +38,16 @@ export interface Builder {
  * Returns a build action with the sources that it must use, or the command that must be applied first. Undefined while
  * it waits for a lookup. Other actions are returned unchanged.
  */
-export function withSources(builder: Builder, vm: Vm, given: DriverAction): DriverAction | SourcesCommand | undefined {
+export function withSources(
+  builder: Builder,
+  vm: Vm,
+  original: DriverAction,
+): DriverAction | SourcesCommand | undefined {
   const { state, hostId, configured } = builder;
-  if (given.type !== 'build' || !inForce(state, SOURCES_SINCE)) return given;
-  const action = { ...given, vm: vouchedVm(state, hostId, vm, given.vm) };
-  if (given.vm.made !== undefined) return action;
+  if (original.type !== 'build' || !inForce(state, SOURCES_SINCE)) return original;
+  const action = { ...original, vm: vouchedVm(state, hostId, vm, original.vm) };
+  // `made` is the result of this build on another host, which already fixes the sources.
+  if (original.vm.made !== undefined) return action;
   if (configured !== undefined && isConfined(state, hostId)) return withLookup(hostId, vm, action);
   return vm.spec.source.kind === 'inline' ? withSharedPins(builder, vm, action) : action;
 }
@@ -67,6 +74,7 @@ function withSharedPins({ state, configured, backoff }: Builder, vm: Vm, action:
   const own = member !== undefined && mayShare ? [] : (action.vm.pins ?? []);
   const shared = clusterPins(state.cluster?.sources);
   const isRebuild = member === undefined ? action.vm.rebuilds > 0 : member.revision.rebuilds !== undefined;
+  // A rebuild reads a default source again if it is a directory that this host is configured with.
   const isReadAgain = ({ role, ref }: Pin) =>
     isRebuild && isDirectory(ref) && role !== undefined && configured?.[role] === ref;
   const pins = pinsFor(vm.spec, [...ofSet, ...own, ...shared.filter((pin) => !isReadAgain(pin))]);
@@ -74,15 +82,17 @@ function withSharedPins({ state, configured, backoff }: Builder, vm: Vm, action:
   if (!mayShare) return build;
 
   const needs = needsOfSpec(vm.spec);
-  const unknown = needs.filter((need) => pinFor(need, pins) === undefined);
+  const unpinned = needs.filter((need) => pinFor(need, pins) === undefined);
+  // A single VM needs only its default sources in the log. A member of a set needs all sources pinned in the set's
+  // revision.
   const isAgreed =
     member === undefined
-      ? unknown.every((need) => need.role === undefined || pinFor(need, shared) !== undefined)
+      ? unpinned.every((need) => need.role === undefined || pinFor(need, shared) !== undefined)
       : needs.every((need) => pinFor(need, member.revision.pins ?? []) !== undefined);
   if (isAgreed) return build;
-  const looked = backoff.attempt(vm.name, 'build', purposeOf(action))?.found ?? [];
-  const found = unknown.flatMap((need) => pinFor(need, looked) ?? []);
-  if (found.length < unknown.length) return { ...action, vm: { ...action.vm, pins }, sourcesOnly: true };
+  const lookedUp = backoff.attempt(vm.name, 'build', purposeOf(action))?.found ?? [];
+  const found = unpinned.flatMap((need) => pinFor(need, lookedUp) ?? []);
+  if (found.length < unpinned.length) return { ...action, vm: { ...action.vm, pins }, sourcesOnly: true };
   return { type: 'vmSourcesFound', name: vm.name, uid: vm.uid, generation: vm.generation, pins: found };
 }
 
@@ -98,17 +108,17 @@ function* allPins(state: ClusterState): Generator<Pin> {
 }
 
 /** The pins in the log that a host may use. */
-export function* namedPins(state: ClusterState, hostId: number): Generator<Pin> {
+export function* usablePins(state: ClusterState, hostId: number): Generator<Pin> {
   for (const pin of allPins(state)) if (isVouched(state, hostId, pin)) yield pin;
 }
 
 /**
- * The sources that a host must keep. It copies the sources of the cluster and of its inline VMs in advance, so that they
- * outlive the host that found them.
+ * Returns the sources that a host must keep, and those that it must copy. It copies the sources of the cluster and of
+ * its inline VMs in advance, so that they outlive the host that found them.
  */
 export function keptSources(state: ClusterState, hostId: number): KeptSources {
   const stored = (pins: Iterable<Pin>) => [...new Set([...pins].flatMap((pin) => pin.stored ?? []))];
   const inline = [...state.vmsOnHost(hostId)].filter(({ spec }) => spec.source.kind === 'inline');
   const used = inline.flatMap((vm) => latestBuild(vm)?.pins ?? []).filter((pin) => isVouched(state, hostId, pin));
-  return { keep: stored(namedPins(state, hostId)), copy: stored([...clusterPins(state.cluster?.sources), ...used]) };
+  return { keep: stored(usablePins(state, hostId)), copy: stored([...clusterPins(state.cluster?.sources), ...used]) };
 }

@@ -22,7 +22,7 @@ import type { ObservedVm } from '../../ports/driver.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './step.ts';
 
-const FAILING: ReadonlySet<VmPhase> = new Set(['pending', 'unhealthy', 'failed', 'lost']);
+const FAILING_PHASES: ReadonlySet<VmPhase> = new Set(['pending', 'unhealthy', 'failed', 'lost']);
 
 /** The wait before one start. A new daemon begins it again. */
 export interface StartWait {
@@ -33,10 +33,10 @@ export interface StartWait {
   /** Index of the first current state during the wait. */
   readonly index: number | undefined;
   /** The predecessors that have been seen waiting for other VMs. */
-  readonly queue?: Queue;
+  readonly queue?: WaitingPredecessors;
   /**
-   * The predecessors that were not ready. Set only while the VM may start. A start that is not carried out is judged
-   * again, on a newer state.
+   * The predecessors that were not ready. Set only while the VM may start. If the start does not happen, the next run
+   * decides again from a newer state.
    */
   readonly skipped?: readonly Skipped[];
   /** Set once the VM has started, so that its next start waits again. */
@@ -47,18 +47,19 @@ export interface StartWait {
  * By uid of a predecessor: whether it still waits for other VMs. Once its first wait has ended, later waits do not
  * count.
  */
-type Queue = ReadonlyMap<string, boolean>;
+type WaitingPredecessors = ReadonlyMap<string, boolean>;
 
 /** The parts of a reconciliation that this needs. */
-interface Moment {
+interface OrderContext {
   readonly input: {
     readonly state: ClusterState;
     readonly hostId: number;
     readonly nowMs: number;
+    /** Whether the host acts without a quorum. */
     readonly isAlone?: boolean;
     /** By the uid of the VM. */
     readonly startWaits?: ReadonlyMap<string, StartWait>;
-    /** By uid: the request for which this host has stopped a running guest, only to start it again. */
+    /** By uid: the start key of each guest that this host has stopped only to start it again. */
     readonly restarting?: ReadonlyMap<string, string>;
   };
   readonly observed: ReadonlyMap<string, ObservedVm>;
@@ -74,7 +75,7 @@ export function startKeyOf({ assignment, poweredGeneration, restarts }: Vm): str
 }
 
 /** Whether n3x will start the VM or set, or keep it running. */
-function isWanted(one: Vm | VmSet): boolean {
+function shouldRun(one: Vm | VmSet): boolean {
   if (one.deleting || one.power === 'stopped') return false;
   return one.kind === 'vm' ? !isHalted(one) : one.replicas > 0;
 }
@@ -86,8 +87,11 @@ function isReadyHere(vm: Vm, found: ObservedVm | undefined): boolean {
   return isWell && managed.restarts === vm.restarts;
 }
 
-function isReady({ input, observed }: Moment, vm: Vm, index: number | undefined): boolean {
-  if (vm.assignment === null || !isWanted(vm) || isLeaving(vm)) return false;
+/**
+ * Whether a predecessor is ready. One on another host must have confirmed that for `index`, at which the wait began.
+ */
+function isReady({ input, observed }: OrderContext, vm: Vm, index: number | undefined): boolean {
+  if (vm.assignment === null || !shouldRun(vm) || isLeaving(vm)) return false;
   if (vm.assignment.hostId === input.hostId) return isReadyHere(vm, observed.get(vm.name));
   const { readyIndex = 0, observedRestarts } = vm.status;
   const isConfirmed = index !== undefined && readyIndex >= index;
@@ -96,8 +100,8 @@ function isReady({ input, observed }: Moment, vm: Vm, index: number | undefined)
 }
 
 /** Whether a predecessor waits for its own predecessors. */
-function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Moment, vm: Vm): boolean {
-  if (vm.assignment === null || !isWanted(vm)) return false;
+function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: OrderContext, vm: Vm): boolean {
+  if (vm.assignment === null || !shouldRun(vm)) return false;
   if (vm.assignment.hostId !== hostId)
     return (
       isAlone !== true && vm.status.reason === WAITS_FOR_VM && state.host(vm.assignment.hostId)?.reachable === true
@@ -109,11 +113,11 @@ function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Mom
 /** Whether a VM is pending, unhealthy, failed or lost, and no restart has been requested that could change that. */
 function isFailing(state: ClusterState, vm: Vm): boolean {
   const phase = effectivePhase(vm, state.host(vm.assignment?.hostId));
-  return FAILING.has(phase) && vm.status.observedRestarts === vm.restarts;
+  return FAILING_PHASES.has(phase) && vm.status.observedRestarts === vm.restarts;
 }
 
 /** Returns the predecessors that are not ready, each with the reason. One ready VM is enough for a set. */
-function unreadyPredecessors(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
+function unreadyPredecessors(moment: OrderContext, vm: Vm, index: number | undefined): Skipped[] {
   const { state, restarting } = moment.input;
   // A restart does not wait for a failing predecessor. The guest has run without it until now, so a wait would only
   // cause an outage.
@@ -121,7 +125,7 @@ function unreadyPredecessors(moment: Moment, vm: Vm, index: number | undefined):
   return predecessorNames(vm.name, vm.spec).flatMap((name): Skipped[] => {
     const one = vmOrSet(state, name);
     if (one === undefined || one.deleting) return [{ name, why: 'missing' }];
-    if (!isWanted(one)) return [{ name, why: 'stopped' }];
+    if (!shouldRun(one)) return [{ name, why: 'stopped' }];
     const vms = vmsOf(state, one);
     if (vms.some((member) => isReady(moment, member, index))) return [];
     return [{ name, why: isRestart && vms.every((member) => isFailing(state, member)) ? 'failing' : 'late' }];
@@ -129,10 +133,15 @@ function unreadyPredecessors(moment: Moment, vm: Vm, index: number | undefined):
 }
 
 /**
- * Updates the queue `before`: the awaited predecessors that themselves wait for other VMs. The VM's time limit does not
- * begin while any of them still waits.
+ * Returns the updated map `before` of the awaited predecessors that themselves wait for other VMs. The VM's time limit
+ * does not begin while any of them still waits.
  */
-function queueOf(moment: Moment, vm: Vm, awaited: readonly string[], before: Queue | undefined): Queue {
+function waitingPredecessorsOf(
+  moment: OrderContext,
+  vm: Vm,
+  awaited: readonly string[],
+  before: WaitingPredecessors | undefined,
+): WaitingPredecessors {
   const { state } = moment.input;
   const queue = new Map([...(before?.keys() ?? [])].map((uid) => [uid, false]));
   for (const name of awaited) {
@@ -150,17 +159,21 @@ function queueOf(moment: Moment, vm: Vm, awaited: readonly string[], before: Que
  * Removes the start action from a VM's step while the VM must wait. The caller passes the returned `wait` to the next
  * run.
  */
-export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly step: Step; readonly wait?: StartWait } {
+export function withStartOrder(
+  moment: OrderContext,
+  vm: Vm,
+  step: Step,
+): { readonly step: Step; readonly wait?: StartWait } {
   const { state, nowMs, isAlone, startWaits } = moment.input;
   const last = startWaits?.get(vm.uid);
   if (step.action?.type !== 'start' || (vm.spec.after === undefined && last === undefined)) return { step };
   const startKey = startKeyOf(vm);
-  const known = last?.startKey === startKey && last.isUsed !== true ? last : undefined;
-  const index = known?.index ?? (isAlone === true ? undefined : state.index);
+  const currentWait = last?.startKey === startKey && last.isUsed !== true ? last : undefined;
+  const index = currentWait?.index ?? (isAlone === true ? undefined : state.index);
   const skipped = unreadyPredecessors(moment, vm, index);
   const awaited = skipped.filter(({ why }) => why === 'late').map(({ name }) => name);
-  const queue = queueOf(moment, vm, awaited, known?.queue);
-  const sinceMs = known === undefined || [...queue.values()].includes(true) ? nowMs : known.sinceMs;
+  const queue = waitingPredecessorsOf(moment, vm, awaited, currentWait?.queue);
+  const sinceMs = currentWait === undefined || [...queue.values()].includes(true) ? nowMs : currentWait.sinceMs;
   const wait = { startKey, sinceMs, index, queue };
   if (awaited.length === 0 || nowMs >= sinceMs + limitMs(vm)) return { step, wait: { ...wait, skipped } };
   const message = `waits for ${awaited.join(', ')} to get ready, for at most ${limitMs(vm) / 1000} s`;
@@ -174,7 +187,10 @@ export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly s
   return { step: { ...rest, seen }, wait };
 }
 
-/** The index up to which a running VM confirms to its successors that it is ready; undefined if none has ever asked. */
+/**
+ * Returns the log index up to which a running VM confirms that it is ready to its successors (the VMs that start after
+ * it); undefined if none has ever asked.
+ */
 function readyIndexOf(state: ClusterState, vm: Vm): number | undefined {
   let index = vm.status.readyIndex;
   for (const { assignment, status } of successorsOf(state, vm)) {
@@ -186,14 +202,17 @@ function readyIndexOf(state: ClusterState, vm: Vm): number | undefined {
 }
 
 /** A VM's `status`, with the parts that concern the start order. */
-export function withOrderStatus({ input }: Moment, vm: Vm, status: VmStatus): VmStatus {
+export function withOrderStatus({ input }: OrderContext, vm: Vm, status: VmStatus): VmStatus {
   const { state, startWaits } = input;
   const isServing = status.phase === 'running' && status.observedRestarts === vm.restarts;
   const readyIndex = isServing ? readyIndexOf(state, vm) : undefined;
   const isSameRun = status.pid === vm.status.pid;
   const wait = startWaits?.get(vm.uid);
-  const ofStart = wait?.startKey === startKeyOf(vm) ? wait.skipped : undefined;
-  const skipped = status.pid === undefined ? undefined : (ofStart ?? (isSameRun ? vm.status.skipped : undefined));
+  const skippedAtThisStart = wait?.startKey === startKeyOf(vm) ? wait.skipped : undefined;
+  // A running VM reports the predecessors that it started without: those of this start, or else those recorded for the
+  // same process.
+  const skipped =
+    status.pid === undefined ? undefined : (skippedAtThisStart ?? (isSameRun ? vm.status.skipped : undefined));
   if (readyIndex === undefined && skipped === undefined) return status;
   return {
     ...status,

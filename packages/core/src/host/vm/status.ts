@@ -22,12 +22,12 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   const { bootMs, wallMs } = input;
   const own = observed?.managed?.uid === vm.uid ? observed : undefined;
   // The resources that an earlier build evaluated to do not apply to the wanted build.
-  const isWanted = (own?.managed?.builtGeneration ?? 0) >= buildGeneration(vm);
-  const evaluated = (isWanted ? own?.evaluated : undefined) ?? vm.status.evaluated;
+  const hasWantedBuild = (own?.managed?.builtGeneration ?? 0) >= buildGeneration(vm);
+  const evaluated = (hasWantedBuild ? own?.evaluated : undefined) ?? vm.status.evaluated;
   // A halted VM stays halted until a user wants it to run again, whatever else is reported.
   const halt = seen.halt ?? (own?.process === undefined && isHalted(vm) ? vm.status.halt : undefined);
   const built = builtOf(vm, own);
-  const startedAgain = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
+  const recentRestartCount = own === undefined ? 0 : recentRestarts(own, restartOf(vm.spec), bootMs);
   const status: Draft = {
     phase: seen.phase,
     reason: seen.reason.slice(0, 64),
@@ -45,7 +45,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   if (foreignRunner !== undefined) status.foreignRunner = foreignRunner;
   if (evaluated !== undefined) status.evaluated = foreignRunner === undefined ? evaluated : withUnknownData(evaluated);
   if (built !== undefined) status.built = built;
-  if (startedAgain !== 0) status.startedAgain = startedAgain;
+  if (recentRestartCount !== 0) status.startedAgain = recentRestartCount;
   if (halt !== undefined) status.halt = halt;
   if (seen.waitIndex !== undefined) status.waitIndex = seen.waitIndex;
   if (own?.runState !== undefined) status.runState = own.runState;
@@ -59,6 +59,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
   return status;
 }
 
+/** Adds the fields about a switch, which changes the guest's system without a reboot. */
 function addSwitch(status: Draft, vm: Vm, seen: Seen, own: ObservedVm | undefined): void {
   const rebootCause = seen.rebootCause ?? vm.status.rebootCause;
   if (rebootCause?.generation === buildGeneration(vm)) status.rebootCause = rebootCause;
@@ -86,8 +87,8 @@ function failedUnitsOf({ status, revision }: Vm, own: ObservedVm | undefined): V
 function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
   const generation = buildGeneration(vm);
   if (own?.built === undefined || (own.managed?.builtGeneration ?? 0) < generation) return vm.status.built;
-  const isAhead = vm.spec.source.kind === 'inline' && (own.managed?.builtGeneration ?? 0) > vm.generation;
-  if (isAhead || hasLostBuild(vm, own)) return vm.status.built;
+  const isNewerThanState = vm.spec.source.kind === 'inline' && (own.managed?.builtGeneration ?? 0) > vm.generation;
+  if (isNewerThanState || hasLostBuild(vm, own)) return vm.status.built;
   // A build for a move counts once the driver has compared it with the old host's.
   if (own.managed?.epoch !== vm.assignment?.epoch) return vm.status.built;
   // The driver can only guess the state version of a user's own flake.
@@ -97,10 +98,10 @@ function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
 }
 
 /**
- * Returns the status as the cluster's command format would record it, so that fields which the format omits do not
- * count as a difference.
+ * Returns the status as the cluster's command format (its version of the log's rules) would record it, so that fields
+ * which the format omits do not count as a difference.
  */
-export function statusIn(state: ClusterState, hostId: number, report: VmReport): VmStatus {
+export function statusInFormat(state: ClusterState, hostId: number, report: VmReport): VmStatus {
   const format = state.cluster?.commandFormat ?? 0;
   const written = writtenIn(format, { type: 'vmReport', hostId, reports: [report] });
   return written.reports[0]?.status ?? report.status;
@@ -115,11 +116,14 @@ export function seenWhile(
 ): Seen {
   if (action.type === 'stop' && stopLimitOf(vm, found) === 'held') return seenStopBlocked(vm);
   const usual = seenDuring(action, vm.name, backoff);
-  const waits = usual.phase === 'building' ? found?.buildWaits : undefined;
-  const seen: Seen = waits === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: waits };
+  const memoryWaitText = usual.phase === 'building' ? found?.buildWaits : undefined;
+  const seen: Seen =
+    memoryWaitText === undefined ? usual : { phase: 'building', reason: 'WaitsForMemory', message: memoryWaitText };
   const { phase, reason, message } = vm.status;
   const keepsRunning =
     action.type === 'build' && found?.process !== undefined && found.managed?.epoch === vm.assignment?.epoch;
+  // If QEMU has paused the guest (`runState`), now or at the last report, report the guest's present state and not the
+  // build.
   if (keepsRunning && (found.runState ?? vm.status.runState) !== undefined) return seenRunning(vm, found, bootMs);
   return keepsRunning ? seenUpdating({ phase, reason, message }, seen) : seen;
 }

@@ -12,28 +12,29 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 const STOP_DELAY_MS = 5_000;
 
 /** What the delay needs to know of one run. */
-interface Moment {
+interface DelayContext {
   readonly state: ClusterState;
   readonly observed: readonly ObservedVm[];
   readonly nowMs: number;
-  /** The log index up to which the host's network configuration has been sent to the port. */
+  /** The log index up to which the host's network configuration has been sent to its network driver. */
   readonly sentIndex: number;
 }
 
 interface Waiting {
   /** Index at which the stop became due. */
   readonly index: number;
+  /** When the delay began. Undefined until the network configuration has reached `index`. */
   readonly sinceMs: number | undefined;
 }
 
 /** Whether the guest may have clients, and another member can take them. */
-function hasClients({ state, observed }: Moment, name: string): boolean {
+function hasClients({ state, observed }: DelayContext, name: string): boolean {
   const vm = state.vm(name);
   const set = state.table('vmset').get(vm?.memberOf?.set);
   if (vm === undefined || set === undefined || !isBehindSet(vm)) return false;
   const found = observed.find((one) => one.name === name);
   if (found?.process === undefined || !found.ready || found.unhealthy === true) return false;
-  // A process of an earlier assignment may be a second copy.
+  // A process of an earlier assignment gets no delay, because it may be a second copy of the VM.
   if (found.managed?.uid !== vm.uid || found.managed.epoch !== vm.assignment?.epoch) return false;
   return membersOf(state, set).some((other) => other !== vm && isSteady(state, other));
 }
@@ -43,7 +44,7 @@ export class StopDelay {
   #waiting = new Map<string, Waiting>();
 
   /** Returns those actions of a reconciliation that may begin now. Call it after every reconciliation. */
-  due(actions: readonly DriverAction[], moment: Moment): readonly DriverAction[] {
+  due(actions: readonly DriverAction[], moment: DelayContext): readonly DriverAction[] {
     if (actions.length + this.#waiting.size === 0) return actions;
     const { state, nowMs, sentIndex } = moment;
     const before = this.#waiting;

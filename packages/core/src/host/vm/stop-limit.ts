@@ -1,4 +1,4 @@
-/** When a guest gets less or more time to shut down than its spec says. */
+/** Decides when a guest gets less or more time to shut down than its spec says. */
 import { isLeaving } from '../../model/move/move.ts';
 import { isCrash } from '../../model/vm/run-state.ts';
 import type { Vm } from '../../model/vm/vm.ts';

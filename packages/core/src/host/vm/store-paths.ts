@@ -1,4 +1,7 @@
-/** Decides which Nix store paths a host serves to others, and which hosts it asks for a path. */
+/**
+ * Decides which Nix store paths a host serves to others, and which hosts it asks for a path. A "pin" is a source, such
+ * as nixpkgs, at a fixed version.
+ */
 
 import { readyHosts } from '../../machine/standby/readiness.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -8,12 +11,12 @@ import { clusterPins } from '../../model/cluster/sources.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Pin } from '../../model/vm/built.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { namedPins } from './sources.ts';
+import { usablePins } from './sources.ts';
 
 /** Maximum number of hosts that are asked for one path. */
 const PEERS_MAX = 16;
-/** How many of them may be the hosts of other VMs with that source. */
-const USERS_MAX = 4;
+/** How many of those hosts may be chosen because other VMs on them use the same source. */
+const SOURCE_USERS_MAX = 4;
 /** The cluster's sources spread along a tree. Each host serves `FAN_OUT` others, and asks at most `PARENTS` hosts. */
 const FAN_OUT = 8;
 const PARENTS = 3;
@@ -35,10 +38,11 @@ export function mayServe(state: ClusterState, hostId: number, path: string, name
   for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     if ([status.built, revision?.built].some((built) => built?.runner === path && isVouched(state, hostId, built)))
       return true;
+    // A guest that has switched systems without a reboot still uses the runner that it booted.
     if (status.switchedRunner !== undefined && status.bootedRunner === path && isVouched(state, hostId, status))
       return true;
   }
-  return pinAt(namedPins(state, hostId), path) !== undefined;
+  return pinAt(usablePins(state, hostId), path) !== undefined;
 }
 
 /** A host to ask. With `pin` it is confined, and what it sends must have the hash of that pin. */
@@ -54,14 +58,16 @@ function rotated<T>(list: readonly T[], by: number): T[] {
 
 /** Returns an agent's parents in the distribution tree, which has the servers at its top. */
 function parentsOf(hostId: number, servers: readonly Host[], agents: readonly Host[]): Host[] {
-  const above = [...servers, ...agents.filter(({ id }) => id < hostId)];
-  let first = 0;
-  let size = Math.max(1, servers.length);
-  while (first + size * (1 + FAN_OUT) <= above.length) {
-    first = first + size;
-    size = size * FAN_OUT;
+  const earlierHosts = [...servers, ...agents.filter(({ id }) => id < hostId)];
+  let levelStart = 0;
+  let levelSize = Math.max(1, servers.length);
+  // The servers are the first level, and agents fill the next levels by id, each `FAN_OUT` times as large. Find the
+  // level above this host's.
+  while (levelStart + levelSize * (1 + FAN_OUT) <= earlierHosts.length) {
+    levelStart = levelStart + levelSize;
+    levelSize = levelSize * FAN_OUT;
   }
-  return rotated(above.slice(first, first + size), above.length).slice(0, PARENTS);
+  return rotated(earlierHosts.slice(levelStart, levelStart + levelSize), earlierHosts.length).slice(0, PARENTS);
 }
 
 /** The hosts that may have a path of a VM, the likeliest first. An empty `name` means a copy that no build waits for. */
@@ -69,30 +75,32 @@ export function peersFor(state: ClusterState, hostId: number, name: string, path
   const others = [...state.hosts()].filter(({ id, reachable }) => reachable && id !== hostId);
   const isAgent = (host: Host | undefined) => host?.settings.role === 'agent';
   const servers = others.filter((host) => !isAgent(host));
-  const pin = pinAt(namedPins(state, hostId), path);
-  const peers = (hosts: readonly Host[]) =>
+  const pin = pinAt(usablePins(state, hostId), path);
+  // A confined host is asked only for a source, whose hash can be checked against its pin.
+  const toPeers = (hosts: readonly Host[]) =>
     hosts.flatMap((host): PathPeer[] =>
       !isConfined(state, host.id) ? [{ host }] : pin === undefined ? [] : [{ host, pin }],
     );
   // All hosts want the cluster's sources at the same moment. A host that comes too early tries again later.
-  const isForAll = name === '' && pinAt(clusterPins(state.cluster?.sources), path) !== undefined;
-  if (isForAll && others.length > PEERS_MAX && isAgent(state.host(hostId)))
-    return peers(parentsOf(hostId, servers, others.filter(isAgent)));
+  const isClusterSourceCopy = name === '' && pinAt(clusterPins(state.cluster?.sources), path) !== undefined;
+  if (isClusterSourceCopy && others.length > PEERS_MAX && isAgent(state.host(hostId)))
+    return toPeers(parentsOf(hostId, servers, others.filter(isAgent)));
 
-  const homesOf = (vms: readonly Vm[]) => {
+  const hostsOf = (vms: readonly Vm[]) => {
     const ids = new Set(vms.map(({ assignment }) => assignment?.hostId));
     return others.filter(({ id }) => ids.has(id));
   };
   const vm = state.vm(name);
-  const users = pin === undefined ? [] : [...state.vms()].filter(({ status }) => pinAt(status.built?.pins ?? [], path));
+  const vmsWithSource =
+    pin === undefined ? [] : [...state.vms()].filter(({ status }) => pinAt(status.built?.pins ?? [], path));
   const likely = new Set([
-    ...(vm === undefined ? [] : [...readyHosts(state, vm).filter(({ id }) => id !== hostId), ...homesOf([vm])]),
-    ...rotated(homesOf(users), hostId).slice(0, USERS_MAX),
+    ...(vm === undefined ? [] : [...readyHosts(state, vm).filter(({ id }) => id !== hostId), ...hostsOf([vm])]),
+    ...rotated(hostsOf(vmsWithSource), hostId).slice(0, SOURCE_USERS_MAX),
     ...rotated(servers, hostId),
     ...rotated(others, hostId),
   ]);
   // Confined hosts come last, because one of them could keep the build waiting.
-  return peers([...likely])
+  return toPeers([...likely])
     .slice(0, PEERS_MAX)
     .sort((a, b) => Number(a.pin !== undefined) - Number(b.pin !== undefined));
 }

@@ -1,10 +1,11 @@
 /**
  * Switches a running guest to its new build, in place of the stop and the start of an update. A timer in the guest
- * rolls the switch back unless the host tells the guest to keep it.
+ * rolls the switch back unless the host tells the guest to keep it. In the phase `trial`, the new system is active and
+ * that timer runs.
  *
- * The verdict goes into the log as for any build, and the guest keeps the system only after that. A failed build is
- * rolled back as usual: the log restores the previous build, which is then the next switch.
- * `docs/internals/decisions/guest-switches.md` has the reasons.
+ * The verdict on the new build (ready or failed) goes into the log as for any build, and the guest keeps the system
+ * only after that. A failed build is rolled back as usual: the log restores the previous build, which is then the next
+ * switch. `docs/internals/decisions/guest-switches.md` has the reasons.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { lastReady } from '../../machine/vm/revisions.ts';
@@ -12,9 +13,9 @@ import { causesText, rebootCauses } from '../../machine/vm/spec-changes.ts';
 import {
   activationSeconds,
   SWITCHING,
+  selfRollbackSeconds,
   switchObstacle,
   switchSeconds,
-  timerSeconds,
 } from '../../model/follow/switching.ts';
 import { healthProbe } from '../../model/vm/care.ts';
 import type { Probe } from '../../model/vm/health.ts';
@@ -30,10 +31,10 @@ import type { Step } from './step.ts';
 const ATTEMPTS_MAX = 3;
 /** Time in ms to wait for the guest's last answer after its timer has run out. */
 const ANSWER_MS = 30_000;
-/** Maximum number of units that a message names. */
+/** Maximum number of systemd units that a message names. */
 const UNITS_NAMED = 3;
 
-/** A VM with a process. */
+/** A VM with a process, and what the rules of a switch need to know. */
 export interface SwitchTurn {
   readonly vm: Vm;
   readonly observed: ObservedVm;
@@ -64,7 +65,7 @@ function elapsedMs({ observed, bootMs }: SwitchTurn, { sinceMs }: ObservedSwitch
 /** Whether the guest's timer must have fired, unless it was cancelled. */
 function isOverdue(turn: SwitchTurn, last: ObservedSwitch): boolean {
   const { spec } = turn.vm;
-  const seconds = timerSeconds(spec) + (last.phase === 'activating' ? activationSeconds(spec) : 0);
+  const seconds = selfRollbackSeconds(spec) + (last.phase === 'activating' ? activationSeconds(spec) : 0);
   return last.phase !== 'unknown' && elapsedMs(turn, last) >= seconds * 1000 + ANSWER_MS;
 }
 
@@ -72,23 +73,24 @@ function isOverdue(turn: SwitchTurn, last: ObservedSwitch): boolean {
  * Whether the log lets a guest keep the build of this generation. A failed build stays if there is nothing to roll back
  * to.
  */
-function mayStay(vm: Vm, generation: number): boolean {
+function mayKeepBuild(vm: Vm, generation: number): boolean {
   if (generation === buildGeneration(vm)) return vm.revision?.state !== 'pending';
   return vm.revisions?.find((past) => past.generation === generation)?.outcome === 'ready';
 }
 
 /**
- * Cancels the timer of a switch that may stay. This comes before the next build, or the guest could lose a system that the log
- * counts as good. Undefined if there is no such switch.
+ * Returns the step that makes the guest keep a switch that the log allows, which cancels its timer. Undefined if there
+ * is no such switch. This comes before the next build, or the guest could lose a system that the log counts as good.
  */
 export function stepToKept(turn: SwitchTurn): Step | undefined {
   const { vm, observed } = turn;
   const last = observed.lastSwitch;
-  if (last === undefined || !mayStay(vm, last.generation)) return undefined;
+  if (last === undefined || !mayKeepBuild(vm, last.generation)) return undefined;
   const { phase, generation, attempt, isApproved, problem } = last;
   const hasPassed = phase === 'trial' && problem === undefined;
   if (hasPassed && !isApproved)
     return actionStep(turn, { type: 'keep', name: vm.name, uid: vm.uid, generation, attempt });
+  // In the phase `unknown`, a new daemon has not heard from the guest yet.
   const mayPass = phase === 'unknown' || (phase === 'activating' && vm.revision?.state !== 'failed');
   return (hasPassed || mayPass) && !isOverdue(turn, last) ? waitingStep(turn) : undefined;
 }
@@ -100,13 +102,14 @@ function changedSetting({ revisions = [], spec }: Vm): string | undefined {
 }
 
 /**
- * Returns the step that reports why the guest must reboot. It precedes the stop, because the host's record of the cause
- * ends with the process. Undefined once the cluster knows. A changed setting is preferred as the cause to `found`.
+ * Returns the step that reports why the guest must reboot. Undefined once the cluster knows. It precedes the stop,
+ * because the host's record of the cause ends with the process. The reported cause is a changed setting if there is
+ * one, and otherwise `fallbackCause`.
  */
-function beforeReboot({ vm, running }: SwitchTurn, found: string): Step | undefined {
+function beforeReboot({ vm, running }: SwitchTurn, fallbackCause: string): Step | undefined {
   const generation = buildGeneration(vm);
   if (vm.status.rebootCause?.generation === generation) return undefined;
-  const message = changedSetting(vm) ?? found;
+  const message = changedSetting(vm) ?? fallbackCause;
   return { seen: { ...running, rebootCause: { generation, message: message.slice(0, 512) } } };
 }
 
@@ -118,22 +121,27 @@ export function beforeRestart(turn: SwitchTurn): Step | undefined {
   return hasCause ? beforeReboot(turn, 'a restart was requested') : undefined;
 }
 
-/** The probes that can be repeated. One that failed before the switch says nothing about the new system. */
+/**
+ * Returns the probes that the guest must pass after a switch. The health probe is left out if it already fails, because
+ * then it says nothing about the new system.
+ */
 function probesOf({ vm: { spec }, observed }: SwitchTurn): Probe[] {
-  const ofBoot = healthProbe({ readiness: spec.readiness });
-  const ofHealth = observed.unhealthy === true || spec.health?.probe === undefined ? undefined : healthProbe(spec);
-  return [ofBoot, ofHealth].flatMap((probe) => probe ?? []);
+  const readinessProbe = healthProbe({ readiness: spec.readiness });
+  const specHealthProbe =
+    observed.unhealthy === true || spec.health?.probe === undefined ? undefined : healthProbe(spec);
+  return [readinessProbe, specHealthProbe].flatMap((probe) => probe ?? []);
 }
 
 /** Returns why the guest cannot switch and must reboot, if so. */
 function obstacleOf({ vm, observed }: SwitchTurn): string | undefined {
   if (observed.runState !== undefined) return `its guest was paused (${observed.runState})`;
-  // The runners may match all the same, if the settings are part of the system.
+  // Check the changed settings too: they may need a boot even if the runners are compatible, because they are part of
+  // the system.
   return switchObstacle(vm.spec) ?? changedSetting(vm) ?? (observed.ready ? undefined : 'its guest was not ready');
 }
 
-/** Begins the next attempt at the switch. `spent` is the cause to report for the reboot if no attempt is left. */
-function begin(turn: SwitchTurn, spent: string): Step | undefined {
+/** Begins the next attempt at the switch. `exhaustedCause` is the cause to report for the reboot if no attempt is left. */
+function beginAttempt(turn: SwitchTurn, exhaustedCause: string): Step | undefined {
   const { vm, observed, backoff } = turn;
   const generation = buildGeneration(vm);
   const attempt = (observed.lastSwitch?.generation === generation ? observed.lastSwitch.attempt : 0) + 1;
@@ -144,12 +152,14 @@ function begin(turn: SwitchTurn, spent: string): Step | undefined {
     generation,
     attempt,
     activationSeconds: activationSeconds(vm.spec),
-    timerSeconds: timerSeconds(vm.spec),
+    timerSeconds: selfRollbackSeconds(vm.spec),
     probes: probesOf(turn),
   };
   const { failure, attempts = 0 } = backoff.attempt(vm.name, 'switch', purposeOf(action)) ?? {};
-  const isHopeless = attempts >= ATTEMPTS_MAX || failure?.retriable === false;
-  const why = attempt > ATTEMPTS_MAX ? spent : isHopeless ? `its switch did not begin: ${failure?.message}` : undefined;
+  const cannotBegin = attempts >= ATTEMPTS_MAX || failure?.retriable === false;
+  // Give up after too many switches to this build, or if this attempt's action keeps failing.
+  const why =
+    attempt > ATTEMPTS_MAX ? exhaustedCause : cannotBegin ? `its switch did not begin: ${failure?.message}` : undefined;
   const cause = obstacleOf(turn) ?? why;
   return cause === undefined ? actionStep(turn, action) : beforeReboot(turn, cause);
 }
@@ -170,6 +180,10 @@ function skippedText({ skipped = [] }: ObservedSwitch): string {
   return `NixOS leaves ${firstFew(skipped, UNITS_NAMED)} on the previous version until a restart`;
 }
 
+/**
+ * Judges a switch that has no verdict yet: failed after a fault or a timeout, ready once all probes pass. `probeSaid`
+ * is the error of a probe that has not passed.
+ */
 function judgeTrial(turn: SwitchTurn, last: ObservedSwitch): Step | undefined {
   const { vm } = turn;
   const { phase, problem, units, probeSaid } = last;
@@ -195,25 +209,27 @@ export function stepToSwitched(turn: SwitchTurn): Step | undefined {
   if (vm.status.rebootCause?.generation === buildGeneration(vm)) return undefined;
   if (last?.generation !== buildGeneration(vm) || last.runner !== observed.currentRunner) {
     // A set may roll back to a template that lacks `switch`.
-    const takesBack = last !== undefined && last.phase !== 'kept' && vm.revision?.restores !== undefined;
-    return vm.spec.switch === true || takesBack ? begin(turn, 'its runner was replaced during the switch') : undefined;
+    const undoesSwitch = last !== undefined && last.phase !== 'kept' && vm.revision?.restores !== undefined;
+    return vm.spec.switch === true || undoesSwitch
+      ? beginAttempt(turn, 'its runner was replaced during the switch')
+      : undefined;
   }
-  const isJudged = mayStay(vm, last.generation);
+  const hasVerdict = mayKeepBuild(vm, last.generation);
   switch (last.phase) {
     case 'sending':
     case 'unknown':
     case 'kept':
       return waitingStep(turn);
     case 'interrupted':
-      return begin(turn, 'n3xd stopped during each attempt to switch');
+      return beginAttempt(turn, 'n3xd stopped during each attempt to switch');
     case 'refused':
       return beforeReboot(turn, last.problem ?? 'its guest has refused the switch');
     case 'reverted':
-      if (isJudged) return begin(turn, 'its guest rolled back each time before n3x could confirm the switch');
+      if (hasVerdict) return beginAttempt(turn, 'its guest rolled back each time before n3x could confirm the switch');
       return giveUp(turn, 'the guest rolled back by itself, because n3x did not confirm the switch in time');
     case 'activating':
     case 'trial':
-      if (!isJudged) return judgeTrial(turn, last);
+      if (!hasVerdict) return judgeTrial(turn, last);
       return beforeReboot(turn, `its switch has failed: ${last.problem ?? 'the guest has not confirmed it'}`);
   }
 }

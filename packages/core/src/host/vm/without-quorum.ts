@@ -1,4 +1,7 @@
-/** What a host still does for its VMs while it has no quorum. `loop/alone.ts` says when, and why that is safe. */
+/**
+ * Decides which actions a host still runs for its VMs while it has no quorum. `loop/alone.ts` says when, and why that
+ * is safe.
+ */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
@@ -11,7 +14,8 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
   // The guest has crashed already, and its process would block the restart.
   if (action.type === 'stop') return action.crashed !== undefined;
-  // The log has decided this, and the guest's timer does not wait for a quorum.
+  // `keep` confirms a guest's switch to a new system. The log has decided it, and the guest's rollback timer does not
+  // wait for a quorum.
   if (action.type === 'keep') return true;
   if (action.type !== 'start' || action.incoming !== undefined) return false;
   const vm = state.vm(action.vm.name);

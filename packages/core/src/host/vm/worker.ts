@@ -1,4 +1,7 @@
-/** The worker for a host's VMs. It also reports the host's own facts. */
+/**
+ * The worker that runs the reconciler of a host's VMs, starts its actions, and proposes its reports. It also reports
+ * the host's own facts, and on the leader looks up sources for confined hosts.
+ */
 
 import type { LeaseState } from '../../lease/host-lease.ts';
 import { factsInForce } from '../../machine/mirror/awaited.ts';
@@ -13,7 +16,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverVm } from '../../ports/driver.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import { withoutOthers } from '../marks.ts';
+import { disownForeignVms } from '../marks.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
 import { NetworkWorker } from '../networks/worker.ts';
 import { unrecordedOn } from '../volumes/guest-volumes.ts';
@@ -32,52 +35,61 @@ import { driverVm } from './want.ts';
 import { needsNoQuorum } from './without-quorum.ts';
 
 /** Time in ms after which the driver is told again which sources to keep, and retries a failed copy. */
-const KEEP_MS = 60_000;
+const KEEP_SOURCES_MS = 60_000;
 /** Maximum number of foreign microVMs that are reported. */
-const OTHERS_MAX = 64;
+const FOREIGN_VMS_MAX = 64;
 /** Maximum number of VMs in one report. */
 const REPORTS_PER_COMMAND = 256;
 /** Maximum number of lookup results that are proposed in one run. */
-const ANSWERS_MAX = 64;
+const LOOKUP_ANSWERS_MAX = 64;
 
-function actionName(action: DriverAction): string {
+function vmNameOf(action: DriverAction): string {
   return action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
 }
 
-/** A VM that the driver watches. It has a grace period only if it freezes. */
+/** A VM that the driver watches. */
 interface Watched {
   readonly vm: Vm;
   readonly epoch: number;
+  /**
+   * Time in ms that it runs on after the fencing watchdog has fired. Set only if the watchdog freezes it instead of
+   * killing it.
+   */
   readonly graceMs: number | undefined;
   readonly stopLimit: DriverVm['stopLimit'];
 }
 
 /** Returns the VM's DHCP leases as one string, for comparison. */
-function leasesOf({ seenAddresses }: Vm): string | undefined {
+function dhcpAddressesOf({ seenAddresses }: Vm): string | undefined {
   return seenAddresses?.map(({ leased }) => leased).join();
 }
 
-function isWatchedAlike({ vm, epoch, graceMs, stopLimit }: Watched, other: Watched | undefined): boolean {
+function isSameWatch({ vm, epoch, graceMs, stopLimit }: Watched, other: Watched | undefined): boolean {
   if (epoch !== other?.epoch || graceMs !== other.graceMs || stopLimit !== other.stopLimit) return false;
   if (vm === other.vm) return true;
   const { uid, generation, power, fenceChange } = other.vm;
   if (vm.fenceChange?.index !== fenceChange?.index) return false;
-  return vm.uid === uid && vm.generation === generation && vm.power === power && leasesOf(vm) === leasesOf(other.vm);
+  return (
+    vm.uid === uid &&
+    vm.generation === generation &&
+    vm.power === power &&
+    dhcpAddressesOf(vm) === dhcpAddressesOf(other.vm)
+  );
 }
 
-/** One action at a time for each VM. */
+/** Runs one action at a time for each VM. */
 export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #volumes: VolumeWorker;
   readonly #mirrors: MirrorWorker;
   readonly #networks: NetworkWorker;
   readonly #backoff = new Backoff();
-  readonly #stops = new StopDelay();
+  readonly #stopDelay = new StopDelay();
   readonly #lookups = new Lookups();
-  readonly #order = new OrderWaits();
+  readonly #orderWaits = new OrderWaits();
   /** Builds that the driver was told to cancel. */
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
-  #info: HostSelf | null = null;
+  #hostInfo: HostSelf | null = null;
   /** For each VM that is still frozen: the end of the lease with which the driver was last asked to thaw it. */
   #thawing = new Map<string, number>();
   #freezeWaits: ReadonlyMap<string, number> = new Map();
@@ -90,7 +102,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
    * again, because doing that for each log entry slows writes.
    */
   #lastReportInputs: readonly unknown[] = [];
-  #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
+  /** When the driver was last told which sources to keep, and the cluster's sources at that time. */
+  #lastKeepSources: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
 
   constructor(host: WorkerHost<'driver'>, find: FindWorker) {
     super(host);
@@ -114,7 +127,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
         this.#backoff.observed(input.vms, nowMs);
         break;
       case 'hostInfo':
-        this.#info = input;
+        this.#hostInfo = input;
         break;
       // A VM may be waiting for one of these.
       case 'volumeDone':
@@ -137,10 +150,10 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     }
     this.#backoff.ended(action, outcome, nowMs);
     if (action.type === 'start') this.#networks.guestsChanged();
-    if (action.type === 'start' && outcome.ok) this.#order.started(action.vm.uid);
+    if (action.type === 'start' && outcome.ok) this.#orderWaits.started(action.vm.uid);
     // The latest observation already shows the effect of the action.
     if (this.#observed !== null) this.#backoff.observed(this.#observed, nowMs);
-    const fields = { vm: actionName(action), action: action.type };
+    const fields = { vm: vmNameOf(action), action: action.type };
     if (outcome.ok) this.host.ports.journal.log('info', 'host.actionDone', fields);
     else if (outcome.reason !== CANCELLED)
       this.host.ports.journal.log('warn', 'host.actionFailed', {
@@ -151,7 +164,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   }
 
   protected reconcile({ state, current, isLeader = false, nowMs, wallMs, lease }: WholeTurn): void {
-    const observed = this.#observed && withoutOthers(state, this.host.id, this.#observed);
+    const observed = this.#observed && disownForeignVms(state, this.host.id, this.#observed);
     if (current) this.#reportHost(state, observed, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
@@ -161,8 +174,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       state,
       hostId: this.host.id,
       observed,
-      facts: this.#info?.facts,
-      configured: this.#info?.facts.sources,
+      facts: this.#hostInfo?.facts,
+      configured: this.#hostInfo?.facts.sources,
       inFlight: this.#inFlight(),
       backoff: this.#backoff,
       volumes: this.#volumes,
@@ -173,13 +186,13 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       wallMs,
       lease,
       isAlone: !current,
-      startWaits: this.#order.startWaits,
-      restarting: this.#order.restarting,
-      stopWaits: this.#order.stopWaits,
+      startWaits: this.#orderWaits.startWaits,
+      restarting: this.#orderWaits.restarting,
+      stopWaits: this.#orderWaits.stopWaits,
       freezeWaits: this.#freezeWaits,
     });
     const { actions, thaw, reports, removed, built, live, dataFound, ports, sources, unwanted } = result;
-    this.#order.remember(result, state, this.host.id, observed);
+    this.#orderWaits.remember(result, state, this.host.id, observed);
     if (result.freezeWaits.length + this.#freezeWaits.size > 0) this.#freezeWaits = new Map(result.freezeWaits);
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
@@ -188,9 +201,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     }
     const found = this.#observed;
     this.#backoff.keep({ has: (name) => state.vm(name) !== undefined || found.some((vm) => vm.name === name) });
-    for (const name of unwanted) this.#cancel((action) => actionName(action) === name && !isLookup(action));
-    const moment = { state, observed: this.#observed, nowMs, sentIndex: this.#networks.sentIndex };
-    for (const action of this.#stops.due(actions, moment)) this.#perform(action);
+    for (const name of unwanted) this.#cancel((action) => vmNameOf(action) === name && !isLookup(action));
+    const delayContext = { state, observed: this.#observed, nowMs, sentIndex: this.#networks.sentIndex };
+    for (const action of this.#stopDelay.due(actions, delayContext)) this.#perform(action);
     this.#releaseDevices(state, this.#observed);
     for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);
@@ -204,7 +217,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   /** The actions on this host's own VMs, by name. */
   #inFlight(): Map<string, DriverAction> {
     const byName = new Map<string, DriverAction>();
-    for (const action of this.running.values()) if (!isLookup(action)) byName.set(actionName(action), action);
+    for (const action of this.running.values()) if (!isLookup(action)) byName.set(vmNameOf(action), action);
     return byName;
   }
 
@@ -213,13 +226,14 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const running = [...this.running.values()].filter(isLookup);
     const { actions, answers, unwanted } = this.#lookups.plan(
       state,
-      isLeader ? this.#info?.facts.sources : undefined,
+      isLeader ? this.#hostInfo?.facts.sources : undefined,
       running,
       nowMs,
     );
     for (const lookup of unwanted) this.#cancel((action) => action === lookup);
     for (const action of actions) this.begin(this.host.ports.driver, action);
-    for (const command of answers.slice(0, ANSWERS_MAX)) this.host.offer(`${command.type}/${command.uid}`, command);
+    for (const command of answers.slice(0, LOOKUP_ANSWERS_MAX))
+      this.host.offer(`${command.type}/${command.uid}`, command);
   }
 
   #releaseDevices(state: ClusterState, observed: readonly ObservedVm[]): void {
@@ -241,13 +255,13 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const [token, action] of this.running) {
       if (!isUnwanted(action) || this.#cancelled.has(action)) continue;
       this.#cancelled.add(action);
-      this.host.ports.journal.log('info', 'host.buildCancelled', { vm: actionName(action) });
+      this.host.ports.journal.log('info', 'host.buildCancelled', { vm: vmNameOf(action) });
       this.host.ports.driver.cancel(token);
     }
   }
 
   #perform(action: DriverAction): void {
-    this.host.ports.journal.log('info', 'host.action', { vm: actionName(action), action: action.type });
+    this.host.ports.journal.log('info', 'host.action', { vm: vmNameOf(action), action: action.type });
     if (action.type === 'stop' && action.crashed !== undefined)
       this.host.ports.journal.log('warn', 'host.guestCrashed', { vm: action.name, runState: action.crashed });
     this.begin(this.host.ports.driver, action);
@@ -263,39 +277,43 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     wallMs: number,
   ): void {
     const host = state.host(this.host.id);
-    if (host === undefined || this.#info === null || state.cluster === undefined) return;
-    const others = this.#leftovers(observed) ?? host.facts?.others;
+    if (host === undefined || this.#hostInfo === null || state.cluster === undefined) return;
+    const leftovers = this.#leftovers(observed) ?? host.facts?.others;
     const { commandFormat } = state.cluster;
-    const measured = this.#info.facts.pools && this.#volumes.poolFacts(this.#info.facts.pools, host, wallMs);
+    const measured = this.#hostInfo.facts.pools && this.#volumes.poolFacts(this.#hostInfo.facts.pools, host, wallMs);
     const pools = measured?.map((pool) => factsInForce(state, pool));
     const hasLooked = observed !== null && this.#volumes.observed !== null;
-    const unrecorded = hasLooked
+    const lostInRecovery = hasLooked
       ? unrecordedOn({ state, hostId: host.id, observed, volumes: this.#volumes })
       : host.facts?.unrecorded;
-    const isPlain = pools === undefined && unrecorded === undefined && typeof others !== 'object';
-    const found = isPlain ? others : JSON.stringify([others, pools, unrecorded]);
-    const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
-    if (from.every((part, at) => part === this.#lastReportInputs[at])) return;
-    // A restart of n3xd must not make the host lose its trunk, its bridges or its fencing watchdog for a moment.
+    // The inputs are compared by identity, so the parts that are new objects in each run become one JSON text.
+    const needsNoJson = pools === undefined && lostInRecovery === undefined && typeof leftovers !== 'object';
+    const findingsKey = needsNoJson ? leftovers : JSON.stringify([leftovers, pools, lostInRecovery]);
+    const reportInputs = [host, this.#hostInfo, this.#networks.facts, commandFormat, isBroken, problem, findingsKey];
+    if (reportInputs.every((part, at) => part === this.#lastReportInputs[at])) return;
+    // Until the drivers have reported, keep the facts that the log has. A restart of n3xd must not make the host lose
+    // its trunk, its bridges or its fencing watchdog for a moment.
     const { trunk, bridges, blockedNetworks } = host.facts ?? {};
-    const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
-    const { setAside = host.facts?.setAside ?? [], ...detected } = this.#info.facts;
+    const fence = isBroken
+      ? { works: false, message: problem ?? '' }
+      : (this.#hostInfo.facts.fence ?? host.facts?.fence);
+    const { setAside = host.facts?.setAside ?? [], ...detected } = this.#hostInfo.facts;
     const facts = {
       ...detected,
       ...(setAside.length > 0 && { setAside }),
       ...(pools === undefined ? {} : { pools }),
       ...(fence === undefined ? {} : { fence }),
-      ...(others === undefined || others === 'none' ? {} : { others }),
-      ...(unrecorded && { unrecorded }),
+      ...(leftovers === undefined || leftovers === 'none' ? {} : { others: leftovers }),
+      ...(lostInRecovery && { unrecorded: lostInRecovery }),
       ...(this.#networks.facts ?? {
         ...(trunk && { trunk }),
         ...(bridges && { bridges }),
         ...(blockedNetworks && { blockedNetworks }),
       }),
     };
-    const info = { ...this.#info, facts };
+    const info = { ...this.#hostInfo, facts };
     const report = selfReport(host, info, commandFormat);
-    if (report === undefined) this.#lastReportInputs = from;
+    if (report === undefined) this.#lastReportInputs = reportInputs;
     else this.host.offer('hostReport', report);
   }
 
@@ -304,13 +322,18 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const volumes = this.#volumes.others;
     if (observed === null || volumes === null) return undefined;
     const vms = observed.filter(({ leftBy }) => leftBy !== undefined).map(({ name }) => name.slice(0, 64));
-    return vms.length === 0 && volumes === 0 ? 'none' : { vms: vms.sort().slice(0, OTHERS_MAX), volumes };
+    return vms.length === 0 && volumes === 0 ? 'none' : { vms: vms.sort().slice(0, FOREIGN_VMS_MAX), volumes };
   }
 
   #keepSources(state: ClusterState, nowMs: number): void {
     const sources = state.cluster?.sources;
-    if (this.#kept !== undefined && nowMs - this.#kept.atMs < KEEP_MS && same(this.#kept.sources, sources)) return;
-    this.#kept = { atMs: nowMs, sources };
+    if (
+      this.#lastKeepSources !== undefined &&
+      nowMs - this.#lastKeepSources.atMs < KEEP_SOURCES_MS &&
+      same(this.#lastKeepSources.sources, sources)
+    )
+      return;
+    this.#lastKeepSources = { atMs: nowMs, sources };
     this.host.ports.driver.keepSources(keptSources(state, this.host.id));
   }
 
@@ -340,13 +363,13 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const vm of state.vmsMovingTo(this.host.id)) add(vm, streamOf(vm)?.index);
     const before = this.#watched;
     this.#watched = vms;
-    if (vms.length === before.length && vms.every((one, at) => isWatchedAlike(one, before[at]))) return;
+    if (vms.length === before.length && vms.every((one, at) => isSameWatch(one, before[at]))) return;
     this.host.ports.driver.watch(vms.map((one) => ({ vm: this.#forDriver(one), power: one.vm.power })));
   }
 
   #forDriver({ vm, epoch, graceMs, stopLimit }: Watched): DriverVm {
-    const known = this.#driverVms.get(vm);
-    if (known?.epoch === epoch && known.graceMs === graceMs && known.stopLimit === stopLimit) return known;
+    const cached = this.#driverVms.get(vm);
+    if (cached?.epoch === epoch && cached.graceMs === graceMs && cached.stopLimit === stopLimit) return cached;
     const usual: DriverVm =
       graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) };
     const made = stopLimit === undefined ? usual : { ...usual, stopLimit };

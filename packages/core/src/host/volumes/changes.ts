@@ -1,4 +1,4 @@
-/** Restores and grows the volumes of a host, and reports how that went. Pure. */
+/** Plans the actions that restore and grow the volumes of a host, and the reports about them. Pure. */
 
 import { inForce } from '../../machine/in-force.ts';
 import { isForMirror } from '../../machine/mirror/awaited.ts';
@@ -7,7 +7,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { VolumeCommand } from '../../machine/volume/commands.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { holds, isPending } from '../../model/snapshot/snapshot.ts';
-import { madeAt, type VmVolume } from '../../model/volume/volume.ts';
+import { createdIndexOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery } from '../lost-future.ts';
@@ -47,7 +47,7 @@ export function reconcileChanges(input: ChangeInput): ChangeSteps {
   const { state, hostId, observed } = input;
   const steps: ChangeSteps = { actions: [], reports: [] };
   for (const uid of state.indexes.snapshots.restoringOn(hostId)) restore(input, steps, uid);
-  for (const found of observed.values()) grow(input, steps, found);
+  for (const found of observed.values()) addGrowStep(input, steps, found);
   return steps;
 }
 
@@ -57,6 +57,10 @@ function newProblem({ failure }: ChangeInput, uid: string, known: string | undef
   return failed === undefined || failureText(failed) === known ? undefined : failureText(failed);
 }
 
+/**
+ * Adds the next step for a volume that is being restored. Its `origin` says from where: `empty`, a snapshot, or
+ * `outside` data, which a backup job writes.
+ */
 function restore(input: ChangeInput, { actions, reports }: ChangeSteps, uid: string): void {
   const { state, hostId, observed } = input;
   const volume = volumeOf(state, uid)?.volume;
@@ -76,15 +80,21 @@ function restore(input: ChangeInput, { actions, reports }: ChangeSteps, uid: str
     actions.push({ type: 'restore', volume: hostVolume(volume), from });
 }
 
-function grow(input: ChangeInput, { actions, reports }: ChangeSteps, { uid, sizeMib: has }: ObservedVolume): void {
+/** Adds the next step for a volume whose image, of `has` MiB, may need to grow. */
+function addGrowStep(
+  input: ChangeInput,
+  { actions, reports }: ChangeSteps,
+  { uid, sizeMib: has }: ObservedVolume,
+): void {
   const { state, hostId } = input;
   const { volume, vm } = volumeOf(state, uid) ?? {};
   if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) return;
-  // An image must not change while another host copies it.
+  // An image must not change while another host copies it. Only a volume without a VM has a `kind`, and its own move or
+  // deletion.
   if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) return;
   // A recovery has lost the entry that grew the volume, so report the real size. With the old size in the state,
   // backups would be truncated.
-  if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
+  if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, createdIndexOf(uid))) {
     if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
     return;
   }
@@ -92,6 +102,7 @@ function grow(input: ChangeInput, { actions, reports }: ChangeSteps, { uid, size
   const { sizeMib, growing } = volume;
   if (has < sizeMib) actions.push({ type: 'grow', volume: hostVolume(volume), ...(vm && { vm: vm.name }) });
   const problem = has < sizeMib ? newProblem(input, uid, volume.problem) : undefined;
+  // Report only on a growth that the log waits for, once it is complete or has a new problem.
   if (growing !== true || (has < sizeMib && problem === undefined)) return;
   reports.push({ type: 'volumeGrown', hostId, uid, sizeMib, ...(problem === undefined ? {} : { problem }) });
 }

@@ -5,7 +5,7 @@ import { JudgedCluster } from '../../machine/test-judged.ts';
 import { moveOf } from '../../model/move/move.ts';
 import type { Vm, VmSpecInput } from '../../model/vm/vm.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';
+import { COPY_ATTEMPTS, type CopyFailure } from './copies.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import { servedVolume, type VolumeRequest } from './serving.ts';
 import { volumeBlocker } from './start-blocker.ts';
@@ -16,7 +16,7 @@ const FAILURE = { ok: false, reason: 'SourceUnreachable', message: 'n1 cannot be
 class Disks {
   readonly volumes = new Map<string, ObservedVolume>();
   readonly copies = new Map<string, ObservedCopy>();
-  trouble: CopyTrouble | undefined;
+  trouble: CopyFailure | undefined;
 
   volume(uid: string, epoch: number): void {
     this.volumes.set(uid, { uid, pool: 'default', epoch, usedBytes: 4096 });

@@ -27,7 +27,7 @@ export type CopyCommand = Extract<
 >;
 
 /** Failures of recent attempts to copy a volume for a move. */
-export interface CopyTrouble {
+export interface CopyFailure {
   readonly failure: ActionFailure;
   /** Consecutive failed attempts without any progress. */
   readonly attempts: number;
@@ -43,7 +43,8 @@ export interface CopyInput {
   readonly copies: ReadonlyMap<string, ObservedCopy>;
   /** Whether an action on a volume is in progress, or must wait before it is repeated. */
   readonly isBusy: (uid: string, action: VolumeAction) => boolean;
-  readonly trouble: (uid: string, move: number) => CopyTrouble | undefined;
+  /** Returns the failures of the copy of a volume, for the move that began at log index `move`. */
+  readonly trouble: (uid: string, move: number) => CopyFailure | undefined;
   /** Whether it is time to report progress again, by uid of the moving VM or volume. */
   readonly mayReportProgress: (uid: string) => boolean;
 }
@@ -74,7 +75,7 @@ export function copyToAccept(
 }
 
 /** A moving VM with volumes, or a moving volume without a VM. */
-interface Moved {
+interface MoveSubject {
   readonly uid: string;
   /** Raft index at which the move began. */
   readonly index: number;
@@ -93,30 +94,30 @@ type CopyStatus =
 /** Returns what to report about one move; undefined when there is nothing new. */
 function statusToReport(
   input: CopyInput,
-  moved: Moved,
+  subject: MoveSubject,
   wanted: readonly { readonly uid: string }[],
 ): CopyStatus | undefined {
   const { copies, trouble, mayReportProgress } = input;
-  const whole: { uid: string; epoch: number }[] = [];
+  const complete: { uid: string; epoch: number }[] = [];
   let copiedBytes = 0;
   let problem: string | undefined;
   for (const { uid } of wanted) {
     const copy = copies.get(uid);
-    if (copy?.move === moved.index) {
+    if (copy?.move === subject.index) {
       copiedBytes += copy.copiedBytes;
       if (copy.isWhole) {
-        whole.push({ uid, epoch: copy.epoch });
+        complete.push({ uid, epoch: copy.epoch });
         continue;
       }
     }
-    const failed = trouble(uid, moved.index);
+    const failed = trouble(uid, subject.index);
     if (failed === undefined) continue;
     problem = failureText(failed.failure);
     if (!failed.retriable || failed.attempts >= COPY_ATTEMPTS) return { type: 'failed', failure: problem };
   }
-  if (whole.length === wanted.length) return { type: 'whole', volumes: whole };
-  const isNew = copiedBytes !== moved.copiedBytes || (problem !== undefined && !moved.isReported(problem));
-  if (!isNew || !mayReportProgress(moved.uid)) return undefined;
+  if (complete.length === wanted.length) return { type: 'whole', volumes: complete };
+  const isNew = copiedBytes !== subject.copiedBytes || (problem !== undefined && !subject.isReported(problem));
+  if (!isNew || !mayReportProgress(subject.uid)) return undefined;
   return { type: 'copying', copiedBytes, ...(problem === undefined ? {} : { problem }) };
 }
 
@@ -178,7 +179,7 @@ export function movingTo(
 }
 
 /** Whether the copy may still be needed. */
-export function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy): boolean {
+export function isCopyWanted(state: ClusterState, hostId: number, copy: ObservedCopy): boolean {
   // The log is still being replayed, so the state may not know the move yet.
   if (copy.move > state.index) return true;
   const found = volumeOf(state, copy.uid);
@@ -190,6 +191,7 @@ export function isWanted(state: ClusterState, hostId: number, copy: ObservedCopy
 }
 
 function copyAction({ state, hostId }: CopyInput, volume: VmVolume, move: number, sourceId: number): VolumeAction {
+  // `base` is a snapshot that both hosts have, so that only the difference needs sending.
   const base = commonBase(state, lineOf(volume), [hostId, sourceId], state.index + 1);
   return { type: 'copy', volume: hostVolume(volume), move, sourceId, ...(base === undefined ? {} : { base }) };
 }
@@ -247,7 +249,7 @@ function acceptOrDiscardCopies(input: CopyInput, steps: CopySteps): void {
     if (isDeleted && copy.pool === volume.pool) continue;
     if (volume !== undefined && copyToAccept(volume, hostId, copies) !== undefined) {
       offer(input, steps, { type: 'accept', volume: hostVolume(volume), move: copy.move });
-    } else if (!isWanted(state, hostId, copy)) {
+    } else if (!isCopyWanted(state, hostId, copy)) {
       const { uid, pool } = copy;
       offer(input, steps, { type: 'discard', volume: { uid, pool } });
     }
@@ -258,5 +260,6 @@ function acceptOrDiscardCopies(input: CopyInput, steps: CopySteps): void {
 export function hasRunWithCopy(vm: Vm): boolean {
   const { assignment, status } = vm;
   if (assignment === null || (status.phase !== 'running' && status.phase !== 'unhealthy')) return false;
+  // A volume's `writer` is the epoch of its last writer.
   return vmVolumes(vm).every(({ place, writer }) => place?.hostId === assignment.hostId && writer >= assignment.epoch);
 }

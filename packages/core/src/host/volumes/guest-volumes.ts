@@ -14,13 +14,14 @@ import { type HostFacts, UNRECORDED_MAX } from '../../model/host/host.ts';
 import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
 import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm/vm.ts';
 import type { GuestVolume } from '../../model/volume/found-volumes.ts';
-import { madeAt } from '../../model/volume/volume.ts';
+import { createdIndexOf } from '../../model/volume/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { FoundVolumes, ObservedVolume } from '../../ports/volumes.ts';
 import { isBeforeRecovery } from '../lost-future.ts';
 import { isForgottenVolume, isOwnVm } from '../marks.ts';
 import { ownerOf } from '../vm/renamed.ts';
 
+/** A host with its observed microVMs. */
 export interface HostGuests {
   readonly state: ClusterState;
   readonly hostId: number;
@@ -48,25 +49,25 @@ function isOwn({ state, hostId }: HostGuests, guest: ObservedVm): guest is Guest
 
 /** Whether a recovery has lost the creation of a volume. */
 function isUnrecorded(state: ClusterState, uid: string): boolean {
-  return isLostIndex(state.cluster, madeAt(uid)) && volumeOf(state, uid) === undefined;
+  return isLostIndex(state.cluster, createdIndexOf(uid)) && volumeOf(state, uid) === undefined;
 }
 
 /** The volumes of a guest that still exist. */
-function volumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVolume[] {
-  const seesOpen = guest.volumes?.some(({ isOpen }) => isOpen) === true;
+function existingVolumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVolume[] {
+  const hasOpenVolume = guest.volumes?.some(({ isOpen }) => isOpen) === true;
   const all = (guest.volumes ?? []).flatMap(({ uid, name, isOpen, declared }) => {
     const recorded = volumeOf(state, uid);
-    // Earlier versions of n3xd left the links of detached volumes behind. Only the TPM's volume is open in another
-    // process.
-    const isOldLink = seesOpen && !isOpen && name !== TPM_VOLUME.name && recorded?.vm?.uid !== vm.uid;
+    // Earlier versions of n3xd left the links of detached volumes behind, so skip a closed volume that is not this
+    // VM's. The TPM's volume only looks closed, because another process has it open.
+    const isOldLink = hasOpenVolume && !isOpen && name !== TPM_VOLUME.name && recorded?.vm?.uid !== vm.uid;
     if (recorded !== undefined && isOldLink) return [];
-    const known = recorded?.volume ?? volumes.observed?.get(uid);
-    if (known === undefined) return [];
+    const details = recorded?.volume ?? volumes.observed?.get(uid);
+    if (details === undefined) return [];
     const namesake = vmVolumes(vm).find((one) => one.name === name);
-    const { pool, sizeMib = 1, fsType = namesake?.fsType ?? 'none' } = known;
+    const { pool, sizeMib = 1, fsType = namesake?.fsType ?? 'none' } = details;
     return { uid, name, pool, sizeMib: Math.max(1, sizeMib), fsType, ...(declared && { declared }) };
   });
-  return all.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).slice(0, VOLUMES_MAX);
+  return all.sort((a, b) => createdIndexOf(a.uid) - createdIndexOf(b.uid)).slice(0, VOLUMES_MAX);
 }
 
 /** Whether a guest has written to one of its volumes here, after a move that a recovery has lost. */
@@ -114,6 +115,10 @@ function volumesDiffer(
   return hasExtraOpen && isAssigned(host, vm, guest);
 }
 
+/**
+ * Returns the report of a guest's lost changes, `unsure` if it has an unknown volume that cannot be read now, or
+ * undefined if the log lacks nothing.
+ */
 function lostChangesOf(host: HostDisks, vm: Vm, guest: Guest): LostChanges | undefined {
   const { state, hostId, volumes } = host;
   const isUnread = (uid: string): boolean =>
@@ -122,11 +127,11 @@ function lostChangesOf(host: HostDisks, vm: Vm, guest: Guest): LostChanges | und
   const { builtGeneration, startedGeneration = 0, restarts } = guest.managed;
   const isReported = startedGeneration <= (vm.lostGeneration ?? 0);
   if (!isReported && guest.volumes?.some(({ uid }) => isUnrecorded(state, uid) && isUnread(uid))) return 'unsure';
-  // A higher counter is proof only if the report makes the state catch up with it. That needs the assigned host, and
-  // command format 7.
+  // A higher generation or restart count on the host proves a loss only if the report makes the state catch up with it.
+  // That needs the assigned host, and command format 7 (a version of the log's rules).
   const catchesUp = vm.assignment?.hostId === hostId && inForce(state, 7);
   const isAhead = Math.max(builtGeneration, startedGeneration) > vm.generation || restarts > vm.restarts;
-  const used = volumesOf(host, vm, guest);
+  const used = existingVolumesOf(host, vm, guest);
   const isDifferent = volumesDiffer(host, vm, guest, used, catchesUp && startedGeneration > vm.generation);
   if (!isDifferent && !(catchesUp && isAhead)) return undefined;
   return {
@@ -163,7 +168,7 @@ export function lostChanges(host: HostDisks): ReadonlyMap<string, LostChanges> {
  */
 export function inUseProblem(host: HostGuests, uid: string, vm: Vm | undefined): string | undefined {
   const { state, hostId } = host;
-  const user = host.observed.find((guest) => {
+  const otherGuest = host.observed.find((guest) => {
     const used = guest.volumes?.find((one) => one.uid === uid);
     if (used === undefined || !isOwn(host, guest) || guest.managed.uid === vm?.uid) return false;
     const owner = ownerOf(state, guest);
@@ -171,8 +176,8 @@ export function inUseProblem(host: HostGuests, uid: string, vm: Vm | undefined):
     if (owner?.spec.source.kind === 'flake' && used.declared === undefined) return false;
     return used.isOpen === true || (owner === undefined && guest.process !== undefined);
   });
-  const open = user && `the microVM ${user.name} has volume ${uid} open: shut that guest down first`;
-  return foundInUseProblem(state, hostId, uid, vm?.name) ?? open;
+  const openText = otherGuest && `the microVM ${otherGuest.name} has volume ${uid} open: shut that guest down first`;
+  return foundInUseProblem(state, hostId, uid, vm?.name) ?? openText;
 }
 
 /** Why a snapshot or a copy of this volume would not be the data of its VM's guest. */

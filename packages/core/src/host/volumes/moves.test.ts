@@ -6,7 +6,7 @@ import { JudgedCluster } from '../../machine/test-judged.ts';
 import type { StoredVolume } from '../../model/volume/volume.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedCopy, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
-import { COPY_ATTEMPTS, type CopyTrouble } from './copies.ts';
+import { COPY_ATTEMPTS, type CopyFailure } from './copies.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import { servedVolume } from './serving.ts';
 
@@ -19,7 +19,7 @@ class Lab extends JudgedCluster {
   readonly epoch: number;
   readonly volumes = new Map<number, Map<string, ObservedVolume>>([1, 2, 3].map((id) => [id, new Map()]));
   readonly copies = new Map<number, Map<string, ObservedCopy>>([1, 2, 3].map((id) => [id, new Map()]));
-  trouble: CopyTrouble | undefined;
+  trouble: CopyFailure | undefined;
 
   constructor(keep = true) {
     super();

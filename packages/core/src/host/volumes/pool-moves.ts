@@ -1,5 +1,6 @@
 /**
- * Moves volumes between the pools of this host. Pure.
+ * Moves volumes between the pools of this host. Pure. A move has the steps `copy` and `switch`, and is identified by
+ * the log index that began it.
  *
  * The image in the old pool is the volume until the driver's `switch` action renames the copy. From then on, the copy
  * is the volume. That rename is allowed only while the log has the move in its step `switch`. No VM starts in that
@@ -40,8 +41,8 @@ export interface PoolMoveFacts {
 }
 
 type Input = TransferInput & Pick<FoundVolumes, 'failed' | 'unreadable'> & PoolMoveFacts;
-type News = Pick<VolumeCommand<'volumePoolCopy'>, 'news' | 'copiedBytes' | 'failure'>;
-type Step = VolumeAction | News | undefined;
+type CopyReport = Pick<VolumeCommand<'volumePoolCopy'>, 'news' | 'copiedBytes' | 'failure'>;
+type Step = VolumeAction | CopyReport | undefined;
 
 /** A volume of this host with its move. */
 interface Moving {
@@ -50,8 +51,11 @@ interface Moving {
   readonly move: PoolMove;
 }
 
-/** Chooses which of two images with the same uid is the volume. */
-export function trueImage(state: ClusterState, one: ObservedVolume, other: ObservedVolume): ObservedVolume {
+/**
+ * Chooses which of two images with the same uid is the volume: one that a move has switched to, else the one in the
+ * recorded pool, else the one from the later move.
+ */
+export function authoritativeImage(state: ClusterState, one: ObservedVolume, other: ObservedVolume): ObservedVolume {
   const volume = volumeOf(state, one.uid)?.volume;
   const rank = (image: ObservedVolume): number =>
     volume === undefined ? 0 : hasArrived(volume, image, state.index) ? 2 : Number(image.pool === volume.pool);
@@ -68,6 +72,7 @@ function writerOf({ state, hostId, guests }: Input, { volume, vm }: Moving): { g
   const user = guests.find(
     (one) => one.process !== undefined && (isOfVm(one) || one.volumes?.some(({ uid }) => uid === volume.uid) === true),
   );
+  // Without a process, nobody writes if the volume has no VM, or the log has that VM as stopped.
   if (user === undefined) return vm === undefined || notStoppedRefusal(state, vm, '') === undefined ? {} : undefined;
   if (vm?.power !== 'running' || vm.assignment?.hostId !== hostId || vm.deleting) return undefined;
   if (!isOfVm(user) || user.managed?.epoch !== vm.assignment.epoch || user.frozen === true) return undefined;
@@ -76,8 +81,9 @@ function writerOf({ state, hostId, guests }: Input, { volume, vm }: Moving): { g
 }
 
 /** Whether a snapshot still reads the image. No new one is requested during the move. */
-function isRead({ state, hostId }: CopyInput, volume: VmVolume): boolean {
+function isReadBySnapshot({ state, hostId }: CopyInput, volume: VmVolume): boolean {
   return snapshotsOf(state, volume).some((one) =>
+    // A pending snapshot is about to read it. A view (a snapshot without its own data) reads it until the view ends.
     isPending(one) ? canBeTaken(state, one) : hasViewed(one, hostId) && canRead(one, hostId),
   );
 }
@@ -95,8 +101,8 @@ function copyFailureOf(input: Input, { volume, move }: Moving): string | undefin
   const found = input.observed.get(volume.uid);
   const trouble = input.trouble(volume.uid, move.index);
   if (trouble !== undefined && (!trouble.retriable || trouble.attempts >= ATTEMPTS_MAX)) return trouble.failure.message;
-  const broken = poolProblem(input, move.pool);
-  if (broken !== undefined) return broken;
+  const targetPoolProblem = poolProblem(input, move.pool);
+  if (targetPoolProblem !== undefined) return targetPoolProblem;
   // A volume can leave a failed pool that is still readable.
   if (found?.pool !== volume.pool)
     return poolProblem(input, volume.pool) ?? `its image is missing in the pool ${volume.pool}`;
@@ -117,7 +123,7 @@ function copyStep(input: Input, moving: Moving): Step {
     return isNews ? { news: 'progress', copiedBytes } : undefined;
   }
   const writer = writerOf(input, moving);
-  if (writer === undefined || isRead(input, volume)) return undefined;
+  if (writer === undefined || isReadBySnapshot(input, volume)) return undefined;
   if (copy !== undefined && input.isCopied(uid, move.index)) return { news: 'whole' };
   return { type: 'copyToPool', volume: hostVolume(volume), pool: move.pool, move: move.index, ...writer };
 }
@@ -130,8 +136,11 @@ function switchStep(input: Input, moving: Moving): Step {
   const writer = writerOf(input, moving);
   const action: VolumeAction = { type: 'switch', volume: hostVolume(volume), move: move.index, ...writer };
   const failure = input.failureOf?.(action)?.message.slice(0, 256);
+  // The copy is gone without a switch. Report that, unless the volume cannot be read and so may have switched.
   if (input.copies.get(uid)?.move !== move.index)
     return input.unreadable?.includes(uid) === true ? undefined : { news: 'unswitched', ...(failure && { failure }) };
+  // Switch only to a copy that this run of the daemon has finished, and only while the writer is known. Otherwise
+  // discard the copy.
   if (writer !== undefined && input.isCopied(uid, move.index)) return action;
   return { type: 'discard', volume: { uid, pool: move.pool } };
 }

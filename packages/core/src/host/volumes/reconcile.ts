@@ -1,12 +1,16 @@
 /**
  * The reconciler of a host's volumes. It compares what the cluster wants with what is on the disks, and returns the
- * next actions and reports. Pure and level-triggered, like the reconciler of VMs.
+ * next actions and reports. Pure: it decides from the current situation alone.
  *
  * It deletes only data that nobody needs: volumes that the log marks as deleted; images that were never written and are
  * not wanted here; old copies, once a newer one was written elsewhere; and the source of a copy. The source is deleted
  * once a VM has run with the copy. If the volume has no VM, it is deleted once the new host has found the copy.
  *
  * A volume counts as removed only when its pool works and has nothing of it. A pool that has failed may still have it.
+ *
+ * In the log, a volume's `place` names its host, `former` the host that still has the source of its last move, and
+ * `writer` the epoch of its last writer. On a disk, an image's `epoch` is that of its own last writer, or 0 if it was
+ * never written.
  */
 
 import type { Command } from '../../machine/command.ts';
@@ -18,12 +22,12 @@ import { isArriving } from '../../model/move/live.ts';
 import { isLeaving, streamOf } from '../../model/move/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolNames } from '../../model/volume/pool.ts';
-import { type HostVolume, madeAt } from '../../model/volume/volume.ts';
+import { createdIndexOf, type HostVolume } from '../../model/volume/volume.ts';
 import type { FoundVolumes, ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { volumeImageOn } from '../images/start-blocker.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ChangeCommand, type ChangeInput, reconcileChanges } from './changes.ts';
-import { type CopyCommand, hasRunWithCopy, hostVolume, isWanted, offer, reconcileCopies } from './copies.ts';
+import { type CopyCommand, hasRunWithCopy, hostVolume, isCopyWanted, offer, reconcileCopies } from './copies.ts';
 import { type PoolMoveCommand, type PoolMoveFacts, reconcilePoolMoves } from './pool-moves.ts';
 import { type TransferInput, transferStep } from './transfer.ts';
 
@@ -39,7 +43,7 @@ export interface VolumeProposal {
 
 /** Input of a reconciliation. */
 export interface VolumeInput extends TransferInput, ChangeInput, Pick<FoundVolumes, 'failed' | 'unreadable'> {
-  /** Whether the disk usage of a volume may be reported again. */
+  /** Whether the disk usage of a volume may be reported again, now that it has changed by `change` bytes. */
   readonly mayReport: (uid: string, change: number, sizeMib: number) => boolean;
   /** Whether a disk has a volume with this uid, even with the mark of another cluster or host. */
   readonly isFound?: (uid: string) => boolean;
@@ -61,16 +65,17 @@ type Report = Extract<Command, { type: 'volumeReport' }>['reports'][number];
 
 /** Whether nobody needs a volume that was found here. */
 function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume): boolean {
-  const known = volumeOf(state, found.uid);
-  if (known === undefined) return found.epoch === 0 && !isLostOrUnapplied(state, madeAt(found.uid));
-  const { volume } = known;
+  const recorded = volumeOf(state, found.uid);
+  if (recorded === undefined) return found.epoch === 0 && !isLostOrUnapplied(state, createdIndexOf(found.uid));
+  const { volume } = recorded;
   if (volume.place?.hostId === hostId) return false;
-  // The host that has the volume may be this one, with its former id.
+  // The recorded host has left the cluster. It may be this very host, which has joined again with a new id.
   if (volume.place !== undefined && state.host(volume.place.hostId) === undefined) return false;
   if (volume.former?.hostId === hostId) return false;
   if (volume.place === undefined || found.epoch > volume.writer) return false;
   // The volume may have moved here in the time that a recovery has lost. Then no other host has this data.
   if (isLostOrUnapplied(state, found.epoch)) return false;
+  // Delete an older image. One with the same epoch goes only if the volume got its place after the last recovery.
   return found.epoch < volume.writer || !isBeforeRecovery(state, volume.place.since);
 }
 
@@ -79,6 +84,7 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
  * the copy or, for a volume that was copied without a VM, until the new host has found the copy.
  */
 function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): boolean {
+  // `alone` means that the volume was moved without a VM. A reported `usedBytes` shows that the new host has found it.
   if (volume.place?.alone === true && volume.usedBytes !== undefined && !volume.missing) return false;
   return vm === undefined ? !('deleting' in volume && volume.deleting === true) : !hasRunWithCopy(vm);
 }
@@ -87,7 +93,7 @@ function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>)
  * Whether a live migration is bringing the volume to this host. The receiving QEMU may reopen the copy, so not even its
  * name may change.
  */
-function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
+function isReceivedLive(state: ClusterState, hostId: number, uid: string): boolean {
   const vm = volumeOf(state, uid)?.vm;
   return vm !== undefined && (streamOf(vm)?.targetId === hostId || isArriving(vm));
 }
@@ -106,7 +112,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   restoreAndGrow(input, steps);
   steps.proposals.push(...usageReports(input));
   removeLeftOvers(input, steps);
-  const actions = firstPerVolume(steps.actions).filter(({ volume }) => !isReceived(state, hostId, volume.uid));
+  const actions = firstPerVolume(steps.actions).filter(({ volume }) => !isReceivedLive(state, hostId, volume.uid));
   return { actions, proposals: steps.proposals };
 }
 
@@ -121,18 +127,18 @@ function createVolumes(input: VolumeInput, steps: VolumeReconciliation, vm: Vm):
   const { state, hostId, observed } = input;
   if (vm.assignment === null || vm.deleting || isLeaving(vm)) return;
   const { epoch } = vm.assignment;
-  const made: string[] = [];
+  const createdUids: string[] = [];
   for (const volume of vmVolumes(vm)) {
     if (volume.created || volume.place?.hostId !== hostId) continue;
     if (isForMirror(state, volume)) continue;
     const image = volumeImageOn(state, vm, volume.name, hostId);
-    if (observed.has(volume.uid)) made.push(volume.uid);
+    if (observed.has(volume.uid)) createdUids.push(volume.uid);
     else if (image !== undefined)
       offer(input, steps, { type: 'create', volume: hostVolume(volume), ...(image && { image }) });
   }
-  if (made.length === 0) return;
+  if (createdUids.length === 0) return;
   const { name, uid } = vm;
-  const command = { type: 'volumesCreated', hostId, name, uid, epoch, volumes: made } as const;
+  const command = { type: 'volumesCreated', hostId, name, uid, epoch, volumes: createdUids } as const;
   steps.proposals.push({ key: `volumesCreated/${uid}`, command });
 }
 
@@ -154,7 +160,7 @@ function moveBetweenPools(input: VolumeInput, steps: VolumeReconciliation): void
  * Returns the volume with the pool in which its image was found. An old image may be left in a pool that the volume has
  * moved out of.
  */
-function imageOf({ observed }: VolumeInput, volume: HostVolume): HostVolume {
+function withFoundPool({ observed }: VolumeInput, volume: HostVolume): HostVolume {
   return { ...hostVolume(volume), pool: observed.get(volume.uid)?.pool ?? volume.pool };
 }
 
@@ -165,7 +171,7 @@ function removeDeleted(input: VolumeInput, steps: VolumeReconciliation): void {
     const { uid } = volume;
     if (volume.poolMove !== undefined) continue;
     if (isOnDisk(input, uid) || copies.has(uid))
-      offer(input, steps, { type: 'remove', volume: imageOf(input, volume) });
+      offer(input, steps, { type: 'remove', volume: withFoundPool(input, volume) });
     else reportRemoved(input, steps, volume);
   }
 }
@@ -173,10 +179,10 @@ function removeDeleted(input: VolumeInput, steps: VolumeReconciliation): void {
 /** Removes the originals of volumes that have moved to another host. */
 function removeCopySources(input: VolumeInput, steps: VolumeReconciliation): void {
   const { state, hostId } = input;
-  for (const uid of state.indexes.formerOn(hostId)) {
+  for (const uid of state.indexes.oldCopiesOn(hostId)) {
     const found = volumeOf(state, uid);
     if (found?.volume.former?.hostId !== hostId || isNewestKnown(found)) continue;
-    if (isOnDisk(input, uid)) removeOld(input, steps, imageOf(input, found.volume));
+    if (isOnDisk(input, uid)) removeOld(input, steps, withFoundPool(input, found.volume));
     else reportRemoved(input, steps, found.volume);
   }
 }
@@ -200,7 +206,7 @@ function removeLeftOvers(input: VolumeInput, steps: VolumeReconciliation): void 
 function removeOld(input: VolumeInput, steps: VolumeReconciliation, volume: Pick<HostVolume, 'uid' | 'pool'>): void {
   const { state, hostId, copies } = input;
   const copy = copies.get(volume.uid);
-  if (copy === undefined || !isWanted(state, hostId, copy)) offer(input, steps, { type: 'remove', volume });
+  if (copy === undefined || !isCopyWanted(state, hostId, copy)) offer(input, steps, { type: 'remove', volume });
 }
 
 function isOnDisk({ observed, unreadable = [] }: VolumeInput, uid: string): boolean {
@@ -235,7 +241,7 @@ function* newlyMissing(input: VolumeInput): Generator<Report> {
 }
 
 /** Yields a report for each missing volume whose image is back, although the host cannot read it yet. */
-function* backUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Generator<Report> {
+function* returnedButUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Generator<Report> {
   for (const uid of unreadable) {
     const volume = volumeOf(state, uid)?.volume;
     if (volume?.missing && volume.place?.hostId === hostId) yield { uid, epoch: 0, usedBytes: 0 };
@@ -245,20 +251,21 @@ function* backUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Gener
 /** Returns the reports about the volumes on this host: disk usage, last writer, and whether they are missing. */
 function usageReports(input: VolumeInput): VolumeProposal[] {
   const { state, hostId, observed, mayReport } = input;
-  const reports = [...newlyMissing(input), ...backUnreadable(input)];
+  const reports = [...newlyMissing(input), ...returnedButUnreadable(input)];
   for (const { uid, epoch, usedBytes, isNearlyFull } of observed.values()) {
     const { volume: known, vm } = volumeOf(state, uid) ?? {};
     if (known?.place === undefined || !known.created) continue;
     const isHere = known.place.hostId === hostId;
-    const isBack = known.place.host === state.host(hostId)?.name && state.host(known.place.hostId) === undefined;
-    if (!isHere && !isBack) continue;
+    // The volume is recorded on this host's name, but under the id that it had before it left and joined again.
+    const isOnFormerId = known.place.host === state.host(hostId)?.name && state.host(known.place.hostId) === undefined;
+    if (!isHere && !isOnFormerId) continue;
     const change = Math.abs(usedBytes - (known.usedBytes ?? 0));
-    const isNew = epoch > known.writer || known.usedBytes === undefined || known.missing || isBack;
+    const hasNews = epoch > known.writer || known.usedBytes === undefined || known.missing || isOnFormerId;
     // A restore may follow a stop, and needs to know how much data it keeps.
-    const isFinal = vm?.status.phase === 'stopped' && change >= MIB;
+    const hasChangedUntilStop = vm?.status.phase === 'stopped' && change >= MIB;
     if (
-      isNew ||
-      isFinal ||
+      hasNews ||
+      hasChangedUntilStop ||
       isNearlyFull !== known.isNearlyFull ||
       (change > 0 && mayReport(uid, change, known.sizeMib))
     )

@@ -1,5 +1,6 @@
 /**
- * Decides which other host may read a volume's data: only the target of its move, and only while nobody writes to it.
+ * Decides which other host may read a volume's data: only the target of its move to another host, and only while nobody
+ * writes to it. A move is identified by the log index that began it.
  */
 
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -43,11 +44,11 @@ export function servedVolume(host: ServingHost, readerId: number, { uid, move }:
   const found = volumeOf(host.state, uid);
   if (found === undefined) return { ok: false, message: `volume ${uid} is not known here` };
   const { volume, vm } = found;
-  const why =
+  const refusal =
     vm === undefined
       ? detachedRefusal(host, readerId, volume, move)
       : attachedRefusal(host, readerId, volume, vm, move);
-  const message = why ?? inUseProblem({ ...host, observed: host.observed ?? [] }, uid, vm);
+  const message = refusal ?? inUseProblem({ ...host, observed: host.observed ?? [] }, uid, vm);
   return message === undefined ? { ok: true, volume: hostVolume(volume) } : { ok: false, message };
 }
 

@@ -1,7 +1,8 @@
 /**
  * Decides whether a VM may start with the volumes on its host. If an image is missing, a runner would create a new,
- * empty one. So a VM starts only after each volume was found, its creation is in the log, and its image is stamped with
- * the epoch of its last writer.
+ * empty one. So a VM starts only after each volume was found, its creation is in the log, and its image is up to date.
+ * For that, the epoch stored beside the image must be at least the volume's `writer`, the epoch of its last writer
+ * according to the log.
  */
 
 import { restoreAdvice } from '../../machine/backup/record.ts';
@@ -69,9 +70,9 @@ export function volumeProblem(
 /** Why a VM must not start with a volume that is being restored; undefined for other volumes. */
 export function originBlocker(state: ClusterState, vm: Vm, volume: VmVolume): StartBlocker | undefined {
   if (volume.origin === undefined) return undefined;
-  const gone = originProblem(state, volume);
-  if (gone !== undefined) {
-    const message = `volume ${volume.name} cannot be restored, because ${gone}, or, ${recreateAdvice(vm.name, volume.name)}`;
+  const sourceProblem = originProblem(state, volume);
+  if (sourceProblem !== undefined) {
+    const message = `volume ${volume.name} cannot be restored, because ${sourceProblem}, or, ${recreateAdvice(vm.name, volume.name)}`;
     return { phase: 'failed', reason: 'RestoreFailed', message };
   }
   if (volume.problem !== undefined) return { phase: 'failed', reason: 'RestoreFailed', message: volume.problem };
@@ -87,6 +88,7 @@ function poolMoveBlocker(
 ): StartBlocker | undefined {
   const { name, poolMove } = volume;
   const arrived = image !== undefined && hasArrived(volume, image, state.index) ? image : undefined;
+  // The new pool is the one in which the moved image was found, or else the target of a move in its step `switch`.
   const { pool } = arrived ?? (poolMove?.step === 'switch' ? poolMove : {});
   if (pool === undefined) return undefined;
   const failure = failed?.find((one) => one.pool === pool);
@@ -96,6 +98,7 @@ function poolMoveBlocker(
   return { phase: 'failed', reason: 'VolumeMissing', message };
 }
 
+/** Returns why one volume keeps its VM from starting, if it does. */
 function blockerOf(
   state: ClusterState,
   vm: Vm,
@@ -111,7 +114,8 @@ function blockerOf(
     if (failure !== undefined) return { phase: 'failed', reason: failure.reason, message: failure.message };
     return { phase: 'building', reason: 'CreatingVolumes', message: `creates its volume ${volume.name}` };
   }
-  // A `release` action that the log has abandoned may still be writing to the VM's directory.
+  // A `declared` volume holds data that the guest's own configuration names. A `release` action copies that data back
+  // to the VM's directory, and may still be writing although the log has abandoned it.
   if (
     volume.declared !== undefined &&
     (volume.origin ?? volume.poolMove) === undefined &&
@@ -140,9 +144,9 @@ function blockerOf(
   if (switching !== undefined) return switching;
   // An image in another pool is one that the volume has left.
   const found = image?.pool === volume.pool ? image : undefined;
-  const failed = view.failed?.find(({ pool }) => pool === volume.pool);
-  if (found === undefined && failed !== undefined) {
-    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failed.message}. Bring it back, or, ${recreateAdvice(vm.name, volume.name)}`;
+  const failedPool = view.failed?.find(({ pool }) => pool === volume.pool);
+  if (found === undefined && failedPool !== undefined) {
+    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failedPool.message}. Bring it back, or, ${recreateAdvice(vm.name, volume.name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   if (found === undefined && view.unreadable?.includes(volume.uid) === true) {
@@ -150,8 +154,8 @@ function blockerOf(
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.
-  const grows = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
-  if (grows && view.failure(volume.uid) === undefined) {
+  const mustGrow = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
+  if (mustGrow && view.failure(volume.uid) === undefined) {
     return { phase: 'building', reason: 'GrowingVolumes', message: `enlarges its volume ${volume.name}` };
   }
   const problem = volumeProblem(vm.name, volume, found, place.host);

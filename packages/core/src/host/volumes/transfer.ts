@@ -19,7 +19,7 @@ export type TransferStep =
   | { readonly action: VolumeAction }
   | { readonly report: VolumeCommand<'vmVolumesTransferred'> };
 
-function isDone({ observed }: TransferInput, { type, index }: VolumeTransfer, { uid }: VmVolume): boolean {
+function isTransferred({ observed }: TransferInput, { type, index }: VolumeTransfer, { uid }: VmVolume): boolean {
   return type === 'adopt' ? observed.has(uid) : observed.get(uid)?.released === index;
 }
 
@@ -34,8 +34,9 @@ export function transferStep(input: TransferInput, vm: Vm): TransferStep | undef
   if (transfer === undefined || vm.deleting) return undefined;
   if (status.reason !== TRANSFERRING || status.observedGeneration !== vm.generation) return undefined;
   const report = { type: 'vmVolumesTransferred', hostId, name, index: transfer.index } as const;
-  const next = vmVolumes(vm).find((one) => transfer.volumes.includes(one.uid) && !isDone(input, transfer, one));
+  const next = vmVolumes(vm).find((one) => transfer.volumes.includes(one.uid) && !isTransferred(input, transfer, one));
   if (next === undefined) return { report };
+  // A copy from another host must first be put in place as the volume.
   if (copyToAccept(next, hostId, copies) !== undefined) return undefined;
   const subject = { volume: hostVolume(next), vm: name };
   const action: VolumeAction =

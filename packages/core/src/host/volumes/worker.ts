@@ -1,4 +1,4 @@
-/** The worker for a host's volumes. */
+/** The worker that runs the reconciler of a host's volumes, starts its actions, and proposes its reports. */
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
@@ -17,9 +17,9 @@ import type {
 import { type ActionFailure, Attempts } from '../attempts.ts';
 import { ownVolumes } from '../marks.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
-import type { CopyTrouble } from './copies.ts';
+import type { CopyFailure } from './copies.ts';
 import { type HostDisks, inUseProblem } from './guest-volumes.ts';
-import { trueImage } from './pool-moves.ts';
+import { authoritativeImage } from './pool-moves.ts';
 import { reconcileVolumes } from './reconcile.ts';
 import type { VolumeView } from './start-blocker.ts';
 
@@ -27,7 +27,7 @@ import type { VolumeView } from './start-blocker.ts';
  * Shortest time in ms between two reports of a volume's disk usage, and the smallest change as a fraction of its size.
  */
 const REPORT_MS = 30_000;
-const REPORT_PART = 1 / 64;
+const REPORT_MIN_FRACTION = 1 / 64;
 /** Time in ms after which even a smaller change is reported. */
 const REPORT_LATE_MS = 600_000;
 
@@ -42,25 +42,26 @@ function purposeOf(action: VolumeAction): string {
   return 'move' in action ? `${action.type}/${action.move}` : action.type;
 }
 
-/** One action at a time for each volume. */
+/** Runs one action at a time for each volume, except that a `discard` may abort a copy to another pool. */
 export class VolumeWorker extends Worker<'volumes', VolumeAction> implements VolumeView {
-  readonly #attempts = new Attempts<Omit<CopyTrouble, 'attempts'>>();
+  readonly #attempts = new Attempts<Omit<CopyFailure, 'attempts'>>();
   /**
    * Actions that have just succeeded. They must not repeat at once if the next observation does not show their effect.
    */
   readonly #successes = new Attempts<object>();
+  /** When the disk usage of each volume was last reported, by uid. */
   readonly #reportedMs = new Map<string, number>();
   /** When progress was last reported, by uid of the moving VM or volume. */
   readonly #progressReportedMs = new Map<string, number>();
-  /** The moves to another pool whose copy is ready, by uid of the volume. */
-  readonly #copied = new Map<string, number>();
+  /** By uid of the volume: the log index of the move to another pool whose copy is ready. */
+  readonly #readyPoolCopies = new Map<string, number>();
   /** Everything on the disks, whoever left it; null before the first observation. */
   #found: FoundVolumes | null = null;
   /** The found volumes that belong to this host, by uid. */
   #observed: ReadonlyMap<string, ObservedVolume> | null = null;
   #copies: ReadonlyMap<string, ObservedCopy> = new Map();
   #guests: readonly ObservedVm[] | null = null;
-  #others: number | null = null;
+  #foreignCount: number | null = null;
   /** Without a quorum, the worker only observes the volumes, which restarting VMs need. */
   protected override readonly schedule: Schedule = { runsAlone: true };
 
@@ -70,7 +71,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
 
   /** Number of foreign volumes; null before the first observation. */
   get others(): number | null {
-    return this.#others;
+    return this.#foreignCount;
   }
 
   get copies(): ReadonlyMap<string, ObservedCopy> {
@@ -99,16 +100,16 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
    * log knows stays.
    */
   poolFacts(atStart: readonly PoolFacts[], host: Host, wallMs: number): PoolFacts[] {
-    return atStart.map((old) => {
-      const facts = this.#found?.measured?.find(({ name }) => name === old.name) ?? old;
-      const known = poolFailure(host, old.name);
+    return atStart.map((initial) => {
+      const facts = this.#found?.measured?.find(({ name }) => name === initial.name) ?? initial;
+      const known = poolFailure(host, initial.name);
       const message =
-        this.#found === null ? known?.message : this.failed?.find(({ pool }) => pool === old.name)?.message;
+        this.#found === null ? known?.message : this.failed?.find(({ pool }) => pool === initial.name)?.message;
       if (message !== undefined)
         return { ...facts, failure: { message: message.slice(0, POOL_TEXT_MAX), sinceMs: known?.sinceMs ?? wallMs } };
-      const { health } = this.#found?.unsound?.find(({ pool }) => pool === old.name) ?? {};
-      const low = this.#found?.low?.find(({ pool }) => pool === old.name)?.space;
-      const isFull = this.#found?.full?.includes(old.name);
+      const { health } = this.#found?.unsound?.find(({ pool }) => pool === initial.name) ?? {};
+      const low = this.#found?.low?.find(({ pool }) => pool === initial.name)?.space;
+      const isFull = this.#found?.full?.includes(initial.name);
       return { ...facts, ...(isFull && { isFull }), ...(low && { low }), ...(health && { health }) };
     });
   }
@@ -134,8 +135,8 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     if (action === undefined) return;
     const { uid } = action.volume;
     const fields = { volume: uid, action: action.type };
-    if (outcome.ok && action.type === 'copyToPool') this.#copied.set(uid, action.move);
-    else this.#copied.delete(uid);
+    if (outcome.ok && action.type === 'copyToPool') this.#readyPoolCopies.set(uid, action.move);
+    else this.#readyPoolCopies.delete(uid);
     if (outcome.ok) {
       this.#attempts.delete(uid);
       if (action.type !== 'grow') this.#successes.record(uid, purposeOf(action), nowMs, {});
@@ -155,16 +156,16 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   protected reconcile({ state, current, nowMs }: Turn): void {
     if (this.#found === null) return;
     const running = this.lanes(({ volume }) => volume.uid);
-    const twins: ObservedVolume[] = [];
+    const duplicateImages: ObservedVolume[] = [];
     this.#observed = ownVolumes(state, this.host.id, this.#found.volumes, (one, other) => {
-      const chosen = trueImage(state, one, other);
-      twins.push(chosen === one ? other : one);
+      const chosen = authoritativeImage(state, one, other);
+      duplicateImages.push(chosen === one ? other : one);
       return chosen;
     });
     this.#copies = ownVolumes(state, this.host.id, this.#found.copies);
     const { volumes, copies, failed = [], unreadable = [] } = this.#found;
-    const found = volumes.length + copies.length;
-    this.#others = found - this.#observed.size - twins.length - this.#copies.size;
+    const foundCount = volumes.length + copies.length;
+    this.#foreignCount = foundCount - this.#observed.size - duplicateImages.length - this.#copies.size;
     if (!current) return;
     const { actions, proposals } = reconcileVolumes({
       state,
@@ -176,10 +177,14 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
       isFound: (uid) => volumes.some((one) => one.uid === uid),
       poolMoves: {
         guests: this.#guests,
-        twins,
+        twins: duplicateImages,
         isRunning: (uid) => running.has(uid),
-        isCopied: (uid, move) => this.#copied.get(uid) === move,
+        isCopied: (uid, move) => this.#readyPoolCopies.get(uid) === move,
       },
+      /**
+       * An action waits for a running one (but a `discard` may abort a `copyToPool`), and for its back-off. A removal
+       * also waits while a guest uses the volume.
+       */
       isBusy: (uid, action) =>
         (running.has(uid) && !(action.type === 'discard' && running.get(uid)?.type === 'copyToPool')) ||
         (action.type === 'remove' && this.#isInUse(state, uid)) ||
@@ -204,7 +209,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     }
     const busy = this.lanes(({ volume }) => volume.uid);
     this.#successes.forget((uid, { notBeforeMs }) => !busy.has(uid) && nowMs >= notBeforeMs);
-    this.#forget(state);
+    this.#forgetGoneVolumes(state);
   }
 
   /** Whether a guest still uses the volume. After a recovery, the log may delete such a volume. */
@@ -217,19 +222,19 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   #mayReport(uid: string, change: number, sizeMib: number, nowMs: number): boolean {
     const sinceMs = nowMs - (this.#reportedMs.get(uid) ?? Number.NEGATIVE_INFINITY);
     if (sinceMs >= REPORT_LATE_MS) return true;
-    return sinceMs >= REPORT_MS && change >= sizeMib * 1_048_576 * REPORT_PART;
+    return sinceMs >= REPORT_MS && change >= sizeMib * 1_048_576 * REPORT_MIN_FRACTION;
   }
 
-  #forget(state: ClusterState): void {
+  #forgetGoneVolumes(state: ClusterState): void {
     const isGone = (uid: string): boolean => !this.#observed?.has(uid) && volumeOf(state, uid) === undefined;
     this.#attempts.forget(isGone);
     for (const uid of this.#reportedMs.keys()) if (isGone(uid)) this.#reportedMs.delete(uid);
-    for (const uid of this.#copied.keys()) if (!this.#copies.has(uid)) this.#copied.delete(uid);
+    for (const uid of this.#readyPoolCopies.keys()) if (!this.#copies.has(uid)) this.#readyPoolCopies.delete(uid);
     if (this.#progressReportedMs.size === 0) return;
-    const coming = new Set([...state.vmsMovingTo(this.host.id)].map((vm) => vm.uid));
+    const incomingVms = new Set([...state.vmsMovingTo(this.host.id)].map((vm) => vm.uid));
     for (const uid of this.#progressReportedMs.keys()) {
       const moving = state.table('volume').get(uid)?.moving ?? volumeOf(state, uid)?.volume.poolMove;
-      if (!coming.has(uid) && moving === undefined) this.#progressReportedMs.delete(uid);
+      if (!incomingVms.has(uid) && moving === undefined) this.#progressReportedMs.delete(uid);
     }
   }
 }

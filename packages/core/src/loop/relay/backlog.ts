@@ -7,11 +7,11 @@ import type { RelayParts } from './parts.ts';
  * The missing entries must be this many times the size of the state, because a snapshot leaves a gap in the agent's
  * audit log.
  */
-const FACTOR = 2;
+const BACKLOG_FACTOR = 2;
 /** Measuring stops at this size, because it would delay leases. For a larger state, the log is always preferred. */
 const STATE_BYTES_MAX = 2 * 1024 * 1024;
 /** Time in ms for which one measurement counts. */
-const KEPT_MS = 10_000;
+const MEASUREMENT_VALID_MS = 10_000;
 
 /** Caches, for one relay, the index below which a snapshot is preferred. */
 export class Backlog {
@@ -24,8 +24,8 @@ export class Backlog {
   }
 
   /** Returns the index below which an agent's backlog is long. An agent that lacks this entry should get a snapshot. */
-  longBefore(nowMs: number): LogIndex {
-    if (nowMs - this.#measuredMs >= KEPT_MS) {
+  snapshotThreshold(nowMs: number): LogIndex {
+    if (nowMs - this.#measuredMs >= MEASUREMENT_VALID_MS) {
       this.#measuredMs = nowMs;
       this.#index = this.#measure();
     }
@@ -38,6 +38,6 @@ export class Backlog {
       bytes += key.length + value.length;
       if (bytes > STATE_BYTES_MAX) return 0;
     }
-    return this.#parts.consensus.indexLeaving(FACTOR * bytes);
+    return this.#parts.consensus.indexLeaving(BACKLOG_FACTOR * bytes);
   }
 }

@@ -1,13 +1,14 @@
 /**
  * Chooses the relay of an agent. The agent also stays connected to a spare relay, because after a failure no server
- * could accept hundreds of new connections before the leases end.
+ * could accept hundreds of new connections before the leases end. A "review" is the periodic check that moves the agent
+ * to the best two relays.
  */
 
 import { recordHash } from '../../machine/state/record-hash.ts';
 import { NONE, type NodeId } from '../../raft/types.ts';
 
 /** Time in ms for which a failure counts against a relay. */
-export const FAILED_MS = 30_000;
+export const FAILURE_MEMORY_MS = 30_000;
 
 /** What an agent knows about the relays. Times are monotonic. */
 export interface RelayView {
@@ -62,10 +63,10 @@ export class RelayChoice {
   /** The relay in use does not answer. Takes the spare, or connects to one more relay if that has failed too. */
   failed(view: RelayView): void {
     this.#failedMs.set(this.relay, view.nowMs);
-    this.#noteUnconnected(view);
+    this.#failUnconnected(view);
     if (this.linked.every((id) => this.#hasFailed(id, view))) {
-      const further = this.#byFailure(this.#ranked(view).filter((id) => !this.linked.includes(id)));
-      this.linked = [...this.linked, ...further.slice(0, 1)];
+      const unlinked = this.#byFailure(this.#ranked(view).filter((id) => !this.linked.includes(id)));
+      this.linked = [...this.linked, ...unlinked.slice(0, 1)];
     }
     this.#takeNext(view);
   }
@@ -85,9 +86,12 @@ export class RelayChoice {
     this.linked = kept.some((id) => id !== view.leader) ? kept : [...kept, ...others.slice(0, 1)];
   }
 
-  /** Moves towards the two best relays. No connection is dropped before both are connected. */
+  /**
+   * Moves towards the two best relays. No connection is dropped before both are connected. With `linksAll`, the agent
+   * connects to every relay.
+   */
   review(view: RelayView, linksAll = false): void {
-    this.#noteUnconnected(view);
+    this.#failUnconnected(view);
     const isOpen = (id: NodeId): boolean => view.connected.has(id);
     const best = this.#bestTwo(view);
     const works = (id: NodeId): boolean => isOpen(id) && view.isReachable(id) && !this.#hasFailed(id, view);
@@ -96,7 +100,7 @@ export class RelayChoice {
     this.linked = [...new Set([this.relay, ...best, ...(linksAll ? view.relays : kept)])];
   }
 
-  #noteUnconnected({ connected, nowMs }: RelayView): void {
+  #failUnconnected({ connected, nowMs }: RelayView): void {
     for (const id of this.linked) if (!connected.has(id)) this.#failedMs.set(id, nowMs);
   }
 
@@ -105,7 +109,7 @@ export class RelayChoice {
   }
 
   #hasFailed(id: NodeId, { nowMs }: RelayView): boolean {
-    return nowMs - (this.#failedMs.get(id) ?? Number.NEGATIVE_INFINITY) < FAILED_MS;
+    return nowMs - (this.#failedMs.get(id) ?? Number.NEGATIVE_INFINITY) < FAILURE_MEMORY_MS;
   }
 
   /** Sorts relays so that the one with the latest failure comes last. */
@@ -124,16 +128,19 @@ export class RelayChoice {
   }
 
   /**
-   * Sorts the relays, best first. The leader is the last of the working ones. Among the others, a spare should be in a
-   * different zone from `relay`, and then a hash spreads the agents.
+   * Sorts the relays, best first: reachable ones, then the leader, then unreachable ones, then those that have failed
+   * and are not connected. Among equals, a spare should be in a different zone from `relay`, and then a hash spreads
+   * the agents.
    */
   #ranked(view: RelayView, relay = NONE): NodeId[] {
-    const isNear = (id: NodeId): number => Number(view.zoneOf(id) === view.zoneOf(relay));
-    const flaws = (id: NodeId): number => {
+    const sameZonePenalty = (id: NodeId): number => Number(view.zoneOf(id) === view.zoneOf(relay));
+    const penalty = (id: NodeId): number => {
       if (!view.connected.has(id) && this.#hasFailed(id, view)) return 3;
       return view.isReachable(id) ? Number(id === view.leader) : 2;
     };
     const hash = (id: NodeId): number => recordHash('relay', [this.#hostId, id]);
-    return view.relays.toSorted((a, b) => flaws(a) - flaws(b) || isNear(a) - isNear(b) || hash(a) - hash(b));
+    return view.relays.toSorted(
+      (a, b) => penalty(a) - penalty(b) || sameZonePenalty(a) - sameZonePenalty(b) || hash(a) - hash(b),
+    );
   }
 }

@@ -1,6 +1,8 @@
 /**
- * An agent's side of a relay. The relay confirms each heartbeat after a linearizable read. So one timeout covers a relay
- * that is dead, cut off from the leader, or behind with the log.
+ * An agent's side of a relay. The agent sends numbered heartbeats ("beats"), and the relay confirms each one after a
+ * linearizable read. So one timeout covers a relay that is dead, cut off from the leader, or behind with the log.
+ *
+ * The agent stays connected to a second, "spare" relay. A "review" is the periodic check of which relays it uses.
  */
 
 import { backoffDelay } from '../../base/backoff.ts';
@@ -13,13 +15,16 @@ import { GIVE_UP_MS } from '../snapshot-sender.ts';
 import { RelayChoice, type RelayView } from './choice.ts';
 import type { RelayParts } from './parts.ts';
 
-/** Maximum time in ms between two heartbeats. Each goes out with a renewal, so it must come just before that is due. */
+/**
+ * Maximum time in ms between two heartbeats. A renewal of the lease goes out with each, so a heartbeat must come just
+ * before that renewal is due.
+ */
 const BEAT_MS = 1_400;
 /** Time in ms between two messages to a spare relay, which show whether its connection still works. */
 export const SPARE_MS = 10_000;
 /** Maximum wait in ms for a confirmation. */
-const PATIENCE_MAX_MS = 10_000;
-/** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
+const CONFIRM_TIMEOUT_MAX_MS = 10_000;
+/** Mean time in ms between two reviews. It grows with the cluster, so that servers get new connections slowly. */
 const REVIEW_MS = { least: 2_000, perHost: 30 };
 /**
  * Extra time in ms before the next review while a relay is being dialled, because that review counts a missing
@@ -32,10 +37,10 @@ const DIAL_MS = 5_000;
  */
 const QUICK_BEATS = 2;
 /**
- * Up to this multiple of `directHosts`, an agent connects to all relays. Such a cluster may soon shrink and use none,
- * and a distant agent could not dial the leader within its lease then.
+ * Up to this multiple of `directHosts` (the largest cluster without relays), an agent connects to all relays. Such a
+ * cluster may soon shrink and use none, and a distant agent could not dial the leader within its lease then.
  */
-const NEARLY_SMALL = 1.25;
+const LINK_ALL_FACTOR = 1.25;
 /** A gap of this many ms between two ticks means that this host itself has paused. */
 const PAUSE_MS = 400;
 /** From this many hosts, the agents are a "crowd": together they can overload a server. */
@@ -53,24 +58,27 @@ export class RelayClient {
   caughtUpMs: number;
   readonly #parts: RelayParts;
   readonly #connected: ReadonlySet<NodeId>;
+  /** When each unconfirmed heartbeat was sent, by its number. */
   readonly #sentMs = new Map<number, number>();
   #relays: readonly NodeId[] = [];
   #nowMs: number;
   #leader: NodeId;
   #confirmedMs: number;
   #roundTripMs = 0;
-  #beat = 0;
-  #beatMs = Number.NEGATIVE_INFINITY;
+  #lastBeat = 0;
+  #lastBeatMs = Number.NEGATIVE_INFINITY;
+  /** Since when a confirmation is awaited; null while none is. */
   #waitingSinceMs: number | null = null;
+  /** Timeouts since the last confirmation. */
   #failures = 0;
   #hasPaused = false;
   #quickBeats = 0;
-  #beatsAhead = 0;
+  #beatsWithHigherTerm = 0;
   #confirmedIndex = 0;
   /** The last piece of a snapshot, and when it first came. */
   #piece: { readonly index: LogIndex; readonly offset: number; readonly atMs: number } | undefined;
-  #reviewMs: number | undefined;
-  #spareMs = 0;
+  #nextReviewMs: number | undefined;
+  #nextSpareCheckMs = 0;
   /** The relay that got the last heartbeat, and the last applied index that was reported to it. */
   #reported = { relay: NONE, applied: 0 };
 
@@ -133,8 +141,8 @@ export class RelayClient {
     this.#hasPaused = !this.#hasPaused && nowMs - this.#nowMs >= PAUSE_MS;
     this.#nowMs = nowMs;
     if (this.#parts.consensus.applied.index >= this.#confirmedIndex) this.caughtUpMs = nowMs;
-    if (nowMs >= this.#spareMs) {
-      this.#spareMs = nowMs + SPARE_MS;
+    if (nowMs >= this.#nextSpareCheckMs) {
+      this.#nextSpareCheckMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#subscribe(id, { wants: 'nothing' });
     }
     // A lost agent dials all relays. In a crowd, it first waits for the connected relay, and dials only one more if
@@ -159,15 +167,15 @@ export class RelayClient {
       this.#reported.relay = relay;
       this.#restartHeartbeats();
     }
-    const hurries = this.#waitingSinceMs !== null && !this.isInCrowd;
-    const pauseMs = hurries ? Math.min(this.#everyMs, this.#patienceMs / 2) : this.#everyMs;
-    if (this.#nowMs - this.#beatMs >= pauseMs) {
-      this.#beatMs = this.#nowMs;
+    const retriesSooner = this.#waitingSinceMs !== null && !this.isInCrowd;
+    const pauseMs = retriesSooner ? Math.min(this.#beatIntervalMs, this.#patienceMs / 2) : this.#beatIntervalMs;
+    if (this.#nowMs - this.#lastBeatMs >= pauseMs) {
+      this.#lastBeatMs = this.#nowMs;
       this.#waitingSinceMs ??= this.#nowMs;
-      this.#sentMs.set(++this.#beat, this.#nowMs).delete(this.#beat - BEATS_KEPT);
+      this.#sentMs.set(++this.#lastBeat, this.#nowMs).delete(this.#lastBeat - BEATS_KEPT);
       // A host that gives itself leases must find a leader before that one gives its VMs away.
       for (const id of this.#parts.runsAlone() ? this.choice.linked : [relay])
-        this.#subscribe(id, { beat: this.#beat });
+        this.#subscribe(id, { beat: this.#lastBeat });
       this.#parts.renewLease();
     } else if (this.#parts.consensus.applied.index !== this.#reported.applied) this.#subscribe(relay, {});
   }
@@ -197,13 +205,16 @@ export class RelayClient {
     this.#leader = leader;
     if (this.isLost) this.#postponeSpare();
     this.#confirmedMs = this.#nowMs;
+    // Ignore the round trip if it may have waited for an election: there is a new leader, and no relay has timed out.
     this.#roundTripMs = isNewLeader && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
     this.#failures = 0;
     if (from === this.choice.relay) this.#waitingSinceMs = null;
-    const hasSlowed = !isNewLeader && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#everyMs;
+    const hasSlowed = !isNewLeader && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#beatIntervalMs;
     if (!hasSlowed || this.#awaitsSnapshot) this.choice.answered(from);
     else this.choice.answeredLate(from, this.#view);
-    if (this.#nowMs - sentMs < this.#everyMs / 3) this.#quickBeats++;
+    if (this.#nowMs - sentMs < this.#beatIntervalMs / 3) this.#quickBeats++;
+    // A slow beat resets a count that is still too short. A full count stays until the slowness is blamed on a relay
+    // that the agent has left.
     else if (this.#quickBeats < QUICK_BEATS || (hasSlowed && from !== this.choice.relay)) this.#quickBeats = 0;
     if (isNewLeader) this.#parts.leaderChanged(leader);
     this.#compareTerms(index, leader);
@@ -216,12 +227,12 @@ export class RelayClient {
    */
   #compareTerms(index: LogIndex, leader: NodeId): void {
     const { hostId, consensus } = this.#parts;
-    if (consensus.applied.term >= consensus.node.term) this.#beatsAhead = 0;
+    if (consensus.applied.term >= consensus.node.term) this.#beatsWithHigherTerm = 0;
     // A confirmation comes before its entries.
-    else if (consensus.applied.index >= this.#confirmedIndex) this.#beatsAhead++;
+    else if (consensus.applied.index >= this.#confirmedIndex) this.#beatsWithHigherTerm++;
     this.#confirmedIndex = index;
     // Just after an election, two confirmations may still be from the term before. Raft takes term 0 for a local message.
-    if (this.#beatsAhead < 3 || consensus.applied.term === 0) return;
+    if (this.#beatsWithHigherTerm < 3 || consensus.applied.term === 0) return;
     this.choice.linkAll(this.#view);
     // Raft answers a stale heartbeat with its term, once that is durable.
     consensus.node.step({
@@ -235,7 +246,7 @@ export class RelayClient {
   }
 
   /** Handles the entries that a relay has sent. After a gap, it asks for them again. */
-  fed(from: NodeId, { term, after, entries }: FeedMessage): void {
+  receiveEntries(from: NodeId, { term, after, entries }: FeedMessage): void {
     const { node } = this.#parts.consensus;
     if (after <= node.committed) node.learn(term, entries);
     else if (from === this.choice.relay) this.#subscribe(from, { wants: 'again' });
@@ -250,15 +261,15 @@ export class RelayClient {
   }
 
   #restartHeartbeats(): void {
-    this.#beatMs = Number.NEGATIVE_INFINITY;
+    this.#lastBeatMs = Number.NEGATIVE_INFINITY;
     this.#piece = undefined;
     this.#waitingSinceMs = this.#nowMs;
   }
 
   #review(): void {
-    if (this.#reviewMs !== undefined) {
-      if (this.#nowMs < this.#reviewMs) return;
-      this.choice.review(this.#view, this.#parts.state().hostCount <= this.#parts.directHosts * NEARLY_SMALL);
+    if (this.#nextReviewMs !== undefined) {
+      if (this.#nowMs < this.#nextReviewMs) return;
+      this.choice.review(this.#view, this.#parts.state().hostCount <= this.#parts.directHosts * LINK_ALL_FACTOR);
     }
     this.#planReview(this.choice.linked.every((id) => this.#connected.has(id)) ? 0 : DIAL_MS);
   }
@@ -275,9 +286,13 @@ export class RelayClient {
 
   #planReview(laterMs: number): void {
     const meanMs = Math.max(REVIEW_MS.least, this.#parts.state().hostCount * REVIEW_MS.perHost);
-    this.#reviewMs = this.#nowMs + laterMs + meanMs / 2 + this.#parts.random.below(meanMs);
+    this.#nextReviewMs = this.#nowMs + laterMs + meanMs / 2 + this.#parts.random.below(meanMs);
   }
 
+  /**
+   * Sends a relay this agent's applied index, with an optional heartbeat or read. `wants` asks for the `next` entries,
+   * for the missing ones `again`, or for `nothing`.
+   */
   #subscribe(to: NodeId, { wants = 'next', beat = 0, read = '' }: Partial<SubscribeMessage>): void {
     const applied = this.#parts.consensus.applied.index;
     if (wants !== 'nothing') this.#reported.applied = applied;
@@ -296,18 +311,19 @@ export class RelayClient {
   }
 
   /** Time in ms between two heartbeats. */
-  get #everyMs(): number {
+  get #beatIntervalMs(): number {
     return Math.min(BEAT_MS, renewEveryMs(leaseTimingOf(this.#parts.state().cluster?.settings)) - 100);
   }
 
   /**
    * How long to wait for a confirmation before the relay counts as failed, in ms. At first it is so short that two
-   * relays can fail within one lease, provided that few agents then dial a third. After that it grows, because there is
-   * no hurry and the servers may be busy. In a crowd, the first heartbeat to the next relay replaces a regular one.
+   * relays can fail within one lease, provided that few agents then dial a third. After more failures it grows, because
+   * there is no hurry and the servers may be busy. In a crowd it is at least a whole heartbeat interval, so that a
+   * change of relay causes no extra heartbeat.
    */
   get #patienceMs(): number {
-    const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * (this.isInCrowd ? 1 : 0.7), 2 * BEAT_MS]);
-    return Math.min(PATIENCE_MAX_MS, Math.max(usualMs, 2 * this.#roundTripMs));
+    const usualMs = backoffDelay(this.#failures - 2, [this.#beatIntervalMs * (this.isInCrowd ? 1 : 0.7), 2 * BEAT_MS]);
+    return Math.min(CONFIRM_TIMEOUT_MAX_MS, Math.max(usualMs, 2 * this.#roundTripMs));
   }
 
   get #view(): RelayView {

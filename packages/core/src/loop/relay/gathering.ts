@@ -11,6 +11,7 @@ import type { RelayParts } from './parts.ts';
 /** Minimum time in ms between two reports to the leader. */
 const GATHER_MS = 100;
 
+/** The heartbeat number and the read context that an agent wants confirmed; 0 and empty for none. */
 type Asked = Pick<SubscribeMessage, 'beat' | 'read'>;
 
 /** What one relay has gathered. It keeps only the latest of each agent. */
@@ -18,8 +19,8 @@ export class Gathering {
   readonly #parts: RelayParts;
   readonly #feeds: Feeds;
   #reports = new Map<NodeId, AgentReport>();
-  #asked = new Map<NodeId, Asked>();
-  #isDue = false;
+  #toConfirm = new Map<NodeId, Asked>();
+  #isConfirmDue = false;
   #isReading = false;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
@@ -31,9 +32,9 @@ export class Gathering {
   subscribe(id: NodeId, { applied, beat, read }: SubscribeMessage): void {
     this.#reports.set(id, { ...this.#reports.get(id), id, applied });
     if (beat === 0 && read === '') return;
-    const before = this.#asked.get(id);
-    this.#asked.set(id, { beat: beat || (before?.beat ?? 0), read: read || (before?.read ?? '') });
-    if (read !== '') this.#isDue = true;
+    const before = this.#toConfirm.get(id);
+    this.#toConfirm.set(id, { beat: beat || (before?.beat ?? 0), read: read || (before?.read ?? '') });
+    if (read !== '') this.#isConfirmDue = true;
   }
 
   /** Takes a renewal. False if its host does not use this relay. */
@@ -47,7 +48,7 @@ export class Gathering {
   takeReports(nowMs: number): AgentReport[] | undefined {
     if (this.#reports.size === 0 || nowMs - this.#reportedMs < GATHER_MS - 10) return undefined;
     this.#reportedMs = nowMs;
-    this.#isDue = true;
+    this.#isConfirmDue = true;
     const reports = [...this.#reports.values()];
     this.#reports = new Map();
     return reports;
@@ -55,11 +56,11 @@ export class Gathering {
 
   /** Confirms heartbeats and reads, after a read that has begun later than all of them. */
   run(): void {
-    if (!this.#isDue || this.#isReading) return;
-    this.#isDue = false;
-    const asked = this.#asked;
+    if (!this.#isConfirmDue || this.#isReading) return;
+    this.#isConfirmDue = false;
+    const asked = this.#toConfirm;
     if (asked.size === 0) return;
-    this.#asked = new Map();
+    this.#toConfirm = new Map();
     this.#isReading = true;
     this.#parts.read((outcome) => {
       this.#isReading = false;

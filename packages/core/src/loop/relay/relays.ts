@@ -1,6 +1,10 @@
 /**
- * In a large cluster, agents use a server as their relay, and not the leader (`docs/internals/decisions/relays.md`). This joins
- * the three parts that a host may have: agent, relay and leader. In a small cluster it does nothing.
+ * In a large cluster, agents use a server as their relay, and not the leader (`docs/internals/decisions/relays.md`).
+ * This file routes the messages of the three roles that a host may have: agent, relay and leader. In a small cluster it
+ * does nothing.
+ *
+ * An "introduction" is a list of the members that one host sends to another. "Renewals" and "grants" are the requests
+ * for a host's lease and the leader's answers. An agent is "stranded" if it reaches no relay.
  */
 
 import { memo } from '../../machine/state/memo.ts';
@@ -18,7 +22,7 @@ import { DIRECT, type Topology } from './topology.ts';
 /** Time in ms between two introductions to an agent that does not know yet that it should use a relay. */
 const INVITE_MS = 1_000;
 /** How many extra agents the leader, or a stranded agent, dials at a time, and for how long in ms. */
-const CALLS = { byLeader: 32, byAgent: 4, ms: 3_000 };
+const EXTRA_DIALS = { byLeader: 32, byAgent: 4, ms: 3_000 };
 
 const idsWithAddress = memo((state) =>
   [...state.hosts()].filter(({ addresses }) => addresses.length > 0).map(({ id }) => id),
@@ -28,17 +32,19 @@ const idsWithAddress = memo((state) =>
 export class Relays {
   /** Set while this host uses a relay. */
   client: RelayClient | undefined;
-  /** Set while this host leads a large cluster. */
+  /** Set while this host leads a large cluster. It queues the changes of users while the agents lag. */
   intake: Intake | undefined;
   readonly #parts: RelayParts;
   readonly #introductions: Introductions;
+  /** Passes the log on to the agents of this relay. */
   readonly #feeds: Feeds;
+  /** Batches the heartbeats, renewals and reads of those agents for the leader. */
   readonly #gathering: Gathering;
   readonly #connected = new Set<NodeId>();
   /** When each connected agent last showed that it uses relays. */
   readonly #subscribedMs = new Map<NodeId, number>();
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
-  readonly #via = new Map<NodeId, NodeId>();
+  readonly #relayByAgent = new Map<NodeId, NodeId>();
   #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
   /**
    * Hosts that treat this agent as a voter or a relay, and when each last asked. The agent must dial them to answer.
@@ -46,9 +52,9 @@ export class Relays {
   readonly #askedMs = new Map<NodeId, number>();
   #topology: Topology = DIRECT;
   #nowMs = 0;
-  #inviteMs = 0;
-  #callMs = 0;
-  #called: readonly NodeId[] = [];
+  #nextInviteMs = 0;
+  #nextDialMs = 0;
+  #dialledAgents: readonly NodeId[] = [];
 
   constructor(parts: RelayParts, introductions: Introductions) {
     this.#parts = parts;
@@ -83,7 +89,7 @@ export class Relays {
     switch (message.type) {
       case 'raft':
         if (message.message.type === 'MsgPreVote' && this.client?.isLost) this.#askedMs.set(from, this.#nowMs);
-        return message.message.type === 'MsgProp' ? this.#proposed(from, message.message) : message;
+        return message.message.type === 'MsgProp' ? this.#admitProposal(from, message.message) : message;
       case 'snapshotChunk':
         return message.isRelayed && this.client?.takesPiece(from, message) !== true ? undefined : message;
       case 'snapshotAck':
@@ -91,7 +97,7 @@ export class Relays {
         return message;
       case 'leaseRenew':
         if (this.#gathering.renewal(from, message)) return undefined;
-        this.#via.delete(from);
+        this.#relayByAgent.delete(from);
         return message;
       case 'members':
       case 'resync':
@@ -104,7 +110,8 @@ export class Relays {
     }
   }
 
-  #proposed(from: NodeId, message: MsgProp): Extract<PeerMessage, { type: 'raft' }> | undefined {
+  /** Returns the proposal without the entries that the intake holds back, or undefined if none is left. */
+  #admitProposal(from: NodeId, message: MsgProp): Extract<PeerMessage, { type: 'raft' }> | undefined {
     this.#feeds.sendNow(from);
     const { intake } = this;
     if (intake === undefined) return { type: 'raft', message };
@@ -116,9 +123,11 @@ export class Relays {
 
   #handle(from: NodeId, message: RelayMessage): void {
     if (message.type === 'confirm') this.client?.confirmed(from, message);
-    else if (message.type === 'feed') this.client?.fed(from, message);
-    else if (message.type === 'reports') this.#reported(from, message.reports);
-    else if (message.type === 'grants') this.#passOn(message);
+    else if (message.type === 'feed') this.client?.receiveEntries(from, message);
+    else if (message.type === 'reports') this.#handleReports(from, message.reports);
+    else if (message.type === 'grants') this.#forwardGrants(message);
+    // What remains is a `subscribe` message. A sender that should use no relay gets the members. Otherwise a server
+    // records the subscription, and an agent only answers heartbeats.
     else if (!this.#topology.relayed.has(from)) this.#introductions.greet(this.#parts.state(), from);
     else if (this.client === undefined) {
       this.#subscribedMs.set(from, this.#nowMs);
@@ -137,7 +146,7 @@ export class Relays {
 
   /** Sends a renewal or a grant, through a relay where there is one. */
   send(to: NodeId, message: PeerMessage): void {
-    const via = this.#via.get(to);
+    const via = this.#relayByAgent.get(to);
     if (message.type === 'leaseGrant' && via !== undefined) {
       const grants = this.#grants.get(via) ?? [];
       grants.push({ to, grant: message });
@@ -156,11 +165,11 @@ export class Relays {
     if (this.#topology === DIRECT || this.#parts.consensus.node.role !== 'leader') this.intake = undefined;
     this.intake?.tick(nowMs);
     if (this.#topology === DIRECT) return;
-    if (this.client === undefined && nowMs >= this.#inviteMs) this.#invite();
-    if (nowMs >= this.#callMs) this.#dialAgents();
+    if (this.client === undefined && nowMs >= this.#nextInviteMs) this.#invite();
+    if (nowMs >= this.#nextDialMs) this.#dialAgents();
   }
 
-  /** Call this at the start of each flush. */
+  /** Adopts a new topology, and does the work that is due. Call this at the start of each flush of the host's loop. */
   run(leader: NodeId): void {
     // Before the first tick, no timeout can begin.
     if (this.#introductions.topology !== this.#topology && this.#nowMs > 0) this.#adoptTopology(leader);
@@ -169,11 +178,13 @@ export class Relays {
     this.client.run();
     const { linked } = this.client.choice;
     this.#introductions.dial(
-      this.#called.length + this.#askedMs.size === 0 ? linked : [...linked, ...this.#called, ...this.#askedMs.keys()],
+      this.#dialledAgents.length + this.#askedMs.size === 0
+        ? linked
+        : [...linked, ...this.#dialledAgents, ...this.#askedMs.keys()],
     );
   }
 
-  /** Call this at the end of each flush. */
+  /** Sends the batched grants and log entries. Call this at the end of each flush of the host's loop. */
   flush(): void {
     if (this.#grants.size > 0) {
       for (const [relay, grants] of this.#grants) this.#deliver(relay, { type: 'grants', grants });
@@ -190,9 +201,9 @@ export class Relays {
     this.#topology = this.#introductions.topology;
     const { relayed, relays } = this.#topology;
     consensus.node.setRelayed(relayed);
-    this.#inviteMs = 0;
-    for (const known of [this.#subscribedMs, this.#via]) {
-      for (const id of known.keys()) if (!relayed.has(id)) known.delete(id);
+    this.#nextInviteMs = 0;
+    for (const byAgent of [this.#subscribedMs, this.#relayByAgent]) {
+      for (const id of byAgent.keys()) if (!relayed.has(id)) byAgent.delete(id);
     }
     if (!relayed.has(hostId)) this.client = undefined;
     else this.client ??= new RelayClient(this.#parts, this.#connected, leader, this.#nowMs);
@@ -210,7 +221,8 @@ export class Relays {
     else this.#parts.transport.send(to, message);
   }
 
-  #reported(relay: NodeId, reports: readonly AgentReport[]): void {
+  /** On the leader: handles what a relay has gathered from its agents. */
+  #handleReports(relay: NodeId, reports: readonly AgentReport[]): void {
     if (!this.#parts.consensus.isLeader) return;
     for (const { id, applied, renewal } of reports) {
       // The leader must hear all other hosts itself, since it counts on them as voters.
@@ -219,12 +231,12 @@ export class Relays {
         this.intake?.window.reported(id, applied, this.#parts.consensus.node.committed);
       }
       if (renewal === undefined || id === this.#parts.hostId) continue;
-      this.#via.set(id, relay);
+      this.#relayByAgent.set(id, relay);
       this.#parts.renewal(id, renewal);
     }
   }
 
-  #passOn({ grants }: GrantsMessage): void {
+  #forwardGrants({ grants }: GrantsMessage): void {
     for (const { to, grant } of grants) {
       this.#parts.transport.send(to, grant);
       this.#feeds.granted(to, grant.index);
@@ -233,7 +245,7 @@ export class Relays {
 
   /** Introduces the relays to connected agents that have not subscribed lately. */
   #invite(): void {
-    this.#inviteMs = this.#nowMs + INVITE_MS;
+    this.#nextInviteMs = this.#nowMs + INVITE_MS;
     for (const id of this.#connected) {
       const isSilent = this.#nowMs - (this.#subscribedMs.get(id) ?? Number.NEGATIVE_INFINITY) > 2 * SPARE_MS;
       if (isSilent && this.#topology.relayed.has(id)) this.#introductions.introduce(this.#parts.state(), id);
@@ -245,7 +257,7 @@ export class Relays {
    * An agent that reaches no server dials other agents, because one of them may have recovered the cluster.
    */
   #dialAgents(): void {
-    this.#callMs = this.#nowMs + CALLS.ms;
+    this.#nextDialMs = this.#nowMs + EXTRA_DIALS.ms;
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
     for (const [id, atMs] of this.#askedMs) if (this.#nowMs - atMs > 2 * SPARE_MS) this.#askedMs.delete(id);
@@ -253,9 +265,9 @@ export class Relays {
     const state = this.#parts.state();
     const agents = isStranded || consensus.isLeader ? idsWithAddress(state) : [];
     const wanted = agents.filter((id) => relayed.has(id) && (isStranded || state.hostIds('unreachable').has(id)));
-    const last = this.#called.at(-1) ?? hostId;
-    const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
-    this.#called = inTurn.slice(0, isStranded ? CALLS.byAgent : CALLS.byLeader);
-    if (this.client === undefined) this.#introductions.dial(this.#called);
+    const last = this.#dialledAgents.at(-1) ?? hostId;
+    const roundRobin = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];
+    this.#dialledAgents = roundRobin.slice(0, isStranded ? EXTRA_DIALS.byAgent : EXTRA_DIALS.byLeader);
+    if (this.client === undefined) this.#introductions.dial(this.#dialledAgents);
   }
 }

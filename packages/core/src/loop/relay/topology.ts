@@ -27,6 +27,8 @@ export function topologyOf(state: ClusterState, conf: ConfState, directHosts: nu
   for (const { id, settings, facts, membership } of state.hosts()) {
     // A host that was away during an upgrade may still have the older build.
     if (facts === undefined || !supportsFormat(facts.commandFormats, RELAYS_SINCE)) continue;
+    // `membership` is the host's place in the Raft configuration. An agent that still votes must talk to the leader
+    // itself.
     if (settings.role !== 'agent') {
       if (membership === 'voter' || membership === 'learner') relays.push(id);
     } else if (!conf.voters.includes(id) && !conf.votersOutgoing.includes(id)) relayed.add(id);

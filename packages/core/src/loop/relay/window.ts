@@ -28,7 +28,7 @@ const SAVED_MS = 100;
 const STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;
 
 /** The entries of one tick, up to `index`. */
-interface Portion {
+interface TickBatch {
   readonly index: LogIndex;
   readonly bytes: number;
   readonly atMs: number;
@@ -40,20 +40,24 @@ export class Window {
   slowest: NodeId = NONE;
   /** The last entry that most agents have. Infinite while no entry is in flight. */
   appliedByMost: LogIndex = Number.POSITIVE_INFINITY;
+  /**
+   * Each agent's applied index, when it last made progress or was up to date (`movedMs`), and when it last reported.
+   */
   readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number; heardMs: number }>();
   /** The last entry that has been in flight for `LAG_MS`. */
   #overdue: LogIndex = 0;
-  #portions: Portion[] = [];
+  #batches: TickBatch[] = [];
   #roomBytes = MIN_WINDOW_BYTES;
   #tickBytes = 0;
   #nowMs: number;
   /** The time from which the minimum rate allows another entry. */
-  #freeMs: number;
+  #nextAllowedMs: number;
 
   constructor(nowMs: number) {
     this.#nowMs = nowMs;
-    this.#freeMs = nowMs;
-    // Stands for the agents that a new leader has not heard yet.
+    this.#nextAllowedMs = nowMs;
+    // A placeholder under the id `NONE` represents the agents that a new leader has not heard yet. It has applied
+    // nothing, and stops counting after half of `STUCK_MS`.
     this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2, heardMs: Number.NEGATIVE_INFINITY });
   }
 
@@ -67,9 +71,10 @@ export class Window {
    * forever.
    */
   admits(bytes: number): boolean {
-    if (this.#tickBytes >= this.#roomBytes && (this.isCongested || this.#nowMs < this.#freeMs)) return false;
-    const fromMs = Math.min(this.#nowMs, Math.max(this.#freeMs, this.#nowMs - SAVED_MS));
-    this.#freeMs = fromMs + Math.min(bytes / MIN_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
+    // A full window still admits entries at the minimum rate, unless most agents lag.
+    if (this.#tickBytes >= this.#roomBytes && (this.isCongested || this.#nowMs < this.#nextAllowedMs)) return false;
+    const fromMs = Math.min(this.#nowMs, Math.max(this.#nextAllowedMs, this.#nowMs - SAVED_MS));
+    this.#nextAllowedMs = fromMs + Math.min(bytes / MIN_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
     this.count(bytes);
     return true;
   }
@@ -79,6 +84,7 @@ export class Window {
     this.#tickBytes += bytes;
   }
 
+  /** Records how far an agent has applied the log. */
   reported(id: NodeId, applied: LogIndex, committed: LogIndex): void {
     const agent = this.#agents.get(id) ?? { applied, movedMs: this.#nowMs, heardMs: 0 };
     if (applied >= committed || applied !== agent.applied) agent.movedMs = this.#nowMs;
@@ -87,20 +93,22 @@ export class Window {
     this.#agents.set(id, agent);
   }
 
+  /** Ends the current tick, and computes the window anew. `lastIndex` is the end of the leader's log. */
   tick(nowMs: number, lastIndex: LogIndex): void {
-    if (this.#tickBytes > 0) this.#portions.push({ index: lastIndex, bytes: this.#tickBytes, atMs: this.#nowMs });
+    if (this.#tickBytes > 0) this.#batches.push({ index: lastIndex, bytes: this.#tickBytes, atMs: this.#nowMs });
     this.#tickBytes = 0;
     this.#nowMs = nowMs;
-    if (this.#portions.length === 0 && !this.isCongested) {
+    if (this.#batches.length === 0 && !this.isCongested) {
       this.appliedByMost = Number.POSITIVE_INFINITY;
       return;
     }
-    this.#overdue = this.#portions.findLast(({ atMs }) => nowMs - atMs >= LAG_MS)?.index ?? this.#overdue;
+    this.#overdue = this.#batches.findLast(({ atMs }) => nowMs - atMs >= LAG_MS)?.index ?? this.#overdue;
     this.appliedByMost = this.#median();
     const applied = this.#appliedByAll();
-    this.#portions = this.#portions.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
+    // Entries that some agent lacks count for `STUCK_MS`, and the others for `SPAN_MS`.
+    this.#batches = this.#batches.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
     this.#roomBytes = MIN_WINDOW_BYTES;
-    for (const { index, bytes } of this.#portions) this.#roomBytes += index > applied ? -bytes : bytes;
+    for (const { index, bytes } of this.#batches) this.#roomBytes += index > applied ? -bytes : bytes;
   }
 
   /**
@@ -115,13 +123,14 @@ export class Window {
     return Float64Array.from(indexes).sort()[Math.max(FEW_AGENTS, indexes.length >> 1)] ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Returns the lowest applied index among the agents that are not stuck, and sets `slowest`. */
   #appliedByAll(): LogIndex {
-    let least = Number.POSITIVE_INFINITY;
+    let lowest = Number.POSITIVE_INFINITY;
     for (const [id, { applied, movedMs }] of this.#agents) {
-      if (applied >= least || this.#nowMs - movedMs > STUCK_MS) continue;
-      least = applied;
+      if (applied >= lowest || this.#nowMs - movedMs > STUCK_MS) continue;
+      lowest = applied;
       this.slowest = id;
     }
-    return least;
+    return lowest;
   }
 }

@@ -15,6 +15,8 @@ import { backupsOf } from './record.ts';
 /** The ids of the snapshots that active jobs read, or compare with. */
 export function snapshotsInUse(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
   const ids = jobs.flatMap(({ snapshot, saved, target }) => {
+    // `saved` is the VM as it was at the request. `good` is its last good backup in each target. Bases count as in use
+    // from command format 6 on.
     const good = state.vm(saved?.name)?.backups?.good.find((one) => one.target === target);
     return inForce(state, 6) ? [snapshot, good?.base] : [snapshot];
   });
@@ -23,12 +25,12 @@ export function snapshotsInUse(state: ClusterState, jobs = activeJobs(state)): S
 
 /** The bases of a VM that no job but `ending` uses. */
 export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snapshot[] {
-  const inWork = snapshotsInUse(
+  const inUse = snapshotsInUse(
     state,
     activeJobs(state).filter(({ name }) => name !== ending.name),
   );
   return backupsOf(vm).good.flatMap(({ base = '' }) =>
-    inWork.has(base) ? [] : (state.table('snapshot').get(base) ?? []),
+    inUse.has(base) ? [] : (state.table('snapshot').get(base) ?? []),
   );
 }
 
@@ -36,7 +38,7 @@ export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snaps
  * Whether another backup to this target is likely to follow: the base is recent, or a schedule selects the VM. A recent
  * base counts because the user's own timer may ask for a backup every day. Before format 6, always true.
  */
-function awaitsBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
+function expectsAnotherBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
   if (!inForce(state, 6) || Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
   return [...state.table('backupschedule').all()].some((one) => one.settings.target === target && selects(one, vm));
 }
@@ -44,13 +46,14 @@ function awaitsBackup(state: ClusterState, vm: Vm, target: string, ageMs: number
 /** Snapshots for backups that no job reads, and that no later backup will start from. `nowMs` is a wall clock. */
 export function needlessSnapshots(state: ClusterState, nowMs: number): Snapshot[] {
   const snapshots = [...state.table('snapshot').all()].filter(({ purpose }) => purpose === 'backup');
-  const inWork = snapshots.length === 0 ? undefined : snapshotsInUse(state);
+  const inUse = snapshots.length === 0 ? undefined : snapshotsInUse(state);
   return snapshots.filter(({ id, vm: name, hostId, parts, atMs }) => {
-    if (inWork?.has(id) === true) return false;
+    if (inUse?.has(id) === true) return false;
     const vm = state.vm(name);
     const good = vm?.backups?.good.find(({ base }) => base === id);
     if (vm === undefined || good === undefined || dataHostId(vm) !== hostId) return true;
-    if (!awaitsBackup(state, vm, good.target, nowMs - atMs)) return true;
+    if (!expectsAnotherBackup(state, vm, good.target, nowMs - atMs)) return true;
+    // A base is also useless once the VM no longer has all of the base's volumes (`parts`).
     return !parts.every((part) => vmVolumes(vm).some(({ uid }) => uid === part.uid));
   });
 }

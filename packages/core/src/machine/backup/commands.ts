@@ -1,6 +1,10 @@
 /**
  * Schemas of the commands about backups, exports and imports. A command that creates a job returns the job's name as
  * `job` in its result. A target is a repository of backups. It is untidy while it may hold data that nothing needs.
+ *
+ * In every command, `on` is the host that must do the job, `hostId` is the host that reports, and `of` is a stored
+ * backup. `since(N, ...)` marks a field that is new in command format N. Under an older format, 'omit' leaves the field
+ * out, and 'refuse' refuses the command.
  */
 
 import { z } from 'zod';
@@ -31,14 +35,14 @@ export const VANISHED_MAX = 256;
 /** Maximum number of templates (images made from VMs) that one job stores or checks. */
 export const TEMPLATES_MAX = 256;
 
-const yes = z.literal(true).optional();
+const optionalTrue = z.literal(true).optional();
 const name = vmNameSchema;
 const job = vmNameSchema;
 const target = nameSchema;
 const bytes = z.int().min(0);
 const progress = since(8, 'omit', progressSchema.optional());
 /** Identifies one backup, and the VM that it was taken from. */
-const stored = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
+const storedBackup = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
 
 /**
  * Creates a stopped VM whose volumes wait for their data. Without `of`, the data comes from a file. `labels` has the
@@ -50,13 +54,16 @@ const restore = z.strictObject({
   uid,
   spec: vmSpecSchema,
   on: hostId,
-  of: stored.optional(),
+  of: storedBackup.optional(),
   labels: z.array(nameSchema).max(VOLUMES_MAX),
-  /** The VM's declared volumes. They come after the volumes of the spec. */
+  /**
+   * The volumes that serve images and shares of the guest's own configuration. They come after the volumes of the spec.
+   */
   declared: since(8, 'refuse', z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional()),
+  /** What happens once the VM has its data: it starts, stays stopped, or boots as a test and is then deleted. */
   after: z.enum(['start', 'stay', 'test']),
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
-  /** Default: the first revision. */
+  /** The revision of the VM's virtual hardware. Default: the first revision. */
   hardware: hardwareRevisionSchema.optional(),
   /** Only for an image-based VM. */
   identity: since(6, 'refuse', bootIdentitySchema.optional()),
@@ -67,13 +74,14 @@ const restore = z.strictObject({
    */
   dataMib: since(8, 'refuse', z.array(z.int().min(0)).max(VOLUMES_MAX).optional()),
   /** The host gets only the volumes, because it cannot run the VM. */
-  dataOnly: since(6, 'refuse', yes),
+  dataOnly: since(6, 'refuse', optionalTrue),
+  /** Messages about the settings that the restore had to remove from the spec. */
   leftOut: since(6, 'omit', leftOutSchema.optional()),
   /** The volumes that the backup lacks. They begin empty, and stay out of backups. */
   excluded: since(8, 'refuse', z.array(nameSchema).max(VOLUMES_MAX).optional()),
   annotations: since(8, 'omit', annotationsSchema.optional()),
   /** The VM is protected against deletion once it has its data. */
-  protect: since(8, 'omit', yes),
+  protect: since(8, 'omit', optionalTrue),
   /** The schedules whose retention applies to the backups of the original VM. */
   schedules: since(8, 'omit', z.array(vmNameSchema).max(SCHEDULES_MAX).optional()),
 });
@@ -87,7 +95,10 @@ export const BACKUP_COMMANDS = [
     /** What the host has read from the repository. A retry does not read it again. */
     draft: since(7, 'omit', z.strictObject({ recipient: recipientSchema.optional() }).optional()),
   }),
-  /** With the `recipient` null, the target no longer opens secrets. */
+  /**
+   * Changes a target. `recipient` is the public key with which secrets are sealed for it. With null, the target no
+   * longer opens secrets.
+   */
   z.strictObject({
     type: z.literal('backupTargetSet'),
     name: target,
@@ -98,22 +109,24 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupScheduleAdd'), name, settings: scheduleSettingsSchema }),
   z.strictObject({ type: z.literal('backupScheduleSet'), name, changes: scheduleChangesSchema }),
   z.strictObject({ type: z.literal('backupScheduleRemove'), name }),
-  z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: yes, full: yes }),
-  z.strictObject({ type: z.literal('backupExport'), name, quiesce: yes }),
+  // Backs up a VM. `quiesce` asks the guest to freeze its file systems. `full` reads all data, and not only the
+  // changes.
+  z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: optionalTrue, full: optionalTrue }),
+  z.strictObject({ type: z.literal('backupExport'), name, quiesce: optionalTrue }),
   /** Checks a repository and reads one backup. `on` is the host that does it. */
-  z.strictObject({ type: z.literal('backupVerify'), on: hostId, of: stored }),
+  z.strictObject({ type: z.literal('backupVerify'), on: hostId, of: storedBackup }),
   /** Checks a repository and reads all of it. */
   z.strictObject({ type: z.literal('backupTargetVerify'), on: hostId, name: target }),
   /** Applies the retention of all schedules now, and frees all unused data. */
   z.strictObject({ type: z.literal('backupTargetPrune'), on: hostId, name: target }),
-  z.strictObject({ type: z.literal('backupDelete'), on: hostId, of: stored }),
+  z.strictObject({ type: z.literal('backupDelete'), on: hostId, of: storedBackup }),
   restore,
   /** Gives an existing VM the data of a backup, which has these volumes as of `atMs`. */
   z.strictObject({
     type: z.literal('backupRestoreInPlace'),
     name,
     on: hostId,
-    of: stored,
+    of: storedBackup,
     atMs: z.number(),
     volumes: z.array(z.strictObject(savedVolumeFields)).max(VOLUMES_MAX),
     start: z.boolean(),
@@ -148,17 +161,18 @@ export const BACKUP_COMMANDS = [
     bytes,
     ok: z.boolean(),
     message: z.string().max(512),
-    isUntidy: yes,
+    isUntidy: optionalTrue,
     /** The command is ignored unless the job is running, and has been started this many times. */
     starts: since(8, 'omit', z.int().min(1).optional()),
     /** The failure may be transient, so another attempt is worthwhile. */
-    isPassing: since(8, 'omit', yes),
-    isTargetFull: since(8, 'omit', yes),
-    /** A check has read a slice, and has more to read. */
+    isPassing: since(8, 'omit', optionalTrue),
+    isTargetFull: since(8, 'omit', optionalTrue),
+    /** A check reads a repository in parts, called slices. Set if it has read one slice, and has more to read. */
     slices: since(8, 'refuse', slicesSchema.optional()),
     progress,
-    /** By the host's monotonic clock. */
+    /** How long the job took, by the host's monotonic clock. */
     tookMs: since(7, 'omit', z.int().min(0).optional()),
+    /** The result of storing the cluster's state in the target. */
     state: since(7, 'omit', stateResultSchema.optional()),
     /** The templates that the job has stored or found in its target. */
     templates: since(
@@ -169,14 +183,14 @@ export const BACKUP_COMMANDS = [
         .max(TEMPLATES_MAX)
         .optional(),
     ),
-    isPoolFull: since(6, 'omit', yes),
-    isUnreadable: since(6, 'omit', yes),
+    isPoolFull: since(6, 'omit', optionalTrue),
+    isUnreadable: since(6, 'omit', optionalTrue),
     /** The last good backups that a prune has not found. */
     vanished: since(
       6,
       'omit',
       z
-        .array(stored.omit({ target: true }))
+        .array(storedBackup.omit({ target: true }))
         .max(VANISHED_MAX)
         .optional(),
     ),
@@ -205,7 +219,7 @@ export const BACKUP_COMMANDS = [
   z.strictObject({
     type: z.literal('backupTestDue'),
     schedule: name,
-    of: stored,
+    of: storedBackup,
     plan: z.union([restore, z.string().max(512)]),
   }),
 ] as const;

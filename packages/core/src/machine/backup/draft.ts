@@ -1,6 +1,6 @@
 /**
  * Plans the restore of a backup as a new VM: its spec and its host. If no host fits, the plan leaves out as few
- * settings as it can. Each such change to the spec is a drop. If drops are not enough, a host gets only the data.
+ * settings as it can. Each such change to the spec is a "drop". If drops are not enough, a host gets only the data.
  * Rights and quotas are not checked here: they apply as for any new VM.
  */
 
@@ -16,7 +16,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
-import { blocksReplicas, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import { cannotReplicateLive, poolFailure, poolNames } from '../../model/volume/pool.ts';
 import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume/volume.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -32,9 +32,10 @@ import type { ClusterState } from '../state/state.ts';
 import { takenMacs } from '../vm/macs.ts';
 import { draftVm } from '../vm/vm.ts';
 import { freeMib, roomProblem } from '../volume/room.ts';
-import { fitsThin, overcommitNotes, unwrittenMib, withData } from '../volume/thin.ts';
+import { dataFits, overcommitNotes, unwrittenMib, withData } from '../volume/thin.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 import {
+  applyDrops,
   type Drop,
   dropAddress,
   dropCdrom,
@@ -43,7 +44,6 @@ import {
   dropHost,
   dropNetwork,
   dropPool,
-  dropped,
   dropSecret,
   dropsFor,
   dropsText,
@@ -61,7 +61,7 @@ export interface RestoreChoices {
   readonly strict?: boolean | undefined;
   /** Refuse instead of leaving the VM stopped. */
   readonly mustStart?: boolean;
-  /** The declared volumes of the backup. */
+  /** The backup's volumes that serve images and shares of the guest's own configuration, and are not in the spec. */
   readonly declared?: readonly DeclaredVolume[] | undefined;
   /** MiB of data in each volume of the backup. Used if no host has space for the full sizes of the volumes. */
   readonly dataMib?: readonly number[] | undefined;
@@ -98,7 +98,7 @@ const AWAY_MINUTES = 5;
  * The cost of dropping each kind of setting. Kinds that are not listed cost 1. Hosts are compared by the total cost of
  * their drops.
  */
-const COSTS: { readonly [R in LeftOut['rule']]?: number } = {
+const DROP_COSTS: { readonly [R in LeftOut['rule']]?: number } = {
   start: 1000,
   pool: 8,
   device: 16,
@@ -140,7 +140,8 @@ export function restoredSpec(manifest: SavedVm, { name, host, pool }: RestoreCho
 /** The spec for a test: no network, and nothing that affects other VMs. Undefined for a user's own flake. */
 export function testSpec(spec: VmSpec): VmSpec | undefined {
   if (spec.source.kind === 'flake') return undefined;
-  return VM_FIELDS.reduce((tested, field) => field.tested(tested), spec);
+  // Each field of the spec says how a test changes it.
+  return VM_FIELDS.reduce((tested, field) => field.forBackupTest(tested), spec);
 }
 
 type State = ClusterState & { readonly cluster: Cluster };
@@ -149,7 +150,7 @@ function refused(message: string): RestoreRefusal {
   return { ok: false, message };
 }
 
-/** Whether an address is held after its release, and will soon be free. */
+/** Whether a released address is still on hold, but for no longer than the default hold time. */
 function isSoonFree(state: ClusterState, address: string, nowMs: number): boolean {
   const released = state.addresses.released(address);
   const network = state.table('network').get(released?.network);
@@ -180,9 +181,9 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
     const why = claimProblem(state, name, claim);
     if (why !== undefined) drops.push(dropClusterPort(claim, why));
   }
-  // Each round takes an address or a network from the spec.
+  // Allocate the addresses until that succeeds. After each refusal, drop the address or the network that it names.
   for (;;) {
-    const spec = dropped(wanted, drops);
+    const spec = applyDrops(wanted, drops);
     const result = draftAddresses(state, name, spec);
     if (result.ok || result.refusal.ok) return drops;
     const { code, details } = result.refusal.error;
@@ -213,17 +214,19 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: read
     return peerProblem(state, host, [{ pool, sizeMib: inPool.reduce((sum, { sizeMib }) => sum + sizeMib, 0) }]);
   };
   const working = poolNames(host).filter((pool) => (poolFailure(host, pool) ?? noPeerReason(pool)) === undefined);
-  const thinMib = (pool: string): number => (dataMib === undefined ? 0 : unwrittenMib(state, host, pool));
-  const free = new Map(working.map((pool) => [pool, Math.max(thinMib(pool), freeMib(state, host, pool) ?? 0)]));
+  const unwrittenMibOf = (pool: string): number => (dataMib === undefined ? 0 : unwrittenMib(state, host, pool));
+  const free = new Map(working.map((pool) => [pool, Math.max(unwrittenMibOf(pool), freeMib(state, host, pool) ?? 0)]));
   const freeMibOf = (pool: string): number => free.get(pool) ?? 0;
   const tryReserve = (pool: string, sizeMib: number): boolean => {
     if (freeMibOf(pool) < sizeMib) return false;
     free.set(pool, freeMibOf(pool) - sizeMib);
     return true;
   };
+  // Lower is better. In this order of importance: a pool without mirrors, one that allows the replicas that the VM
+  // needs, and the default pool.
   const rank = (pool: string): number =>
     (poolEngine(host, pool) === undefined ? 0 : 4) +
-    (spec.maxLossSeconds !== undefined && blocksReplicas(host, pool) ? 2 : 0) +
+    (spec.maxLossSeconds !== undefined && cannotReplicateLive(host, pool) ? 2 : 0) +
     (pool === DEFAULT_POOL ? 0 : 1);
   const unplaced = volumeSpecs(spec)
     .map((volume, position) => ({ ...volume, sizeMib: dataMib?.[position] ?? volume.sizeMib }))
@@ -232,10 +235,12 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: read
   return unplaced.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
     const pools = [...free.keys()].sort((a, b) => rank(a) - rank(b) || freeMibOf(b) - freeMibOf(a));
     const pool = pools.find((one) => tryReserve(one, sizeMib));
-    const lacks = free.has(own)
+    const lackText = free.has(own)
       ? `no room for ${formatSizeMib(sizeMib)} in its pool`
       : `no ${poolFailure(host, own) ? 'working ' : ''}pool`;
-    return pool === undefined ? [] : dropPool(name, own, pool, noPeerReason(own) ?? `${host.name} has ${lacks} ${own}`);
+    return pool === undefined
+      ? []
+      : dropPool(name, own, pool, noPeerReason(own) ?? `${host.name} has ${lackText} ${own}`);
   });
 }
 
@@ -243,14 +248,14 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: read
  * Chooses pools on a host for the declared volumes. Unless the user has chosen a pool, they keep their own pools if
  * they fit there, and otherwise go together into another pool.
  */
-function declaredOn(state: ClusterState, host: Host, choices: RestoreChoices): DeclaredVolume[] {
+function placeDeclaredVolumes(state: ClusterState, host: Host, choices: RestoreChoices): DeclaredVolume[] {
   const { declared = [], pool: asked, dataMib } = choices;
   const allIn = (pool: string) => declared.map((one) => ({ ...one, pool }));
   if (asked !== undefined) return allIn(asked);
   const hasRoom = (volumes: readonly DeclaredVolume[]) => {
     const thin = withData(volumes, dataMib?.slice(-declared.length));
     return (
-      roomProblem(state, host, volumes) === undefined || volumes.every(({ pool }) => fitsThin(state, host, pool, thin))
+      roomProblem(state, host, volumes) === undefined || volumes.every(({ pool }) => dataFits(state, host, pool, thin))
     );
   };
   const fits = (volumes: readonly DeclaredVolume[]) =>
@@ -291,13 +296,14 @@ function isTransient({ rule }: Misfit, host: Host, nowMs: number): boolean {
   const isRecent = (sinceMs = 0): boolean => Math.abs(nowMs - sinceMs) < AWAY_MINUTES * 60_000;
   if (rule === 'restarting') return true;
   if (rule === 'cordoned') return isRecent(host.cordonedSinceMs);
-  const mayPass =
+  // A misfit about the fencing watchdog is transient only while the host has not reported on its watchdog.
+  const mayBeTransient =
     rule === 'fence' ? host.facts?.fence === undefined : ['unreachable', 'joining', 'unreported'].includes(rule);
-  return mayPass && host.membership !== 'lost' && isRecent(host.reachableSinceMs);
+  return mayBeTransient && host.membership !== 'lost' && isRecent(host.reachableSinceMs);
 }
 
 /** What it takes to restore the VM on one host. */
-interface Option {
+interface HostOption {
   readonly host: Host;
   readonly drops: readonly Drop[];
   /** Why the host cannot even take the data. */
@@ -307,22 +313,24 @@ interface Option {
 }
 
 /**
- * Returns the fewest drops with which `spec` fits the host, or undefined if no drops are enough. `judge` returns the
+ * Returns the fewest drops with which `spec` fits the host, or undefined if no drops are enough. `misfitsOf` returns the
  * misfits of a spec.
  */
 function fewestDrops(
   spec: VmSpec,
   host: Host,
-  judge: (spec: VmSpec) => readonly Misfit[] | undefined,
+  misfitsOf: (spec: VmSpec) => readonly Misfit[] | undefined,
 ): Drop[] | undefined {
-  const fits = (drops: readonly Drop[]): boolean => judge(dropped(spec, drops))?.length === 0;
+  const fits = (drops: readonly Drop[]): boolean => misfitsOf(applyDrops(spec, drops))?.length === 0;
   let drops: Drop[] = [];
-  // Without its own label, a VM may lose the exemption from its affinity. That takes a second round.
+  // A drop can cause a new misfit: a VM that loses a label may no longer be exempt from its own affinity rule. So there
+  // are two rounds.
   for (let round = 0; round < 2; round++) {
-    const now = dropped(spec, drops);
-    drops.push(...(judge(now) ?? []).flatMap((misfit) => dropsFor(misfit, now, host)));
+    const now = applyDrops(spec, drops);
+    drops.push(...(misfitsOf(now) ?? []).flatMap((misfit) => dropsFor(misfit, now, host)));
   }
   if (!fits(drops)) return undefined;
+  // Take back each drop that turns out to be unnecessary.
   for (const drop of [...drops]) {
     const others = drops.filter((one) => one !== drop);
     if (fits(others)) drops = others;
@@ -331,25 +339,26 @@ function fewestDrops(
 }
 
 /** Works out the drops and the remaining misfits for a restore on `host`. */
-function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoices, nowMs: number): Option {
+function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoices, nowMs: number): HostOption {
   const { name } = choices;
   const allMisfits = (spec: VmSpec): readonly Misfit[] | undefined => {
-    const draft = draftOf(state, name, spec, declaredOn(state, host, choices));
+    const draft = draftOf(state, name, spec, placeDeclaredVolumes(state, host, choices));
     return draft.type === 'refused' ? undefined : restoreMisfits(state, draft.vm, host, choices.dataMib);
   };
   const lastingMisfits = (spec: VmSpec) => allMisfits(spec)?.filter((one) => !isTransient(one, host, nowMs));
   const { host: pinned = host.name } = base.placement;
   const why = `host ${pinned} ${state.hostByName(pinned) === undefined ? 'does not exist' : 'cannot take it'}`;
-  const forData = [
+  const dataDrops = [
     ...(pinned === host.name ? [] : [dropHost(pinned, why)]),
     ...(choices.pool === undefined ? poolDrops(state, base, host, choices.dataMib) : []),
   ];
-  const spec = dropped(base, forData);
+  const spec = applyDrops(base, dataDrops);
   const against = lastingMisfits(spec) ?? [];
   const barred = against.filter(barsData);
-  const toRun = barred.length > 0 ? [] : (fewestDrops(spec, host, lastingMisfits) ?? [dropStart(name, against, host)]);
-  const passing = allMisfits(dropped(spec, toRun))?.filter((one) => isTransient(one, host, nowMs)) ?? [];
-  return { host, drops: [...forData, ...toRun], barred, passing };
+  const runDrops =
+    barred.length > 0 ? [] : (fewestDrops(spec, host, lastingMisfits) ?? [dropStart(name, against, host)]);
+  const passing = allMisfits(applyDrops(spec, runDrops))?.filter((one) => isTransient(one, host, nowMs)) ?? [];
+  return { host, drops: [...dataDrops, ...runDrops], barred, passing };
 }
 
 /** Drafts the restored VM as a stopped VM, only to check its spec and its placement. */
@@ -368,9 +377,9 @@ function draftOf(
 }
 
 /** The option that loses least. Among equals, a host that is ready and has the most free memory wins. */
-function bestOf(state: State, options: readonly Option[]): Option | undefined {
-  const cost = ({ drops }: Option): number => drops.reduce((sum, { rule }) => sum + (COSTS[rule] ?? 1), 0);
-  const free = ({ host }: Option): number => hostCapacity(host).memoryMib - state.load(host.id).memoryMib;
+function bestOf(state: State, options: readonly HostOption[]): HostOption | undefined {
+  const cost = ({ drops }: HostOption): number => drops.reduce((sum, { rule }) => sum + (DROP_COSTS[rule] ?? 1), 0);
+  const free = ({ host }: HostOption): number => hostCapacity(host).memoryMib - state.load(host.id).memoryMib;
   return options
     .filter(({ barred }) => barred.length === 0)
     .sort((a, b) => cost(a) - cost(b) || a.passing.length - b.passing.length || free(b) - free(a))[0];
@@ -397,17 +406,18 @@ export function planRestore(
   const hosts = [...state.hosts()].filter((one) => (choices.host ?? one.name) === one.name);
   if (hosts.length === 0)
     return refused(`host ${choices.host} does not exist: \`n3xctl host list\` shows the hosts for --to`);
-  const everywhere = clusterDrops(state, name, wanted, nowMs);
-  const base = dropped(wanted, everywhere);
+  const commonDrops = clusterDrops(state, name, wanted, nowMs);
+  const base = applyDrops(wanted, commonDrops);
   const draft = draftOf(state, name, unpinned(base), choices.declared);
   if (draft.type === 'refused' && !draft.verdict.ok) return refused(draft.verdict.error.message);
   const optionsFor = (asked: RestoreChoices) => hosts.map((host) => optionOn(state, host, base, asked, nowMs));
+  // First try with the full sizes of the volumes. If no host has that space, count only their data.
   const withFullSizes = { ...choices, dataMib: undefined };
   const options = optionsFor(withFullSizes);
-  const fitting = bestOf(state, options);
-  const counted = fitting === undefined ? choices : withFullSizes;
-  const { dataMib } = counted;
-  const best = fitting ?? (dataMib && bestOf(state, optionsFor(counted)));
+  const bestWithFullSizes = bestOf(state, options);
+  const usedChoices = bestWithFullSizes === undefined ? choices : withFullSizes;
+  const { dataMib } = usedChoices;
+  const best = bestWithFullSizes ?? (dataMib && bestOf(state, optionsFor(usedChoices)));
   if (best === undefined) {
     const reasons = options.slice(0, HOSTS_SHOWN).map(({ host, barred }) => hostText(host, barred));
     const size = formatSizeMib(
@@ -430,10 +440,10 @@ export function planRestore(
       isBrief: passing.every(({ rule }) => rule !== 'unreachable' && rule !== 'cordoned'),
     };
   }
-  const drops = [...everywhere, ...best.drops];
-  const unmirrored = mirrorRefusal(state, dropped(wanted, drops), host);
-  if (unmirrored !== undefined) return refused(unmirrored);
-  const declared = declaredOn(state, host, counted);
+  const drops = [...commonDrops, ...best.drops];
+  const mirrorProblem = mirrorRefusal(state, applyDrops(wanted, drops), host);
+  if (mirrorProblem !== undefined) return refused(mirrorProblem);
+  const declared = placeDeclaredVolumes(state, host, usedChoices);
   const mirrored = declared.find(({ pool }) => poolEngine(host, pool) !== undefined);
   if (mirrored !== undefined)
     return refused(`${mirrored.declared.path} cannot be in the mirrored pool ${mirrored.pool}: choose another --pool`);
@@ -446,7 +456,7 @@ export function planRestore(
   return {
     ok: true,
     host,
-    spec: dropped(wanted, drops),
+    spec: applyDrops(wanted, drops),
     leftOut: reportsOf(name, wanted, drops),
     dataOnly: drops.some(({ rule }) => rule === 'start'),
     mayStart: stopping.length === 0,
@@ -456,7 +466,10 @@ export function planRestore(
 }
 
 /** A note for each pool that a plan overcommits. */
-export function thinNotes(state: ClusterState, { host, spec, declared = [], dataMib }: RestorePlan): string[] {
+export function planOvercommitNotes(
+  state: ClusterState,
+  { host, spec, declared = [], dataMib }: RestorePlan,
+): string[] {
   const volumes = volumeSpecs(spec).map(({ pool = DEFAULT_POOL, sizeMib }) => ({ pool, sizeMib }));
   return overcommitNotes(state, host, withData([...volumes, ...declared], dataMib));
 }

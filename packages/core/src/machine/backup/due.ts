@@ -14,7 +14,7 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';
 import { activeJobs } from './queue.ts';
-import { scheduledOf } from './record.ts';
+import { scheduleProgressOf } from './record.ts';
 
 /** Maximum number of attempts at a scheduled backup, and the time between them in ms. */
 const TRIES_MAX = 3;
@@ -41,7 +41,10 @@ export function hasOnlyUnsavedData(vm: Vm): boolean {
   return vm.spec.source.kind === 'flake' && vmVolumes(vm).length === 0 && isHostBound(vm);
 }
 
-/** Whether a schedule wants backups of a VM. It takes none of VMs that never had a host, or that are being restored. */
+/**
+ * Whether a schedule wants backups of a VM. It takes none of VMs that never had a host, or that are being restored (a
+ * volume still has an `origin`). Without labels to select by, it takes every VM of its project that has volumes.
+ */
 export function selects({ name, settings: { select } }: BackupSchedule, vm: Vm): boolean {
   if (projectOf(name) !== projectOf(vm.name) || vm.deleting || dataHostId(vm) === undefined) return false;
   if (vmVolumes(vm).some(({ created, origin }) => !created || origin !== undefined)) return false;
@@ -89,15 +92,16 @@ function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean
  * missed times cause one backup.
  */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
-  // Its snapshot would be refused, and that would count as a failed backup.
+  // Skip a VM that is being renamed or moved. Its snapshot would be refused, and that would count as a failed backup.
   if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
     return false;
   if (changingPool(state, vm) !== undefined) return false;
   const clockMs = judgeMs(state, nowMs);
   if (slotMs < latest(clockMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
   if (isUnderTest(state, vm) && inForce(state, 7)) return false;
-  const last = scheduledOf(vm, schedule.name);
+  const last = scheduleProgressOf(vm, schedule.name);
   const isIdle = (): boolean => !inForce(state, 8) || !isBeingSaved(state, vm, schedule.settings.target);
+  // A later scheduled time needs a new backup. The same time needs one only as the retry of a failed attempt.
   if (slotMs !== last.slotMs) return slotMs > latest(clockMs, [last.slotMs]) && isIdle();
   const hasFailed = (last.goodAtMs ?? 0) < last.triedAtMs;
   return hasFailed && last.tries < TRIES_MAX && nowMs - latest(clockMs, [last.triedAtMs]) >= RETRY_MS && isIdle();
@@ -105,17 +109,20 @@ export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slo
 
 /** The time since which a schedule has made no good backup of a VM, in ms since 1970. Times in the future do not count. */
 export function withoutBackupSinceMs(schedule: BackupSchedule, vm: Vm, nowMs: number): number {
-  return latest(nowMs, [scheduledOf(vm, schedule.name).goodAtMs ?? 0, schedule.createdAtMs, vm.createdAtMs]);
+  return latest(nowMs, [scheduleProgressOf(vm, schedule.name).goodAtMs ?? 0, schedule.createdAtMs, vm.createdAtMs]);
 }
 
 /** Whether a VM's backup is overdue, and no event has said so yet. */
 export function isNewlyOverdue(state: ClusterState, schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
-  if (!selects(schedule, vm) || scheduledOf(vm, schedule.name).overdue === true) return false;
+  if (!selects(schedule, vm) || scheduleProgressOf(vm, schedule.name).overdue === true) return false;
   return nowMs - withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs)) > OVERDUE_HOURS * 3_600_000;
 }
 
-/** The hosts that the leader has not heard from for {@link ABANDONED_MS}, and for {@link GONE_MS}. */
-export interface Silent {
+/**
+ * The ids of the hosts that the leader has not heard from for {@link ABANDONED_MS} (`lost`), and for {@link GONE_MS}
+ * (`gone`).
+ */
+export interface SilentHosts {
   readonly lost?: readonly number[] | undefined;
   readonly gone?: readonly number[] | undefined;
 }
@@ -124,7 +131,7 @@ export interface Silent {
  * Whether a job pauses instead of failing when its host is lost. A restore that has stopped its VM does not pause,
  * because the VM must run again.
  */
-export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }: Silent): boolean {
+export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }: SilentHosts): boolean {
   if (!inForce(state, 8) || state.host(job.hostId) === undefined || gone.includes(job.hostId)) return false;
   return (job.type === 'backup' || job.type === 'restore') && job.starts > 0 && job.replaces?.hasStopped !== true;
 }
@@ -133,11 +140,12 @@ export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }:
  * Jobs that must end or pause, because their host has left the cluster or has long been unreachable. Before format 6,
  * the wall clock `nowMs` decides.
  */
-export function abandonedJobs(state: ClusterState, nowMs: number, silent: Silent): BackupJob[] {
+export function abandonedJobs(state: ClusterState, nowMs: number, silent: SilentHosts): BackupJob[] {
   return activeJobs(state).filter((job) => {
     const host = state.host(job.hostId);
     if (host === undefined || host.reachable) return host === undefined;
     if (!inForce(state, 6)) return nowMs - host.reachableSinceMs > ABANDONED_MS;
+    // A job that already waits for its lost host needs no further change.
     return silent.lost?.includes(host.id) === true && (job.state === 'running' || !waitsForHost(state, job, silent));
   });
 }

@@ -8,6 +8,7 @@ import type { ClusterState } from '../state/state.ts';
 /** Notes for a VM that is restored as `name` with this spec. `original` is its name in the backup or the export. */
 export function identityNotes(state: ClusterState, original: string, name: string, { source }: VmSpec): string[] {
   if (source.kind !== 'inline') return [];
+  // The interfaces that may get their address from the user's router: those on no network of n3x, or on a bridged one.
   const withRouter = source.interfaces.filter((one) => {
     if (one.type === 'user') return false;
     return one.network === undefined || state.table('network').get(one.network)?.spec.link?.bridge !== undefined;

@@ -10,7 +10,7 @@ import { withRoom } from '../../model/placement/reservation.ts';
 import { keysText } from '../../model/user/ssh-key.ts';
 import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/vm/guest-keys.ts';
 import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
-import { isExcluded } from '../../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit } from '../placement/fit-text.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
@@ -44,11 +44,11 @@ function incomingMemoryMib(state: ClusterState, host: Host): number {
  * not count those VMs yet.
  */
 function affinityConflicts(state: ClusterState, vm: Vm, host: Host): number {
-  const repels = ({ spec: { placement } }: Vm, { spec: { labels } }: Vm): number => {
+  const conflictScore = ({ spec: { placement } }: Vm, { spec: { labels } }: Vm): number => {
     const count = (pairs: readonly string[] = []) => pairs.filter((pair) => labelPairs(labels).includes(pair)).length;
     return count(placement.apart) + count(placement.limits?.map(({ label }) => label)) - count(placement.near);
   };
-  return incomingVms(state, host).reduce((sum, other) => sum + repels(vm, other) + repels(other, vm), 0);
+  return incomingVms(state, host).reduce((sum, other) => sum + conflictScore(vm, other) + conflictScore(other, vm), 0);
 }
 
 /**
@@ -60,6 +60,7 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
   if (vm.assignment !== null) return state.host(vm.assignment.hostId);
   const options = [...state.hosts()].map((host) => ({
     host,
+    /** 0 if the host can do the restore. Being unreachable is worse than having another problem. */
     cannot: Number(!host.reachable) * 2 + Number(inPlaceProblem(state, vm, volumes, host) !== undefined),
     against: startMisfits(state, vm, host).length,
     clashes: affinityConflicts(state, vm, host),
@@ -78,7 +79,7 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
 
 /** Yields notes about volumes that differ between the VM and the backup. */
 function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
-  const has = vmVolumes(vm).map(({ name }) => name);
+  const currentNames = vmVolumes(vm).map(({ name }) => name);
   const saved = manifest.volumes.map(({ name }) => name);
   const emptied = emptiedVolumes(state, vm, manifest.volumes).map(({ name }) => name);
   if (emptied.length > 0)
@@ -90,11 +91,15 @@ function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generato
   const excluded = lacking.filter((name) => manifest.excluded?.some((one) => one.name === name));
   if (excluded.length > 0)
     yield `the backup excludes ${excluded.join(', ')}, so ${vm.name} keeps its present data there`;
-  const older = vmVolumes(vm).flatMap((one) => (isExcluded(one) && saved.includes(one.name) ? one.name : []));
-  if (older.length > 0) yield `the backup is from before the exclusion of ${older.join(', ')}, so it restores that too`;
-  const newer = lacking.filter((name) => !excluded.includes(name));
-  if (newer.length > 0) yield `the backup lacks ${newer.join(', ')}, so ${vm.name} keeps its present data there`;
-  const detached = saved.filter((name) => !has.includes(name));
+  const excludedSinceBackup = vmVolumes(vm).flatMap((one) =>
+    isExcludedFromBackups(one) && saved.includes(one.name) ? one.name : [],
+  );
+  if (excludedSinceBackup.length > 0)
+    yield `the backup is from before the exclusion of ${excludedSinceBackup.join(', ')}, so it restores that too`;
+  const addedSinceBackup = lacking.filter((name) => !excluded.includes(name));
+  if (addedSinceBackup.length > 0)
+    yield `the backup lacks ${addedSinceBackup.join(', ')}, so ${vm.name} keeps its present data there`;
+  const detached = saved.filter((name) => !currentNames.includes(name));
   if (detached.length > 0)
     yield `${vm.name} no longer has ${detached.join(', ')}, so that data is restored as a detached volume: \`n3xctl volume list\` shows it`;
 }

@@ -11,11 +11,11 @@ import { canTakeOver, copyMib, poolEngine } from '../../model/mirror/mirror.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
-import { isExcluded } from '../../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import {
   DEFAULT_POOL,
   lineOf,
-  renamed,
+  renamedVolume,
   type StoredVolume,
   usedMib,
   type VmVolume,
@@ -24,28 +24,28 @@ import {
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT, withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import { detachNewerRounds } from '../snapshot/failover.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
-import { oldLineAt, type Replacement, roomBesideProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
+import { oldLineAt, type Replacement, restoreSpaceProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { setPower, unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import type { Filled } from '../volume/thin.ts';
+import type { RestoredVolume } from '../volume/thin.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
 import { changingPool } from '../volume/volume-of.ts';
-import { detachOrDelete, ownVolume } from '../volume/volumes.ts';
+import { detachOrDelete, toVmVolume } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { unknownTarget } from './unknown.ts';
 
 /** A volume of a backup. */
-type Saved = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
+type SavedVolume = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
 
-function sameNamedVolume(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
+function sameNamedVolume(vm: Vm, { name }: Pick<SavedVolume, 'name'>): VmVolume | undefined {
   return vmVolumes(vm).find((one) => one.name === name);
 }
 
@@ -69,16 +69,23 @@ export function lostVolumeText(state: ClusterState, vm: Vm, volume: VmVolume): s
     : `its volume ${volume.name} is not in the backup, and only its ${survivor.copy} is left: run \`n3xctl ${survivor.command}\` to keep that data, or ${recreate} to give it up`;
 }
 
-/** The excluded volumes of a VM that no host has any more. It could not start without them, so it gets empty ones. */
-export function emptiedVolumes(state: ClusterState, vm: Vm, saved: readonly Pick<Saved, 'name'>[]): Saved[] {
+/**
+ * Returns the volumes that are excluded from backups and that no host has any more. The VM could not start without
+ * them, so it gets empty ones.
+ */
+export function emptiedVolumes(
+  state: ClusterState,
+  vm: Vm,
+  saved: readonly Pick<SavedVolume, 'name'>[],
+): SavedVolume[] {
   return vmVolumes(vm)
-    .filter((one) => isExcluded(one) && one.created && state.host(one.place?.hostId) === undefined)
+    .filter((one) => isExcludedFromBackups(one) && one.created && state.host(one.place?.hostId) === undefined)
     .filter((one) => !saved.some(({ name }) => name === one.name) && survivorOf(state, vm, one) === undefined)
     .map((one) => ({ ...one, dataMib: 0 }));
 }
 
 /** Why a VM cannot take these volumes on any host. */
-function volumesProblem(state: ClusterState, vm: Vm, saved: readonly Saved[]): string | undefined {
+function volumesProblem(state: ClusterState, vm: Vm, saved: readonly SavedVolume[]): string | undefined {
   if (!saved.some((one) => sameNamedVolume(vm, one) !== undefined)) return 'the backup has none of its volumes';
   for (const one of saved) {
     const old = sameNamedVolume(vm, one);
@@ -86,7 +93,8 @@ function volumesProblem(state: ClusterState, vm: Vm, saved: readonly Saved[]): s
     const { fsType, mirror, madeAs } = old;
     if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
     if (mirror !== undefined && !inForce(state, 7)) return `its volume ${one.name} is mirrored, and ${OLD_HOSTS_TEXT}`;
-    // The build of a guest has the labels that it mounts.
+    // A guest that n3x builds mounts its volumes by label (`madeAs`, or else the name), so the labels must match. This
+    // does not concern image-based VMs or declared volumes.
     if ((bootOf(vm.spec.source) ?? old.declared) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
       return `its volume ${one.name} has another file system label than in the backup`;
   }
@@ -94,39 +102,44 @@ function volumesProblem(state: ClusterState, vm: Vm, saved: readonly Saved[]): s
 }
 
 /** Why the VM cannot run with these volumes on this host. */
-function placeProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], hostId: number): string | undefined {
+function placeProblem(state: ClusterState, vm: Vm, saved: readonly SavedVolume[], hostId: number): string | undefined {
   if (vm.moving !== undefined) return 'it is changing hosts';
   if (vm.assignment !== null && vm.assignment.hostId !== hostId)
     return `it is on ${state.host(vm.assignment.hostId)?.name}`;
-  const left = vmVolumes(vm).find(
+  const elsewhere = vmVolumes(vm).find(
     ({ name, created, place }) => created && place?.hostId !== hostId && !saved.some((one) => one.name === name),
   );
-  return left && `its volume ${left.name} is on ${left.place?.host}, and not in the backup`;
+  return elsewhere && `its volume ${elsewhere.name} is on ${elsewhere.place?.host}, and not in the backup`;
 }
 
 /**
  * Returns the pool and the size of the new volume. Volumes never shrink, and the backup of a DRBD device fits into a
  * volume of the same size.
  */
-function poolAndSize(vm: Vm, saved: Saved): Pick<VmVolume, 'pool' | 'sizeMib'> {
+function poolAndSize(vm: Vm, saved: SavedVolume): Pick<VmVolume, 'pool' | 'sizeMib'> {
   const old = sameNamedVolume(vm, saved);
   const sizeMib = old !== undefined && saved.sizeMib <= copyMib(old) ? old.sizeMib : saved.sizeMib;
   return { pool: (old ?? vmVolumes(vm)[0])?.pool ?? DEFAULT_POOL, sizeMib };
 }
 
 /** Why the new volumes would not get their mirrors on this host. */
-function mirrorProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host: Host): string | undefined {
-  const plain = saved
+function mirrorProblem(state: ClusterState, vm: Vm, saved: readonly SavedVolume[], host: Host): string | undefined {
+  const losingMirror = saved
     .flatMap((one) => sameNamedVolume(vm, one) ?? [])
     .find(({ mirror, pool }) => mirror !== undefined && poolEngine(host, pool) === undefined);
-  if (plain !== undefined) return `its volume ${plain.name} would lose its mirror on ${host.name}`;
+  if (losingMirror !== undefined) return `its volume ${losingMirror.name} would lose its mirror on ${host.name}`;
   const coming = saved.map((one) => poolAndSize(vm, one));
   return peerProblem(state, host, coming, withoutVolumes(vm, saved));
 }
 
 /** Why a host cannot restore these volumes into a VM, with advice for the user. Undefined if it can. */
-export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Saved[], host: Host): string | undefined {
-  const saved = [...given, ...emptiedVolumes(state, vm, given)];
+export function inPlaceProblem(
+  state: ClusterState,
+  vm: Vm,
+  backupVolumes: readonly SavedVolume[],
+  host: Host,
+): string | undefined {
+  const saved = [...backupVolumes, ...emptiedVolumes(state, vm, backupVolumes)];
   if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
@@ -135,9 +148,9 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Save
     return `${moving.name} moves to another pool: wait for that, or run \`n3xctl volume move ${moving.uid} --cancel\``;
   const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
   if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
-  const home = state.host(vm.assignment?.hostId);
-  if (home?.reachable === false)
-    return `it may still run on ${home.name}: bring that host back, or run \`n3xctl host delete ${home.name}\` if it is gone`;
+  const currentHost = state.host(vm.assignment?.hostId);
+  if (currentHost?.reachable === false)
+    return `it may still run on ${currentHost.name}: bring that host back, or run \`n3xctl host delete ${currentHost.name}\` if it is gone`;
   const unsaved = vmVolumes(vm).find(
     (one) => isLost(state, one) && one.place?.hostId !== host.id && !saved.some(({ name }) => name === one.name),
   );
@@ -150,14 +163,14 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Save
   const keepsData = vmVolumes(vm).some((one) => one.created && one.place?.hostId === host.id && !isLost(state, one));
   const needed = roomInPlace(vm, saved, host).filter(({ sizeMib }) => sizeMib > 0);
   const data = saved.map((one) => ({ ...poolAndSize(vm, one), dataMib: one.dataMib }));
-  return roomBesideProblem(state, host, needed, data, keepsData);
+  return restoreSpaceProblem(state, host, needed, data, keepsData);
 }
 
 /**
  * Returns the additional pool space that each volume of a backup needs. The unused part of the old volume counts
  * towards the new one.
  */
-export function roomInPlace(vm: Vm, saved: readonly Saved[], host: Host): Filled[] {
+export function roomInPlace(vm: Vm, saved: readonly SavedVolume[], host: Host): RestoredVolume[] {
   return saved.map((one) => {
     const old = sameNamedVolume(vm, one);
     const { pool, sizeMib } = poolAndSize(vm, one);
@@ -177,20 +190,20 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
   const failed = `VM ${name} cannot be restored in place`;
   const problem = host && inPlaceProblem(state, vm, command.volumes, host);
   if (problem !== undefined) return no(ERROR_CODES.refused, `${failed}: ${problem}`, { name });
-  // A full quota must not keep a VM from getting back what it had.
+  // Lost volumes count as freed, because a full quota must not keep a VM from getting back what it had.
   const lostMib = (old: VmVolume | undefined) => (old !== undefined && isLost(state, old) ? old.sizeMib : 0);
   const coming = [...command.volumes, ...emptiedVolumes(state, vm, command.volumes)];
   const diskMib = coming.reduce(
     (sum, one) => sum + poolAndSize(vm, one).sizeMib - lostMib(sameNamedVolume(vm, one)),
     0,
   );
-  const refusal = queueRefusal(state, name, host) ?? dataRefusal(state, name, failed, { adds: { diskMib } });
+  const refusal = queueRefusal(state, name, host) ?? dataQuotaRefusal(state, name, failed, { adds: { diskMib } });
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   const volumes = coming.map((one, position) => {
     const { uid } = tx.put<StoredVolume>({
       kind: 'volume',
       uid: volumeUid(index, position),
-      // Under its own name, `VM/NAME` would mean two volumes.
+      // A temporary name. With its real name, `VM/NAME` would mean both the old and the new volume.
       name: `restore-${position}`,
       madeAs: one.madeAs ?? one.name,
       fsType: one.fsType,
@@ -198,6 +211,7 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
       created: true,
       writer: 0,
       origin: { type: 'outside', ...(one.dataMib !== undefined && { dataMib: one.dataMib }) },
+      // The volumes after those of the backup are the excluded ones, which start empty.
       ...(position >= command.volumes.length && { origin: { type: 'empty' }, usedBytes: 0 }),
       place: { hostId: host.id, host: host.name, since: index },
       formerVm: name,
@@ -222,7 +236,10 @@ export interface Exchange {
   readonly vm: Vm;
   /** The new volumes under their own names, in the order of the backup. */
   readonly volumes: readonly StoredVolume[];
-  /** The next step. `fill`: a volume still lacks its data. `stopping`: the host has yet to confirm the stop. */
+  /**
+   * The next step. `fill`: a volume still lacks its data. `stop`: the VM must be stopped. `stopping`: the host has yet
+   * to confirm the stop. `exchange`: the volumes can be swapped.
+   */
   readonly next: 'fill' | 'stop' | 'stopping' | 'exchange';
 }
 
@@ -246,7 +263,7 @@ export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces:
       return `its new volume ${uid} was moved or deleted`;
     const { pool, sizeMib } = sameNamedVolume(vm, { name }) ?? stored;
     if (pool !== stored.pool || sizeMib > stored.sizeMib) return `volume ${name} has changed meanwhile: try again`;
-    volumes.push(renamed(stored, name));
+    volumes.push(renamedVolume(stored, name));
   }
   const problem = volumesProblem(state, vm, volumes) ?? placeProblem(state, vm, volumes, hostId);
   if (problem !== undefined) return `VM ${vm.name} has changed meanwhile, and now ${problem}`;
@@ -274,13 +291,14 @@ export function exchangeVolumes(
     tx.delete(stored);
     const { name, keep = false, protection, declared } = old;
     const next = {
-      ...ownVolume(stored, { name, keep }),
+      ...toVmVolume(stored, { name, keep }),
       line: lineOf(old),
       ...(protection && { protection }),
       ...(declared && { declared }),
     };
     replaced.push({ old, next, oldLine: oldLineAt(tx.index, position) });
   }
+  // The VM's replicas ("rounds") have the old data, so they go to the old volumes.
   detachNewerRounds(tx, 0, replaced);
   tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup }) });
   for (const { old } of replaced) if (!old.created) detachOrDelete(tx, vm, old, false);
@@ -300,10 +318,11 @@ export function keptText(state: ClusterState, uids: readonly string[]): string {
   const kept = uids.filter((uid) => !lost.includes(uid));
   const vm = state.vm(volumes[0]?.formerVm);
   // The disk or its host may come back, so the protection covers a lost volume too.
-  const first = vm?.protected ? `between \`n3xctl vm unprotect ${vm.name}\` and \`vm protect\`, ` : '';
+  const unprotectAdvice = vm?.protected ? `between \`n3xctl vm unprotect ${vm.name}\` and \`vm protect\`, ` : '';
   const parts = [
     kept.length > 0 && `its previous volumes are kept as ${kept.join(', ')}`,
-    lost.length > 0 && `${first}\`n3xctl volume delete\` frees the space and quota of the lost ${lost.join(', ')}`,
+    lost.length > 0 &&
+      `${unprotectAdvice}\`n3xctl volume delete\` frees the space and quota of the lost ${lost.join(', ')}`,
   ];
   return parts.filter(Boolean).join('; ') || 'it had no data before';
 }
@@ -317,6 +336,7 @@ export function endInPlace(tx: Transaction, replaces: Replaces, ok: boolean): vo
   const vm = replacedVm(tx.state, replaces);
   if (vm === undefined) return;
   if (ok ? replaces.start : replaces.hasStopped) setPower(tx, vm, 'running');
+  // A VM that stays stopped no longer needs the vCPUs and memory that were kept for its start.
   else if (vm.room === 'kept') tx.put(withRoom(vm));
   else if (ok && vm.assignment === null)
     tx.putVmStatus(vm, { ...vm.status, phase: 'stopped', reason: 'NotStarted', message: '' });

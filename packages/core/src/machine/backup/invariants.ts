@@ -8,8 +8,8 @@ import type { ClusterState } from '../state/state.ts';
 import { BACKUPS_MAX, isReader, RESTORES_MAX } from './turns.ts';
 
 /**
- * Adds violations to `found`. Schedules and active jobs must have their target, no host may run too many jobs, and only
- * readers may run during a prune.
+ * Adds violations to `found`. Schedules and active jobs must have their target, and no host may run too many jobs.
+ * During a prune, only jobs that read one backup may use the target, and before command format 8 none may.
  */
 export function checkBackups(state: ClusterState, found: string[]): void {
   const targets = state.table('backuptarget');
@@ -22,13 +22,19 @@ export function checkBackups(state: ClusterState, found: string[]): void {
   const running = jobs.filter((job) => job.state === 'running');
   for (const { name, target = '', source = target } of jobs)
     if (!(targets.get(target) && targets.get(source))) found.push(`job ${name} has no target`);
-  const sharesHost = inForce(state, 8);
+  const allowsParallelJobs = inForce(state, 8);
   for (const job of running) {
     const others = running.filter(({ name, target }) => name !== job.name && target === job.target);
-    const alike = others.filter(({ hostId, type }) => hostId === job.hostId && (type === job.type || !sharesHost));
-    if (alike.length >= (sharesHost ? Math.max(BACKUPS_MAX, job.type === 'restore' ? RESTORES_MAX : 0) : 1))
-      found.push(`${job.host} runs ${job.name} and ${alike.length} more`);
-    const intruder = job.type === 'prune' ? others.find((other) => !(sharesHost && isReader(other))) : undefined;
+    const competingJobs = others.filter(
+      ({ hostId, type }) => hostId === job.hostId && (type === job.type || !allowsParallelJobs),
+    );
+    if (
+      competingJobs.length >=
+      (allowsParallelJobs ? Math.max(BACKUPS_MAX, job.type === 'restore' ? RESTORES_MAX : 0) : 1)
+    )
+      found.push(`${job.host} runs ${job.name} and ${competingJobs.length} more`);
+    const intruder =
+      job.type === 'prune' ? others.find((other) => !(allowsParallelJobs && isReader(other))) : undefined;
     if (intruder !== undefined) found.push(`${intruder.name} runs during ${job.name}`);
   }
 }

@@ -1,4 +1,7 @@
-/** The settings that a restore may leave out of a spec, and how a user puts each back. */
+/**
+ * Defines the settings that a restore may leave out of a spec so that the VM fits, and how a user puts each back. Each
+ * such change is a "drop".
+ */
 import type { LeftOut } from '../../model/backup/backup-job.ts';
 import { claimedDevices, sharesOf } from '../../model/device/device-uses.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -18,6 +21,7 @@ type Rule = LeftOut['rule'];
 export interface Drop {
   /** The volume that gets another pool. */
   readonly moves?: { readonly volume: string; readonly pool: string };
+  /** The kind of setting. For most kinds, this is also the name of its flag. */
   readonly rule: Rule;
   /** The setting, worded to follow "without" in a message. */
   readonly what: string;
@@ -30,7 +34,7 @@ export interface Drop {
 }
 
 /** The spec after these changes. */
-export function dropped(spec: VmSpec, drops: readonly Drop[]): VmSpec {
+export function applyDrops(spec: VmSpec, drops: readonly Drop[]): VmSpec {
   return drops.reduce((rest, { apply }) => apply(rest), spec);
 }
 
@@ -132,7 +136,7 @@ export function dropCdrom(vm: string, ref: string): Drop {
 
 /** Lets the cluster choose an address. A user's own flake would still use the old one, so that guest does not start. */
 export function dropAddress({ source: { kind } }: VmSpec, address: string, why: string): Drop {
-  const free = <T extends object>(one: T): T => {
+  const withoutAddress = <T extends object>(one: T): T => {
     const copy = { ...one };
     for (const [field, value] of Object.entries(one)) if (value === address) Reflect.deleteProperty(copy, field);
     return copy;
@@ -141,8 +145,8 @@ export function dropAddress({ source: { kind } }: VmSpec, address: string, why: 
     ...rest,
     source:
       source.kind === 'inline'
-        ? { ...source, interfaces: source.interfaces.map(free) }
-        : { ...source, networks: source.networks?.map(free) ?? [] },
+        ? { ...source, interfaces: source.interfaces.map(withoutAddress) }
+        : { ...source, networks: source.networks?.map(withoutAddress) ?? [] },
   });
   return { rule: 'address', what: `address ${address}`, why, apply, ...(kind === 'flake' && { stops: true }) };
 }
@@ -188,8 +192,9 @@ export function dropNetwork(spec: VmSpec, network: string, why: string): Drop[] 
     ['readiness', 'its --ready probe', (now) => ({ ...now, readiness: DEFAULT_READINESS })],
     ['health', 'its --health probe', (now) => (now.health ? { ...now, health: omit(now.health, 'probe') } : now)],
   ];
+  // Drop each dependent setting only if the spec would otherwise be invalid.
   for (const [field, what, apply] of dependent) {
-    const issues = vmSpecSchema.safeParse(dropped(spec, drops)).error?.issues ?? [];
+    const issues = vmSpecSchema.safeParse(applyDrops(spec, drops)).error?.issues ?? [];
     if (issues.some(({ path }) => path[0] === field)) drops.push(drop(what, apply));
   }
   return drops;
@@ -212,12 +217,12 @@ export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
     spec.maxLossSeconds === undefined
       ? []
       : [drop('max-loss', `${spec.maxLossSeconds}s`, (now) => omit(now, 'maxLossSeconds'))];
-  // The rules of other VMs stay, so this VM gives up the label that they count.
+  // Other VMs' rules cannot be changed. If they count a label of this VM, this VM loses that label.
   const label = (pair: string): Drop[] =>
     labelPairs(spec.labels).includes(pair)
       ? [drop('label', pair, (now) => ({ ...now, labels: withoutPair(now.labels, pair) }))]
       : [];
-  const listed = (rule: Rule, field: 'features' | 'near' | 'apart', value: string): Drop => {
+  const dropListItem = (rule: Rule, field: 'features' | 'near' | 'apart', value: string): Drop => {
     const apply = withoutRules(field, (one) => one === value);
     return drop(rule, value, apply);
   };
@@ -234,14 +239,14 @@ export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
         })),
       );
     case 'features':
-      return misfit.missing.map((feature) => listed('feature', 'features', feature));
+      return misfit.missing.map((feature) => dropListItem('feature', 'features', feature));
     case 'device':
     case 'claim':
       return [dropDevice(spec, misfit.device, why)];
     case 'near':
-      return [listed('near', 'near', misfit.label)];
+      return [dropListItem('near', 'near', misfit.label)];
     case 'apart':
-      return misfit.asked ? [listed('apart', 'apart', misfit.label)] : label(misfit.label);
+      return misfit.asked ? [dropListItem('apart', 'apart', misfit.label)] : label(misfit.label);
     case 'limit': {
       const own = spec.placement.limits?.filter((one) => one.label === misfit.label && one.per === misfit.per) ?? [];
       const limits = own.map(limitText).map((text) => {
@@ -261,7 +266,8 @@ export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
       return [{ rule: 'forward', what: `host port ${misfit.port} (it gets another)`, why, apply }];
     }
     case 'vcpu': {
-      // A user's own flake decides about its vCPUs. More of them than the machine has only slow a guest down.
+      // The vCPUs of a user's own flake cannot be changed here. Other VMs get at most the host's number, because more
+      // would only slow the guest down.
       const vcpu = Math.min(misfit.free, host.facts?.vcpu ?? 0);
       if (vcpu < 1 || spec.source.kind === 'flake') return [];
       return [drop('vcpu', `${spec.vcpu} (it gets ${vcpu})`, (now) => ({ ...now, vcpu }))];
@@ -272,7 +278,7 @@ export function dropsFor(misfit: Misfit, spec: VmSpec, host: Host): Drop[] {
 }
 
 /** The values of each flag of `vm update` in a spec. A repeatable flag replaces its whole list. */
-const VALUES: { readonly [R in Rule]?: (spec: VmSpec) => readonly (string | number | undefined)[] | undefined } = {
+const FLAG_VALUES: { readonly [R in Rule]?: (spec: VmSpec) => readonly (string | number | undefined)[] | undefined } = {
   host: ({ placement }) => [placement.host],
   require: ({ placement }) => labelPairs(placement.requireLabels),
   feature: ({ placement }) => placement.features,
@@ -312,7 +318,8 @@ function interfaceText(one: Interface): string {
 
 /** The flags of `vm update` that put back what a rule has left out. */
 function flagsOf(rule: Rule, spec: VmSpec): string[] {
-  if (rule !== 'network' && rule !== 'address') return VALUES[rule]?.(spec)?.map((value) => `--${rule} ${value}`) ?? [];
+  if (rule !== 'network' && rule !== 'address')
+    return FLAG_VALUES[rule]?.(spec)?.map((value) => `--${rule} ${value}`) ?? [];
   const { source } = spec;
   if (source.kind === 'flake') return (source.networks ?? []).map((one) => `--network ${linkText(one.network, one)}`);
   const ports = rule === 'network' ? flagsOf('forward', spec) : [];
@@ -320,7 +327,7 @@ function flagsOf(rule: Rule, spec: VmSpec): string[] {
 }
 
 /** Further advice for each rule, shown after the instructions for putting the setting back. */
-const EFFECTS: { readonly [R in Rule]?: string } = {
+const FURTHER_ADVICE: { readonly [R in Rule]?: string } = {
   label: 'Schedules and network rules with that label do not select it',
   failover: 'It must be stopped for that change',
   network:
@@ -330,8 +337,9 @@ const EFFECTS: { readonly [R in Rule]?: string } = {
 
 /** The settings and their reasons, as one text. */
 export function dropsText(drops: readonly Drop[]): string {
-  const all = (part: 'what' | 'why', between: string) => [...new Set(drops.map((one) => one[part]))].join(between);
-  return `${all('what', ', ')}: ${all('why', '; ')}`;
+  const joinUnique = (part: 'what' | 'why', between: string) =>
+    [...new Set(drops.map((one) => one[part]))].join(between);
+  return `${joinUnique('what', ', ')}: ${joinUnique('why', '; ')}`;
 }
 
 /**
@@ -343,7 +351,11 @@ export function reportsOf(name: string, wanted: VmSpec, drops: readonly Drop[]):
     const flags = flagsOf(rule, wanted);
     const wayBack = some[0]?.wayBack ?? `To put it back: \`n3xctl vm update ${name} ${flags.join(' ')}\``;
     const stays = some.some(({ stops }) => stops) ? ' stays stopped, and' : '';
-    const sentences = [`the VM${stays} comes back without ${clip(dropsText(some), 512)}`, wayBack, EFFECTS[rule]];
+    const sentences = [
+      `the VM${stays} comes back without ${clip(dropsText(some), 512)}`,
+      wayBack,
+      FURTHER_ADVICE[rule],
+    ];
     return { rule, message: clip(sentences.filter(Boolean).join('. '), 1024) };
   });
 }

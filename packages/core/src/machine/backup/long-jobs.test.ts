@@ -3,7 +3,7 @@ import { BackupControl } from '../../control/backups.ts';
 import { chooseJobs } from '../../host/backups/choose.ts';
 import { Pace } from '../../host/backups/pace.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
-import type { Stored } from '../../model/backup/stored-backup.ts';
+import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { type VmSpecInput, vmSpecSchema } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
@@ -100,7 +100,7 @@ class Jobs extends DataCluster {
   prunedSteps(...orders: number[]): (number | undefined)[] {
     const about = { ...OF, vmUid: 'uid-db', cluster: '', clusterId: this.state.cluster?.id ?? '', schedule: null };
     const step = { ...about, atMs: 0, consistency: '', sizeMib: 1, isWhole: false };
-    const stored: Stored[] = orders.map((order, at) => ({ ...step, id: String(at), order }));
+    const stored: StoredBackup[] = orders.map((order, at) => ({ ...step, id: String(at), order }));
     return expired(this.state, stored).map(({ order }) => order);
   }
 }

@@ -21,26 +21,26 @@ export const RENEWALS_MAX = 10;
  * Returns the job's VM if the job needs a new snapshot of it. Undefined if the job has its snapshot, or will not get
  * another.
  */
-export function awaitedVm(state: ClusterState, job: BackupJob): Vm | undefined {
+export function vmNeedingSnapshot(state: ClusterState, job: BackupJob): Vm | undefined {
   const { type, saved, hostId, retries: { snapshots = 0 } = {} } = job;
   if (type !== 'backup' || job.snapshot === undefined || snapshots >= RENEWALS_MAX || !inForce(state, 8))
     return undefined;
   const vm = state.vm(saved?.name);
   if (vm === undefined || vm.uid !== saved?.uid || vm.deleting) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);
-  const hasLeft = dataHostId(vm) !== hostId;
-  if (snapshot === undefined || (hasLeft && state.host(hostId)?.reachable !== true)) return vm;
+  const hasMoved = dataHostId(vm) !== hostId;
+  if (snapshot === undefined || (hasMoved && state.host(hostId)?.reachable !== true)) return vm;
   // If the first snapshot fails and the VM has not moved, there is no renewal, so that the user learns the cause.
-  if (snapshot.failure !== undefined) return hasLeft || snapshots > 0 ? vm : undefined;
+  if (snapshot.failure !== undefined) return hasMoved || snapshots > 0 ? vm : undefined;
   return isPending(snapshot) || canRead(snapshot, hostId) ? undefined : vm;
 }
 
 /** Returns the job's VM if a new snapshot of it is due at the wall-clock time `nowMs`. */
 export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): Vm | undefined {
-  const vm = awaitedVm(state, job);
+  const vm = vmNeedingSnapshot(state, job);
   if (vm === undefined || !isBackoffOver(job, nowMs)) return undefined;
-  // A running job on a reachable host may already have read all that it needs. An unreachable host that still has the
-  // VM may come back.
+  // Wait in two cases. A running job on a reachable host may already have read all that it needs. An unreachable host
+  // that still has the VM may come back.
   const isReachable = state.host(job.hostId)?.reachable === true;
   if (isReachable ? job.state === 'running' : dataHostId(vm) === job.hostId) return undefined;
   if (isRenaming(vm) || isLeaving(vm) || isArriving(vm) || (streamOf(vm) ?? vm.volumeTransfer) !== undefined)
@@ -48,5 +48,6 @@ export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): 
   if (changingPool(state, vm) !== undefined) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);
   const delayMs = backoffDelay(job.retries?.snapshots ?? 0, RETRY_BACKOFF);
+  // After a failed snapshot, wait for the back-off.
   return snapshot?.failure !== undefined && Math.abs(nowMs - snapshot.atMs) < delayMs ? undefined : vm;
 }

@@ -1,7 +1,7 @@
 /**
- * Decides when the maintenance tasks of a backup schedule are due: copies to a second target, checks of a target, and
- * test boots. The leader checks this before it proposes a command, and `apply` checks it again. A time in the future
- * counts as long ago, so a wrong clock causes an extra job but never prevents one.
+ * Decides when the maintenance tasks of a backup schedule (its `followUps`) are due: copies to a second target, checks
+ * of a target, and test boots. The leader checks this before it proposes a command, and `apply` checks it again. A time
+ * in the future counts as long ago, so a wrong clock causes an extra job but never prevents one.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
@@ -14,7 +14,7 @@ import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId, isUnderTest, latest, selects } from './due.ts';
 import { activeJobs } from './queue.ts';
-import { goodIn, scheduledOf } from './record.ts';
+import { goodIn, scheduleProgressOf } from './record.ts';
 
 const HOUR_MS = 3_600_000;
 const COPY_RETRIES: BackoffLimits = [HOUR_MS / 4, 4 * HOUR_MS];
@@ -36,7 +36,7 @@ export function intervalMs({ settings }: BackupSchedule, type: MaintenanceTask['
  * Whether a schedule still has backups to copy to `target`, and no partly successful copy has shown that the target
  * works.
  */
-export function isFilling({ followUps = [] }: BackupSchedule, target: string): boolean {
+export function hasPendingCopies({ followUps = [] }: BackupSchedule, target: string): boolean {
   return followUps.some((one) => one.target === target && one.behindIndex !== undefined && !one.isPartial);
 }
 
@@ -52,16 +52,18 @@ function isCheckDue(attempts: Attempts, everyMs: number, nowMs: number): boolean
 }
 
 function isCopyDue(state: ClusterState, { name }: BackupSchedule, copy: MaintenanceTask, nowMs: number): boolean {
+  // `behindIndex` is set while the second target may lack a backup.
   if (copy.behindIndex === undefined || !hasWaited(copy, COPY_RETRIES, nowMs)) return false;
-  const gathers = nowMs - latest(nowMs, [copy.sinceMs]) < GATHER_MS;
+  const waitsForBackups = nowMs - latest(nowMs, [copy.sinceMs]) < GATHER_MS;
   const jobs = activeJobs(state).filter(({ schedule }) => schedule === name);
-  return !jobs.some(({ type }) => type === 'copy' || (gathers && type === 'backup'));
+  return !jobs.some(({ type }) => type === 'copy' || (waitsForBackups && type === 'backup'));
 }
 
 function isVerifyDue(state: ClusterState, schedule: BackupSchedule, verify: MaintenanceTask, nowMs: number): boolean {
-  if (isFilling(schedule, verify.target)) return false;
+  if (hasPendingCopies(schedule, verify.target)) return false;
   if (!isCheckDue(verify, intervalMs(schedule, 'verify'), nowMs)) return false;
-  // A check of an empty target would pass, and leave the first backups unread for a whole interval.
+  // A check of an empty target would pass, and leave the first backups unread for a whole interval. `agingIndex` is set
+  // once the schedule has made a backup.
   const hasBackup = (vm: Vm) => goodIn(vm, schedule.settings.target) !== undefined;
   if (schedule.agingIndex === undefined && ![...state.vms()].some(hasBackup)) return false;
   return !activeJobs(state).some(
@@ -99,7 +101,7 @@ export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: nu
     if (goodIn(vm, settings.target)?.generation !== vm.generation) return false;
     // After the loss of a host, real restores need the free capacity.
     if (state.host(dataHostId(vm))?.reachable !== true) return false;
-    return isCheckDue(scheduledOf(vm, name).test ?? {}, intervalMs(schedule, 'test'), nowMs);
+    return isCheckDue(scheduleProgressOf(vm, name).test ?? {}, intervalMs(schedule, 'test'), nowMs);
   });
   if (due === undefined) return undefined;
   return activeJobs(state).some(({ type, target }) => type === 'test' && target === settings.target) ? undefined : due;
@@ -130,5 +132,5 @@ export function getsOnlyCopies(state: ClusterState, target: string): boolean {
 /** Whether the prune of a target must wait for the next copy, which reuses the data that a failed copy has left. */
 export function awaitsCopy(state: ClusterState, target: string): boolean {
   const schedules = [...state.table('backupschedule').all()];
-  return getsOnlyCopies(state, target) && schedules.some((schedule) => isFilling(schedule, target));
+  return getsOnlyCopies(state, target) && schedules.some((schedule) => hasPendingCopies(schedule, target));
 }

@@ -8,7 +8,7 @@ import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';
 import { selects } from './due.ts';
-import { goodIn, putScheduled, scheduledOf } from './record.ts';
+import { goodIn, putScheduled, scheduleProgressOf } from './record.ts';
 
 type Result = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'tookMs' | 'state'>;
 
@@ -16,12 +16,14 @@ type Result = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'tookMs' | 'st
 export function putSchedule(tx: Transaction, { followUps: known = [], ...schedule }: BackupSchedule): BackupSchedule {
   const { target, copyTo, verifyDays, testDays } = schedule.settings;
   const sinceMs = tx.atMs;
-  const asked: MaintenanceTask[] = [];
-  if (copyTo !== undefined) asked.push({ type: 'copy', target: copyTo, sinceMs, behindIndex: tx.index });
+  const wantedTasks: MaintenanceTask[] = [];
+  if (copyTo !== undefined) wantedTasks.push({ type: 'copy', target: copyTo, sinceMs, behindIndex: tx.index });
   if (verifyDays !== undefined)
-    for (const one of targetsOf(schedule.settings)) asked.push({ type: 'verify', target: one, sinceMs });
-  if (testDays !== undefined) asked.push({ type: 'test', target, sinceMs });
-  const followUps = asked.map((one) => known.find((old) => old.type === one.type && old.target === one.target) ?? one);
+    for (const one of targetsOf(schedule.settings)) wantedTasks.push({ type: 'verify', target: one, sinceMs });
+  if (testDays !== undefined) wantedTasks.push({ type: 'test', target, sinceMs });
+  const followUps = wantedTasks.map(
+    (one) => known.find((old) => old.type === one.type && old.target === one.target) ?? one,
+  );
   return tx.put({ ...schedule, ...(followUps.length > 0 && { followUps }) });
 }
 
@@ -41,6 +43,8 @@ function markBehind(tx: Transaction, copy: MaintenanceTask, slotMs: number): Mai
 
 /** Records that a schedule has made a good backup for the scheduled time `slotMs`. */
 export function noteScheduledBackup(tx: Transaction, schedule: BackupSchedule, job: BackupJob, slotMs: number): void {
+  // `agingIndex` is the index of the schedule's first good backup job. A deleted VM without a backup since then keeps
+  // all its backups.
   const agingIndex = Math.min(job.index, schedule.agingIndex ?? job.index);
   if (!inForce(tx.state, 7) || (agingIndex === schedule.agingIndex && schedule.settings.copyTo === undefined)) return;
   const followUps = schedule.followUps?.map((one) => (one.type === 'copy' ? markBehind(tx, one, slotMs) : one));
@@ -56,7 +60,7 @@ function withAttempt({ passedAtMs, failed }: Attempts, atMs: number, { ok, messa
 
 /** Records a test of a VM that has ended at `atMs`. */
 export function noteTest(tx: Transaction, vm: Vm, schedule: string, atMs: number, result: Result): void {
-  const scheduled = scheduledOf(vm, schedule);
+  const scheduled = scheduleProgressOf(vm, schedule);
   putScheduled(tx, vm, { ...scheduled, test: withAttempt(scheduled.test ?? {}, atMs, result) });
 }
 
@@ -91,15 +95,16 @@ export function noteMaintenance(tx: Transaction, job: BackupJob, result: Result)
   const atMs = result.tookMs === undefined ? tx.atMs : job.createdAtMs + result.tookMs;
   for (const schedule of [...tx.state.table('backupschedule').all()]) {
     const { followUps = [] } = schedule;
-    const own = followUps.find(({ type, target }) => type === job.type && target === job.target);
+    const task = followUps.find(({ type, target }) => type === job.type && target === job.target);
     const vm = tx.state.vm(job.vm);
-    if (own === undefined || !countsForSchedule(job, result, schedule, vm)) continue;
-    if (own.type !== 'test')
+    if (task === undefined || !countsForSchedule(job, result, schedule, vm)) continue;
+    if (task.type !== 'test')
       tx.put({
         ...schedule,
-        followUps: followUps.map((one) => (one === own ? afterJob(one, job, atMs, result) : one)),
+        followUps: followUps.map((one) => (one === task ? afterJob(one, job, atMs, result) : one)),
       });
-    // A new VM may have got the name meanwhile.
+    // A test is recorded on its VM. A VM without a record of backups may be a new one with the same name, and is
+    // skipped.
     else if (vm?.backups !== undefined) noteTest(tx, vm, schedule.name, atMs, result);
   }
 }

@@ -3,7 +3,7 @@ import { BackupControl } from '../../control/backups.ts';
 import { nextStep } from '../../host/backups/steps.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
-import { standingOf } from '../warning/backup-maintenance.ts';
+import { taskStatuses } from '../warning/backup-maintenance.ts';
 import { maintenanceWarnings } from '../warning/warnings.ts';
 import type { BackupCommand } from './commands.ts';
 import { isDue } from './due.ts';
@@ -140,7 +140,7 @@ t.test('the tests of a schedule have not passed while one of its VMs has no back
   lab.end('test');
   const hasPassed = () => {
     const schedule = lab.state.table('backupschedule').get('nightly');
-    return schedule && standingOf(lab.state, schedule, lab.wallMs)[0]?.passedAtMs !== null;
+    return schedule && taskStatuses(lab.state, schedule, lab.wallMs)[0]?.passedAtMs !== null;
   };
   t.equal(hasPassed(), true);
   const { backups: _, ...unsaved } = lab.db;

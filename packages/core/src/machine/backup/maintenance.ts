@@ -10,7 +10,7 @@ import { addJob } from './queue.ts';
 import { applyBackupRestore } from './read.ts';
 import { goodIn } from './record.ts';
 
-/** `backupFollowUp`. */
+/** Applies `backupFollowUp`: creates the copy or the check that a schedule needs next. */
 export function applyMaintenance(tx: Transaction, command: BackupCommand<'backupFollowUp'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(command.schedule);
   const due = schedule && dueMaintenance(tx.state, schedule, tx.atMs);
@@ -22,7 +22,7 @@ export function applyMaintenance(tx: Transaction, command: BackupCommand<'backup
   });
 }
 
-/** `backupTestDue`. A refusal counts as a failed test. */
+/** Applies `backupTestDue`: restores a backup as a temporary VM. A refusal counts as a failed test. */
 export function applyTestDue(tx: Transaction, command: BackupCommand<'backupTestDue'>, entry: Entry): Verdict {
   const { of, plan } = command;
   const schedule = tx.state.table('backupschedule').get(command.schedule);

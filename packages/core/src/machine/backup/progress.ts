@@ -1,6 +1,9 @@
 /**
  * Applies the commands that take a backup job from its start to its end. Every job ends through {@link endJob}, which
  * cleans up after it.
+ *
+ * A target is "untidy" while it may hold data that nothing needs, which a prune deletes. A check reads a target in
+ * parts, called "slices".
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -13,21 +16,21 @@ import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { applyVmDelete, keepingRoom, setPower } from '../vm/vm.ts';
+import { applyVmDelete, setPower, withKeptReservation } from '../vm/vm.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { abandonedJobs, waitsForHost } from './due.ts';
 import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts';
-import { awaitedVm } from './lost-snapshot.ts';
+import { vmNeedingSnapshot } from './lost-snapshot.ts';
 import { displacedChecks } from './maintenance-due.ts';
 import { noteMaintenance, noteScheduledBackup } from './maintenance-record.ts';
 import { addPrune, markUntidy, takeUntidyFlag } from './prunes.ts';
 import { activeJobs } from './queue.ts';
-import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
+import { noteFailure, putBackups, putScheduled, scheduleProgressOf, withFailure } from './record.ts';
 import { hasRetryLeft, isRetried, pause, RESTARTS_MAX, retriesOf } from './retries.ts';
 import { noteSavedState } from './saved-states.ts';
-import { forgetSlices, leaveSlices, takeSlices } from './slices.ts';
+import { forgetSlices, resumeSlices, saveSlices } from './slices.ts';
 import { noteTargetProblems } from './target-problems.ts';
 import { noteTemplates } from './templates.ts';
 import { isReader, jobInTheWay, removesData } from './turns.ts';
@@ -37,7 +40,7 @@ import { unknown } from './unknown.ts';
 type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isPoolFull' | 'tookMs' | 'state'>;
 
 /** The active job that a host reports on. */
-function ownJob(tx: Transaction, { hostId, job }: { hostId: number; job: string }): BackupJob | undefined {
+function reportedJob(tx: Transaction, { hostId, job }: { hostId: number; job: string }): BackupJob | undefined {
   const found = tx.state.table('backup').get(job);
   return found?.hostId === hostId && isActive(found) ? found : undefined;
 }
@@ -61,7 +64,7 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
   const found = vmOf(tx, job);
   const schedule = tx.state.table('backupschedule').get(job.schedule);
   if (ok && schedule !== undefined)
-    noteScheduledBackup(tx, schedule, job, found ? scheduledOf(found, schedule.name).slotMs : 0);
+    noteScheduledBackup(tx, schedule, job, found ? scheduleProgressOf(found, schedule.name).slotMs : 0);
   if (found === undefined) return;
   if (!ok || made === undefined) {
     noteFailure(tx, found, target, message);
@@ -69,17 +72,17 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
   }
   const { good, ...rest } = withFailure(tx, found, target);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
-  const current = inForce(tx.state, 7) && isAsSaved(tx, job, found) && { generation: found.generation };
+  const savedGeneration = inForce(tx.state, 7) && isAsSaved(tx, job, found) && { generation: found.generation };
   const excluded = job.saved?.excluded && { excluded: job.saved.excluded.map(({ name }) => name) };
   const vm = putBackups(tx, found, {
     good: [
-      { target, id: made.id, atMs: made.atMs, ...base, ...current, ...excluded },
+      { target, id: made.id, atMs: made.atMs, ...base, ...savedGeneration, ...excluded },
       ...good.filter((one) => one.target !== target),
     ],
     ...rest,
   });
   if (schedule !== undefined) {
-    const { overdue: _, ...last } = scheduledOf(vm, schedule.name);
+    const { overdue: _, ...last } = scheduleProgressOf(vm, schedule.name);
     putScheduled(tx, vm, { ...last, goodAtMs: Math.max(tx.atMs, last.triedAtMs) });
   }
   tx.event({ kind: 'vm', name: vm.name }, 'BackedUp', `backup ${shortId(made.id)} is in ${target}: ${message}`);
@@ -103,8 +106,8 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   if (job.replaces !== undefined) endInPlace(tx, job.replaces, ok);
   if (ok) {
     tx.event({ kind: 'vm', name }, 'Restored', `has its data from ${source}`);
-    const whole = vm && job.creates?.protect ? tx.put({ ...vm, protected: true }) : vm;
-    if (whole !== undefined && job.creates?.start === true) setPower(tx, whole, 'running');
+    const restoredVm = vm && job.creates?.protect ? tx.put({ ...vm, protected: true }) : vm;
+    if (restoredVm !== undefined && job.creates?.start === true) setPower(tx, restoredVm, 'running');
     return;
   }
   tx.event({ kind: 'vm', name }, 'RestoreFailed', `the restore from ${source} failed: ${message}`, 'error');
@@ -134,7 +137,7 @@ function noteVanished(tx: Transaction, { type, target, host }: BackupJob, end: B
   }
 }
 
-const REASONS = {
+const EVENT_PREFIXES = {
   test: 'BackupTest',
   verify: 'BackupVerify',
   delete: 'BackupDelete',
@@ -143,7 +146,7 @@ const REASONS = {
 } as const;
 
 /** Finishes a test, check, deletion, prune or copy. The temporary VM of a test is deleted. */
-function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, outcome: Outcome): void {
+function endOther(tx: Transaction, job: BackupJob, type: keyof typeof EVENT_PREFIXES, outcome: Outcome): void {
   const { ok, message } = outcome;
   const copy = vmOf(tx, job);
   if (copy !== undefined) takeBack(tx, copy);
@@ -154,7 +157,7 @@ function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, o
       ? { kind: 'backuptarget' as const, name: job.target ?? '' }
       : { kind: 'vm' as const, name: job.vm };
   const text = job.backup === undefined ? message : `backup ${shortId(job.backup)}: ${message}`;
-  tx.event(about, `${REASONS[type]}${ok ? 'Done' : 'Failed'}`, text, ok ? 'info' : 'error');
+  tx.event(about, `${EVENT_PREFIXES[type]}${ok ? 'Done' : 'Failed'}`, text, ok ? 'info' : 'error');
 }
 
 /** Deletes the snapshots that no backup needs, and returns their number. */
@@ -180,9 +183,11 @@ function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): bo
 }
 
 /** Ends an active job. */
-export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
+export function endJob(tx: Transaction, job: BackupJob, reported: Outcome): void {
   const freed = 'n3x has deleted the snapshot of the last backup to free space, so try again';
-  const outcome = dropBases(tx, job, given) ? { ...given, message: `${clip(given.message, 400)}; ${freed}` } : given;
+  const outcome = dropBases(tx, job, reported)
+    ? { ...reported, message: `${clip(reported.message, 400)}; ${freed}` }
+    : reported;
   const { ok, message, made } = outcome;
   const { saved: _saved, progress: _progress, paused: _paused, ...rest } = job;
   const backup = made === undefined ? {} : { backup: made.id };
@@ -192,7 +197,7 @@ export function endJob(tx: Transaction, job: BackupJob, given: Outcome): void {
   else if (type === 'restore' || type === 'import') endRestore(tx, job, job.creates?.name ?? name, outcome);
   else if (type !== 'export') endOther(tx, job, type, outcome);
   else if (ok) tx.event({ kind: 'vm', name }, 'Exported', `exported: ${message}`);
-  if (!ok) leaveSlices(tx, job);
+  if (!ok) saveSlices(tx, job);
   dropSnapshots(tx);
 }
 
@@ -209,28 +214,31 @@ export function giveUp(tx: Transaction, job: BackupJob, message: string): void {
 }
 
 /** Cancels the job of a maintenance task, so that it counts as neither a pass nor a failure for any schedule. */
-export function callOff(tx: Transaction, { schedule: _, ...job }: BackupJob, message: string): void {
+export function cancelMaintenance(tx: Transaction, { schedule: _, ...job }: BackupJob, message: string): void {
   giveUp(tx, job, message);
 }
 
 /** Returns the job as it is at the start of a new attempt. Undefined if n3xd has stopped too often during the job. */
 function beginAttempt(tx: Transaction, { paused: _, ...job }: BackupJob): BackupJob | undefined {
+  // Without retries, every earlier start means that n3xd has stopped during the job.
   if (!isRetried(tx.state, job)) return job.starts >= RESTARTS_MAX ? undefined : job;
-  if (job.state === 'waiting' && job.retries === undefined) return takeSlices(tx, job);
+  if (job.state === 'waiting' && job.retries === undefined) return resumeSlices(tx, job);
   const { isUnreadable, ...before } = retriesOf(job);
+  // A job that starts while it is still running was interrupted by a stop of n3xd.
   const restarts = before.restarts + Number(job.state === 'running');
-  const isDisturbed = activeJobs(tx.state).some(
+  const isDataBeingRemoved = activeJobs(tx.state).some(
     (one) => one.state === 'running' && one.target === job.target && removesData(one),
   );
-  const retries = { ...before, restarts, ...(isUnreadable && !isDisturbed && { isUnreadable }) };
+  // A second unreadable attempt means damage. So forget the first one if another job is removing data from the target.
+  const retries = { ...before, restarts, ...(isUnreadable && !isDataBeingRemoved && { isUnreadable }) };
   return restarts >= RESTARTS_MAX ? undefined : { ...job, retries };
 }
 
-/** `backupStart`. */
+/** Applies `backupStart`: begins the next attempt of a job, unless another job is in its way. */
 export function applyBackupStart(tx: Transaction, command: BackupCommand<'backupStart'>): Verdict {
-  const job = ownJob(tx, command);
+  const job = reportedJob(tx, command);
   if (job === undefined || job.starts !== (command.starts ?? job.starts)) return unchanged();
-  if (job.state === 'waiting' && awaitedVm(tx.state, job) !== undefined) return unchanged();
+  if (job.state === 'waiting' && vmNeedingSnapshot(tx.state, job) !== undefined) return unchanged();
   const other = jobInTheWay(tx.state, job, activeJobs(tx.state));
   if (other !== undefined) return no(ERROR_CODES.conflict, `job ${job.name} must wait for job ${other.name}`);
   const next = beginAttempt(tx, job);
@@ -244,31 +252,33 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
   return done();
 }
 
-/** `backupProgress`. */
+/** Applies `backupProgress`: records how far a job is. */
 export function applyBackupProgress(tx: Transaction, command: BackupCommand<'backupProgress'>): Verdict {
   const { bytes, progress } = command;
-  const job = ownJob(tx, command);
+  const job = reportedJob(tx, command);
   if (job === undefined || (job.bytes === bytes && same(job.progress, progress ?? job.progress))) return unchanged();
   tx.put({ ...job, bytes, ...(progress && { progress }) });
   return done();
 }
 
-/** `backupBoot`. */
+/** Applies `backupBoot`: starts the VM of a test. */
 export function applyBackupBoot(tx: Transaction, command: BackupCommand<'backupBoot'>): Verdict {
-  const job = ownJob(tx, command);
+  const job = reportedJob(tx, command);
   const vm = job?.type === 'test' ? vmOf(tx, job) : undefined;
   return vm === undefined ? unchanged() : setPower(tx, vm, 'running');
 }
 
-/** `backupExchange`. */
+/**
+ * Applies `backupExchange`, the next step of a restore in place: stops the VM, or swaps its volumes and ends the job.
+ */
 export function applyBackupExchange(tx: Transaction, command: BackupCommand<'backupExchange'>): Verdict {
-  const job = ownJob(tx, command);
+  const job = reportedJob(tx, command);
   if (job?.replaces === undefined) return unchanged();
   const exchange = exchangeOf(tx.state, job, job.replaces);
   if (typeof exchange === 'string') return unchanged();
   if (exchange.next === 'stop') {
     tx.put({ ...job, replaces: { ...job.replaces, hasStopped: true } });
-    return setPower(tx, keepingRoom(tx.state, exchange.vm), 'stopped');
+    return setPower(tx, withKeptReservation(tx.state, exchange.vm), 'stopped');
   }
   if (exchange.next !== 'exchange') return unchanged();
   const kept = exchangeVolumes(tx, job, job.replaces, exchange);
@@ -289,20 +299,22 @@ function requeue(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'
   }
   // A prune, even one by another cluster, may have moved the data. Only a second attempt can tell that apart from
   // damage.
-  const mayBeSound = isUnreadable === true && isReader(job) && retriesOf(job).isUnreadable !== true;
-  const mayPass = (end.isPassing === true && hasRetryLeft(job)) || (mayBeSound && hasRetryLeft(job, true));
-  if (!mayPass && !(end.isPassing && awaitedVm(tx.state, job))) return false;
+  const mayBeIntact = isUnreadable === true && isReader(job) && retriesOf(job).isUnreadable !== true;
+  const mayRetry = (end.isPassing === true && hasRetryLeft(job)) || (mayBeIntact && hasRetryLeft(job, true));
+  // After a transient failure (`isPassing`), a job that will get a new snapshot continues even without a retry left.
+  if (!mayRetry && !(end.isPassing && vmNeedingSnapshot(tx.state, job))) return false;
   pause(tx, job, end.message, isUnreadable);
   return true;
 }
 
 /** Decides what becomes of the data that an ended job has left. Returns whether its target now needs a prune. */
-function leavesUnused(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
+function settleLeftoverData(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
   const { type, target, saved } = job;
-  const needsRoom = end.isTargetFull === true && dropUnfinished(tx, target);
+  // The data of unfinished backups is normally kept for the next attempt, but not in a full target.
+  const hasDroppedForSpace = end.isTargetFull === true && dropUnfinished(tx, target);
   if (type !== 'backup') return (!end.ok || (type === 'copy' && job.starts > 1)) && mayLeaveData(job);
   if (end.ok) return dropUnfinished(tx, target, saved?.uid ?? '') || end.isUntidy === true;
-  if (!inForce(tx.state, 8) || end.isTargetFull) return needsRoom || end.isUntidy === true;
+  if (!inForce(tx.state, 8) || end.isTargetFull) return hasDroppedForSpace || end.isUntidy === true;
   if (end.isUntidy) keepUnfinished(tx, job);
   return false;
 }
@@ -312,7 +324,7 @@ function leavesUnused(tx: Transaction, job: BackupJob, end: BackupCommand<'backu
  * data.
  */
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
-  const found = ownJob(tx, command);
+  const found = reportedJob(tx, command);
   // Only the exchange of the volumes completes a restore in place.
   if (found === undefined || (command.ok && found.replaces !== undefined)) return unchanged();
   if (command.starts !== undefined && (found.state !== 'running' || found.starts !== command.starts))
@@ -325,9 +337,9 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   noteSavedState(tx, job, command);
   if (job.target !== undefined) noteTemplates(tx, job.target, command.templates);
   const { type, target, hostId } = job;
-  // A repair may change any slice.
+  // Damaged data needs a repair, which may change any slice. So the next check starts from the beginning.
   if (command.isUnreadable) forgetSlices(tx, target);
-  const isUntidy = leavesUnused(tx, job, command);
+  const isUntidy = settleLeftoverData(tx, job, command);
   const isMarked = isUntidy && inForce(tx.state, 6);
   if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
   const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
@@ -350,7 +362,10 @@ export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<
   return done();
 }
 
-/** `backupSweep`. */
+/**
+ * Applies `backupSweep`: pauses or fails the jobs of lost hosts, and drops unfinished backups and snapshots that
+ * nothing needs.
+ */
 export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupSweep'>): Verdict {
   const jobs = abandonedJobs(tx.state, tx.atMs, silent);
   for (const job of jobs) {
@@ -361,11 +376,11 @@ export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupS
   const stale = staleUnfinished(tx.state, tx.atMs);
   for (const { target, uid } of stale) dropUnfinished(tx, target, uid);
   const checks = displacedChecks(tx.state);
-  for (const job of checks) callOff(tx, job, 'it was interrupted for a restore, and starts again afterwards');
+  for (const job of checks) cancelMaintenance(tx, job, 'it was interrupted for a restore, and starts again afterwards');
   return jobs.length + stale.length + checks.length + dropSnapshots(tx) > 0 ? done() : unchanged();
 }
 
-/** `backupTidy`. */
+/** Applies `backupTidy`: queues a prune of an untidy target. */
 export function applyBackupTidy(tx: Transaction, { name, on }: BackupCommand<'backupTidy'>): Verdict {
   const isUntidy = tx.state.table('backuptarget').get(name)?.untidy !== undefined;
   return isUntidy && addPrune(tx, name, on) ? done() : unchanged();

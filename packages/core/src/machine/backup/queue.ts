@@ -1,4 +1,4 @@
-/** Creates jobs, and lists them. */
+/** Creates and lists backup jobs, which include restores, checks, prunes, exports and imports. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -46,7 +46,10 @@ type JobRequest = Pick<BackupJob, 'type'> &
     >
   >;
 
-/** Stores a new job, and forgets the oldest ended ones. One entry may create one job. */
+/**
+ * Stores a new job, and forgets the oldest ended ones. A log entry may create only one job, because the job is named
+ * after its index.
+ */
 export function addJob(tx: Transaction, host: Host, asked: JobRequest): BackupJob {
   const ended = [...tx.state.table('backup').all()].filter((job) => !isActive(job));
   for (const job of ended.sort((a, b) => b.modifiedIndex - a.modifiedIndex).slice(ENDED_KEPT)) tx.delete(job);

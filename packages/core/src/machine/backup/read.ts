@@ -10,7 +10,7 @@ import type { Entry } from '../kind.ts';
 import { assign } from '../placement/assign.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { applyVmCreate, keepingRoom, unknownVm } from '../vm/vm.ts';
+import { applyVmCreate, unknownVm, withKeptReservation } from '../vm/vm.ts';
 import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
@@ -32,6 +32,7 @@ export function takenText(name: string, isBackup: boolean): string {
  */
 function withPendingVolumes(vm: Vm, { labels, dataMib, excluded }: BackupCommand<'backupRestore'>): Vm {
   const volumes = vmVolumes(vm).map((volume, position): VmVolume => {
+    // `madeAs` is the name in the label of the volume's file system.
     const madeAs = labels[position] ?? volume.name;
     return {
       ...volume,
@@ -48,7 +49,10 @@ function withPendingVolumes(vm: Vm, { labels, dataMib, excluded }: BackupCommand
   return withVolumes(vm, volumes);
 }
 
-/** `backupRestore`. With `schedule`, it is a test by that schedule. */
+/**
+ * Applies `backupRestore`: creates a stopped VM on a host, and the job that fills its volumes. With `schedule`, it is a
+ * test by that schedule.
+ */
 export function applyBackupRestore(
   tx: Transaction,
   command: BackupCommand<'backupRestore'> & { readonly schedule?: string },
@@ -73,23 +77,27 @@ export function applyBackupRestore(
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
     // Volumes that are already placed on the host do not count against its free space when the VM is assigned.
-    const withData = (command.dataOnly ?? command.dataMib) ? placeVolumes(tx, vm, host, command.dataMib) : done();
+    const volumesPlaced = (command.dataOnly ?? command.dataMib) ? placeVolumes(tx, vm, host, command.dataMib) : done();
     const assigned =
-      command.dataOnly || !withData.ok
-        ? withData
+      command.dataOnly || !volumesPlaced.ok
+        ? volumesPlaced
         : assign(tx, state.cluster ?? entry.cluster, state.vm(name) ?? vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    const restored = withPendingVolumes(after === 'stay' ? placed : keepingRoom(state, placed), command);
+    const restored = withPendingVolumes(after === 'stay' ? placed : withKeptReservation(state, placed), command);
     putRestored(tx, restored, command);
     const annotated = annotations && applyAnnotate(tx, { type: 'annotate', kind: 'vm', name, set: annotations });
     if (annotated?.ok === false) return annotated;
     const empty = vmVolumes(restored).flatMap((one) => (one.origin?.type === 'empty' ? one.uid : []));
     const creates = { name, uid, start: after === 'start', ...(leftOut && { leftOut }), ...(protect && { protect }) };
-    const makes = { creates, ...(empty.length > 0 && { empty }) };
+    const jobFields = { creates, ...(empty.length > 0 && { empty }) };
     const type = after === 'test' ? 'test' : 'restore';
-    const asked = { ...makes, ...(schedule !== undefined && { schedule }) };
-    const job = addJob(tx, host, of === undefined ? { type: 'import', vm: name, ...makes } : { type, ...of, ...asked });
+    const scheduledFields = { ...jobFields, ...(schedule !== undefined && { schedule }) };
+    const job = addJob(
+      tx,
+      host,
+      of === undefined ? { type: 'import', vm: name, ...jobFields } : { type, ...of, ...scheduledFields },
+    );
     return done({ job: job.name });
   });
 }
@@ -101,7 +109,7 @@ const JOBS = {
   backupDelete: { type: 'delete' },
 } as const;
 
-/** `backupVerify`, `backupTargetVerify`, `backupTargetPrune` and `backupDelete`. */
+/** Creates the job that checks or prunes a target, or checks or deletes one backup. */
 export function applyRepositoryJob(
   tx: Transaction,
   command: BackupCommand<'backupVerify' | 'backupTargetVerify' | 'backupTargetPrune' | 'backupDelete'>,

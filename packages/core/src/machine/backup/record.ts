@@ -25,7 +25,7 @@ export function putBackups(tx: Transaction, vm: Vm, backups: VmBackups): Vm {
 }
 
 /** Returns a schedule's progress for a VM: its last scheduled time, its attempts and their results. */
-export function scheduledOf(vm: Vm, schedule: string): Scheduled {
+export function scheduleProgressOf(vm: Vm, schedule: string): Scheduled {
   const found = backupsOf(vm).schedules.find((one) => one.schedule === schedule);
   return found ?? { schedule, slotMs: 0, tries: 0, triedAtMs: 0 };
 }

@@ -17,22 +17,22 @@ import { capture } from './save.ts';
  */
 const REFUSALS_MAX = 5;
 
-/** `backupRenew`. */
+/** Applies `backupRenew`. If no new snapshot can be taken, the job pauses, and finally fails. */
 export function applyBackupRenew(tx: Transaction, command: BackupCommand<'backupRenew'>): Verdict {
   const job = tx.state.table('backup').get(command.job);
   const vm = job !== undefined && isActive(job) ? dueRenewal(tx.state, job, tx.atMs) : undefined;
   if (job === undefined || vm === undefined) return unchanged();
   const retries = retriesOf(job);
   const { quiesce } = tx.state.table('snapshot').get(job.snapshot) ?? {};
-  const taken = capture(tx, vm, job, quiesce);
-  if ('ok' in taken) {
-    const message = `its snapshot is gone, and a new one cannot be taken: ${taken.ok ? '' : taken.error.message}`;
+  const captured = capture(tx, vm, job, quiesce);
+  if ('ok' in captured) {
+    const message = `its snapshot is gone, and a new one cannot be taken: ${captured.ok ? '' : captured.error.message}`;
     if (retries.failures + 1 < REFUSALS_MAX) pause(tx, job, message);
     else giveUp(tx, job, message);
     return done();
   }
   const { paused: _paused, progress: _progress, snapshot: _snapshot, ...rest } = job;
-  const { host, ...fresh } = taken;
+  const { host, ...fresh } = captured;
   tx.put({
     ...rest,
     ...fresh,

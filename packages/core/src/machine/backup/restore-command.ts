@@ -22,6 +22,7 @@ export function restoreCommand(
     spec,
     on: host.id,
     after: mayStart ? after : 'stay',
+    /** The name in the label of each volume's file system. `madeAs` is set if the volume was renamed. */
     labels: allVolumes(saved).map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(saved.spec).map(({ sizeMib }) => sizeMib),
     ...(of && { of }),

@@ -17,12 +17,12 @@ import { type Misfit, misfits } from '../placement/fit.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, type Verdict } from '../verdict.ts';
-import { fitsThin, withData } from '../volume/thin.ts';
+import { dataFits, withData } from '../volume/thin.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
-import { putBackups, scheduledOf } from './record.ts';
+import { putBackups, scheduleProgressOf } from './record.ts';
 
-const DATA_RULES: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
+const RULES_BARRING_DATA: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'pinned',
   'joining',
   'leaving',
@@ -36,7 +36,7 @@ const DATA_RULES: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
 
 /** Whether a rule keeps even the volumes of a VM off a host. */
 export function barsData({ rule }: Misfit): boolean {
-  return DATA_RULES.has(rule);
+  return RULES_BARRING_DATA.has(rule);
 }
 
 /**
@@ -46,7 +46,7 @@ export function barsData({ rule }: Misfit): boolean {
 export function restoreMisfits(state: ClusterState, vm: Vm, host: Host, dataMib?: readonly number[]): Misfit[] {
   const volumes = withData(vmVolumes(vm), dataMib);
   return misfits(vm, host, state.indexes).filter(
-    (one) => one.rule !== 'disk' || !fitsThin(state, host, one.pool, volumes),
+    (one) => one.rule !== 'disk' || !dataFits(state, host, one.pool, volumes),
   );
 }
 
@@ -57,6 +57,7 @@ export function restoreMisfits(state: ClusterState, vm: Vm, host: Host, dataMib?
 export function placeVolumes(tx: Transaction, vm: Vm, host: Host, dataMib?: readonly number[]): Verdict {
   const refusal = unfit(vm, host, restoreMisfits(tx.state, vm, host, dataMib).filter(barsData), 'Try again');
   if (refusal !== undefined) return refusal;
+  // `since` is the log index at which the volumes came to this host.
   const place = { hostId: host.id, host: host.name, since: tx.index };
   const volumes = vmVolumes(vm).map((volume) => ({ ...volume, place, created: true }));
   tx.put(withVolumes(vm, volumes));
@@ -103,9 +104,11 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
     ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
   });
+  // The backups of the original VM's schedules keep their retention, so the new VM gets a record for each of those
+  // schedules.
   const schedules = [...tx.state.table('backupschedule').all()]
     .filter(({ name }) => command.schedules?.includes(name) && projectOf(name) === projectOf(vm.name))
-    .map(({ name }) => scheduledOf(restored, name));
+    .map(({ name }) => scheduleProgressOf(restored, name));
   if (schedules.length > 0) putBackups(tx, restored, { good: [], schedules });
   for (const { message } of leftOut) tx.event(aboutVm(vm.name), 'RestoredWithout', message, 'warning');
 }

@@ -45,11 +45,14 @@ export function retriesOf({ retries = NONE, bytes, progress }: BackupJob): Retri
   return isFurther ? { ...rest, ...furthest, failures: 0, restarts: 0 } : retries;
 }
 
-/** Whether a job may be tried again after one more failure. `hasAnswered`: its target is known to be there. */
+/**
+ * Whether a job may be tried again after one more failure. `hasAnswered` says that the target has answered, which
+ * allows more failures.
+ */
 export function hasRetryLeft(job: BackupJob, hasAnswered = false): boolean {
   const { failures, bytes } = retriesOf(job);
-  const hasMoved = bytes > 0 || (job.slices?.done ?? 0) > 0;
-  return failures + 1 < (hasMoved || hasAnswered ? FAILURES_MAX : EARLY_FAILURES_MAX);
+  const hasProgressed = bytes > 0 || (job.slices?.done ?? 0) > 0;
+  return failures + 1 < (hasProgressed || hasAnswered ? FAILURES_MAX : EARLY_FAILURES_MAX);
 }
 
 /** Puts a job back to waiting for its next attempt. Only the first of several failures in a row emits an event. */

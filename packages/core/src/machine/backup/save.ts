@@ -7,7 +7,7 @@ import { snapshotId } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
-import { isExcluded } from '../../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
@@ -20,7 +20,7 @@ import { withPresentPools } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { dataHostId, hasOnlyUnsavedData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
-import { noteFailure, putScheduled, scheduledOf } from './record.ts';
+import { noteFailure, putScheduled, scheduleProgressOf } from './record.ts';
 import { unknownTarget } from './unknown.ts';
 
 /** Why a VM cannot be saved now, or undefined if it can. */
@@ -66,21 +66,23 @@ export function capture(
   const spec = inForce(tx.state, 8) ? withPresentPools(vm) : vm.spec;
   const reason = unsavableReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
-  const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
-  if (twin !== undefined && twin.index !== asked.index) {
-    const message = `the last ${twin.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${twin.name}\``;
-    return no(ERROR_CODES.conflict, message, { name, job: twin.name });
+  const runningJob = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
+  if (runningJob !== undefined && runningJob.index !== asked.index) {
+    const message = `the last ${runningJob.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${runningJob.name}\``;
+    return no(ERROR_CODES.conflict, message, { name, job: runningJob.name });
   }
   const host = tx.state.host(dataHostId(vm));
   const refusal = queueRefusal(tx.state, name, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
-  // Earlier versions must be able to read the backup, and know no roles.
+  // A pin is what a flake reference of the VM's build resolved to. Its `role` and `agentId` are left out, because
+  // earlier versions of n3x must be able to read the backup.
   const pins = (vm.status.built?.pins ?? []).map(({ role: _role, agentId: _agentId, ...pin }) => pin);
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
+  // The number of disks and shares that are not volumes, and so are missing from the backup.
   const otherDisks = vm.dataPlaces === undefined ? disksBeyondVolumes(vm) : unsavedPlaces(vm).length;
   const declared = declarationsOf(vm);
-  // An export moves a VM, so it has all its data.
-  const isLeftOut = (volume: VmVolume): boolean => asked.type === 'backup' && isExcluded(volume);
+  // An export serves to move a VM, so it includes even the volumes that are excluded from backups.
+  const isLeftOut = (volume: VmVolume): boolean => asked.type === 'backup' && isExcludedFromBackups(volume);
   const { volumes, excluded } = splitVolumes(vm, isLeftOut);
   const saved = {
     name,
@@ -116,7 +118,7 @@ function save(
   return done({ job: addJob(tx, host, { ...asked, vm: vm.name, ...captured }).name });
 }
 
-/** `backupNow`. */
+/** Applies `backupNow`: starts a backup that a user has asked for. */
 export function applyBackupNow(tx: Transaction, { name, target, quiesce, full }: BackupCommand<'backupNow'>): Verdict {
   const vm = tx.state.vm(name);
   if (vm === undefined) return unknownVm(name);
@@ -124,13 +126,16 @@ export function applyBackupNow(tx: Transaction, { name, target, quiesce, full }:
   return save(tx, vm, { type: 'backup', target, ...(full ? { full } : {}) }, quiesce);
 }
 
-/** `backupExport`. */
+/** Applies `backupExport`: starts an export of a VM. */
 export function applyBackupExport(tx: Transaction, { name, quiesce }: BackupCommand<'backupExport'>): Verdict {
   const vm = tx.state.vm(name);
   return vm === undefined ? unknownVm(name) : save(tx, vm, { type: 'export' }, quiesce);
 }
 
-/** `backupDue`. A refusal counts as a try, and becomes an event. */
+/**
+ * Applies `backupDue`: starts the backup for the scheduled time `slotMs`. A refusal counts as a try, and becomes an
+ * event.
+ */
 export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDue'>): Verdict {
   const { hostId, slotMs } = command;
   const found = tx.state.vm(command.name);
@@ -139,7 +144,7 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
   // A host that has just returned must not use up a try.
   if (tx.state.host(hostId)?.reachable !== true || !isDue(tx.state, schedule, found, slotMs, tx.atMs))
     return unchanged();
-  const last = scheduledOf(found, schedule.name);
+  const last = scheduleProgressOf(found, schedule.name);
   const tries = last.slotMs === slotMs ? last.tries + 1 : 1;
   // After a clock was set back, the last good backup must not look like the result of this try.
   const good = inForce(tx.state, 6) && (last.goodAtMs ?? 0) >= tx.atMs ? { goodAtMs: tx.atMs - 1 } : {};
@@ -151,14 +156,14 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
   return done();
 }
 
-/** `backupOverdue`. */
+/** Applies `backupOverdue`: marks a VM's scheduled backup as overdue, and emits a warning event once. */
 export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
   const vm = tx.state.vm(command.name);
   const schedule = tx.state.table('backupschedule').get(command.schedule);
   if (vm === undefined || schedule === undefined || !isNewlyOverdue(tx.state, schedule, vm, tx.atMs))
     return unchanged();
-  putScheduled(tx, vm, { ...scheduledOf(vm, schedule.name), overdue: true });
-  const isAhead = (scheduledOf(vm, schedule.name).goodAtMs ?? schedule.createdAtMs) > tx.atMs;
+  putScheduled(tx, vm, { ...scheduleProgressOf(vm, schedule.name), overdue: true });
+  const isAhead = (scheduleProgressOf(vm, schedule.name).goodAtMs ?? schedule.createdAtMs) > tx.atMs;
   const message = isAhead
     ? `the age of the last backup by schedule ${schedule.name} is unknown, because a clock has jumped: check the clocks of all hosts`
     : `schedule ${schedule.name} has made no good backup for more than ${OVERDUE_HOURS} hours: see \`n3xctl backup jobs\``;

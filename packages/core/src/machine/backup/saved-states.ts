@@ -15,6 +15,7 @@ import type { BackupCommand } from './commands.ts';
 
 /** Scheduled backups within this many ms share one state, so that a thousand VMs do not store it a thousand times. */
 const SHARED_MS = 10 * 60_000;
+/** The retention of saved states. */
 const KEEP = { last: 3, days: 7 } as const;
 /** Maximum number of clusters or states that an error names. */
 const NAMED_MAX = 10;
@@ -24,8 +25,9 @@ export function savesState(state: ClusterState, { target = '', schedule, vm = ''
   if (!inForce(state, 7)) return false;
   const last = state.table('backuptarget').get(target)?.state;
   if (schedule === undefined || last === undefined || last.failure !== undefined) return true;
-  const isKnown = state.vm(vm)?.backups?.good.some((one) => one.target === target) === true;
-  return !isKnown || Math.abs(createdAtMs - last.atMs) > SHARED_MS;
+  const hasEarlierBackup = state.vm(vm)?.backups?.good.some((one) => one.target === target) === true;
+  // A VM's first backup in a target always stores the state.
+  return !hasEarlierBackup || Math.abs(createdAtMs - last.atMs) > SHARED_MS;
 }
 
 /**
@@ -47,6 +49,7 @@ function newestFirst(states: readonly SavedState[]): SavedState[] {
  * recovery can be undone.
  */
 export function expiredStates(state: ClusterState, target: string, { states = [] }: Listing): string[] {
+  // Nothing expires while the target has unreadable data.
   if (state.table('backuptarget').get(target)?.unreadable !== undefined) return [];
   const ofCluster = newestFirst(states).filter(({ clusterId }) => clusterId === state.cluster?.id);
   const staying = retained(KEEP, ofCluster);
@@ -55,6 +58,7 @@ export function expiredStates(state: ClusterState, target: string, { states = []
 
 /** The moment of a state, like 2026-12-31 02:30 UTC. */
 function savedAtText({ atMs }: Pick<SavedState, 'atMs'>): string {
+  // The Swedish locale gives the ISO format.
   const format = new Intl.DateTimeFormat('sv-SE', { dateStyle: 'short', timeStyle: 'short', timeZone: 'UTC' });
   return `${format.format(atMs)} UTC`;
 }
@@ -89,12 +93,15 @@ export function chooseState(states: readonly SavedState[], { cluster, state }: S
   const newest = [...ofClusters.values()].flatMap(([first]) => first ?? []);
   const byId = newest.find(({ clusterId }) => cluster && cluster.length >= 8 && clusterId.startsWith(cluster));
   if (byId !== undefined) return byId;
-  const ends = newest.flatMap(({ formerly }) => formerly);
-  const living = newest.filter((one) => !ends.some((end) => end.clusterId === one.clusterId && end.atMs >= one.atMs));
-  const [chosen, another] = living.filter((one) => (cluster ?? one.cluster) === one.cluster);
+  // `formerly` lists the ids that a cluster had before its recoveries, and when each ended.
+  const formerIds = newest.flatMap(({ formerly }) => formerly);
+  const currentClusters = newest.filter(
+    (one) => !formerIds.some((end) => end.clusterId === one.clusterId && end.atMs >= one.atMs),
+  );
+  const [chosen, another] = currentClusters.filter((one) => (cluster ?? one.cluster) === one.cluster);
   if (chosen !== undefined && another === undefined) return chosen;
   const choices = firstFew(
-    living.map((one) => `${shortId(one.clusterId)} (${one.cluster} on ${one.host}, ${savedAtText(one)})`),
+    currentClusters.map((one) => `${shortId(one.clusterId)} (${one.cluster} on ${one.host}, ${savedAtText(one)})`),
     NAMED_MAX,
   );
   if (chosen === undefined)

@@ -17,10 +17,10 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { putSchedule } from './maintenance-record.ts';
-import { callOff, endJob } from './progress.ts';
+import { cancelMaintenance, endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
-import { backupsOf, failuresOf, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
+import { backupsOf, failuresOf, putBackups, putScheduled, scheduleProgressOf, withFailure } from './record.ts';
 import { forgetTemplates } from './templates.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
@@ -47,7 +47,7 @@ function alreadyExists(
   return no(ERROR_CODES.conflict, message, { name });
 }
 
-/** `backupTargetAdd`. */
+/** Applies `backupTargetAdd`. Two targets may not have the same repository. */
 export function applyTargetAdd(tx: Transaction, { name, settings, draft }: BackupCommand<'backupTargetAdd'>): Verdict {
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
@@ -55,14 +55,18 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
   if (targets.size >= TARGETS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
   }
-  const twin = [...targets.all()].find((one) => one.settings.repository === settings.repository);
-  if (twin !== undefined) return no(ERROR_CODES.conflict, `backup target ${twin.name} has this repository: use that`);
+  const sameRepository = [...targets.all()].find((one) => one.settings.repository === settings.repository);
+  if (sameRepository !== undefined)
+    return no(ERROR_CODES.conflict, `backup target ${sameRepository.name} has this repository: use that`);
   tx.put({ kind: 'backuptarget', name, settings, ...draft, createdAtMs: tx.atMs, modifiedIndex: tx.index });
   tx.event({ kind: 'backuptarget', name }, 'Created', `backups may go to ${settings.repository}`);
   return done();
 }
 
-/** `backupTargetSet`. */
+/**
+ * Applies `backupTargetSet`: changes a target's files, or the public key (`recipient`) with which secrets are sealed
+ * for it.
+ */
 export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTargetSet'>): Verdict {
   const before = tx.state.table('backuptarget').get(command.name);
   if (before === undefined) return unknownTarget(command.name);
@@ -76,7 +80,9 @@ export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTa
   return done();
 }
 
-/** `backupTargetRemove`. */
+/**
+ * Applies `backupTargetRemove`, and forgets the target's backups. Refused while a schedule or a job uses the target.
+ */
 export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'backupTargetRemove'>): Verdict {
   const target = tx.state.table('backuptarget').get(name);
   if (target === undefined) return unknownTarget(name);
@@ -131,18 +137,18 @@ function endMaintenance(tx: Transaction, schedule: string, asked: readonly Maint
   for (const job of activeJobs(tx.state)) {
     if (job.schedule !== schedule || (job.type !== 'copy' && job.type !== 'verify')) continue;
     if (!asked.some(({ type, target }) => type === job.type && target === job.target))
-      callOff(tx, job, `schedule ${schedule} no longer asks for it`);
+      cancelMaintenance(tx, job, `schedule ${schedule} no longer asks for it`);
   }
 }
 
 function forgetTests(tx: Transaction, schedule: string): void {
   for (const vm of [...tx.state.vms()]) {
-    const { test, ...rest } = scheduledOf(vm, schedule);
+    const { test, ...rest } = scheduleProgressOf(vm, schedule);
     if (test !== undefined) putScheduled(tx, vm, rest);
   }
 }
 
-/** `backupScheduleAdd`. */
+/** Applies `backupScheduleAdd`. */
 export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupCommand<'backupScheduleAdd'>): Verdict {
   const project = projectOf(name);
   if (findProject(tx.state, project) === undefined) return unknownProject(project);
@@ -162,7 +168,10 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   return done();
 }
 
-/** `backupScheduleSet`. A new retention applies to the backups that the schedule has made, without waiting for the next. */
+/**
+ * Applies `backupScheduleSet`. A new retention applies to the backups that the schedule has made, without waiting for
+ * the next.
+ */
 export function applyScheduleSet(tx: Transaction, { name, changes }: BackupCommand<'backupScheduleSet'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(name);
   if (schedule === undefined) return unknown('schedule', name);
@@ -173,6 +182,7 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
+  // A new target ends all copies and checks. Otherwise only those end that the new settings no longer ask for.
   if (settings.target !== old.target) endMaintenance(tx, name);
   endMaintenance(tx, name, putSchedule(tx, { ...schedule, settings }).followUps);
   if (settings.testDays === undefined) forgetTests(tx, name);
@@ -181,7 +191,7 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   return done();
 }
 
-/** `backupScheduleRemove`. */
+/** Applies `backupScheduleRemove`. The schedule's backups stay. */
 export function applyScheduleRemove(tx: Transaction, { name }: BackupCommand<'backupScheduleRemove'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(name);
   if (schedule === undefined) return unknown('schedule', name);

@@ -22,7 +22,7 @@ export function forgetSlices(tx: Transaction, name: string | undefined) {
 }
 
 /** Returns a starting job. A new check of a whole target takes over the progress of a recent, unfinished check. */
-export function takeSlices(tx: Transaction, job: BackupJob): BackupJob {
+export function resumeSlices(tx: Transaction, job: BackupJob): BackupJob {
   const checked = checksWholeTarget(job) && job.slices === undefined ? forgetSlices(tx, job.target) : undefined;
   if (checked === undefined || Math.abs(tx.atMs - checked.atMs) > SLICES_VALID_MS) return job;
   return { ...job, slices: { done: checked.done, total: checked.total } };
@@ -32,7 +32,7 @@ export function takeSlices(tx: Transaction, job: BackupJob): BackupJob {
  * Saves the progress of a failed or cancelled check on its target. The age of the slices counts from the creation of
  * the job.
  */
-export function leaveSlices(tx: Transaction, job: BackupJob): void {
+export function saveSlices(tx: Transaction, job: BackupJob): void {
   const target = tx.state.table('backuptarget').get(job.target);
   if (target !== undefined && checksWholeTarget(job) && job.slices !== undefined)
     tx.put({ ...target, checked: { ...job.slices, atMs: job.createdAtMs } });

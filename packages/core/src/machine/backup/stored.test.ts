@@ -1,14 +1,14 @@
 import t from 'tap';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
-import type { Stored } from '../../model/backup/stored-backup.ts';
+import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 import { Transaction } from '../state/transaction.ts';
-import { expired, isOfLivingProject, meantByName, newestFirst } from './stored.ts';
+import { expired, isOfCurrentProject, meantByName, newestFirst } from './stored.ts';
 
 const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
 
 /** A cluster with a schedule, and backups that differ from that schedule's usual one. The first is the newest. */
-function scene(others: Partial<Stored>[], schedule: Partial<BackupSchedule> = { createdIndex: 5 }) {
+function scene(others: Partial<StoredBackup>[], schedule: Partial<BackupSchedule> = { createdIndex: 5 }) {
   const lab = new SampleCluster();
   lab.apply({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
   const nightly = { kind: 'backupschedule', name: 'nightly', settings, createdAtMs: 0, modifiedIndex: 1 } as const;
@@ -82,7 +82,7 @@ t.test('the log says whether a backup is of a living project, whatever the clock
   const { lab, stored } = scene([slow, { ...fast, order: 1 }, { ...fast, order: undefined }]);
   lab.apply({ type: 'projectCreate', name: 'shop', quotas: {} }, { atMs: 5_000 });
   t.same(
-    stored.map((one) => isOfLivingProject(lab.state, one)),
+    stored.map((one) => isOfCurrentProject(lab.state, one)),
     [true, false, false],
   );
 });

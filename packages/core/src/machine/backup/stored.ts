@@ -1,9 +1,10 @@
 /**
  * Evaluates the listing of a backup repository: which cluster made a backup, which backup is the newest, and what a
- * prune deletes. A step is a partial upload of an unfinished backup. A backup's `order` is the log index of its job.
+ * prune deletes. A "step" is a partial upload of an unfinished backup, and has `isWhole` false. A backup's `order` is
+ * the log index of its job. A copy in a second target names its `original`.
  */
 import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
-import { idsOf, type Stored } from '../../model/backup/stored-backup.ts';
+import { idsOf, type StoredBackup } from '../../model/backup/stored-backup.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
 import { retained } from '../../model/snapshot/retention.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
@@ -15,22 +16,22 @@ import { unfinishedIn } from './unfinished.ts';
 const SECOND_MS = 1000;
 
 /** Whether this cluster, or its predecessor before a recovery, has made a backup. */
-export function isOwn({ cluster }: ClusterState, { clusterId }: Stored): boolean {
+export function isOwn({ cluster }: ClusterState, { clusterId }: StoredBackup): boolean {
   return clusterId === cluster?.id || (cluster?.recoveries ?? []).some((one) => one.fromClusterId === clusterId);
 }
 
 /** Whether a backup is younger than its project. An earlier project with the same name had other members. */
-export function isOfLivingProject(state: ClusterState, { vm, atMs, order }: Stored): boolean {
+export function isOfCurrentProject(state: ClusterState, { vm, atMs, order }: StoredBackup): boolean {
   if (projectOf(vm) === DEFAULT_PROJECT) return true;
   const project = state.table('project').get(projectOf(vm));
   if (project === undefined) return false;
-  // A project without that index is older than every backup with an order.
+  // Compare log indexes if either has one. Whichever lacks its index is older than the other.
   if (order !== undefined || project.createdIndex !== undefined) return (order ?? 0) > (project.createdIndex ?? 0);
   return atMs + SECOND_MS > project.createdAtMs;
 }
 
 /** Whether no job has found damaged data in the target. */
-function isSound(state: ClusterState, target: string): boolean {
+function isUndamaged(state: ClusterState, target: string): boolean {
   return state.table('backuptarget').get(target)?.unreadable === undefined;
 }
 
@@ -40,25 +41,27 @@ function isSound(state: ClusterState, target: string): boolean {
  * backup comes before its copy, unless its target is damaged. Two snapshots from a repeated job are sorted alike in
  * every target.
  */
-export function newestFirst(state: ClusterState, stored: readonly Stored[]): Stored[] {
-  const rank = ({ target, original }: Stored): number => (isSound(state, target) ? 0 : 2) + (original ? 1 : 0);
-  const byId = (a: Stored, b: Stored): number => {
+export function newestFirst(state: ClusterState, stored: readonly StoredBackup[]): StoredBackup[] {
+  const rank = ({ target, original }: StoredBackup): number =>
+    (isUndamaged(state, target) ? 0 : 2) + (original ? 1 : 0);
+  const byId = (a: StoredBackup, b: StoredBackup): number => {
     const one = a.original ?? a.id;
     const other = b.original ?? b.id;
     return Number(one > other) - Number(one < other);
   };
   const byClock = stored.toSorted((a, b) => b.atMs - a.atMs || rank(a) - rank(b) || byId(a, b));
-  const logOf = (one: Stored): string => (isOwn(state, one) ? '' : one.clusterId);
-  const logs = Map.groupBy(byClock, logOf);
-  for (const ofLog of logs.values()) ofLog.sort((a, b) => (b.order ?? 0) - (a.order ?? 0)).reverse();
-  return byClock.flatMap((one) => logs.get(logOf(one))?.pop() ?? []);
+  const clusterKeyOf = (one: StoredBackup): string => (isOwn(state, one) ? '' : one.clusterId);
+  const byCluster = Map.groupBy(byClock, clusterKeyOf);
+  // Each cluster keeps the positions that the clock gave to its backups, but fills them in the order of its log.
+  for (const ofCluster of byCluster.values()) ofCluster.sort((a, b) => (b.order ?? 0) - (a.order ?? 0)).reverse();
+  return byClock.flatMap((one) => byCluster.get(clusterKeyOf(one))?.pop() ?? []);
 }
 
 /**
  * Returns the backups with `vm` set to the last known name of their VM: its current name, or else the name in its
  * newest backup. `stored` must be sorted newest first.
  */
-export function underLastNames(state: ClusterState, stored: readonly Stored[]): Stored[] {
+export function underLastNames(state: ClusterState, stored: readonly StoredBackup[]): StoredBackup[] {
   const names = new Map([...state.vms()].map(({ uid, name }) => [`/${projectOf(name)}/${uid}`, name]));
   return stored.map((backup) => {
     const key = `${isOwn(state, backup) ? '' : backup.clusterId}/${projectOf(backup.vm)}/${backup.vmUid}`;
@@ -72,38 +75,39 @@ export function underLastNames(state: ClusterState, stored: readonly Stored[]): 
  * Picks the backup that a VM name refers to. `named` holds the backups with that name, newest first. The VM that has
  * the name now is preferred, because a deleted VM that had the name before a rename may have a newer backup.
  */
-export function meantByName(state: ClusterState, named: readonly Stored[]): Stored | undefined {
+export function meantByName(state: ClusterState, named: readonly StoredBackup[]): StoredBackup | undefined {
   return named.find(({ vm, vmUid }) => state.vm(vm)?.uid === vmUid) ?? named[0];
 }
 
 /**
- * Whether the cluster's state proves that a backup (or its original) is the newest of its VM, whatever the unlisted
- * targets `unread` contain. Once a target's last good backup is deleted, the state knows nothing about that target. A
- * recovery may have lost the record of a later backup.
+ * Whether the cluster's state proves that a backup (or its original) is the newest of its VM, whatever the targets in
+ * `unlistedTargets` contain, which were not listed. Once a target's last good backup is deleted, the state knows nothing about
+ * that target. A recovery may have lost the record of a later backup.
  */
-export function isLastGood(state: ClusterState, backup: Stored, unread: readonly string[]): boolean {
+export function isLastGood(state: ClusterState, backup: StoredBackup, unlistedTargets: readonly string[]): boolean {
   const { vm, order = 0 } = backup;
   const good = state.vm(vm)?.backups?.good ?? [];
   if (!idsOf(backup).includes(good[0]?.id ?? '')) return false;
   const schedules = [...state.table('backupschedule').all()].filter(({ name }) => projectOf(name) === projectOf(vm));
   const isKnown = (name: string): boolean => good.some(({ target }) => target === name);
-  const hasOnlyKnown = (name: string): boolean => {
+  // Whether the state has a last good backup for each way by which backups reach this target.
+  const isAccountedFor = (name: string): boolean => {
     const writers = schedules.filter(({ settings }) => targetsOf(settings).includes(name));
     return writers.length > 0 ? writers.every(({ settings }) => isKnown(settings.target)) : isKnown(name);
   };
-  if (!unread.every(hasOnlyKnown)) return false;
+  if (!unlistedTargets.every(isAccountedFor)) return false;
   return (state.cluster?.recoveries ?? []).every(({ index }) => index < order);
 }
 
 /** Whether this schedule has made a backup, and not an earlier one with its name. */
-function isMadeBy({ name, createdIndex, createdAtMs, settings }: BackupSchedule, backup: Stored): boolean {
+function isMadeBy({ name, createdIndex, createdAtMs, settings }: BackupSchedule, backup: StoredBackup): boolean {
   if (backup.schedule !== name || !targetsOf(settings).includes(backup.target)) return false;
   if (backup.scheduleIndex !== createdIndex) return false;
   return createdIndex !== undefined || backup.atMs + SECOND_MS > createdAtMs;
 }
 
 /** Returns the complete backups that a schedule has made, and their copies. `own` holds the backups of this cluster. */
-export function madeBy(schedule: BackupSchedule, own: readonly Stored[]): Stored[] {
+export function madeBy(schedule: BackupSchedule, own: readonly StoredBackup[]): StoredBackup[] {
   return own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
 }
 
@@ -117,17 +121,20 @@ export function madeBy(schedule: BackupSchedule, own: readonly Stored[]): Stored
 export function keptBy(
   state: ClusterState,
   { settings, agingIndex }: BackupSchedule,
-  made: readonly Stored[],
-): Stored[] {
-  const living = new Set([...state.vms()].map(({ uid }) => uid));
+  made: readonly StoredBackup[],
+): StoredBackup[] {
+  const existingUids = new Set([...state.vms()].map(({ uid }) => uid));
   const byVm = [...Map.groupBy(made, ({ vmUid }) => vmUid).values()];
-  const laterThan = (order: number): Stored[] =>
+  // The backups after `order` of the VM that has the largest number of them.
+  const laterThan = (order: number): StoredBackup[] =>
     byVm.map((ofVm) => ofVm.filter((one) => (one.order ?? 0) > order)).sort((a, b) => b.length - a.length)[0] ?? [];
-  const kept = new Set<Stored>();
+  const kept = new Set<StoredBackup>();
   for (const ofVm of byVm) {
     const { vmUid = '', order = 0 } = ofVm[0] ?? {};
-    const ages = ofVm.length > 1 && !living.has(vmUid) && agingIndex !== undefined && order >= agingIndex;
-    const wanted = retained(settings.keep, ages ? [...laterThan(order), ...ofVm] : ofVm);
+    // A deleted VM without a backup since the schedule's `agingIndex` keeps what it has.
+    const expiresAsDeleted =
+      ofVm.length > 1 && !existingUids.has(vmUid) && agingIndex !== undefined && order >= agingIndex;
+    const wanted = retained(settings.keep, expiresAsDeleted ? [...laterThan(order), ...ofVm] : ofVm);
     for (const backup of ofVm) if (backup === ofVm[0] || wanted.has(backup)) kept.add(backup);
   }
   return made.filter((backup) => kept.has(backup));
@@ -144,7 +151,7 @@ function inUse(state: ClusterState): Set<string> {
  * is at least as new. These steps share one timestamp, and each contains the data of the steps before it. `own` is
  * sorted newest first.
  */
-function neededSteps(state: ClusterState, own: readonly Stored[], good: ReadonlySet<string>): Set<Stored> {
+function neededSteps(state: ClusterState, own: readonly StoredBackup[], good: ReadonlySet<string>): Set<StoredBackup> {
   const unfinished = unfinishedIn(state, own[0]?.target ?? '');
   const steps = [...Map.groupBy(own, ({ vmUid }) => vmUid)].flatMap(([vmUid, ofVm]) => {
     const { order = 0 } = ofVm.find(({ isWhole }) => !isWhole) ?? {};
@@ -159,21 +166,21 @@ function neededSteps(state: ClusterState, own: readonly Stored[], good: Readonly
  * `stored` is the complete listing of one target. No backup expires in a damaged target, because an old backup may be
  * the only intact one.
  */
-export function expired(state: ClusterState, stored: readonly Stored[]): Stored[] {
+export function expired(state: ClusterState, stored: readonly StoredBackup[]): StoredBackup[] {
   const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
   const needed = inUse(state);
   const steps = neededSteps(state, own, needed);
-  const old = own.filter((one) => !one.isWhole && !steps.has(one));
-  // Nobody knows which retention was in force in the time that a recovery has lost.
+  const toDelete = own.filter((one) => !one.isWhole && !steps.has(one));
+  // Keep the backups from a time that a recovery has lost, because nobody knows which retention was in force then.
   for (const { id, order = 0 } of own) if (isLostIndex(state.cluster, order)) needed.add(id);
   for (const schedule of state.table('backupschedule').all()) {
-    const made = madeBy(schedule, own).filter(({ target }) => isSound(state, target));
+    const made = madeBy(schedule, own).filter(({ target }) => isUndamaged(state, target));
     // The copy of a damaged backup may lack data too.
-    if (made.length === 0 || !isSound(state, schedule.settings.target)) continue;
+    if (made.length === 0 || !isUndamaged(state, schedule.settings.target)) continue;
     const kept = new Set(keptBy(state, schedule, made));
-    old.push(...made.filter((backup) => !kept.has(backup) && !needed.has(backup.id)));
+    toDelete.push(...made.filter((backup) => !kept.has(backup) && !needed.has(backup.id)));
   }
-  return old;
+  return toDelete;
 }
 
 /**
@@ -183,12 +190,12 @@ export function expired(state: ClusterState, stored: readonly Stored[]): Stored[
 export function vanished(
   state: ClusterState,
   target: string,
-  stored: readonly Stored[],
+  stored: readonly StoredBackup[],
 ): { vm: string; backup: string }[] {
-  const there = new Set(stored.map(({ id }) => id));
+  const listedIds = new Set(stored.map(({ id }) => id));
   return [...state.vms()].flatMap(({ name, backups }) =>
     (backups?.good ?? []).flatMap((one) =>
-      one.target === target && !there.has(one.id) ? { vm: name, backup: one.id } : [],
+      one.target === target && !listedIds.has(one.id) ? { vm: name, backup: one.id } : [],
     ),
   );
 }

@@ -15,11 +15,18 @@ type Unreadable = BackupTarget['unreadable'];
  * Returns the target's `unreadable` record after a job. Only a successful check clears it. A new backup or a deletion
  * does not, because later backups share the data of a damaged backup.
  */
-function unreadableAfter(before: Unreadable, { type, backup }: BackupJob, end: End, isChecked: boolean): Unreadable {
-  if (!['verify', 'restore', 'test'].includes(type) && !isChecked) return before;
-  const isOnlyOne = backup !== undefined && (before === undefined || before.backup === backup);
-  if (end.isUnreadable) return { message: end.message, ...(isOnlyOne ? { backup } : {}) };
-  return end.ok && type === 'verify' && (isOnlyOne || backup === undefined) ? undefined : before;
+function unreadableAfter(
+  before: Unreadable,
+  { type, backup }: BackupJob,
+  end: End,
+  isCheckingPrune: boolean,
+): Unreadable {
+  if (!['verify', 'restore', 'test'].includes(type) && !isCheckingPrune) return before;
+  const concernsOneBackup = backup !== undefined && (before === undefined || before.backup === backup);
+  if (end.isUnreadable) return { message: end.message, ...(concernsOneBackup ? { backup } : {}) };
+  // A check of the whole target clears any damage. A check of one backup clears only damage that concerned just that
+  // backup.
+  return end.ok && type === 'verify' && (concernsOneBackup || backup === undefined) ? undefined : before;
 }
 
 /** Updates the problems of a job's target from the outcome that the host reports. */
@@ -30,6 +37,7 @@ export function noteTargetProblems(tx: Transaction, job: BackupJob, end: End): v
   // The prune of a second target begins with a check.
   const isChecked = job.type === 'prune' && inForce(tx.state, 7);
   const unreadable = unreadableAfter(wasUnreadable, job, end, isChecked);
+  // Unreadable data that the prune's check has found does not also count as a failed prune.
   const failure = end.ok || (isChecked && end.isUnreadable) ? undefined : end.message;
   const pruneFailure = job.type === 'prune' ? failure : hadFailed;
   if (unreadable === wasUnreadable && pruneFailure === hadFailed) return;

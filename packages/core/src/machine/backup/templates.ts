@@ -3,7 +3,7 @@
  * source, so each backup job also stores the templates on its host that the target lacks. Needs command format 8.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
-import type { Listing, Stored } from '../../model/backup/stored-backup.ts';
+import type { Listing, StoredBackup } from '../../model/backup/stored-backup.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
 import { copyOn, type Image, imageIndex } from '../../model/image/image.ts';
 import { inForce } from '../in-force.ts';
@@ -21,10 +21,10 @@ function backupIn({ backups }: Image, target: string | undefined): string | unde
 }
 
 /**
- * Returns the templates that a job must store unless its target has them. With `checks`, also returns those that the
- * cluster's state already records in that target.
+ * Returns the templates that a job must store unless its target has them. With `includesKnown`, also returns those that the
+ * cluster's state already records in that target. Only templates with a complete copy on the job's host count.
  */
-export function templatesFor(state: ClusterState, job: BackupJob, checks: boolean): Image[] {
+export function templatesFor(state: ClusterState, job: BackupJob, includesKnown: boolean): Image[] {
   const { hostId, target, index } = job;
   const held = [...state.table('image').all()].filter(
     (one) => one.source.type === 'vm' && copyOn(one, hostId)?.isWhole,
@@ -37,7 +37,7 @@ export function templatesFor(state: ClusterState, job: BackupJob, checks: boolea
   const lacking = held.filter(
     (image) => backupIn(image, target) === undefined && !earlier.some((one) => copyOn(image, one.hostId)?.isWhole),
   );
-  const known = checks ? held.filter((image) => backupIn(image, target) !== undefined) : [];
+  const known = includesKnown ? held.filter((image) => backupIn(image, target) !== undefined) : [];
   return [...lacking, ...known].slice(0, TEMPLATES_MAX);
 }
 
@@ -45,8 +45,9 @@ export function templatesFor(state: ClusterState, job: BackupJob, checks: boolea
  * Returns one backup for each image that this cluster has backed up. If there are several, every host chooses the same
  * backup.
  */
-export function savedTemplates(state: ClusterState, templates: readonly Stored[]): SavedTemplate[] {
+export function savedTemplates(state: ClusterState, templates: readonly StoredBackup[]): SavedTemplate[] {
   const own = templates.filter((one) => isOwn(state, one)).sort((a, b) => (a.id < b.id ? 1 : -1));
+  // For the backup of a template, `vmUid` holds the id of the image.
   return [...new Map(own.map(({ vmUid, id }) => [vmUid, { image: vmUid, backup: id }])).values()];
 }
 
@@ -73,8 +74,10 @@ export function forgetTemplates(tx: Transaction, target: string): void {
 /** The ids of the backups whose image was deleted. An image that a recovery has lost was not deleted. */
 export function expiredTemplates(state: ClusterState, target: string, { templates = [] }: Listing): string[] {
   if (state.table('backuptarget').get(target)?.unreadable !== undefined) return [];
-  const living = new Set([...state.table('image').all()].map(({ id }) => id));
+  const existingIds = new Set([...state.table('image').all()].map(({ id }) => id));
   return templates
-    .filter((one) => isOwn(state, one) && !living.has(one.vmUid) && !isLostIndex(state.cluster, imageIndex(one.vmUid)))
+    .filter(
+      (one) => isOwn(state, one) && !existingIds.has(one.vmUid) && !isLostIndex(state.cluster, imageIndex(one.vmUid)),
+    )
     .map(({ id }) => id);
 }

@@ -1,7 +1,10 @@
-/** Decides which backup jobs may run at the same time, and which job a blocked job waits for. */
+/**
+ * Decides which backup jobs may run at the same time, and which job a blocked job waits for. A check reads a repository
+ * in parts, called "slices", and other jobs may run between two of them.
+ */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { isExcluded } from '../../model/volume/protection.ts';
+import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { goodIn } from './record.ts';
@@ -38,7 +41,7 @@ export function isLarge(vm: Vm | undefined, { target, full }: Pick<BackupJob, 't
   if (vm === undefined || (goodIn(vm, target) !== undefined && full !== true)) return false;
   return (
     vmVolumes(vm)
-      .filter((one) => !isExcluded(one))
+      .filter((one) => !isExcludedFromBackups(one))
       .reduce((sum, one) => sum + (one.usedBytes ?? one.sizeMib * 1_048_576), 0) > LARGE_BYTES
   );
 }
@@ -67,19 +70,21 @@ function yieldsTo(state: ClusterState, job: BackupJob, other: BackupJob, active:
   const usesTarget = [other.target, other.source].includes(job.target) && state.host(other.hostId)?.reachable === true;
   if (isBetweenSlices(job)) {
     if (!usesTarget || isBetweenSlices(other)) return false;
-    // A copy may wait for days in its other target.
+    // A check between two slices yields to a restore, and to a job that can begin now. It does not yield to a blocked
+    // job, because a copy may wait for days in its other target.
     return isReader(other) ? other.type === 'restore' : jobInTheWay(state, other, active) === undefined;
   }
   if (!removesData(job) || other.target !== job.target) return false;
+  // A prune or deletion yields to a running reader. A deletion also yields to a waiting reader of the same backup.
   if (isReader(other)) return other.state === 'running' || (job.type === 'delete' && other.backup === job.backup);
-  // A prune would delete what that backup has uploaded since its last step, because no restic snapshot refers to it
-  // yet.
+  // An ordinary prune yields to an interrupted backup. It would delete what that backup has uploaded since its last
+  // step (a partial restic snapshot), because nothing refers to that data yet.
   return job.type === 'prune' && job.full !== true && usesTarget && other.type === 'backup' && other.starts > 0;
 }
 
 /** If running jobs fill all the host's slots for this type of job, returns the oldest of them. */
 function takesPlace(state: ClusterState, job: BackupJob, others: readonly BackupJob[]): BackupJob | undefined {
-  const alike = others.filter(
+  const competingJobs = others.filter(
     (one) =>
       one.state === 'running' &&
       one.hostId === job.hostId &&
@@ -88,7 +93,7 @@ function takesPlace(state: ClusterState, job: BackupJob, others: readonly Backup
   );
   const backups = BACKUPS_MAX - Number(job.type === 'backup' && isLarge(state.vm(job.vm), job));
   const slots = job.type === 'restore' ? RESTORES_MAX : job.type === 'backup' ? backups : 1;
-  return alike.length >= slots ? alike[0] : undefined;
+  return competingJobs.length >= slots ? competingJobs[0] : undefined;
 }
 
 /**
@@ -103,6 +108,7 @@ export function jobInTheWay(state: ClusterState, job: BackupJob, active: readonl
   if (job.state === 'running') return undefined;
   if (job.type === 'restore') return takesPlace(state, job, others);
   const running = others.filter((other) => other.state === 'running');
+  // A reader waits only for a running prune or deletion. Any other job waits for a conflicting lock, or yields.
   const holder = isReader(job)
     ? running.find((other) => removesData(other) && other.target === job.target)
     : (running.find((other) => !isReader(other) && locksOut(job, other)) ??

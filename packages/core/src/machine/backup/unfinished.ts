@@ -39,6 +39,7 @@ export function keepUnfinished(tx: Transaction, { target: name = '', saved, host
 /** Gives up the unfinished backup of one VM, or those of all VMs. Returns whether there was any. */
 export function dropUnfinished(tx: Transaction, name: string | undefined, vmUid?: string): boolean {
   const target = tx.state.table('backuptarget').get(name);
+  // Without `vmUid`, nothing is kept.
   const kept = target?.unfinished?.filter(({ uid }) => uid !== (vmUid ?? uid));
   if (target === undefined || kept === undefined || kept.length === target.unfinished?.length) return false;
   putUnfinished(tx, target, kept);
@@ -51,8 +52,8 @@ export function staleUnfinished(state: ClusterState, nowMs: number): { target: s
     unfinished.map((one) => ({ ...one, target: name })),
   );
   if (all.length === 0) return [];
-  const living = new Set([...state.vms()].map(({ uid }) => uid));
-  return all.filter(({ uid, atMs }) => !living.has(uid) || Math.abs(nowMs - atMs) > KEPT_MS);
+  const existingUids = new Set([...state.vms()].map(({ uid }) => uid));
+  return all.filter(({ uid, atMs }) => !existingUids.has(uid) || Math.abs(nowMs - atMs) > KEPT_MS);
 }
 
 /** Returns the uids of the VMs whose latest partial uploads (steps) a prune of this target must keep. */

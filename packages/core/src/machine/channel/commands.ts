@@ -9,7 +9,6 @@ import {
 import { nameSchema as name } from '../../model/names.ts';
 import { hostId } from '../command-fields.ts';
 
-/** Commands about channels for notifications. */
 export const CHANNEL_COMMANDS = [
   z.strictObject({ type: z.literal('channelCreate'), name, settings: channelSettingsSchema }),
   z.strictObject({ type: z.literal('channelDelete'), name }),
@@ -25,7 +24,10 @@ export const CHANNEL_COMMANDS = [
     began: z.array(storedWarningSchema).max(NOTICES_MAX),
     ended: z.array(storedWarningSchema.shape.key).max(NOTICES_MAX),
   }),
-  /** The leader tells a host to send the queue. `after` is the index of the latest attempt that it knows, or 0. */
+  /**
+   * The leader tells a host to send the channel's queued notices. `after` is the index of the latest attempt that the
+   * leader knows, or 0. The command is ignored if there was a later one.
+   */
   z.strictObject({ type: z.literal('channelSend'), name, hostId, after: z.int().min(0) }),
   /** The host says how the attempt that began at `index` has ended. */
   z.strictObject({

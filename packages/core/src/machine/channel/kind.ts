@@ -32,8 +32,9 @@ function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channe
   if (channels.size >= CHANNELS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${CHANNELS_MAX} channels: delete one first`);
   }
-  const made = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
-  tx.put<Channel>({ kind: 'channel', name, settings, open: [], queue: [], dropped: 0, ...made });
+  const creation = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
+  // `open` lists the warnings that have begun and not ended. `dropped` counts the notices that a full queue has lost.
+  tx.put<Channel>({ kind: 'channel', name, settings, open: [], queue: [], dropped: 0, ...creation });
   tx.event({ kind: 'channel', name }, 'Created', `sends warnings by ${settings.type}`);
   return done();
 }
@@ -95,18 +96,19 @@ function applySent(tx: Transaction, { name, hostId, index, failure }: ChannelCom
   if (found?.sending?.index !== index || found.sending.hostId !== hostId || host === undefined) return unchanged();
   const { sending: _, ...channel } = found;
   const sent = noticesOf(found, index);
-  const hasFailed = channel.last?.failure !== undefined;
+  const hadFailedBefore = channel.last?.failure !== undefined;
   const attempt = { index, host, atMs: tx.atMs };
   if (failure === undefined) {
     tx.put({ ...channel, queue: channel.queue.slice(sent.length), dropped: 0, last: { ...attempt, failures: 0 } });
-    if (hasFailed) tx.event({ kind: 'channel', name }, 'Delivered', `${host} has delivered a message again`);
+    if (hadFailedBefore) tx.event({ kind: 'channel', name }, 'Delivered', `${host} has delivered a message again`);
     return done();
   }
   // A failed test notice is not retried, because the user has already seen its result.
   const queue = channel.queue.filter((notice) => notice.event !== 'test' || !sent.includes(notice));
   const failures = (channel.last?.failures ?? 0) + Number(!hasTest(sent));
   tx.put({ ...channel, queue, last: { ...attempt, failure, failures } });
-  if (!hasFailed) tx.event({ kind: 'channel', name }, 'NotDelivered', `${host} could not send: ${failure}`, 'warning');
+  if (!hadFailedBefore)
+    tx.event({ kind: 'channel', name }, 'NotDelivered', `${host} could not send: ${failure}`, 'warning');
   return done();
 }
 

@@ -12,7 +12,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { ClusterCommand } from './commands.ts';
 
-/** `clusterSet`. */
+/** Applies `clusterSet`, and emits an event for each changed setting. */
 export function applyClusterSet(tx: Transaction, command: ClusterCommand<'clusterSet'>, { cluster }: Entry): Verdict {
   const voters = command.settings.voters ?? cluster.settings.voters;
   const replaceAfterSeconds = command.settings.replaceAfterSeconds ?? cluster.settings.replaceAfterSeconds;
@@ -57,9 +57,10 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
       `the overcommit is ${vcpuOvercommit} vcpu per CPU thread (was ${before.vcpuOvercommit ?? 1})`,
     );
   }
-  const was = leaseText(leaseTimingOf(before));
-  const is = leaseText(timing);
-  if (was !== is) tx.event(about, 'LeasesChanged', `leases last ${is} (was ${was})`);
+  const oldLeaseText = leaseText(leaseTimingOf(before));
+  const newLeaseText = leaseText(timing);
+  if (oldLeaseText !== newLeaseText)
+    tx.event(about, 'LeasesChanged', `leases last ${newLeaseText} (was ${oldLeaseText})`);
   const oldRestartSeconds = restartLeaseSeconds(before);
   const newRestartSeconds = restartLeaseSeconds(after);
   if (oldRestartSeconds !== newRestartSeconds) {
@@ -86,7 +87,7 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
   return done();
 }
 
-/** `clusterResumed`. */
+/** Applies `clusterResumed`: records when the whole cluster came back from an outage. */
 export function applyClusterResumed(tx: Transaction, _: ClusterCommand<'clusterResumed'>, { cluster }: Entry): Verdict {
   tx.put({ ...cluster, resumedAtMs: tx.atMs });
   return done();

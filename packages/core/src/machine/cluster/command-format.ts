@@ -1,4 +1,4 @@
-/** Raises the command format in force. */
+/** Raises the command format in force, which is the version of the commands that all hosts write and apply. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Entry } from '../kind.ts';
@@ -18,18 +18,19 @@ export function applyCommandFormatRaise(
   { cluster }: Entry,
 ): Verdict {
   if (format <= cluster.commandFormat) return unchanged();
-  const without = hostsWithoutFormat(tx.state, format).map(({ name }) => name);
-  if (without.length > 0) {
+  const lackingHosts = hostsWithoutFormat(tx.state, format).map(({ name }) => name);
+  if (lackingHosts.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `command format ${format} is not supported by ${without.slice(0, 8).join(', ')}: upgrade them first`,
+      `command format ${format} is not supported by ${lackingHosts.slice(0, 8).join(', ')}: upgrade them first`,
       {
         format,
-        hosts: without.slice(0, 64),
+        hosts: lackingHosts.slice(0, 64),
       },
     );
   }
   tx.put({ ...cluster, commandFormat: format });
+  // From this format on, each VM records where its data is (`dataPlaces`). Fill that in for the existing VMs.
   if (cluster.commandFormat < PLACES_SINCE && format >= PLACES_SINCE) introducePlaces(tx);
   tx.event(
     { kind: 'cluster', name: cluster.name },

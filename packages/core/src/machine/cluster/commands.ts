@@ -1,4 +1,7 @@
-/** Commands about the cluster, and commands that work on several kinds of objects. */
+/**
+ * Schemas of the commands about the cluster, and of those that work on several kinds of objects. A "source" is nixpkgs,
+ * microvm.nix or a flake that a VM is built from, and a "pin" is its exact version.
+ */
 
 import { z } from 'zod';
 import { clusterSettingsSchema } from '../../model/cluster/cluster.ts';

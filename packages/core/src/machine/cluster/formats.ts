@@ -8,7 +8,7 @@ import { isFinished } from '../../model/rollout/rollout.ts';
 import { supportsFormat } from '../format-range.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Whether a new format must wait for this host. `leaving` hosts vote until they are out. */
+/** Whether a new format must wait for this host. A `leaving` host may still vote until it is out of the Raft group. */
 function isRelevant(host: Host): boolean {
   return host.membership === 'voter' || host.membership === 'leaving' || host.reachable;
 }
@@ -35,6 +35,7 @@ export function nextFormat(state: ClusterState): number | undefined {
   const { cluster } = state;
   if (cluster === undefined || isRollingOut(state)) return undefined;
   let highest = 0;
+  // `commandFormats` is the lowest and the highest format that a host reads.
   for (const host of state.hosts()) highest = Math.max(highest, host.facts?.commandFormats[1] ?? 0);
   for (let format = highest; format > cluster.commandFormat; format--) {
     if (hostsWithoutFormat(state, format).length === 0) return format;

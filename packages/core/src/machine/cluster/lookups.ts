@@ -22,6 +22,7 @@ import { fixedPins, shareSources } from './sources.ts';
  * not count.
  */
 function isHostLocal(ref: string): boolean {
+  // A path in the Nix store with `..` or an encoded dot (`%2e`) could lead out of the store, so it counts as local.
   return isLocalFlake(ref) && !/^(?:path:)?\/nix\/store\/\w(?!.*(?:\.\.|%2e))/i.test(ref);
 }
 
@@ -36,6 +37,7 @@ export function unpinnedNeeds(vm: Vm, pins: readonly Pin[]): Need[] {
  */
 function storeLookup(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
   const all = pinsFor(vm.spec, [...fixedPins(tx.state, vm), ...found, ...clusterPins(tx.state.cluster?.sources)]);
+  // A pin with an `agentId` comes only from a confined host, so it is left out.
   const pins = all.filter(({ agentId }) => agentId === undefined);
   tx.put({ ...vm, lookup: { generation: vm.generation, pins } });
   const [missing] = unpinnedNeeds(vm, all);
@@ -44,7 +46,10 @@ function storeLookup(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
   tx.event(aboutVm(vm.name), 'SourceNotVouched', clip(message, 1024), 'warning');
 }
 
-/** `vmSourcesAsk`. If the log has all sources, it is answered immediately. */
+/**
+ * Applies `vmSourcesAsk`: marks the VM as waiting for the leader's lookup. If the log has pinned all its sources, it is
+ * answered immediately.
+ */
 export function applyVmSourcesAsk(
   tx: Transaction,
   { hostId, name, uid }: ClusterCommand<'vmSourcesAsk'>,
@@ -62,7 +67,10 @@ export function applyVmSourcesAsk(
   return done();
 }
 
-/** `vmSourcesFound`. */
+/**
+ * Applies `vmSourcesFound`: shares the pins with the cluster and the VM's set, and answers the VM's lookup if it waits
+ * for one.
+ */
 export function applyVmSourcesFound(
   tx: Transaction,
   { name, uid, generation, pins }: ClusterCommand<'vmSourcesFound'>,

@@ -10,7 +10,7 @@ import { clusterPins, isDirectory } from '../../model/cluster/sources.ts';
 import { isMember, memberName, type TemplateRevision, templateRevision, type VmSet } from '../../model/set/vm-set.ts';
 import { type Pin, SOURCE_ROLES } from '../../model/vm/built.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
-import { ownPins, pinFor, pinsFor } from '../../model/vm/vm-pins.ts';
+import { pinFor, pinsFor, pinsToKeep } from '../../model/vm/vm-pins.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
@@ -37,20 +37,21 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
  */
 export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
   if (revision.pins !== undefined) return revision.pins;
-  let related: readonly Pin[] | undefined;
+  let fallback: readonly Pin[] | undefined;
+  // `span` is above the highest number of any member.
   for (let ordinal = 0; ordinal < set.span; ordinal++) {
     const vm = state.vm(memberName(set.name, ordinal));
     if (!isMember(set, vm)) continue;
-    const its = templateRevision(set, vm.memberOf.template);
-    if (its === undefined || its.rebuilds !== revision.rebuilds) continue;
+    const memberRevision = templateRevision(set, vm.memberOf.template);
+    if (memberRevision === undefined || memberRevision.rebuilds !== revision.rebuilds) continue;
     const pins =
       vm.assignment !== null && isConfined(state, vm.assignment.hostId)
         ? undefined
-        : ownPins(vm)?.filter(({ agentId }) => agentId === undefined);
-    if (pins !== undefined && its.number === revision.number) return pins;
-    related ??= pins;
+        : pinsToKeep(vm)?.filter(({ agentId }) => agentId === undefined);
+    if (pins !== undefined && memberRevision.number === revision.number) return pins;
+    fallback ??= pins;
   }
-  return related ?? [];
+  return fallback ?? [];
 }
 
 /** The pins of a new revision: the previous revision's, or the cluster's for a new set and for a rebuild. */
@@ -61,6 +62,7 @@ export function firstPins(
 ): Pick<TemplateRevision, 'pins'> {
   if (!inForce(state, SOURCES_SINCE) || template.source.kind !== 'inline') return {};
   if (typeof before === 'object') return before.pins === undefined ? {} : { pins: pinsFor(template, before.pins) };
+  // A rebuild reads a local directory again, so it does not reuse that pin.
   const pins = clusterPins(state.cluster?.sources).filter(({ ref }) => before === 'new' || !isDirectory(ref));
   return { pins: pinsFor(template, pins) };
 }
@@ -72,7 +74,7 @@ export function firstPins(
 export function hasOtherSources(state: ClusterState, vm: Vm, { pins, rebuilds = 0 }: TemplateRevision): boolean {
   if (pins === undefined) return false;
   if (rebuilds > (revisionOfMember(state, vm)?.revision.rebuilds ?? 0)) return true;
-  const own = ownPins(vm) ?? [];
+  const own = pinsToKeep(vm) ?? [];
   return pins.some((pin) => !same(pinFor(pin, own) ?? pin, pin));
 }
 
@@ -95,7 +97,7 @@ function setClusterSources(tx: Transaction, cluster: Cluster, pins: readonly Pin
   return true;
 }
 
-/** `clusterSourcesSet`. No VM changes. */
+/** Applies `clusterSourcesSet`. No VM changes. */
 export function applyClusterSourcesSet(
   tx: Transaction,
   { nixpkgs, microvm }: ClusterCommand<'clusterSourcesSet'>,
@@ -111,8 +113,8 @@ export function applyClusterSourcesSet(
 export function fixedPins(state: ClusterState, vm: Vm): Pin[] {
   if (vm.spec.source.kind !== 'inline') return [];
   const member = revisionOfMember(state, vm);
-  const own = member === undefined ? (ownPins(vm) ?? []) : revisionPins(state, member.set, member.revision);
-  // A rebuild reads a directory again.
+  const own = member === undefined ? (pinsToKeep(vm) ?? []) : revisionPins(state, member.set, member.revision);
+  // A rebuild reads a local directory again, so it does not reuse the cluster's pin of one.
   const isRebuild = (member ?? vm).revision?.rebuilds !== undefined;
   return [...own, ...clusterPins(state.cluster?.sources).filter(({ ref }) => !isRebuild || !isDirectory(ref))];
 }
@@ -124,14 +126,14 @@ export function fixedPins(state: ClusterState, vm: Vm): Pin[] {
 export function shareSources(tx: Transaction, cluster: Cluster, vm: Vm, pins: readonly Pin[]): boolean {
   if (vm.spec.source.kind !== 'inline') return false;
   const fixed = fixedPins(tx.state, vm);
-  const first = pins.filter(({ role }) => role !== undefined && cluster.sources?.[role] === undefined);
-  const isTaken = setClusterSources(tx, cluster, first);
+  const newToCluster = pins.filter(({ role }) => role !== undefined && cluster.sources?.[role] === undefined);
+  const hasClusterChanged = setClusterSources(tx, cluster, newToCluster);
   const member = revisionOfMember(tx.state, vm);
-  if (member === undefined) return isTaken;
+  if (member === undefined) return hasClusterChanged;
   const { set, revision } = member;
   const shared = clusterPins(cluster.sources);
   const all = pinsFor(vm.spec, [...fixed, ...pins, ...shared]);
-  if (same(all, revision.pins)) return isTaken;
+  if (same(all, revision.pins)) return hasClusterChanged;
   tx.put({ ...set, revisions: set.revisions.map((one) => (one === revision ? { ...one, pins: all } : one)) });
   return true;
 }

@@ -38,15 +38,15 @@ const RULES: { readonly [T in keyof Steps]: Rule<Steps[T]> } = {
   volumeCreate: VOLUME.rules.volumeCreate,
 };
 
-function takeStep<T extends keyof Steps>(tx: Transaction, type: T, step: Steps[T], term: number): Verdict {
+function applyStep<T extends keyof Steps>(tx: Transaction, type: T, step: Steps[T], term: number): Verdict {
   // Earlier steps change the counters in the cluster's record.
   const { cluster } = tx.state;
   assert(cluster !== undefined, 'there is a cluster');
   return RULES[type].apply(tx, step, { cluster, term });
 }
 
-function* takeSteps(tx: Transaction, item: Item, term: number): Iterable<Verdict> {
-  for (const step of item.steps) yield takeStep(tx, step.type, step, term);
+function* applySteps(tx: Transaction, item: Item, term: number): Iterable<Verdict> {
+  for (const step of item.steps) yield applyStep(tx, step.type, step, term);
   for (const step of volumeSteps(tx.state, item)) {
     yield step.type === 'volumeGrow' ? applyVolumeGrow(tx, step) : applyVolumeSet(tx, step);
   }
@@ -58,13 +58,13 @@ export function outdatedPlanText(collection: string): string {
 }
 
 /**
- * Applies the steps for one object, and marks the object as belonging to the collection if the item owns it. After a
+ * Applies the steps for one object. If the item has `owns`, marks the object as belonging to the collection. After a
  * refusal, the caller must roll the changes back.
  */
 export function applyItem(tx: Transaction, collection: string, item: Item, term: number): Verdict {
   const before = findDeclarable(tx.state, item);
   let changed = false;
-  for (const verdict of takeSteps(tx, item, term)) {
+  for (const verdict of applySteps(tx, item, term)) {
     if (!verdict.ok) return verdict;
     changed ||= verdict.changed;
   }
@@ -82,7 +82,10 @@ export function applyItem(tx: Transaction, collection: string, item: Item, term:
   return done();
 }
 
-/** `collectionApply`. */
+/**
+ * Applies `collectionApply`: all items or none. Refused if the objects that the plan relies on have changed since
+ * (`base`).
+ */
 export function applyCollection(tx: Transaction, { name, base, items }: CollectionApply, { term }: Entry): Verdict {
   if (baseOf(tx.state, name, items) !== base) return no(ERROR_CODES.conflict, outdatedPlanText(name));
   return tx.allOrNothing(() => {

@@ -1,4 +1,7 @@
-/** The command that carries out a plan. */
+/**
+ * The schema of `collectionApply`, the command that carries out the plan of `n3xctl apply`. A plan has one item for
+ * each object, and an item is a list of steps, which are ordinary commands.
+ */
 import { z } from 'zod';
 import { assert } from '../../base/assert.ts';
 import {
@@ -6,7 +9,7 @@ import {
   DECLARED_KINDS,
   DECLARED_MAX,
   type DeclaredKind,
-  isFirstKind,
+  isOriginalKind,
 } from '../../model/collection/collection.ts';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
@@ -74,11 +77,15 @@ export type Step = z.infer<StepSchema>;
 /** Maximum steps of one object, apart from its new volumes. */
 const STEPS_MAX = 4;
 
+/**
+ * Command format 5 has steps only for networks, projects, VMs and sets. The other kinds and `vmProtect` need format 6,
+ * and `volumeCreate` needs format 8.
+ */
 const stepSchema = since(
   6,
   'refuse',
   since(8, 'refuse', z.discriminatedUnion('type', [first, ...others]), ({ type }) => type === 'volumeCreate'),
-  ({ type }) => type === 'vmProtect' || !isFirstKind(STEP_KINDS[type]),
+  ({ type }) => type === 'vmProtect' || !isOriginalKind(STEP_KINDS[type]),
 );
 
 const volumeChangeSchema = z.strictObject({
@@ -114,14 +121,14 @@ export const COLLECTION_COMMANDS = [
     name: collectionNameSchema,
     /** Hash of the user's request. A retry has the same one, even if its plan differs. */
     request: z.int(),
-    /** The result of `baseOf` when the plan was made. */
+    /** A hash of the objects that the plan relies on, from `baseOf`. The command is refused if they have changed. */
     base: z.int(),
     /** The declared objects, and the objects to prune. */
     items: z.array(itemSchema).max(2 * DECLARED_MAX),
   }),
 ] as const;
 
-/** `collectionApply`. */
+/** The command that carries out a plan. */
 export type CollectionApply = z.infer<(typeof COLLECTION_COMMANDS)[number]>;
 
 /** All steps of a plan. */

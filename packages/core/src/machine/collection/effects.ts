@@ -69,12 +69,13 @@ function shrinks(state: ClusterState, step: Step): boolean {
 export function effectsOf(state: ClusterState, item: Item): Effects {
   const { steps } = item;
   const isRebuilt = steps.some((step) => rebuilds(state, step));
-  const alone = { type: 'collectionApply' as const, name: item.name, request: 0, base: 0, items: [item] };
-  const starting = ['vmCreate', 'vmSetPower', 'vmSetCreate', 'vmSetScale', 'vmSetRun'];
+  const singleItemPlan = { type: 'collectionApply' as const, name: item.name, request: 0, base: 0, items: [item] };
+  const guestChangingSteps = ['vmCreate', 'vmSetPower', 'vmSetCreate', 'vmSetScale', 'vmSetRun'];
   return {
     interrupts: shouldRun(state, item) && (isRebuilt || steps.some(stops)),
-    deletes: removes(item) || steps.some((step) => shrinks(state, step)) || deletionsOf(state, alone).length > 0,
+    deletes:
+      removes(item) || steps.some((step) => shrinks(state, step)) || deletionsOf(state, singleItemPlan).length > 0,
     isRebuilt,
-    changesGuests: isRebuilt || steps.some(({ type }) => starting.includes(type)),
+    changesGuests: isRebuilt || steps.some(({ type }) => guestChangingSteps.includes(type)),
   };
 }

@@ -6,7 +6,10 @@ import { kind } from '../kind.ts';
 import { applyCollection } from './collection.ts';
 import { COLLECTION_COMMANDS } from './commands.ts';
 
-/** Collections. Each step also needs the permission of its route; see `access/needs.ts`. */
+/**
+ * Collections. Each step also needs the permission of the API route that would send it on its own; see
+ * `access/needs.ts`.
+ */
 export const COLLECTION = kind({
   commands: COLLECTION_COMMANDS,
   rules: { collectionApply: { since: 5, needs: 'write', apply: applyCollection } },

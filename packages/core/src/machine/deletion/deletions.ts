@@ -48,12 +48,19 @@ function ofVolume(state: ClusterState, owned: OwnedVolume, why: string): Deletio
 }
 
 /**
- * Returns the deletion of a VM. `fate` says which of its volumes are deleted with it: none, all, or those not marked to
- * be kept.
+ * Returns the deletion of a VM, and of those volumes that are deleted with it: `none`, `all`, or those not marked to be
+ * kept (`unkept`).
  */
-function ofVm(state: ClusterState, vm: Vm | undefined, fate: 'none' | 'unkept' | 'all', why: string): Deletion[] {
+function ofVm(
+  state: ClusterState,
+  vm: Vm | undefined,
+  volumesDeleted: 'none' | 'unkept' | 'all',
+  why: string,
+): Deletion[] {
   if (vm === undefined || vm.deleting) return [];
-  const volumes = vmVolumes(vm).filter(({ keep }) => fate === 'all' || (fate === 'unkept' && keep !== true));
+  const volumes = vmVolumes(vm).filter(
+    ({ keep }) => volumesDeleted === 'all' || (volumesDeleted === 'unkept' && keep !== true),
+  );
   return [{ kind: 'vm', id: vm.name, why }, ...volumes.flatMap((volume) => ofVolume(state, { volume, vm }, why))];
 }
 
@@ -61,11 +68,17 @@ function ofVm(state: ClusterState, vm: Vm | undefined, fate: 'none' | 'unkept' |
  * Returns the deletions implied by giving a volume to a VM. It counts as deleted if the VM is disposable, or if the
  * volume gets a new owner or name, because policies about its old name then no longer protect it.
  */
-function ofAttaching(state: ClusterState, uid: string, vm: string, as: string | undefined, spec?: VmSpec): Deletion[] {
+function ofAttaching(
+  state: ClusterState,
+  uid: string,
+  vm: string,
+  newName: string | undefined,
+  spec?: VmSpec,
+): Deletion[] {
   const owned = volumeOf(state, uid);
   if (owned === undefined || owned.vm?.name === vm) return [];
   if (spec?.disposable === true) return ofVolume(state, owned, 'A disposable VM may lose its volumes');
-  const keepsName = ownerOf(owned) === vm && (as ?? owned.volume.name) === owned.volume.name;
+  const keepsName = ownerOf(owned) === vm && (newName ?? owned.volume.name) === owned.volume.name;
   return keepsName ? [] : ofVolume(state, owned, 'Under another VM or name, the volume could be deleted');
 }
 
@@ -84,7 +97,10 @@ function ofSpec(state: ClusterState, name: string, spec: VmSpec): Deletion[] {
   return [{ kind: 'disks', id: name, why }, ...volumes];
 }
 
-/** The specs that a rollback may give a VM. Without `to`, `apply` chooses. */
+/**
+ * Returns the specs that a rollback to the generation `to` may give a VM. Without `to`, the state machine chooses, so
+ * all past specs count.
+ */
 export function rollbackSpecs(state: ClusterState, name: string, to: number | undefined): VmSpec[] {
   const vm = state.vm(name);
   if (vm?.revisions === undefined) return [];
@@ -116,16 +132,20 @@ function ofSet(state: ClusterState, command: SetChange): Deletion[] {
   return members.flatMap(({ name }) => templates.flatMap((template) => ofSpec(state, name, template)));
 }
 
-/** Returns the snapshots and replicas that new protection settings of a volume would delete. */
+/**
+ * Returns the snapshots and replicas that new settings for a volume's snapshots and replication (its `protection`)
+ * would delete.
+ */
 function ofSettings(state: ClusterState, uid: string, changes: ProtectionChanges): Deletion[] {
   const { volume, vm } = volumeOf(state, uid) ?? {};
   if (volume === undefined) return [];
-  const after = <K extends keyof Protection>(key: K) =>
+  // An absent change keeps the setting, and null removes it.
+  const newValue = <K extends keyof Protection>(key: K) =>
     changes[key] === undefined ? volume.protection?.[key] : (changes[key] ?? undefined);
   const protection = {
-    replicateSeconds: after('replicateSeconds'),
-    snapshotSeconds: after('snapshotSeconds'),
-    retention: after('retention'),
+    replicateSeconds: newValue('replicateSeconds'),
+    snapshotSeconds: newValue('snapshotSeconds'),
+    retention: newValue('retention'),
   };
   const scheduled = ofSnapshots(endangeredSnapshots(state, volume, protection), 'The new schedule deletes it sooner');
   if (vm === undefined || replicaPlan(state, vm) === undefined) return scheduled;
@@ -184,8 +204,9 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
       return owned === undefined ? [] : ofVolume(state, owned, 'It is deleted with the volume');
     }
     case 'volumeAttach': {
-      const isExchange = state.vm(command.name)?.memberOf !== undefined && inForce(state, 7);
-      const replaced = isExchange ? ofReplacing(state, command.name, 'The volume replaces its data') : [];
+      // A volume that is attached to a member of a set replaces the member's own.
+      const replacesVolume = state.vm(command.name)?.memberOf !== undefined && inForce(state, 7);
+      const replaced = replacesVolume ? ofReplacing(state, command.name, 'The volume replaces its data') : [];
       return [...ofAttaching(state, command.uid, command.name, command.as), ...replaced];
     }
     case 'volumeSet':

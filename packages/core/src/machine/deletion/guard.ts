@@ -49,7 +49,8 @@ function keeperOf(state: ClusterState, { volume, vm }: OwnedVolume): string | un
  */
 function ofVolume(state: ClusterState, keeper: string, volume: VmVolume | StoredVolume): Verdict | undefined {
   if (!volume.created) return undefined;
-  // While it is being restored it has no data of its own, and may be replaced. But its snapshots must stay with the VM.
+  // A volume that is being restored (`origin`) has no data of its own, and may be replaced. But its snapshots must stay
+  // with the VM, so check the volume that now continues its history (its line).
   const uid = volume.origin === undefined ? volume.uid : state.indexes.snapshots.volumeOfLine(lineOf(volume));
   const now = volumeOf(state, uid);
   if (now === undefined || keeperOf(state, now) !== keeper) {
@@ -70,8 +71,10 @@ function ofVm(state: ClusterState, before: Vm, proposer: Proposer): Verdict | un
   const vm = state.vm(name);
   if (vm?.uid !== before.uid || vm.deleting) return refusal(name, vm?.releasing === true ? 'release it' : 'delete it');
   if (vm.protected !== true) return refusal(name, 'lift its protection');
-  const leavesDisks = proposer === 'user' && before.home !== undefined && vm.home === undefined && isHostBound(before);
-  if (leavesDisks) return refusal(name, 'give up its disks');
+  // `home` is the host that may hold data of the VM outside its volumes.
+  const abandonsDisks =
+    proposer === 'user' && before.home !== undefined && vm.home === undefined && isHostBound(before);
+  if (abandonsDisks) return refusal(name, 'give up its disks');
   return (
     vmVolumes(before)
       .map((volume) => ofVolume(state, name, volume))
@@ -81,18 +84,22 @@ function ofVm(state: ClusterState, before: Vm, proposer: Proposer): Verdict | un
 
 function ofSnapshot(state: ClusterState, snapshot: Snapshot, proposer: Proposer): Verdict | undefined {
   const { purpose, moment, name } = snapshot;
+  // A snapshot without a `moment` has not been taken. Only snapshots by users and schedules are protected, and n3x
+  // itself may let the scheduled ones expire.
   if (moment === undefined || !(purpose === 'user' || (purpose === 'schedule' && proposer === 'user')))
     return undefined;
   const [keeper] = volumesOf(state, snapshot).flatMap((owned) => keeperOf(state, owned) ?? []);
   return keeper === undefined ? undefined : refusal(keeper, `delete its snapshot ${name}`);
 }
 
+/** Refuses a change of a set that would make it delete a protected member. */
 function ofSet(state: ClusterState, uid: string): Verdict | undefined {
   const vms = [...state.indexes.protectedVms].sort().flatMap((name) => state.vm(name) ?? []);
   const unwanted = vms.find((vm) => vm.memberOf?.uid === uid && isUnwanted(state, vm));
   return unwanted && refusal(unwanted.name, 'delete it');
 }
 
+/** Refuses a new job that deletes a backup of a protected VM. */
 function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
   if (job.type !== 'delete') return undefined;
   // A VM that was restored under another name depends on the backup that it came from, until it has a backup of its

@@ -5,7 +5,7 @@ import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { isUnwanted } from './guard.ts';
@@ -24,12 +24,12 @@ function whyUnprotectable(state: ClusterState, vm: Vm): string | undefined {
   return `job ${job.name} ${job.type === 'delete' ? 'deletes one of its backups' : 'is creating it'}. Wait until that ends`;
 }
 
-/** `vmProtect`. The generation stays the same, because no host has to act on it. */
+/** Applies `vmProtect`. The generation stays the same, because no host has to act on it. */
 export function applyVmProtect(tx: Transaction, { name, isOn, ifModifiedIndex }: VmCommand<'vmProtect'>): Verdict {
   const vm = tx.state.vm(name);
   if (vm === undefined) return unknownVm(name);
-  const late = overtaken('VM', vm, ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const { protected: isProtected = false, ...rest } = vm;
   if (isProtected === isOn) return unchanged();
   if (!isOn) {

@@ -6,7 +6,7 @@ import type { Snapshot } from '../../model/snapshot/snapshot.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { DEFAULT_RETENTION, type Protection } from '../../model/volume/protection.ts';
-import { mayLoseData } from '../../model/volume/vm-data.ts';
+import { needsNoHostData } from '../../model/volume/vm-data.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { hasLabels } from '../backup/due.ts';
 import { inForce } from '../in-force.ts';
@@ -16,8 +16,11 @@ import type { ClusterState } from '../state/state.ts';
 /** Whether a new spec lets the next move or failover leave data behind that the VM keeps today. */
 export function givesUpData(vm: Vm, spec: VmSpec): boolean {
   // Data on shared storage is not given up: the guest finds it on its next host.
-  if (mayLoseData(vm) || !mayLoseData({ ...vm, spec: { ...spec, sharedStorage: vm.spec.sharedStorage } })) return false;
+  if (needsNoHostData(vm) || !needsNoHostData({ ...vm, spec: { ...spec, sharedStorage: vm.spec.sharedStorage } }))
+    return false;
   const volumes = vmVolumes(vm);
+  // It matters only if there is data: a created volume, or for a VM without volumes a host that it runs or has run on
+  // (`home`).
   return volumes.length > 0 ? volumes.some(({ created }) => created) : vm.assignment !== null || vm.home !== undefined;
 }
 
@@ -44,7 +47,8 @@ export function keepsFewerBackups(
 /** The VMs whose backups a schedule may delete earlier with new settings. */
 export function endangeredBackups(state: ClusterState, schedule: BackupSchedule, next: RetentionChanges): Vm[] {
   if (!keepsFewerBackups(schedule, next)) return [];
-  // Earlier builds did not record the schedules of a restored VM's original, and a restore in place does not either.
+  // A restored VM may have inherited backups from a schedule that its record does not name: earlier builds did not
+  // record the schedules of the original, and a restore in place does not either.
   const mayInheritBackups = (vm: Vm): boolean =>
     vm.restoredFrom !== undefined && inForce(state, 8) && projectOf(vm.name) === projectOf(schedule.name);
   return [...state.vms()].filter(

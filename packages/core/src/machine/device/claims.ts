@@ -1,7 +1,8 @@
 /**
- * Maintains the former claims of devices. A VM can lose a device in the log while its process still holds it: through
- * an update, or through a failover that leaves the VM frozen. A former claim then reserves the device until the host
- * releases it. This runs after every command, so that no rule can forget it.
+ * Maintains the former claims of devices. A VM "claims" a PCI or USB device for itself on its host. It can lose the
+ * device in the log while its process still holds it: through an update, or through a failover that leaves the VM
+ * frozen. A "former claim" then reserves the device until the host releases it. This runs after every command, so that
+ * no rule can forget it.
  */
 import type { Device } from '../../model/device/device.ts';
 import { claimedDevices, mappingOn } from '../../model/device/device-uses.ts';
@@ -28,6 +29,7 @@ function formerClaimsOf(
     if (!claimsOn(vm, hostId, device.name) || claims.some((one) => one.hostId === hostId)) continue;
     claims.push({ hostId, vm: vm.name, uid: vm.uid, generation: vm.generation, index: tx.index });
   }
+  // Drop the claims on hosts that no longer map the device, and those of VMs that claim it there again.
   return claims.filter(
     ({ hostId, uid }) =>
       mappingOn(device, tx.state.host(hostId)?.name ?? '') !== undefined &&
@@ -42,20 +44,20 @@ function formerClaimsOf(
 export function settleDevices(tx: Transaction, isRemoved: boolean): void {
   const devices = tx.state.table('device');
   if (devices.size === 0) return;
-  const old: Vm[] = [];
-  const next: Vm[] = [];
-  const gone: string[] = [];
+  const vmsBefore: Vm[] = [];
+  const vmsAfter: Vm[] = [];
+  const deletedObjects: string[] = [];
   for (const { kind, name, before, object } of tx.changesSoFar()) {
     const hadDevices = before?.kind === 'vm' && claimedDevices(before.spec).length > 0;
-    if (hadDevices && !isRemoved && moveOf(before)?.step !== 'copy') old.push(before);
-    if (object?.kind === 'vm' && claimedDevices(object.spec).length > 0) next.push(object);
-    if (object === null && (kind === 'host' || kind === 'project')) gone.push(`${kind} ${name}`);
+    if (hadDevices && !isRemoved && moveOf(before)?.step !== 'copy') vmsBefore.push(before);
+    if (object?.kind === 'vm' && claimedDevices(object.spec).length > 0) vmsAfter.push(object);
+    if (object === null && (kind === 'host' || kind === 'project')) deletedObjects.push(`${kind} ${name}`);
   }
-  if (old.length + next.length + gone.length === 0) return;
+  if (vmsBefore.length + vmsAfter.length + deletedObjects.length === 0) return;
   for (const device of [...devices.all()]) {
-    const formerClaims = formerClaimsOf(tx, device, old, next);
+    const formerClaims = formerClaimsOf(tx, device, vmsBefore, vmsAfter);
     // A later project with the same name must not inherit the grant.
-    const projects = device.projects.filter((name) => !gone.includes(`project ${name}`));
+    const projects = device.projects.filter((name) => !deletedObjects.includes(`project ${name}`));
     if (!same([formerClaims, projects], [device.formerClaims, device.projects]))
       tx.put({ ...device, formerClaims, projects });
   }

@@ -28,14 +28,15 @@ function unknownDevice(name: string): Verdict {
 /** Why the VMs and sets that use a device prevent these new settings, or undefined if they do not. */
 function whyInUse(state: ClusterState, before: Device, next: Settings): string | undefined {
   const sets = deviceSets(state, before.name).map((usedBy) => ({ usedBy, host: null, state: 'waits' }));
+  // A user whose state is `leaves` has only a former claim.
   for (const { usedBy, host, state: use } of [...deviceUsers(state, before), ...sets]) {
     const inUse = `device ${before.name} is in use by ${usedBy}${host === null ? '' : ` on ${host}`}`;
     const [old, wanted] = [before, next].map((one) => mappingOn(one, host ?? ''));
-    const keeps = next.mappings.length > 0 && next.projects.includes(projectOf(usedBy));
-    if (same(old, wanted) && (keeps || use === 'leaves')) continue;
+    const staysGranted = next.mappings.length > 0 && next.projects.includes(projectOf(usedBy));
+    if (same(old, wanted) && (staysGranted || use === 'leaves')) continue;
     if (use === 'leaves') return `${inUse}: wait until that host has released it`;
     const flag = deviceType(before) === 'folder' ? '--remove-share' : '--remove-device';
-    if (!keeps || wanted === undefined)
+    if (!staysGranted || wanted === undefined)
       return `${inUse}: first remove it from the VM with \`n3xctl vm update ${usedBy} ${flag} ${before.name}\``;
     const vm = state.vm(usedBy);
     if (vm !== undefined && notStoppedRefusal(state, vm, '') !== undefined)
@@ -45,7 +46,7 @@ function whyInUse(state: ClusterState, before: Device, next: Settings): string |
 }
 
 /** Why the mappings conflict: they name a host twice, or overlap a mapping of another device. */
-function whyTaken(state: ClusterState, { name, mappings }: Settings): string | undefined {
+function whyMappingsConflict(state: ClusterState, { name, mappings }: Settings): string | undefined {
   const wanted = new Map(mappings.map((one) => [one.host, one]));
   if (wanted.size < mappings.length) return `device ${name} names a host twice: give the second mapping another device`;
   for (const other of state.table('device').all()) {
@@ -72,7 +73,7 @@ function refusalOf(state: ClusterState, next: Settings): Verdict | undefined {
   const type = deviceType(before ?? next);
   if (mappings.some((one) => one.type !== type))
     return refuse(`device ${name} has the type ${type} on all its hosts: choose another name`);
-  return refuse(whyTaken(state, next) ?? (before && whyInUse(state, before, next)));
+  return refuse(whyMappingsConflict(state, next) ?? (before && whyInUse(state, before, next)));
 }
 
 /** The settings in the order in which they are stored. */
@@ -90,6 +91,7 @@ function checkSettings(state: ClusterState, next: Settings): Verdict {
   return before !== undefined && same(sorted(before), next) ? unchanged() : (refusalOf(state, next) ?? done());
 }
 
+/** Checks and stores the settings of a device. Without mappings, deletes it. */
 function store(tx: Transaction, settings: Settings): Verdict {
   const next = sorted(settings);
   const verdict = checkSettings(tx.state, next);
@@ -156,6 +158,7 @@ function applyDelete(tx: Transaction, { name, host }: DeviceCommand<'deviceDelet
       `device ${name} is not mapped on ${host}: \`n3xctl device show ${name}\` names its hosts`,
     );
   }
+  // Without `host`, all mappings are removed.
   return store(tx, { ...device, mappings: device.mappings.filter((one) => one.host !== (host ?? one.host)) });
 }
 
@@ -167,6 +170,9 @@ function applyRelease(tx: Transaction, { name, hostId, index }: DeviceCommand<'d
   return done();
 }
 
+/**
+ * Checks the invariants: a device is used only where it is mapped and granted, and hardware has one user on each host.
+ */
 function checkDevices(state: ClusterState, found: string[]): void {
   const owners = new Owners('device', found);
   for (const device of state.table('device').all()) {

@@ -1,4 +1,4 @@
-/** Which VMs use a device, and which may. */
+/** Finds the VMs and sets that use a device, and checks whether they may. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Device, VM_PCI_MAX } from '../../model/device/device.ts';
 import { claimedDevices, deviceType, sharesOf, usedDevices } from '../../model/device/device-uses.ts';
@@ -12,32 +12,47 @@ import { no, type Verdict } from '../verdict.ts';
 
 /** A VM that uses a device on a host, or waits for one. */
 export interface DeviceUser {
+  /** The name of the VM. */
   readonly usedBy: string;
   readonly host: string | null;
+  /**
+   * `holds`: it is assigned to the host. `waits`: it has no host. `arrives`: it is moving to the host. `leaves`: it has
+   * lost the device, but its process may still hold it.
+   */
   readonly state: 'holds' | 'waits' | 'arrives' | 'leaves';
 }
 
 /** The users of a device. A VM that moves counts on both hosts. */
 export function deviceUsers(state: ClusterState, { name, formerClaims }: Device): DeviceUser[] {
-  const on = (id = 0) => state.host(id)?.name ?? null;
-  const users = formerClaims.map(({ vm, hostId }): DeviceUser => ({ usedBy: vm, host: on(hostId), state: 'leaves' }));
+  const hostName = (id = 0) => state.host(id)?.name ?? null;
+  const users = formerClaims.map(
+    ({ vm, hostId }): DeviceUser => ({ usedBy: vm, host: hostName(hostId), state: 'leaves' }),
+  );
   for (const vm of state.vms()) {
     if (!usedDevices(vm.spec).includes(name)) continue;
-    users.push({ usedBy: vm.name, host: on(vm.assignment?.hostId), state: vm.assignment === null ? 'waits' : 'holds' });
-    if (moveTargetId(vm) !== undefined) users.push({ usedBy: vm.name, host: on(moveTargetId(vm)), state: 'arrives' });
+    users.push({
+      usedBy: vm.name,
+      host: hostName(vm.assignment?.hostId),
+      state: vm.assignment === null ? 'waits' : 'holds',
+    });
+    if (moveTargetId(vm) !== undefined)
+      users.push({ usedBy: vm.name, host: hostName(moveTargetId(vm)), state: 'arrives' });
   }
   return users;
 }
 
 /** Names of the sets whose new or updated VMs can get a device. */
 export function deviceSets(state: ClusterState, name: string): string[] {
-  return [...state.table('vmset').all()]
-    .filter(({ revisions, current, good }) =>
-      revisions.some(
-        ({ number, template }) => [current, good].includes(number) && usedDevices(template).includes(name),
-      ),
-    )
-    .map((set) => set.name);
+  return (
+    [...state.table('vmset').all()]
+      // `good` is the revision that new members get, and that a failed update returns to.
+      .filter(({ revisions, current, good }) =>
+        revisions.some(
+          ({ number, template }) => [current, good].includes(number) && usedDevices(template).includes(name),
+        ),
+      )
+      .map((set) => set.name)
+  );
 }
 
 /** Why a VM or set cannot have a device on any host, with advice for the user. Undefined if it can. */
@@ -60,6 +75,7 @@ export function whyUnusable(
       `an admin runs \`n3xctl device set ${name} --grant ${project}\``,
     ];
   const isFolder = deviceType(device) === 'folder';
+  // A folder must be used as a share, and hardware must not.
   if (isFolder === sharesOf(spec).some((one) => one.name === name)) return undefined;
   return isFolder
     ? [`device ${name} is a folder`, `use --share ${name}:/PATH`]

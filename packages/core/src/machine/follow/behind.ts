@@ -1,9 +1,16 @@
 /**
- * Tracks the lags of a follow, and decides which of them can catch up. A lag is a host or guest (VM or set) that a
- * commit has not reached.
+ * Tracks the lags of a follow, and decides which of them can catch up. A "lag" is a host or guest (VM or set) that a
+ * commit has not reached. A "change" is the deployment of one commit, and `follow.base` is the last commit whose
+ * deployment has begun.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import { type Changing, FOLLOWED_OBJECTS_MAX, type Follow, isAmong, type Lag } from '../../model/follow/follow.ts';
+import {
+  type DeployingFollow,
+  FOLLOWED_OBJECTS_MAX,
+  type Follow,
+  isAmong,
+  type Lag,
+} from '../../model/follow/follow.ts';
 import { type Host, hostLabels } from '../../model/host/host.ts';
 import { ROLLOUT_HOSTS_MAX } from '../../model/rollout/rollout.ts';
 import type { VmSet } from '../../model/set/vm-set.ts';
@@ -13,11 +20,11 @@ import { hostsOf } from '../rollout/guard.ts';
 import { setProgress } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { hasDrift, isGuest, isUnwell, leftBuild } from './guests.ts';
+import { hasDrift, isGuest, isUnwell, rolledBackBuild } from './guests.ts';
 import { rolloutOf } from './next.ts';
 
 /** The back-off between two attempts to catch up, in ms. Each attempt may drain a host. */
-const CATCH_UP: BackoffLimits = [60_000, 86_400_000];
+const CATCH_UP_BACKOFF: BackoffLimits = [60_000, 86_400_000];
 
 /** Whether a follow may update a host. */
 export function selects({ settings }: Follow, host: Host | undefined): host is Host {
@@ -26,19 +33,21 @@ export function selects({ settings }: Follow, host: Host | undefined): host is H
 }
 
 /** Returns the spec that a guest was rolled back from, as long as the follow must not deploy that spec again. */
-export function heldFrom({ retries, behind, failed }: Follow, guest: Vm | VmSet): VmSpec | undefined {
-  const left = leftBuild(guest);
-  if (left === undefined || retries) return undefined;
-  // Each further commit would cost the guest two restarts.
-  if (left.hasFailed) return isAmong(failed, guest) ? left.spec : undefined;
+export function blockedSpec({ retries, behind, failed }: Follow, guest: Vm | VmSet): VmSpec | undefined {
+  const rolledBackFrom = rolledBackBuild(guest);
+  // `retries` says that a user has resumed the follow, which allows another try.
+  if (rolledBackFrom === undefined || retries) return undefined;
+  // A failed build is not deployed again, because each further commit would cost the guest two restarts.
+  if (rolledBackFrom.hasFailed) return isAmong(failed, guest) ? rolledBackFrom.spec : undefined;
   const held = behind?.filter(({ cause }) => cause === 'rollback');
-  // If the guest matches its declaration, the rollback has only undone a manual change.
-  return hasDrift(guest) || isAmong(held, guest) ? left.spec : undefined;
+  // After a rollback by a user, a guest that matches its declaration has only undone a manual change. Then nothing is
+  // blocked, unless it is already recorded as a lag.
+  return hasDrift(guest) || isAmong(held, guest) ? rolledBackFrom.spec : undefined;
 }
 
 /** Whether a guest was rolled back because its declared build failed. */
 function hasFailedBuild(guest: Vm | VmSet): boolean {
-  return leftBuild(guest)?.hasFailed === true && hasDrift(guest);
+  return rolledBackBuild(guest)?.hasFailed === true && hasDrift(guest);
 }
 
 /** Whether a recorded lag still applies. */
@@ -46,14 +55,14 @@ function isBehind(state: ClusterState, follow: Follow, { kind, name, cause, comm
   if (kind === 'host') {
     const host = state.hostByName(name);
     if (!selects(follow, host) || host.membership === 'leaving' || host.membership === 'lost') return false;
-    const got = follow.hosts.find(({ hostId }) => hostId === host.id)?.commit;
-    return got === undefined || (got !== commit && got !== follow.base);
+    const hostCommit = follow.hosts.find(({ hostId }) => hostId === host.id)?.commit;
+    return hostCommit === undefined || (hostCommit !== commit && hostCommit !== follow.base);
   }
   const guest = findDeclarable(state, { kind, name });
   if (!isGuest(guest)) return false;
   if (failure !== undefined) return true;
-  if (cause === 'rollback') return leftBuild(guest)?.hasFailed === false;
-  if (cause === 'failed') return leftBuild(guest)?.hasFailed === true;
+  if (cause === 'rollback') return rolledBackBuild(guest)?.hasFailed === false;
+  if (cause === 'failed') return rolledBackBuild(guest)?.hasFailed === true;
   const isOutdated = guest.kind === 'vmset' && setProgress(state, guest).updated < guest.replicas;
   return hasFailedBuild(guest) || isUnwell(state, guest) || isOutdated;
 }
@@ -73,18 +82,22 @@ export function withLags<T extends Follow>(follow: T, lags: readonly Lag[]): T {
  * Returns the lags that remain after a change whose rollout has ended. `follow.hosts` must already include the hosts
  * that got the commit.
  */
-export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[] {
+export function lagsAfter({ state, atMs }: Transaction, follow: DeployingFollow): Lag[] {
   const { change, behind = [] } = follow;
+  // `held` are the guests that stay rolled back, and `spared` are those that the deployment has not waited for.
   const { commit, held = [], spared = [] } = change;
   const rollout = rolloutOf(state, change);
   const skipped = (rollout ? hostsOf(state, rollout) : []).filter(({ step }) => step === 'skipped');
   const updated = follow.hosts.flatMap(({ hostId }) => state.host(hostId)?.name ?? []);
   const known = new Set([...updated, ...behind.flatMap(({ kind, name }) => (kind === 'host' ? name : []))]);
+  // Hosts that the follow knows, but for which the commit has no configuration.
   const missing = [...known].filter((name) => !change.hosts.includes(name));
   // A guest that needs no step of this commit may still lack an earlier one.
   const earlier = behind.filter((one) => one.cause === 'unwell' && !isAmong([...spared, ...held], one));
-  const guests = (some: readonly Pick<Lag | Changing['strays'][number], 'kind' | 'name'>[], cause: Lag['cause']) =>
-    some.flatMap(({ kind, name }) => (kind === 'vm' || kind === 'vmset' ? { kind, name, cause } : []));
+  const guests = (
+    some: readonly Pick<Lag | DeployingFollow['strays'][number], 'kind' | 'name'>[],
+    cause: Lag['cause'],
+  ) => some.flatMap(({ kind, name }) => (kind === 'vm' || kind === 'vmset' ? { kind, name, cause } : []));
   const found: Pick<Lag, 'kind' | 'name' | 'cause' | 'message'>[] = [
     ...skipped.map(({ host, message }) => ({ kind: 'host', name: host, cause: 'skipped', message }) as const),
     ...missing.map((name) => ({ kind: 'host', name, cause: 'missing' }) as const),
@@ -92,7 +105,7 @@ export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[]
     ...guests(held, 'rollback'),
     ...guests(held, 'failed'),
   ];
-  // `isBehind` keeps the one cause that applies to a held guest.
+  // A held guest is listed with two causes. `isBehind` keeps the one that applies.
   const sinceMs = new Map(behind.map((one) => [`${one.kind} ${one.name}`, one.sinceMs]));
   const lags = found.map((one) => ({ ...one, commit, sinceMs: sinceMs.get(`${one.kind} ${one.name}`) ?? atMs }));
   return lags.filter((one) => isBehind(state, follow, one));
@@ -101,7 +114,7 @@ export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[]
 function canCatchUp(state: ClusterState, follow: Follow, { kind, name, cause }: Lag): boolean {
   if (kind === 'host') {
     const host = state.hostByName(name);
-    // A system that somebody has switched to by hand stays until the next commit.
+    // A host that somebody has switched to another system by hand (`runs`) keeps that until the next commit.
     const isByHand = follow.hosts.some(({ hostId, runs }) => hostId === host?.id && runs !== undefined);
     return cause === 'skipped' && host?.reachable === true && !isByHand;
   }
@@ -115,10 +128,11 @@ function canCatchUp(state: ClusterState, follow: Follow, { kind, name, cause }: 
  * affect the others.
  */
 export function dueLags(state: ClusterState, follow: Follow, atMs: number): Lag[] {
+  // Without a `head`, the follow is about to deploy the whole branch anyway.
   if (follow.behind === undefined || follow.head === undefined || follow.paused || follow.change) return [];
   const due = lagsOf(state, follow).filter((one) => {
     const { commit, failure, tried } = one;
-    const isEarly = tried !== undefined && Math.abs(atMs - tried.atMs) < backoffDelay(tried.times, CATCH_UP);
+    const isEarly = tried !== undefined && Math.abs(atMs - tried.atMs) < backoffDelay(tried.times, CATCH_UP_BACKOFF);
     return commit === follow.base && failure === undefined && !isEarly && canCatchUp(state, follow, one);
   });
   const hosts = due.filter(({ kind }) => kind === 'host');

@@ -4,7 +4,7 @@
  */
 import {
   type Change,
-  type Changing,
+  type DeployingFollow,
   FOLLOW_TEXT_MAX,
   FOLLOWED_OBJECTS_MAX,
   type Follow,
@@ -16,7 +16,7 @@ import { referenceText } from '../collection/members.ts';
 import { clip } from '../state/transaction.ts';
 
 /** The follow with some fields of its change replaced. */
-export function changed(follow: Changing, fields: Partial<Change>): Changing {
+export function changed(follow: DeployingFollow, fields: Partial<Change>): DeployingFollow {
   return { ...follow, change: { ...follow.change, ...fields } };
 }
 
@@ -24,9 +24,10 @@ export function changed(follow: Changing, fields: Partial<Change>): Changing {
  * Returns the follow advanced past its next step, forwards or during a rollback. `undo` holds the steps that would
  * revert a forward step.
  */
-export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Changing {
+export function advancedPastStep(follow: DeployingFollow, undo: readonly FollowStep[] = []): DeployingFollow {
   const { change } = follow;
   if (change.phase === 'stepsBack') return changed(follow, { undo: change.undo.slice(0, -1) });
+  // An applied step no longer needs its declarations (`text`).
   const steps = change.steps.map((step, at) =>
     at === change.applied ? { ...step, items: step.items.map(({ text: _, ...item }) => item) } : step,
   );
@@ -34,7 +35,7 @@ export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Ch
 }
 
 /** Returns the follow with its next step split into one step per object. Undefined if that step has only one object. */
-export function withSplitStep(follow: Changing): Changing | undefined {
+export function withSplitStep(follow: DeployingFollow): DeployingFollow | undefined {
   const { phase, steps, applied, undo } = follow.change;
   const step = nextStepOf(follow.change);
   if (step === undefined || step.items.length === 1) return undefined;
@@ -44,12 +45,12 @@ export function withSplitStep(follow: Changing): Changing | undefined {
 }
 
 /** Records in the change that something could not be deleted or rolled back. Only the first such message is kept. */
-export function withLeftover(follow: Changing, message: string): Changing {
+export function withLeftover(follow: DeployingFollow, message: string): DeployingFollow {
   return changed(follow, { leftover: follow.change.leftover ?? { message: clip(message, FOLLOW_TEXT_MAX) } });
 }
 
 /** The follow with further guests that its change does not wait for. */
-export function withSpared(follow: Changing, objects: readonly Watched[]): Changing {
+export function withSpared(follow: DeployingFollow, objects: readonly Watched[]): DeployingFollow {
   const guests = objects.flatMap(({ kind, name, isDeleted }) => (isDeleted ? [] : { kind, name }));
   return guests.length === 0 ? follow : changed(follow, { spared: [...(follow.change.spared ?? []), ...guests] });
 }
@@ -58,7 +59,10 @@ export function withSpared(follow: Changing, objects: readonly Watched[]): Chang
  * Records objects as strays of the change. A stray still has the declaration of a commit that has failed or was
  * replaced.
  */
-export function withStrays(follow: Changing, objects: readonly Omit<Follow['strays'][number], 'commit'>[]): Changing {
+export function withStrays(
+  follow: DeployingFollow,
+  objects: readonly Omit<Follow['strays'][number], 'commit'>[],
+): DeployingFollow {
   const all = new Map(follow.strays.map((one) => [referenceText(one), one]));
   for (const { kind, name, isStopped } of objects) {
     const key = referenceText({ kind, name });

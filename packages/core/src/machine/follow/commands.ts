@@ -1,4 +1,7 @@
-/** Commands about follows. */
+/**
+ * Schemas of the commands about follows. The "head" is the newest commit of the followed branch. The "window" is the
+ * time in which hosts and guests may restart. A "step" applies some objects of one collection.
+ */
 import { z } from 'zod';
 import {
   buildReportSchema,
@@ -71,7 +74,7 @@ export const FOLLOW_COMMANDS = [
     name,
     settings: followSettingsSchema,
     key: keyReferenceSchema.optional(),
-    /** Each retry of the request generates a new secret. */
+    /** The hash of the secret for the follow's own key. Each retry of the request generates a new one. */
     draft: z.strictObject({ secretHash: secretHashSchema }),
   }),
   z.strictObject({
@@ -86,7 +89,10 @@ export const FOLLOW_COMMANDS = [
   z.strictObject({ type: z.literal('followResume'), name }),
   /** Allows the deletions of a commit, or accepts that it has rewritten the history. */
   z.strictObject({ type: z.literal('followApprove'), name, commit: commitSchema }),
-  /** `seen` is the `modifiedIndex` that the follow had when the leader made its decision. */
+  /**
+   * The leader drives a follow by one action. `seen` is the `modifiedIndex` that the follow had when the leader
+   * decided. The command is refused if that has changed.
+   */
   z.strictObject({ type: z.literal('followControl'), name, seen: z.int().min(1), step: followControlSchema }),
   /** A host reports the system that it runs. */
   z.strictObject({ type: z.literal('followSystem'), name, hostId, system: systemPathSchema }),

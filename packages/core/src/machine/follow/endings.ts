@@ -1,12 +1,15 @@
 /**
  * Ends the change of a follow (the deployment of one commit), and records its outcome: deployed, rolled back, replaced
  * or refused.
+ *
+ * A "lag" is a host or guest that the commit has not reached. A "stray" is an object that still has the declaration of
+ * a failed or replaced commit.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
 import {
-  type Changing,
   type CommitPlan,
+  type DeployingFollow,
   FOLLOW_TEXT_MAX,
   type Follow,
   hasBegun,
@@ -20,7 +23,7 @@ import { ROLLOUT_HOSTS_MAX } from '../../model/rollout/rollout.ts';
 import { declarables, findDeclarable, referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { hostsOf, listed } from '../rollout/guard.ts';
-import { setRollout } from '../rollout/rollout.ts';
+import { applyRolloutAction } from '../rollout/rollout.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { lagsAfter, lagsOf, withLags } from './behind.ts';
 import { withStrays } from './change.ts';
@@ -32,8 +35,9 @@ export function aboutFollow({ name }: Pick<Follow, 'name'>): { kind: 'follow'; n
 }
 
 /** Maximum number of objects that a message names. */
-const NAMED = 4;
+const NAMED_MAX = 4;
 
+/** The reason of the event and the wording for each outcome. `returned` means rolled back. */
 const ENDINGS = {
   deployed: ['Deployed', 'is deployed'],
   returned: ['RolledBack', 'has failed, and was rolled back'],
@@ -52,8 +56,8 @@ export function outcomeText({ commit, result, message, partial }: Omit<Outcome, 
 /** Emits the event for an outcome, and returns the follow with its change cleared and the outcome recorded. */
 export function endChange(tx: Transaction, follow: Follow, outcome: Omit<Outcome, 'atMs'>): Follow {
   const { commit, subject, result, message, partial } = outcome;
-  const isWell = result === 'deployed' || result === 'replaced';
-  tx.event(aboutFollow(follow), ENDINGS[result][0], outcomeText(outcome), isWell ? 'info' : 'error');
+  const isHarmless = result === 'deployed' || result === 'replaced';
+  tx.event(aboutFollow(follow), ENDINGS[result][0], outcomeText(outcome), isHarmless ? 'info' : 'error');
   const last = { commit, subject, result, message: clip(message, FOLLOW_TEXT_MAX), partial, atMs: tx.atMs };
   const notes = hasBegun(follow) ? follow.change?.notes : undefined;
   const noted = notes === undefined ? follow.noted : { commit, notes, atMs: tx.atMs };
@@ -63,22 +67,23 @@ export function endChange(tx: Transaction, follow: Follow, outcome: Omit<Outcome
 /** Aborts the rollout of a change, if it is not over. Hosts keep the systems that they have. */
 export function abortRollout(tx: Transaction, { change }: Follow): void {
   const name = change && rolloutOf(tx.state, change)?.name;
-  if (name !== undefined) setRollout(tx, { name, action: 'abort' });
+  if (name !== undefined) applyRolloutAction(tx, { name, action: 'abort' });
 }
 
 /** Returns the follow's list of hosts, updated for the hosts that now run the system of its change. */
-function hostsAfter({ state }: Transaction, { hosts, change }: Changing, isDeployed: boolean): Follow['hosts'] {
+function hostsAfter({ state }: Transaction, { hosts, change }: DeployingFollow, isDeployed: boolean): Follow['hosts'] {
   const rollout = rolloutOf(state, change);
   const byId = new Map(hosts.filter(({ hostId }) => state.host(hostId)).map((one) => [one.hostId, one]));
   for (const { hostId, step, from, to, back } of rollout === undefined ? [] : hostsOf(state, rollout)) {
-    // During a rollback, `from` is the system of the commit.
+    // During a rollback (`back`), `from` is the system of the commit.
     const system = back === true ? from : to;
-    const hasIt = step === 'updated' || (step === 'unchanged' && isDeployed);
-    if (hasIt && system !== undefined) byId.set(hostId, { hostId, commit: change.commit, system });
+    const hasSystem = step === 'updated' || (step === 'unchanged' && isDeployed);
+    if (hasSystem && system !== undefined) byId.set(hostId, { hostId, commit: change.commit, system });
   }
   return [...byId.values()].sort((a, b) => a.hostId - b.hostId).slice(-ROLLOUT_HOSTS_MAX);
 }
 
+/** Returns the collections with the hash of each object's settings as they were applied. */
 function withDigests({ state }: Transaction, collections: CommitPlan['collections']): CommitPlan['collections'] {
   return collections.map(({ name, objects }) => ({
     name,
@@ -87,7 +92,7 @@ function withDigests({ state }: Transaction, collections: CommitPlan['collection
 }
 
 /** The objects that a change has been applied to. */
-function appliedItems({ change }: Changing) {
+function appliedItems({ change }: DeployingFollow) {
   return change.steps.slice(0, change.applied).flatMap(({ items }) => items);
 }
 
@@ -95,7 +100,7 @@ function appliedItems({ change }: Changing) {
  * Ends a change that only brought lagging hosts or guests up to date, and returns the follow. The recorded outcome of
  * the commit is not changed.
  */
-export function endCatchUp(tx: Transaction, follow: Changing, failure?: string): Follow {
+export function endCatchUp(tx: Transaction, follow: DeployingFollow, failure?: string): Follow {
   const { commit, hosts: names, steps } = follow.change;
   const hosts = hostsAfter(tx, follow, hasBegun(follow));
   const tried = [...names.map((name) => ({ kind: 'host', name })), ...steps.flatMap(({ items }) => items)];
@@ -106,19 +111,19 @@ export function endCatchUp(tx: Transaction, follow: Changing, failure?: string):
   const lags = lagsOf(tx.state, withLags(after, marked));
   const done = tried.filter((one) => !isAmong(lags, one)).map(({ kind, name }) => `${kind} ${name}`);
   const short = `commit ${shortCommit(commit)}`;
-  if (done.length > 0) tx.event(aboutFollow(follow), 'CaughtUp', `${short} has reached ${firstFew(done, NAMED)}`);
+  if (done.length > 0) tx.event(aboutFollow(follow), 'CaughtUp', `${short} has reached ${firstFew(done, NAMED_MAX)}`);
   if (failure !== undefined) tx.event(aboutFollow(follow), 'NotCaughtUp', `${short}: ${failure}`, 'error');
   return withLags(after, lags);
 }
 
 /** Ends a successful change, and returns the follow. Hosts and guests that the commit has not reached are reported. */
-export function deployed(tx: Transaction, follow: Changing): Follow {
+export function deployed(tx: Transaction, follow: DeployingFollow): Follow {
   const { commit, subject, collections, leftover, catchesUp } = follow.change;
   if (catchesUp) return endCatchUp(tx, follow);
   const inUse = new Set(
     [...collections, ...declarables(tx.state).flatMap((one) => one.collection ?? [])].map(({ name }) => name),
   );
-  const after: Changing = {
+  const after: DeployingFollow = {
     ...follow,
     deployed: { commit, subject, collections: withDigests(tx, collections), atMs: tx.atMs },
     hosts: hostsAfter(tx, follow, true),
@@ -131,10 +136,11 @@ export function deployed(tx: Transaction, follow: Changing): Follow {
   if (inForce(tx.state, UNATTENDED_SINCE)) {
     const lags = lagsAfter(tx, after);
     const names = lags.map(({ kind, name }) => `${kind} ${name}`);
-    const message = `it has left behind ${firstFew(names, NAMED)}`;
+    const message = `it has left behind ${firstFew(names, NAMED_MAX)}`;
     const isPartial = lags.length > 0 && leftover === undefined;
     return endChange(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
   }
+  // Older command formats record no lags, so only the message names the skipped hosts.
   const rollout = rolloutOf(tx.state, follow.change);
   const skipped = (rollout ? hostsOf(tx.state, rollout) : []).filter(
     ({ step, hostId }) => step === 'skipped' && tx.state.host(hostId),
@@ -146,7 +152,7 @@ export function deployed(tx: Transaction, follow: Changing): Follow {
 /**
  * Returns extra sentences for the message of a failed commit: where the commit remains, and what it has not reached.
  */
-function restText({ state }: Transaction, follow: Changing): string {
+function partialRollbackText({ state }: Transaction, follow: DeployingFollow): string {
   const { change } = follow;
   const rollout = rolloutOf(state, change);
   const hosts = (step: string) =>
@@ -162,26 +168,28 @@ function restText({ state }: Transaction, follow: Changing): string {
       hosts('updated').length === 0 &&
       rollout?.state === 'aborted' &&
       'The hosts were rolled back',
-    kept.length > 0 && `The commit stays on ${firstFew(kept, NAMED)}`,
-    unreached.length > 0 && `The commit has not reached ${firstFew(unreached, NAMED)}`,
+    kept.length > 0 && `The commit stays on ${firstFew(kept, NAMED_MAX)}`,
+    unreached.length > 0 && `The commit has not reached ${firstFew(unreached, NAMED_MAX)}`,
   ]
     .flatMap((one) => (one ? `. ${one}` : []))
     .join('');
 }
 
 /** Ends a failed change after all or part of it was rolled back, and returns the follow. */
-export function endRolledBack(tx: Transaction, follow: Changing): Follow {
+export function endRolledBack(tx: Transaction, follow: DeployingFollow): Follow {
   const { change } = follow;
   if (change.catchesUp) return endCatchUp(tx, follow, change.failure);
   const rollout = rolloutOf(tx.state, change);
-  // If only a failed guest was rolled back, the hosts have finished their update.
+  // `takesBack` is set if only a part is rolled back: what has `failed`, or the `hosts` too. If only a failed guest was
+  // rolled back, the hosts have finished their update.
   const areHostsDone = change.takesBack === 'failed' && (rollout === undefined || rollout.state === 'done');
   const hosts = hostsAfter(tx, follow, areHostsDone);
-  const mustBeBack = (back: true | undefined) => back === true || change.takesBack !== 'failed';
-  const stuck = rollout && hostsOf(tx.state, rollout).find(({ step, back }) => step === 'updated' && mustBeBack(back));
-  const left = change.leftover?.message ?? (stuck && `host ${stuck.host} still runs its system`);
-  const rest = change.takesBack === undefined ? '' : restText(tx, follow);
-  const message = `${change.failure}${rest}${left === undefined ? '' : `. Not everything was rolled back: ${left}`}`;
+  const shouldBeRolledBack = (back: true | undefined) => back === true || change.takesBack !== 'failed';
+  const stuck =
+    rollout && hostsOf(tx.state, rollout).find(({ step, back }) => step === 'updated' && shouldBeRolledBack(back));
+  const leftoverText = change.leftover?.message ?? (stuck && `host ${stuck.host} still runs its system`);
+  const rest = change.takesBack === undefined ? '' : partialRollbackText(tx, follow);
+  const message = `${change.failure}${rest}${leftoverText === undefined ? '' : `. Not everything was rolled back: ${leftoverText}`}`;
   const after = { ...follow, hosts };
   const lags = areHostsDone ? lagsAfter(tx, after) : lagsOf(tx.state, after);
   const partial = change.takesBack && true;

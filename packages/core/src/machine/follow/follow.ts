@@ -1,4 +1,8 @@
-/** Requests of users about follows. */
+/**
+ * Applies the commands by which users create, change, delete, pause, resume and approve follows. A follow's `head` is
+ * the last commit of the branch that it has dealt with. Clearing it makes the leader plan that commit again. Its
+ * `change` is the deployment in progress.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
 import {
@@ -78,13 +82,13 @@ function lockRefusal({ rollout }: FollowSettings): Verdict | undefined {
   return no(ERROR_CODES.invalid, 'a number of slots needs a lock: name the lock as well');
 }
 
-/** `followCreate`. */
+/** Applies `followCreate`. Repeating it with the same settings and key changes nothing. */
 export function applyFollowCreate(tx: Transaction, command: FollowCommand<'followCreate'>): Verdict {
   const { name } = command;
   const follows = tx.state.table('follow');
   const known = follows.get(name);
-  const ofNew = inForce(tx.state, UNATTENDED_SINCE) ? 'failed' : undefined;
-  const { rollback = known === undefined ? ofNew : known.settings.rollback } = command.settings;
+  const defaultRollback = inForce(tx.state, UNATTENDED_SINCE) ? 'failed' : undefined;
+  const { rollback = known === undefined ? defaultRollback : known.settings.rollback } = command.settings;
   const settings = { ...command.settings, ...(rollback && { rollback }) };
   if (known !== undefined) {
     const given = command.key === undefined ? undefined : existingKey(tx, command.key);
@@ -114,6 +118,7 @@ export function applyFollowCreate(tx: Transaction, command: FollowCommand<'follo
   return done();
 }
 
+/** Returns the settings with the changes applied. Null or false turns a setting off. */
 function changedSettings(before: FollowSettings, changes: FollowChanges): FollowSettings {
   const {
     window = before.window,
@@ -140,7 +145,7 @@ function planningSettings({ flake, signers, take, skipsHosts, rollout }: FollowS
   return [flake, signers, take, skipsHosts, rollout];
 }
 
-/** `followSet`. A commit that is refused or has not begun is judged again by the new settings. */
+/** Applies `followSet`. A commit that is refused or has not begun is judged again by the new settings. */
 export function applyFollowSet(tx: Transaction, follow: Follow, command: FollowCommand<'followSet'>): Verdict {
   const settings = changedSettings(follow.settings, command.changes);
   const named = lockRefusal(settings) ?? (command.key === undefined ? follow.key : existingKey(tx, command.key));
@@ -149,13 +154,17 @@ export function applyFollowSet(tx: Transaction, follow: Follow, command: FollowC
   if (key === follow.key && same(settings, follow.settings)) return unchanged();
   if (key !== follow.key) dropOwnKey(tx, follow);
   let next: Follow = { ...follow, settings, key, trouble: undefined };
+  // With another window, the recorded opening of the old one no longer counts.
   if (isChanging(next) && !same(settings.window, follow.settings.window)) next = changed(next, { opening: undefined });
-  const isOpen = follow.change?.phase === 'planned' || (lastFailure(follow)?.result ?? 'returned') !== 'returned';
-  if (isOpen && (key !== follow.key || !same(planningSettings(settings), planningSettings(follow.settings))))
+  // The commit is only planned, or was refused. One that has failed and was rolled back (`returned`) is not planned
+  // again.
+  const isReplannable =
+    follow.change?.phase === 'planned' || (lastFailure(follow)?.result ?? 'returned') !== 'returned';
+  if (isReplannable && (key !== follow.key || !same(planningSettings(settings), planningSettings(follow.settings))))
     next = {
       ...endReplaced(tx, next, 'the settings of the follow have changed'),
-      // A catch-up keeps the head, so that it is simply tried again, and manual changes to other objects are not
-      // overwritten.
+      // During a catch-up (of hosts or guests that stayed behind) the head is kept. So only the catch-up is tried
+      // again, and manual changes to other objects are not overwritten.
       head: follow.change?.catchesUp && settings.flake === follow.settings.flake ? follow.head : undefined,
     };
   tx.put(next);
@@ -163,7 +172,7 @@ export function applyFollowSet(tx: Transaction, follow: Follow, command: FollowC
   return done();
 }
 
-/** `followDelete`. Hosts and objects stay as they are. Hosts that are rolling back finish that. */
+/** Applies `followDelete`. Hosts and objects stay as they are. Hosts that are rolling back finish that. */
 export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
   abortRollout(tx, follow);
   dropOwnKey(tx, follow);
@@ -175,7 +184,7 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
   return done();
 }
 
-/** `followPause`. */
+/** Applies `followPause`. */
 export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   if (follow.paused) return unchanged();
   tx.put({ ...follow, paused: true, pausedAtMs: inForce(tx.state, UNATTENDED_SINCE) ? tx.atMs : undefined });
@@ -183,12 +192,15 @@ export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   return done();
 }
 
-/** `followResume`. A commit that has not begun is planned again, because the cluster may have changed since its plan. */
+/**
+ * Applies `followResume`. A commit that has not begun is planned again, because the cluster may have changed since its
+ * plan.
+ */
 export function applyFollowResume(tx: Transaction, follow: Follow): Verdict {
-  const goesOn = isChanging(follow) && hasBegun(follow);
-  if (!follow.paused && (goesOn || follow.head === undefined)) return unchanged();
+  const isDeploying = isChanging(follow) && hasBegun(follow);
+  if (!follow.paused && (isDeploying || follow.head === undefined)) return unchanged();
   const resumed = { paused: undefined, pausedAtMs: undefined };
-  if (goesOn) tx.put({ ...changed(follow, { wasPaused: true }), ...resumed });
+  if (isDeploying) tx.put({ ...changed(follow, { wasPaused: true }), ...resumed });
   else {
     abortRollout(tx, follow);
     tx.put({ ...follow, ...resumed, change: undefined, head: undefined, retries: true, trouble: undefined });
@@ -196,12 +208,15 @@ export function applyFollowResume(tx: Transaction, follow: Follow): Verdict {
   tx.event(
     aboutFollow(follow),
     'Resumed',
-    goesOn ? 'the deployment of its commit continues' : 'the head of the branch is deployed next',
+    isDeploying ? 'the deployment of its commit continues' : 'the head of the branch is deployed next',
   );
   return done();
 }
 
-/** `followApprove`. */
+/**
+ * Applies `followApprove`: allows the deletions of a waiting commit, or accepts a commit that has rewritten the
+ * branch's history.
+ */
 export function applyFollowApprove(
   tx: Transaction,
   follow: Follow,
@@ -224,7 +239,10 @@ export function applyFollowApprove(
   return no(ERROR_CODES.conflict, message, { name: follow.name });
 }
 
-/** Pauses all follows. A recovered state may be old, and its hosts may be missing. */
+/**
+ * Pauses all follows after a recovery, because the recovered state may be old, and its hosts may be missing. Returns a
+ * note for the user about each.
+ */
 export function pauseFollows(tx: Transaction): string[] {
   const running = [...tx.state.table('follow').all()].filter(({ paused }) => !paused);
   for (const follow of running) applyFollowPause(tx, follow);

@@ -12,7 +12,7 @@ import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 
 /** Why an object blocks a gate. `message` is one line. */
-export interface Holding {
+export interface GateBlock {
   readonly hasFailed: boolean;
   readonly message: string;
   /** Set if the guest cannot start, which may last for days: its host is `away`, it has `noHost`, or its host `retries`. */
@@ -22,7 +22,7 @@ export interface Holding {
 /** The values of `status.reason` that a running VM has while its update makes progress. */
 const PROGRESS_REASONS: ReadonlySet<string> = new Set(['', 'Updating', SWITCHING]);
 
-function whyStuck(state: ClusterState, { assignment, status, revision, generation }: Vm): Holding['stuck'] {
+function whyStuck(state: ClusterState, { assignment, status, revision, generation }: Vm): GateBlock['stuck'] {
   if (assignment === null) return 'noHost';
   if (state.host(assignment.hostId)?.reachable !== true) return 'away';
   if (status.observedGeneration < generation) return undefined;
@@ -33,10 +33,11 @@ function whyStuck(state: ClusterState, { assignment, status, revision, generatio
 }
 
 /** Why a VM blocks the gate of the step that was applied at `index`, or undefined if it does not. */
-function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
+function vmBlock(state: ClusterState, vm: Vm, index: number): GateBlock | undefined {
   const { name, revision, generation } = vm;
   const status = effectiveStatus(vm, state.host(vm.assignment?.hostId));
-  const failed = (why: string): Holding => ({ hasFailed: true, message: `VM ${name} ${why}` });
+  const failed = (why: string): GateBlock => ({ hasFailed: true, message: `VM ${name} ${why}` });
+  // `restores` is set on a revision that returns to an earlier one.
   if (revision?.restores !== undefined && revision.index > index)
     return failed(`has rolled back: ${vm.revisions?.at(-1)?.message ?? 'a user has asked for that'}`);
   if (revision?.state === 'failed' && revision.index >= index) return failed(`has failed: ${revision.message}`);
@@ -46,7 +47,7 @@ function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
     stuck,
     message: `VM ${name} is ${status.phase}${status.message && `: ${status.message}`}`,
   };
-  // Only a running guest can prove a build.
+  // A VM that should be stopped passes once it has stopped, because only a running guest can prove a build.
   if (vm.power === 'stopped') return vm.assignment === null || status.phase === 'stopped' ? undefined : waiting;
   if (status.observedGeneration < generation)
     return stuck ? waiting : { hasFailed: false, message: `VM ${name} waits for its host` };
@@ -59,36 +60,38 @@ function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
 }
 
 /** Why a set blocks the gate, or undefined if it does not. */
-function ofSet(state: ClusterState, set: VmSet, { revision }: Watched): Holding | undefined {
+function setBlock(state: ClusterState, set: VmSet, { revision }: Watched): GateBlock | undefined {
   const wanted = revision === undefined ? undefined : templateRevision(set, revision);
   if (wanted?.outcome === 'failed')
     return { hasFailed: true, message: `set ${set.name} has failed: ${wanted.message}` };
   const progress = setProgress(state, set);
+  // `places` has one entry for each wanted member, and `excess` lists the members that must go.
   const { places, excess, noRoom } = progress;
-  const open = places.filter(({ asWanted, updated }) => !asWanted || !updated).length + excess.length;
-  if (open === 0) return undefined;
+  const remaining = places.filter(({ asWanted, updated }) => !asWanted || !updated).length + excess.length;
+  if (remaining === 0) return undefined;
   const down = [...places.filter(({ asWanted }) => !asWanted), ...excess];
+  // A missing member counts as without a host if another VM has its name (`taken`), or no host has room.
   const causes = down.map(({ vm, taken }) => (vm ? whyStuck(state, vm) : taken || noRoom ? 'noHost' : undefined));
   // A member that is still trying the new build may yet fail the commit, so the set is not stuck.
   const stuck = causes.includes(undefined) ? undefined : causes[0];
   const why = stuck === undefined ? '' : `: ${whatSetWaitsFor(set, progress)}`;
-  return { hasFailed: false, stuck, message: `set ${set.name} has ${open} VMs left to update${why}` };
+  return { hasFailed: false, stuck, message: `set ${set.name} has ${remaining} VMs left to update${why}` };
 }
 
-function ofObject(state: ClusterState, watched: Watched, index: number): Holding | undefined {
+function objectBlock(state: ClusterState, watched: Watched, index: number): GateBlock | undefined {
   const object = findDeclarable(state, watched);
   if (object === undefined) return undefined;
   if (isDeleting(object))
     return watched.isDeleted && { hasFailed: false, message: `${object.kind} ${object.name} is being deleted` };
   if (watched.isDeleted) return undefined;
-  if (object.kind === 'vm') return ofVm(state, object, index);
-  return object.kind === 'vmset' ? ofSet(state, object, watched) : undefined;
+  if (object.kind === 'vm') return vmBlock(state, object, index);
+  return object.kind === 'vmset' ? setBlock(state, object, watched) : undefined;
 }
 
 /** Returns the objects that block a gate, the failed ones first. Empty when the gate is passed. */
-export function gateBlockers(state: ClusterState, gate: Change['gate']): (Holding & Reference)[] {
+export function gateBlockers(state: ClusterState, gate: Change['gate']): (GateBlock & Reference)[] {
   const all = (gate?.watched ?? []).flatMap((one) => {
-    const found = ofObject(state, one, gate?.index ?? 0);
+    const found = objectBlock(state, one, gate?.index ?? 0);
     return found === undefined ? [] : { ...found, kind: one.kind, name: one.name };
   });
   return all.sort((a, b) => Number(b.hasFailed) - Number(a.hasFailed));

@@ -41,18 +41,19 @@ export function hasDrift(object: Declarable): boolean {
 /**
  * The build that a guest was rolled back from. `hasFailed` says that n3x rolled it back after a failure, not a user.
  */
-export interface LeftBuild {
+export interface RolledBackBuild {
   readonly spec: VmSpec;
   readonly hasFailed: boolean;
 }
 
 /** Returns the build that a guest was rolled back from, or undefined if it has its newest build. */
-export function leftBuild(guest: Vm | VmSet): LeftBuild | undefined {
+export function rolledBackBuild(guest: Vm | VmSet): RolledBackBuild | undefined {
   if (guest.kind === 'vmset') {
     const newest = guest.revisions.at(-1);
     if (newest === undefined || newest.number === guest.current) return undefined;
     return { spec: newest.template, hasFailed: newest.outcome === 'failed' };
   }
+  // `restores` is set on a revision that returns to an earlier one.
   if (guest.revision?.restores === undefined) return undefined;
   const newest = guest.revisions?.findLast(({ restores }) => restores === undefined);
   return newest && { spec: newest.spec, hasFailed: newest.outcome === 'failed' };

@@ -1,12 +1,15 @@
 /**
  * Decides what happens next in a follow's change, which is the deployment of one commit. The leader checks this before
  * it proposes a command, and `apply` checks it again. Users see the same reasons for waiting.
+ *
+ * A rollout first updates the hosts. Then each "step" applies some objects of one collection, and its "gate" waits
+ * until they are ready. The "window" is the time in which hosts and guests may restart.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
 import {
   type Change,
-  type Changing,
+  type DeployingFollow,
   type Follow,
   type FollowStep,
   isChanging,
@@ -21,7 +24,7 @@ import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { failuresOf, holdingUp, hostsOf, listed } from '../rollout/guard.ts';
-import { activeOf } from '../rollout/rollout.ts';
+import { activeRolloutOf } from '../rollout/rollout.ts';
 import { nextTurn } from '../rollout/turns.ts';
 import type { ClusterState } from '../state/state.ts';
 import { awaitedBuilds } from './builds.ts';
@@ -37,14 +40,19 @@ export type Next =
   | { readonly type: 'rollout' }
   | { readonly type: 'apply'; readonly step: FollowStep }
   /**
-   * The state machine makes these moves without a request. `replan`: the planned rollout is gone. `goOn`: a pause is
-   * over.
+   * The state machine makes these moves without a request.
+   * - `replan`: the planned rollout is gone.
+   * - `begin`: the deployment can start.
+   * - `goOn`: a pause is over.
+   * - `hostsDone`, `stepsDone`: that phase is complete.
+   * - `passed`: the objects of the gate are ready.
+   * - `returned`: the rollback is complete.
    */
   | { readonly type: 'replan' | 'begin' | 'goOn' | 'hostsDone' | 'passed' | 'stepsDone' | 'returned' }
   | { readonly type: 'fail'; readonly message: string };
 
 /** Maximum number of objects that a message names. */
-const NAMED = 4;
+const NAMED_MAX = 4;
 
 function wait(on: Awaited, message: string): Next {
   return { type: 'wait', on, message };
@@ -71,7 +79,11 @@ function namesIn(steps: readonly FollowStep[]): string[] {
 /**
  * Returns a wait for an approval or for the window, if `steps` or the reboots of `hosts` need one. Otherwise undefined.
  */
-function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: readonly string[]): Next | undefined {
+function permissionWait(
+  follow: DeployingFollow,
+  steps: readonly FollowStep[],
+  hosts: readonly string[],
+): Next | undefined {
   const { name, settings, change } = follow;
   const commit = `commit ${shortCommit(change.commit)}`;
   const deleted = steps
@@ -80,8 +92,8 @@ function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: re
   if (steps.some(needsApproval) && !change.approved) {
     const empty = steps.flatMap(({ items }) => items.filter(({ startsEmpty }) => startsEmpty).map(referenceText));
     const effects = [
-      deleted.length > 0 && `deletes ${firstFew(deleted, NAMED)}`,
-      empty.length > 0 && `gives ${firstFew(empty, NAMED)} an empty volume beside a kept one`,
+      deleted.length > 0 && `deletes ${firstFew(deleted, NAMED_MAX)}`,
+      empty.length > 0 && `gives ${firstFew(empty, NAMED_MAX)} an empty volume beside a kept one`,
     ];
     const what = `${commit} ${effects.filter(Boolean).join(', and ')}`;
     const other =
@@ -92,7 +104,7 @@ function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: re
   }
   const restarted = [...hosts.map((host) => `host ${host}`), ...namesIn(steps.filter(({ interrupts }) => interrupts))];
   if (restarted.length === 0 || settings.window === undefined || isWindowOpen(follow)) return undefined;
-  const what = `${commit} restarts or stops ${firstFew(restarted, NAMED)}`;
+  const what = `${commit} restarts or stops ${firstFew(restarted, NAMED_MAX)}`;
   return wait('window', `${what}, so it waits for the window ${windowText(settings.window)}`);
 }
 
@@ -106,11 +118,17 @@ function hostFailure(state: ClusterState, rollout: Rollout): Next | undefined {
 /** Returns a wait or a failure if guests of `steps` are not built yet, and otherwise undefined. */
 function nextOfBuilds(state: ClusterState, change: Change, steps: readonly FollowStep[]): Next | undefined {
   const awaited = awaitedBuilds(state, change, steps);
-  const told = awaited.find(({ result }) => result === 'failed') ?? awaited.find(({ result }) => result === 'retrying');
-  if (told?.result === 'failed') return { type: 'fail', message: `VM ${told.name} does not build: ${told.message}` };
-  if (told !== undefined) return wait('builds', `host ${told.host} cannot build VM ${told.name} yet: ${told.message}`);
+  const firstProblem =
+    awaited.find(({ result }) => result === 'failed') ?? awaited.find(({ result }) => result === 'retrying');
+  if (firstProblem?.result === 'failed')
+    return { type: 'fail', message: `VM ${firstProblem.name} does not build: ${firstProblem.message}` };
+  if (firstProblem !== undefined)
+    return wait(
+      'builds',
+      `host ${firstProblem.host} cannot build VM ${firstProblem.name} yet: ${firstProblem.message}`,
+    );
   const names = awaited.map(({ name }) => name);
-  return names.length === 0 ? undefined : wait('builds', `guests are being built: ${firstFew(names, NAMED)}`);
+  return names.length === 0 ? undefined : wait('builds', `guests are being built: ${firstFew(names, NAMED_MAX)}`);
 }
 
 /** Why a reachable host repeats its build, in one line; undefined when none does. */
@@ -126,14 +144,15 @@ export function retriesBuilds(state: ClusterState, change: Change): boolean {
   return awaitedBuilds(state, change, change.steps.slice(change.applied)).some(({ result }) => result === 'retrying');
 }
 
-function nextPlanned(state: ClusterState, follow: Changing): Next {
+function nextPlanned(state: ClusterState, follow: DeployingFollow): Next {
   const { change, trouble } = follow;
+  // `trouble` says that the branch cannot be fetched or evaluated.
   if (trouble !== undefined) return wait('git', trouble.message);
   const guests = nextOfBuilds(state, change, change.steps);
   if (guests?.type === 'fail') return guests;
-  if (change.hosts.length === 0) return guests ?? permissionFor(follow, change.steps, []) ?? { type: 'begin' };
+  if (change.hosts.length === 0) return guests ?? permissionWait(follow, change.steps, []) ?? { type: 'begin' };
   if (change.rollout === undefined) {
-    const [other] = change.hosts.flatMap((name) => activeOf(state, state.hostByName(name)?.id) ?? []);
+    const [other] = change.hosts.flatMap((name) => activeRolloutOf(state, state.hostByName(name)?.id) ?? []);
     if (other === undefined) return { type: 'rollout' };
     const wayOut = `let it finish, or run \`n3xctl rollout abort ${other.name}\``;
     return wait('rollout', `its hosts are part of rollout ${other.name}, which is ${other.state}: ${wayOut}`);
@@ -149,8 +168,9 @@ function nextPlanned(state: ClusterState, follow: Changing): Next {
       'builds',
       buildRetryText(state, rollout) ?? `hosts are building: ${listed(building.map(({ host }) => host))}`,
     );
+  // `way` is how a host activates its new system.
   const rebooting = hosts.filter(({ step, way }) => step === 'ready' && way === 'reboot').map(({ host }) => host);
-  return guests ?? permissionFor(follow, change.steps, rebooting) ?? { type: 'begin' };
+  return guests ?? permissionWait(follow, change.steps, rebooting) ?? { type: 'begin' };
 }
 
 /**
@@ -161,10 +181,12 @@ function whyRolloutStalls(state: ClusterState, change: Change): string | undefin
   if (rollout?.state !== 'running' || holdingUp(state, rollout).length > 0) return undefined;
   const turn = nextTurn(state, rollout, 0, { lost: [], soaking: new Set() });
   if (!('why' in turn)) return undefined;
+  // `held` lists the hosts that could begin, but have a reason to wait.
   if (turn.held !== undefined) return turn.why;
-  const open = hostsOf(state, rollout).filter((one) => !isHostDone(one));
-  const stand = open.length > 0 && open.every(({ retrying, hostId }) => retrying || !state.host(hostId)?.reachable);
-  return stand && inForce(state, UNATTENDED_SINCE) ? (buildRetryText(state, rollout) ?? turn.why) : undefined;
+  const unfinished = hostsOf(state, rollout).filter((one) => !isHostDone(one));
+  const areAllStuck =
+    unfinished.length > 0 && unfinished.every(({ retrying, hostId }) => retrying || !state.host(hostId)?.reachable);
+  return areAllStuck && inForce(state, UNATTENDED_SINCE) ? (buildRetryText(state, rollout) ?? turn.why) : undefined;
 }
 
 /**
@@ -182,12 +204,12 @@ export function isReplaceable(state: ClusterState, follow: Follow): boolean {
     return held.length > 0 && held.every(({ stuck, hasFailed }) => stuck && !hasFailed);
   }
   const step = nextStepOf(change);
-  return step !== undefined && (change.wasPaused === true || beforeStep(state, follow, step)?.type === 'wait');
+  return step !== undefined && (change.wasPaused === true || stepObstacle(state, follow, step)?.type === 'wait');
 }
 
 /** Returns what keeps a forward step from being applied, or undefined if nothing does. */
-function beforeStep(state: ClusterState, follow: Changing, step: FollowStep): Next | undefined {
-  return nextOfBuilds(state, follow.change, [step]) ?? permissionFor(follow, [step], []);
+function stepObstacle(state: ClusterState, follow: DeployingFollow, step: FollowStep): Next | undefined {
+  return nextOfBuilds(state, follow.change, [step]) ?? permissionWait(follow, [step], []);
 }
 
 function nextOfHosts(state: ClusterState, change: Change): Next {
@@ -207,7 +229,7 @@ function nextOfHosts(state: ClusterState, change: Change): Next {
   };
 }
 
-function nextOfSteps(state: ClusterState, follow: Changing): Next {
+function nextOfSteps(state: ClusterState, follow: DeployingFollow): Next {
   const { change } = follow;
   if (change.gate !== undefined) {
     const all = gateBlockers(state, change.gate);
@@ -219,11 +241,11 @@ function nextOfSteps(state: ClusterState, follow: Changing): Next {
   }
   const step = nextStepOf(change);
   if (step === undefined) return { type: 'stepsDone' };
-  return (change.phase === 'steps' ? beforeStep(state, follow, step) : undefined) ?? { type: 'apply', step };
+  return (change.phase === 'steps' ? stepObstacle(state, follow, step) : undefined) ?? { type: 'apply', step };
 }
 
 /** The next move of a follow's change. `atMs` is the wall clock, by which its key may have expired. */
-export function nextOf(state: ClusterState, follow: Changing, atMs?: number): Next {
+export function nextOf(state: ClusterState, follow: DeployingFollow, atMs?: number): Next {
   const { name, change } = follow;
   if (follow.paused) return wait('resume', `it is paused: run \`n3xctl follow resume ${name}\``);
   if (change.wasPaused && isReplaceable(state, follow)) return { type: 'goOn' };
@@ -234,7 +256,7 @@ export function nextOf(state: ClusterState, follow: Changing, atMs?: number): Ne
   return change.phase === 'planned' ? wait('key', problem) : wait('key', `it has stopped halfway, because ${problem}`);
 }
 
-function nextInPhase(state: ClusterState, follow: Changing): Next {
+function nextInPhase(state: ClusterState, follow: DeployingFollow): Next {
   const { change } = follow;
   switch (change.phase) {
     case 'planned':

@@ -1,14 +1,16 @@
 /**
  * Applies `followControl`, by which the leader drives a follow's deployment step by step, and the hosts' reports of
  * their systems. Each step is checked again against the state, whatever the leader believed.
+ *
+ * A "change" is the deployment of one commit. A "lag" is a host or guest that a commit has not reached.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
-import { pinned, shortCommit } from '../../model/follow/branch.ts';
+import { commitRef, shortCommit } from '../../model/follow/branch.ts';
 import {
   type Change,
-  type Changing,
   type CommitPlan,
+  type DeployingFollow,
   type Follow,
   hasBegun,
   isAmong,
@@ -21,11 +23,11 @@ import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { hostsOf } from '../rollout/guard.ts';
-import { setRollout } from '../rollout/rollout.ts';
+import { applyRolloutAction } from '../rollout/rollout.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { dueLags, lagsOf, withLags } from './behind.ts';
-import { changed, pastStep, withSplitStep } from './change.ts';
+import { advancedPastStep, changed, withSplitStep } from './change.ts';
 import type { FollowCommand, FollowControl } from './commands.ts';
 import { aboutFollow, deployed, endChange, endReplaced, endRolledBack } from './endings.ts';
 import { fail, rollBackHosts } from './failure.ts';
@@ -35,16 +37,16 @@ import { unwellIn } from './sparing.ts';
 type ControlOf<T extends FollowControl['type']> = Extract<FollowControl, { type: T }>;
 
 /** The refusal of a step or request that comes too late. */
-export function movedOn(name: string): Verdict {
+export function outdatedRefusal(name: string): Verdict {
   return no(ERROR_CODES.conflict, `follow ${name} has changed in the meantime`, { name });
 }
 
-function changeOf(tx: Transaction, follow: Follow, { commit, subject }: NamedCommit, plan: CommitPlan): Change {
+function plannedChange(tx: Transaction, follow: Follow, { commit, subject }: NamedCommit, plan: CommitPlan): Change {
   return {
     ...plan,
     commit,
     subject,
-    flake: pinned(follow.settings.flake, commit),
+    flake: commitRef(follow.settings.flake, commit),
     sinceMs: tx.atMs,
     phase: 'planned',
     applied: 0,
@@ -68,7 +70,7 @@ function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'p
     const message = `commit ${shortCommit(commit)}, ${referenceText(note)}: ${note.message}`;
     tx.event(aboutFollow(follow), 'Noted', message, levelOf(note.code) === 'warning' ? 'warning' : 'info');
   }
-  return { ...next, change: changeOf(tx, follow, step, step.plan) };
+  return { ...next, change: plannedChange(tx, follow, step, step.plan) };
 }
 
 /**
@@ -83,7 +85,7 @@ function catchUp(tx: Transaction, follow: Follow, { plan }: ControlOf<'catchUp'>
   const steps = plan.steps
     .map((step) => ({ ...step, items: step.items.filter((one) => one.action === 'change' && isAmong(due, one)) }))
     .filter(({ items }) => items.length > 0);
-  const part = {
+  const catchUpPlan = {
     collections: [],
     hosts: plan.hosts.filter((name) => isAmong(due, { kind: 'host', name })),
     steps,
@@ -94,7 +96,7 @@ function catchUp(tx: Transaction, follow: Follow, { plan }: ControlOf<'catchUp'>
   const lags = (follow.behind ?? []).map((one) =>
     due.includes(one) ? { ...one, tried: { times: (one.tried?.times ?? 0) + 1, atMs: tx.atMs } } : one,
   );
-  return { ...withLags(follow, lags), change: { ...changeOf(tx, follow, named, part), catchesUp: true } };
+  return { ...withLags(follow, lags), change: { ...plannedChange(tx, follow, named, catchUpPlan), catchesUp: true } };
 }
 
 /** Handles a step of the leader while no deployment is in progress. */
@@ -122,17 +124,18 @@ function withTrouble(tx: Transaction, follow: Follow, { message, commit }: Contr
   }
   if (trouble !== undefined && !inForce(tx.state, UNATTENDED_SINCE)) return undefined;
   tx.event(aboutFollow(follow), 'NotFetched', message, 'warning');
+  // `changes` counts how often the cause has changed.
   const changes = trouble && (trouble.changes ?? 0) + 1;
   return { ...follow, trouble: { message, commit, changes, sinceMs: trouble?.sinceMs ?? tx.atMs } };
 }
 
 /** Begins a planned change. Undefined if the change would interrupt hosts or guests while the window is closed. */
-function begin(tx: Transaction, follow: Changing): Follow | undefined {
+function begin(tx: Transaction, follow: DeployingFollow): Follow | undefined {
   const { commit, collections, steps } = follow.change;
   const rollout = rolloutOf(tx.state, follow.change);
   const reboots = rollout && hostsOf(tx.state, rollout).some(({ step, way }) => step === 'ready' && way === 'reboot');
   if ((reboots || steps.some(({ interrupts }) => interrupts)) && !isWindowOpen(follow, tx.atMs)) return undefined;
-  if (rollout !== undefined) setRollout(tx, { name: rollout.name, action: 'start' });
+  if (rollout !== undefined) applyRolloutAction(tx, { name: rollout.name, action: 'start' });
   tx.event(aboutFollow(follow), 'Started', `commit ${shortCommit(commit)}`);
   const begun = changed(follow, {
     phase: rollout === undefined ? 'steps' : 'hosts',
@@ -147,7 +150,8 @@ function begin(tx: Transaction, follow: Changing): Follow | undefined {
   };
 }
 
-function advance(tx: Transaction, follow: Changing): Follow | undefined {
+/** Makes the move that is next for a change. Undefined if it must wait, or needs a request. */
+function advance(tx: Transaction, follow: DeployingFollow): Follow | undefined {
   const next = nextOf(tx.state, follow, tx.atMs);
   switch (next.type) {
     case 'replan':
@@ -175,7 +179,7 @@ function advance(tx: Transaction, follow: Changing): Follow | undefined {
  * Makes the next step wait for the window or for an approval, or splits it so that its guests restart one at a time. An
  * earlier approval is withdrawn, because its user has not seen the new deletion.
  */
-function waitFor(follow: Changing, { on }: ControlOf<'wait'>): Follow | undefined {
+function waitFor(follow: DeployingFollow, { on }: ControlOf<'wait'>): Follow | undefined {
   const { phase, steps, applied, approved } = follow.change;
   if (on === 'turns') return withSplitStep(follow);
   if (phase !== 'steps') return undefined;
@@ -200,26 +204,32 @@ function applyControlStep(tx: Transaction, follow: Follow, step: FollowControl):
     case 'advance':
       return advance(tx, follow);
     case 'skip':
-      return next.type === 'apply' ? pastStep(follow) : undefined;
+      return next.type === 'apply' ? advancedPastStep(follow) : undefined;
     case 'wait':
       return next.type === 'apply' ? waitFor(follow, step) : undefined;
     case 'fail': {
-      const isOpen = next.type === 'apply' || next.type === 'rollout' || (next.type === 'wait' && next.on === 'guests');
-      return isOpen ? fail(tx, follow, step.message) : undefined;
+      // The leader can report only a refused request, or guests that took too long.
+      const canFail =
+        next.type === 'apply' || next.type === 'rollout' || (next.type === 'wait' && next.on === 'guests');
+      return canFail ? fail(tx, follow, step.message) : undefined;
     }
   }
 }
 
-/** `followControl`. */
+/**
+ * Applies `followControl`. Refused if the follow has changed since the leader saw it, or if the step does not apply.
+ */
 export function applyFollowControl(tx: Transaction, { name, seen, step }: FollowCommand<'followControl'>): Verdict {
   const follow = tx.state.table('follow').get(name);
   const next = follow?.modifiedIndex === seen ? applyControlStep(tx, follow, step) : undefined;
-  if (next === undefined) return movedOn(name);
+  if (next === undefined) return outdatedRefusal(name);
   tx.put(next);
   return done();
 }
 
-/** `followSystem`. */
+/**
+ * Applies `followSystem`: records in `runs` that a host runs another system than the one that the follow has deployed.
+ */
 export function applyFollowSystem(tx: Transaction, { name, hostId, system }: FollowCommand<'followSystem'>): Verdict {
   const follow = tx.state.table('follow').get(name);
   const known = follow?.hosts.find((one) => one.hostId === hostId);

@@ -1,11 +1,12 @@
 /**
- * Applies the requests of a follow. A follow requests rollouts and applies like any client, with its API key. The log
- * entry that carries out a request also advances the follow, so each request takes effect once. The request's real
- * effects are checked against the window and the approval.
+ * Applies the requests of a follow. Like any client, a follow sends requests with its API key: to create a rollout, or
+ * to apply a collection. The log entry that carries out a request also advances the follow, so each request takes
+ * effect once. The request's real effects are checked against the approval and the window (the time in which guests may
+ * restart).
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
-  type Changing,
+  type DeployingFollow,
   type FollowItem,
   type FollowStep,
   isChanging,
@@ -21,9 +22,9 @@ import { isWindowOpen } from '../rollout/followed.ts';
 import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
-import { changed, pastStep, withSpared, withStrays } from './change.ts';
+import { advancedPastStep, changed, withSpared, withStrays } from './change.ts';
 import { nextOf } from './next.ts';
-import { movedOn } from './progress.ts';
+import { outdatedRefusal } from './progress.ts';
 import { isSpared } from './sparing.ts';
 
 /** An item of the request, with its effects and its object as it was before. */
@@ -36,7 +37,7 @@ interface ItemEffects extends Effects {
 function whyNoRollback({ item, before, deletes, isRebuilt }: ItemEffects): string | undefined {
   const stays = `${item.kind} ${item.name} stays as it is, because`;
   if (deletes) return `${stays} a rollback would delete data`;
-  // The new programs may have converted its data.
+  // A set with `onFailure: keep` is not rolled back, because its new programs may have converted its data.
   const keeps = isRebuilt && before?.kind === 'vmset' && before.onFailure === 'keep';
   return keeps ? `${stays} its onFailure is keep` : undefined;
 }
@@ -47,21 +48,21 @@ function whyNoRollback({ item, before, deletes, isRebuilt }: ItemEffects): strin
  */
 function stepRefusal(
   tx: Transaction,
-  follow: Changing,
+  follow: DeployingFollow,
   step: FollowStep,
-  tried: readonly ItemEffects[],
+  effects: readonly ItemEffects[],
 ): Verdict | undefined {
   const { approved, phase } = follow.change;
-  const isBack = phase === 'stepsBack';
-  const [stays] = isBack ? tried.flatMap((one) => whyNoRollback(one) ?? []) : [];
+  const isRollback = phase === 'stepsBack';
+  const [stays] = isRollback ? effects.flatMap((one) => whyNoRollback(one) ?? []) : [];
   if (stays !== undefined) return no(ERROR_CODES.refused, stays);
   // A rollback may stop all new guests at once.
-  const restarted = tried.filter(({ interrupts, isRebuilt }) => interrupts && (isRebuilt || !isBack));
+  const restarted = effects.filter(({ interrupts, isRebuilt }) => interrupts && (isRebuilt || !isRollback));
   if (restarted.length > 1 && step.items.length > 1)
     return no(ERROR_CODES.conflict, 'the step restarts several guests', { waitsFor: 'turns' });
-  if (tried.some(({ deletes }) => deletes) && !(step.deletes && approved))
+  if (effects.some(({ deletes }) => deletes) && !(step.deletes && approved))
     return no(ERROR_CODES.conflict, 'the step deletes data, and needs an approval', { waitsFor: 'approval' });
-  if (isBack || restarted.length === 0 || isWindowOpen(follow, tx.atMs)) return undefined;
+  if (isRollback || restarted.length === 0 || isWindowOpen(follow, tx.atMs)) return undefined;
   return no(ERROR_CODES.conflict, 'the step restarts a guest, and the window is closed', { waitsFor: 'window' });
 }
 
@@ -90,38 +91,51 @@ function undoOf(tx: Transaction, { item, before }: ItemEffects): FollowItem[] {
  * Returns the item's object if the follow must wait for it after this step. During a rollback that is every guest,
  * because a guest may already be rolling back by itself.
  */
-function watchedOf({ state }: Transaction, { item, changesGuests }: ItemEffects, isBack: boolean): Watched[] {
+function watchedOf({ state }: Transaction, { item, changesGuests }: ItemEffects, isRollback: boolean): Watched[] {
   const { kind, name } = item;
   if (removes(item)) return [{ kind, name, isDeleted: true }];
   // A set can also fail with a template that needs no build, and then rolls back by itself.
   const isUpdated = changesGuests || item.steps.some(({ type }) => type === 'vmSetUpdate');
-  const counts = isBack ? kind === 'vm' || kind === 'vmset' : isUpdated;
-  return counts ? [{ kind, name, revision: state.table('vmset').get(name)?.current }] : [];
+  const isWatched = isRollback ? kind === 'vm' || kind === 'vmset' : isUpdated;
+  return isWatched ? [{ kind, name, revision: state.table('vmset').get(name)?.current }] : [];
 }
 
+/**
+ * Applies one step through `work`, records how to undo it, and sets the gate: the objects to wait for before the next
+ * step.
+ */
 function applyStep(
   tx: Transaction,
-  follow: Changing,
+  follow: DeployingFollow,
   step: FollowStep,
   command: CollectionApply,
   work: () => Verdict,
 ): Verdict {
   const { state } = tx;
-  const tried = command.items.map((item) => ({ item, before: findDeclarable(state, item), ...effectsOf(state, item) }));
-  const spared = tried.filter(({ item, before }) => isSpared(state, follow, before, removes(item)));
-  const verdict = stepRefusal(tx, follow, step, tried) ?? work();
+  const effects = command.items.map((item) => ({
+    item,
+    before: findDeclarable(state, item),
+    ...effectsOf(state, item),
+  }));
+  // Spared guests were already unhealthy or on an unreachable host, so the follow does not wait for them.
+  const spared = effects.filter(({ item, before }) => isSpared(state, follow, before, removes(item)));
+  const verdict = stepRefusal(tx, follow, step, effects) ?? work();
   if (!verdict.ok) return verdict;
-  const items = tried.flatMap((one) => undoOf(tx, one));
+  const items = effects.flatMap((one) => undoOf(tx, one));
   const undo = items.length === 0 ? [] : [{ collection: step.collection, items, interrupts: false, deletes: false }];
-  const isBack = follow.change.phase === 'stepsBack';
-  const watched = tried.flatMap((one) => (spared.includes(one) ? [] : watchedOf(tx, one, isBack)));
-  const unwatched = isBack ? [] : spared.flatMap((one) => watchedOf(tx, one, false));
-  const stopped = isBack ? step.items.filter(({ action }) => action === 'create') : [];
+  const isRollback = follow.change.phase === 'stepsBack';
+  const watched = effects.flatMap((one) => (spared.includes(one) ? [] : watchedOf(tx, one, isRollback)));
+  const unwatched = isRollback ? [] : spared.flatMap((one) => watchedOf(tx, one, false));
+  // A rollback stops the guests that the commit has created. They remain as strays, with the failed commit's
+  // declaration.
+  const stopped = isRollback ? step.items.filter(({ action }) => action === 'create') : [];
   const noted = withStrays(
     withSpared(follow, unwatched),
     stopped.map((one) => ({ ...one, isStopped: true })),
   );
-  tx.put(changed(pastStep(noted, undo), { gate: watched.length === 0 ? undefined : { index: tx.index, watched } }));
+  tx.put(
+    changed(advancedPastStep(noted, undo), { gate: watched.length === 0 ? undefined : { index: tx.index, watched } }),
+  );
   return done();
 }
 
@@ -136,11 +150,11 @@ export function applyFollowed(
   work: () => Verdict,
 ): Verdict {
   const follow = tx.state.table('follow').get(name);
-  if (follow?.modifiedIndex !== seen || !isChanging(follow)) return movedOn(name);
+  if (follow?.modifiedIndex !== seen || !isChanging(follow)) return outdatedRefusal(name);
   const next = nextOf(tx.state, follow, tx.atMs);
   if (next.type === 'apply' && command.type === 'collectionApply' && command.name === next.step.collection)
     return applyStep(tx, follow, next.step, command, work);
-  if (next.type !== 'rollout' || command.type !== 'rolloutCreate' || !command.plan) return movedOn(name);
+  if (next.type !== 'rollout' || command.type !== 'rolloutCreate' || !command.plan) return outdatedRefusal(name);
   const verdict = work();
   if (verdict.ok)
     tx.put(changed(follow, { rollout: { name: String(verdict.values?.['name']), createdIndex: tx.index } }));

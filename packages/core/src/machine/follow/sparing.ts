@@ -2,7 +2,13 @@
  * Decides which guests a follow spares, that is, does not wait for. A guest that was unhealthy before its step is no
  * evidence against a commit. It gets its new declaration, and the deployment continues.
  */
-import { type Change, type Changing, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
+import {
+  type Change,
+  type DeployingFollow,
+  type FollowStep,
+  isAmong,
+  UNATTENDED_SINCE,
+} from '../../model/follow/follow.ts';
 import { hasNewSystem } from '../../model/rollout/rollout-host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { type Declarable, findDeclarable } from '../collection/members.ts';
@@ -33,7 +39,7 @@ function mayBeHarmed(state: ClusterState, change: Change, vm: Vm): boolean {
 /** Whether a step skips waiting for an object. `before` is the object as it was before the step. */
 export function isSpared(
   state: ClusterState,
-  { change, strays }: Changing,
+  { change, strays }: DeployingFollow,
   before: Declarable | undefined,
   isRemoved: boolean,
 ): boolean {
@@ -44,7 +50,8 @@ export function isSpared(
   // During a rollback, an unhealthy guest is not excused, because the commit is the cause.
   if (change.phase === 'stepsBack') return hasAwayHost || isAmong(change.spared, before);
   if (!isUnwell(state, before)) return false;
-  // An earlier, replaced commit has left the guest without a host, so the current commit must prove that it fixes that.
+  // A stray still has the declaration of an earlier commit that failed or was replaced. If it has no host, the current
+  // commit must prove that it fixes that.
   if (isAmong(strays, before) && vms.some(({ assignment }) => assignment === null)) return false;
   return isAmong(change.unwell, before) || !vms.some((vm) => mayBeHarmed(state, change, vm));
 }

@@ -1,4 +1,8 @@
-/** Commands about hosts and their join tokens. */
+/**
+ * Schemas of the commands about hosts and their join tokens. A `peerId` is the key by which other hosts know a host. A
+ * host's "facts" are what it has found out about itself. A "forecast" predicts what the loss of a host would do to its
+ * VMs.
+ */
 
 import { z } from 'zod';
 import { witnessIdsSchema } from '../../model/cluster/divergence.ts';
@@ -18,12 +22,12 @@ const addresses = z.array(z.string().max(256)).max(16);
 
 /** Maximum number of VMs that get an event when a failure is compared with its forecast. */
 export const COMPARED_MAX = 64;
-const compared = { held: z.boolean(), message: z.string().max(256) };
+/** `held` says that the forecast was right. */
+const forecastResult = { held: z.boolean(), message: z.string().max(256) };
 
 /** Maximum number of hosts in each list of `hostStatesCompared`. */
 export const FINDINGS_MAX = 1024;
 
-/** The commands about hosts and their join tokens. */
 export const HOST_COMMANDS = [
   z.strictObject({
     type: z.literal('tokenCreate'),
@@ -62,10 +66,15 @@ export const HOST_COMMANDS = [
     type: z.literal('hostReachable'),
     hostId,
     reachable: z.boolean(),
+    /** Why the host counts as unreachable although its messages reach the leader. */
     trouble: since(6, 'omit', hostTroubleSchema.optional()),
+    /** Set while an unreachable agent keeps its VMs for the cluster's `outageWaitSeconds`. */
     inOutage: since(6, 'omit', z.literal(true).optional()),
   }),
-  /** The host asks for a restart lease: its n3xd is about to stop for a planned restart, unless there is another `cause`. */
+  /**
+   * The host asks for a restart lease, a longer lease that keeps its VMs running. Its n3xd is about to stop for a
+   * planned restart, unless there is another `cause`.
+   */
   z.strictObject({
     type: z.literal('hostRestarting'),
     hostId,
@@ -99,7 +108,9 @@ export const HOST_COMMANDS = [
     name: nameSchema,
     mode: drainModeSchema,
     parallel: drainParallelSchema,
+    /** The wall-clock time at which the drain ends, finished or not. */
     deadlineMs: z.number().optional(),
+    /** An operator declares the host to be off, so its VMs skip their grace period. */
     isOff: since(6, 'omit', z.literal(true).optional()),
   }),
   /** Ends a drain, and lets the host take VMs again. */
@@ -116,8 +127,8 @@ export const HOST_COMMANDS = [
   z.strictObject({
     type: z.literal('hostForecastNote'),
     name: nameSchema,
-    ...compared,
-    vms: z.array(z.strictObject({ name: vmNameSchema, ...compared })).max(COMPARED_MAX),
+    ...forecastResult,
+    vms: z.array(z.strictObject({ name: vmNameSchema, ...forecastResult })).max(COMPARED_MAX),
   }),
   /** Asks a host to leave the cluster. Refused while it has VMs, and for the last host. */
   z.strictObject({ type: z.literal('hostLeave'), name: nameSchema }),
@@ -139,6 +150,7 @@ export const HOST_COMMANDS = [
   z.strictObject({
     type: z.literal('hostStatesCompared'),
     index: z.int(),
+    /** The servers that had the majority's state. */
     witnessIds: witnessIdsSchema,
     differingIds: z.array(hostId).max(FINDINGS_MAX),
     agreeingIds: z.array(hostId).max(FINDINGS_MAX),

@@ -11,7 +11,7 @@ import { revokeKey } from '../user/key.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 
 /** Maximum number of revoked keys that a result names. */
-const NAMED = 32;
+const NAMED_MAX = 32;
 
 /** Records a former host. Returns false if the record already says this. */
 export function rememberHost(
@@ -23,14 +23,15 @@ export function rememberHost(
   const known = cluster?.formerHosts ?? [];
   if (cluster === undefined || known.some((one) => one.id === id && (one.compromised || !compromised))) return false;
   const formerHosts = [...known.filter((one) => one.id !== id), { id, name, peerId, compromised }];
-  const harmless = formerHosts.findIndex((one) => !one.compromised);
-  if (formerHosts.length > FORMER_HOSTS_MAX) formerHosts.splice(Math.max(0, harmless), 1);
+  // A full list forgets its oldest host that was not compromised, or else the oldest of all.
+  const oldestUncompromised = formerHosts.findIndex((one) => !one.compromised);
+  if (formerHosts.length > FORMER_HOSTS_MAX) formerHosts.splice(Math.max(0, oldestUncompromised), 1);
   tx.put({ ...cluster, formerHosts });
   return true;
 }
 
 /** The refusal for the key of a compromised host; undefined for any other key. */
-export function bannedKey(tx: Pick<Transaction, 'state'>, peerId: string): Verdict | undefined {
+export function bannedKeyRefusal(tx: Pick<Transaction, 'state'>, peerId: string): Verdict | undefined {
   const name = tx.state.cluster?.formerHosts?.find((one) => one.compromised && one.peerId === peerId)?.name;
   if (name === undefined) return undefined;
   const message = `this is the key of host ${name}, which was removed as compromised: reinstall the machine, and join with an empty data directory`;
@@ -85,9 +86,9 @@ export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>)
   }
   const byId = (a: { id: string }, b: { id: string }): number => (a.id < b.id ? -1 : 1);
   const why = `host ${name} is compromised`;
-  const before = [...state.table('key').all()].sort(byId);
-  for (const key of before) if (key.hostIds.some((id) => ids.has(id))) revokeKey(tx, key, why);
-  const keys = before.filter(({ id }) => state.table('key').get(id) === undefined);
+  const allKeys = [...state.table('key').all()].sort(byId);
+  for (const key of allKeys) if (key.hostIds.some((id) => ids.has(id))) revokeKey(tx, key, why);
+  const revokedKeys = allKeys.filter(({ id }) => state.table('key').get(id) === undefined);
   const tokens = [...state.table('token').all()].filter(({ usedBy }) => usedBy === undefined).sort(byId);
   for (const token of tokens) {
     tx.delete(token);
@@ -97,8 +98,8 @@ export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>)
   // A former member's secrets were dealt with when it left, and its name may belong to another host now.
   const member = state.host(hostId);
   if (member !== undefined) exposeSecrets(tx, member);
-  const message = `its key is banned; revoked keys: ${keys.length}, revoked join tokens: ${tokens.length}`;
+  const message = `its key is banned; revoked keys: ${revokedKeys.length}, revoked join tokens: ${tokens.length}`;
   tx.event({ kind: 'host', name }, 'Compromised', message, 'error');
-  const named = keys.slice(0, NAMED).map((key) => `${key.id} ${key.type} ${principalOf(key)}`);
-  return done({ ...values, keys: keys.length, tokens: tokens.length, named: named.join('\n') });
+  const named = revokedKeys.slice(0, NAMED_MAX).map((key) => `${key.id} ${key.type} ${principalOf(key)}`);
+  return done({ ...values, keys: revokedKeys.length, tokens: tokens.length, named: named.join('\n') });
 }

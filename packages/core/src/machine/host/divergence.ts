@@ -11,7 +11,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
-/** Whether a host takes part in comparisons. */
+/** Whether a host takes part in comparisons, which all hosts in the Raft group do. */
 export function isCompared({ membership }: Host): boolean {
   return membership === 'voter' || membership === 'learner';
 }
@@ -56,10 +56,11 @@ export function resyncSources(state: ClusterState, host: Host | undefined): numb
   const { fromId } = host.divergence.resync;
   const ids = usableWitnesses(state, host).map(({ id }) => id);
   if (fromId === undefined || !canSend(state.host(fromId))) return ids;
+  // The user's choice comes first if it is a witness, or if there is no witness.
   return ids.length === 0 || ids.includes(fromId) ? [fromId, ...ids.filter((id) => id !== fromId)] : ids;
 }
 
-/** `hostStatesCompared`. */
+/** Applies `hostStatesCompared`: records or clears the divergence of each listed host. */
 export function applyHostStatesCompared(tx: Transaction, command: HostCommand<'hostStatesCompared'>): Verdict {
   const { index, witnessIds } = command;
   let changed = false;
@@ -112,6 +113,7 @@ function orderProblem(state: ClusterState, host: Host): string | undefined {
 
 /**
  * Applies `hostResync`. The request is stored until the host has carried it out, so the host may be unreachable now.
+ * The result's `differs` is 1 if the host has diverged, and otherwise 0.
  */
 export function applyHostResync(tx: Transaction, { name, from }: HostCommand<'hostResync'>): Verdict {
   const unknown = (missing: string): Verdict => notFound('host', missing, '`n3xctl host list` shows all hosts');
@@ -131,7 +133,7 @@ export function applyHostResync(tx: Transaction, { name, from }: HostCommand<'ho
   return done({ differs: 1 });
 }
 
-/** `hostResynced`. The divergence stays until a comparison has confirmed the new state. */
+/** Applies `hostResynced`. The divergence stays until a comparison has confirmed the new state. */
 export function applyHostResynced(tx: Transaction, { hostId, index }: HostCommand<'hostResynced'>): Verdict {
   const host = tx.state.host(hostId);
   if (host?.divergence === undefined) return unchanged();

@@ -1,4 +1,7 @@
-/** Draining hosts. The leader decides which VM moves when, one at a time. */
+/**
+ * Applies the commands that start and end the drain of a host, and that record its progress. The leader decides which
+ * VM moves when.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Drain, isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -20,7 +23,7 @@ function vmCountText(count: number): string {
   return count === 1 ? '1 VM' : `${count} VMs`;
 }
 
-/** `hostDrain`. */
+/** Applies `hostDrain`: cordons a host and starts its drain, or changes the parameters of a running one. */
 export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'>): Verdict {
   const { mode, parallel, deadlineMs, isOff } = command;
   const host = tx.state.hostByName(command.name);
@@ -31,15 +34,17 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
       name: host.name,
     });
   }
+  // A host with `trouble` counts as unreachable, but its messages still arrive.
   if (isOff === true && (host.reachable || host.trouble !== undefined)) {
     return no(ERROR_CODES.refused, `host ${host.name} is reachable, so it is not off: leave out --host-is-off`, {
       name: host.name,
     });
   }
   const before = isDraining(host.drain) ? host.drain : undefined;
-  const isKept = keepCordon(tx, host.id);
+  // If a rollout has cordoned the host, the cordon must now outlast that rollout.
+  const hasKeptCordon = keepCordon(tx, host.id);
   if (
-    !isKept &&
+    !hasKeptCordon &&
     before?.mode === mode &&
     before.parallel === parallel &&
     before.deadlineMs === deadlineMs &&
@@ -59,8 +64,9 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
   };
   tx.put({ ...host, drain, cordonedSinceMs: host.cordonedSinceMs ?? tx.atMs, generation: host.generation + 1 });
   // An evacuation does not wait for a live migration, unless that migration may not fall back to an offline one.
-  const isSlow = (vm: Vm): boolean => mode === 'evacuate' && moveOf(vm)?.live !== undefined && !moveOf(vm)?.live?.only;
-  for (const vm of [...tx.state.vmsOnHost(host.id)].filter(isSlow).sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  const mustGoOffline = (vm: Vm): boolean =>
+    mode === 'evacuate' && moveOf(vm)?.live !== undefined && !moveOf(vm)?.live?.only;
+  for (const vm of [...tx.state.vmsOnHost(host.id)].filter(mustGoOffline).sort((a, b) => (a.name < b.name ? -1 : 1))) {
     giveUp(tx, vm, 'its host is evacuated, so it migrates offline');
   }
   const what =
@@ -84,7 +90,7 @@ export function cancelDrainMoves(tx: Transaction, host: Host, reason: string): v
   }
 }
 
-/** `hostUndrain`. */
+/** Applies `hostUndrain`: ends the drain and the cordon of a host. */
 export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndrain'>): Verdict {
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, HINT);
@@ -98,7 +104,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
   return done({ hostId: host.id });
 }
 
-/** `hostDrainNote`. */
+/** Applies `hostDrainNote`: records the outcome of a drain, or without one, why the drain waits. */
 export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDrainNote'>): Verdict {
   const { hostId, index, outcome } = command;
   const host = tx.state.host(hostId);

@@ -5,7 +5,10 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
-/** `hostForecastNote`. Each VM has its own event, because a reader may see only some projects. */
+/**
+ * Applies `hostForecastNote`. `held` says that the forecast was right. Each VM has its own event, because a reader may
+ * see only some projects.
+ */
 export function applyHostForecastNote(tx: Transaction, command: HostCommand<'hostForecastNote'>): Verdict {
   for (const note of [...command.vms, command]) {
     const about = { kind: note === command ? 'host' : 'vm', name: note.name } as const;

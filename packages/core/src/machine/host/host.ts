@@ -1,4 +1,9 @@
-/** Applies the commands about hosts: joins, reports, reachability and settings. */
+/**
+ * Applies the commands about hosts: joins, reports, reachability and settings.
+ *
+ * A host's `membership` is its place in the Raft group. `lost` means that the cluster was recovered without it, and
+ * that it may join again. Its `peerId` is the key by which other hosts know it.
+ */
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -19,7 +24,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
-import { bannedKey } from './compromised.ts';
+import { bannedKeyRefusal } from './compromised.ts';
 import { cancelDrainMoves } from './drain.ts';
 import { otherPossibleVoters } from './leave.ts';
 
@@ -50,11 +55,11 @@ function tokenRefusal(
     return no(ERROR_CODES.tokenInvalid, `the join token is only for the machine ${token.forName}: ${MAKE_ANOTHER}`);
   }
   if (token.usedBy !== undefined) {
-    const user = tx.state.host(token.usedBy.hostId);
+    const usingHost = tx.state.host(token.usedBy.hostId);
     const who =
       token.usedBy.peerId === command.peerId
         ? 'this host, which has left since'
-        : (user?.name ?? 'a host that has left');
+        : (usingHost?.name ?? 'a host that has left');
     return no(ERROR_CODES.tokenUsed, `join token ${token.id} was used by ${who}: ${MAKE_ANOTHER}`, {
       id: token.id,
       hostId: token.usedBy.hostId,
@@ -83,7 +88,10 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
   );
 }
 
-/** The records of a joining host, by its present key and its former one. */
+/**
+ * Finds the records of a joining host. `former` is the record with its former key. `member` is the one that it joins
+ * as: by its present key, or else the former one if that is lost.
+ */
 function recordsOf(
   state: ClusterState,
   { peerId, formerPeerId }: Applicant,
@@ -100,29 +108,30 @@ export function joinRefusal(
   cluster: Cluster,
 ): Verdict | undefined {
   const { member, former } = recordsOf(state, command);
-  const banned = bannedKey({ state }, command.peerId) ?? (former && bannedKey({ state }, former.peerId));
+  const banned = bannedKeyRefusal({ state }, command.peerId) ?? (former && bannedKeyRefusal({ state }, former.peerId));
   const refused = banned ?? (member === undefined ? undefined : memberRefusal(member));
   if (refused !== undefined) return refused;
+  // A host that is already joining or a learner may repeat its join without a valid token.
   if (member !== undefined && member.membership !== 'lost') return undefined;
   const token = state.table('token').get(command.tokenId);
   const refusal = tokenRefusal({ state, atMs }, token, command);
   if (refusal !== undefined) return refusal;
-  const namesake = state.hostByName(command.name);
-  if (member !== undefined && namesake !== member) {
+  const hostWithName = state.hostByName(command.name);
+  if (member !== undefined && hostWithName !== member) {
     return no(
       ERROR_CODES.conflict,
       `this host is known as ${member.name}: set name = "${member.name}" in its configuration, and join again`,
       { kind: 'host', name: member.name },
     );
   }
-  if (namesake !== undefined && namesake.membership === 'lost' && member === undefined) {
+  if (hostWithName !== undefined && hostWithName.membership === 'lost' && member === undefined) {
     return no(
       ERROR_CODES.conflict,
       `the cluster already has a lost host ${command.name} with a different key: remove it with \`n3xctl host remove ${command.name}\`, or give this one another name in its configuration`,
       { kind: 'host', name: command.name },
     );
   }
-  if (namesake !== undefined && member === undefined) {
+  if (hostWithName !== undefined && member === undefined) {
     return no(
       ERROR_CODES.conflict,
       `the cluster has a host ${command.name} already: give this one another name in its configuration`,
@@ -140,7 +149,9 @@ export function joinRefusal(
   return undefined;
 }
 
-/** `hostJoin`. A host that is already joining, or that was lost when the cluster was recovered, keeps its id. */
+/**
+ * Applies `hostJoin`. A host that is already joining, or that was lost when the cluster was recovered, keeps its id.
+ */
 export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>, { cluster }: Entry): Verdict {
   const refusal = joinRefusal(tx.state, tx.atMs, command, cluster);
   if (refusal !== undefined) return refusal;
@@ -182,7 +193,10 @@ function unknownId(id: number): Verdict {
   return notFound('host', String(id), 'it is no member');
 }
 
-/** `hostReport`. Keeps the role from the join, because a token may have overridden the configuration. */
+/**
+ * Applies `hostReport`, and emits events for what has changed. Keeps the role from the join, because a token may have
+ * overridden the configuration.
+ */
 export function applyHostReport(tx: Transaction, command: HostCommand<'hostReport'>): Verdict {
   const host = tx.state.host(command.hostId);
   if (host === undefined) return unknownId(command.hostId);
@@ -197,6 +211,7 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
     settings,
     facts: command.facts,
   });
+  // `others` are the leftovers of another cluster or host on its disks.
   const { others } = command.facts;
   if (others !== undefined && !same(host.facts?.others, others)) {
     const found = [
@@ -236,16 +251,23 @@ function noteLateFreeze(tx: Transaction, host: Host, { lateFreeze }: HostFacts):
   tx.event(aboutHost(host), 'LeaseOutlived', `${late}: check its data, and this host's memory and disk`, 'error');
 }
 
-/** Emits a warning event for the data that the host has newly set aside. */
+/**
+ * Emits a warning event for the data that removals have newly set aside on the host, instead of deleting it. `names` is
+ * sorted newest first.
+ */
 function noteSetAside(tx: Transaction, host: Host, names: readonly string[]): void {
   const known = host.facts?.setAside ?? [];
-  // Older names move up into a full list when others are deleted.
+  // The list has a maximum length. When names are deleted from a full list, older ones appear at its end. So only names
+  // before the last known one are new.
   const lastKnown = known.length < SET_ASIDE_MAX ? -1 : names.findLastIndex((name) => known.includes(name));
   const added = names.filter((name, at) => !known.includes(name) && (lastKnown < 0 || at < lastKnown));
   if (added.length > 0) tx.event(aboutHost(host), 'DataSetAside', setAsideText(host.name, added), 'warning');
 }
 
-/** `hostReachable`. */
+/**
+ * Applies `hostReachable`. `trouble` says why a host counts as unreachable although its messages arrive. `inOutage`
+ * says that an unreachable agent keeps its VMs for now.
+ */
 export function applyHostReachable(tx: Transaction, command: HostCommand<'hostReachable'>): Verdict {
   const host = tx.state.host(command.hostId);
   if (host === undefined) return unknownId(command.hostId);
@@ -259,6 +281,7 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
     tx.put({ ...rest, ...outageFields });
     return done();
   }
+  // An operator's declaration that the host is off ends when its state changes.
   if (rest.drain?.isOff === true) {
     const { isOff: _, ...drain } = rest.drain;
     rest.drain = drain;
@@ -273,30 +296,30 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   return done();
 }
 
-/** `hostSet`. */
+/** Applies `hostSet`: changes the role, the labels or the cordon of a host. */
 export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): Verdict {
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
   const role = command.role ?? host.settings.role;
-  const votes = host.membership !== 'leaving' && host.settings.role !== 'agent';
-  if (votes && role === 'agent' && otherPossibleVoters(tx, host).length === 0) {
+  const mayVote = host.membership !== 'leaving' && host.settings.role !== 'agent';
+  if (mayVote && role === 'agent' && otherPossibleVoters(tx, host).length === 0) {
     return no(
       ERROR_CODES.refused,
       `host ${host.name} is the last server: join another, or give an agent the role auto, before this host becomes an agent`,
       { name: host.name },
     );
   }
-  const own = { ...host.ownLabels };
+  const apiLabels = { ...host.ownLabels };
   for (const [key, value] of Object.entries(command.labels ?? {})) {
-    if (value === null) delete own[key];
-    else own[key] = value;
+    if (value === null) delete apiLabels[key];
+    else apiLabels[key] = value;
   }
   const { ownLabels: _, cordonedSinceMs, drain, ...rest } = host;
   const cordoned = command.cordoned ?? cordonedSinceMs !== undefined;
   const next: Host = {
     ...rest,
     settings: { ...host.settings, role },
-    ...(Object.keys(own).length === 0 ? {} : { ownLabels: own }),
+    ...(Object.keys(apiLabels).length === 0 ? {} : { ownLabels: apiLabels }),
     ...(cordoned ? { cordonedSinceMs: cordonedSinceMs ?? tx.atMs } : {}),
     // A host that takes VMs again must not be drained.
     ...(cordoned && drain !== undefined ? { drain } : {}),
@@ -306,9 +329,15 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
       name: host.name,
     });
   }
-  const isKept = command.cordoned === true && keepCordon(tx, host.id);
+  // If a rollout has cordoned the host, the cordon must now outlast that rollout.
+  const hasKeptCordon = command.cordoned === true && keepCordon(tx, host.id);
   const isCordonedAsBefore = cordoned === (cordonedSinceMs !== undefined);
-  if (!isKept && same(host.settings, next.settings) && same(host.ownLabels ?? {}, own) && isCordonedAsBefore) {
+  if (
+    !hasKeptCordon &&
+    same(host.settings, next.settings) &&
+    same(host.ownLabels ?? {}, apiLabels) &&
+    isCordonedAsBefore
+  ) {
     return unchanged({ hostId: host.id });
   }
   if (!cordoned) cancelDrainMoves(tx, host, `host ${host.name} was uncordoned`);
@@ -316,7 +345,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   if (role !== host.settings.role) tx.event(aboutHost(host), 'RoleChanged', `${host.settings.role} to ${role}`);
   if (!same(hostLabels(host), hostLabels(next)))
     tx.event(aboutHost(host), 'LabelsChanged', labelsText(hostLabels(next)));
-  if (isKept) tx.event(aboutHost(host), 'Cordoned', 'stays cordoned after its rollout');
+  if (hasKeptCordon) tx.event(aboutHost(host), 'Cordoned', 'stays cordoned after its rollout');
   if (!isCordonedAsBefore && cordoned) tx.event(aboutHost(host), 'Cordoned', 'takes no new VMs; its current VMs stay');
   if (!isCordonedAsBefore && !cordoned) tx.event(aboutHost(host), 'Uncordoned', 'takes VMs again');
   return done({ hostId: host.id });

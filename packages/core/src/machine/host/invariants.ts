@@ -1,4 +1,4 @@
-/** Invariants of hosts. */
+/** Checks the invariants of hosts: unique names and keys, valid ids and restart leases, and correct indexes. */
 import { Owners } from '../owners.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -11,6 +11,7 @@ export function checkHosts(state: ClusterState, found: string[]): void {
     names.claim(host.name, String(host.id));
     peers.claim(host.peerId, String(host.id));
     const { restarting } = host;
+    // Others must wait longer (`waitMs`) than the host may keep its VMs running (`holdMs`).
     if (restarting !== undefined && (restarting.index > state.index || restarting.waitMs <= restarting.holdMs)) {
       found.push(`${host.name} has an invalid restart lease`);
     }

@@ -1,4 +1,4 @@
-/** Joins that were never completed. */
+/** Undoes the join of a host that was admitted but never connected. */
 
 import { exposeSecrets } from '../secret/wraps.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -6,8 +6,8 @@ import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
 /**
- * `hostJoinExpired`. Undoes the join of a host that never came, and frees its token. If the host was lost before it
- * tried to come back, it is lost again.
+ * Applies `hostJoinExpired`, and frees the host's token. A host that a recovery of the cluster had left out (`lost`)
+ * becomes lost again. Any other is deleted.
  */
 export function applyHostJoinExpired(tx: Transaction, { hostId }: HostCommand<'hostJoinExpired'>): Verdict {
   const host = tx.state.host(hostId);
@@ -17,8 +17,8 @@ export function applyHostJoinExpired(tx: Transaction, { hostId }: HostCommand<'h
     const { usedBy: _, ...free } = token;
     tx.put(free);
   }
-  const cameBack = host.generation > 1 || tx.state.indexes.onHost(hostId).size > 0;
-  if (cameBack) tx.put({ ...host, membership: 'lost', reachable: false, reachableSinceMs: tx.atMs });
+  const wasMemberBefore = host.generation > 1 || tx.state.indexes.onHost(hostId).size > 0;
+  if (wasMemberBefore) tx.put({ ...host, membership: 'lost', reachable: false, reachableSinceMs: tx.atMs });
   else {
     exposeSecrets(tx, host);
     tx.delete(host);

@@ -1,4 +1,4 @@
-/** Hosts and their join tokens. */
+/** Registers the commands about hosts and their join tokens with the state machine. */
 import { kind } from '../kind.ts';
 import { HOST_COMMANDS } from './commands.ts';
 import { applyHostResync, applyHostResynced, applyHostStatesCompared } from './divergence.ts';

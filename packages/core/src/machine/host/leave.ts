@@ -1,4 +1,8 @@
-/** Hosts that leave the cluster or are removed from it. */
+/**
+ * Applies the commands by which hosts leave the cluster or are removed from it. A host first gets the `membership`
+ * `leaving`. Its record is deleted once it is out of the Raft group. A `lost` host is one that a recovery of the
+ * cluster has left out.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
@@ -22,9 +26,9 @@ import type { HostCommand } from './commands.ts';
 import { distrust, rememberHost } from './compromised.ts';
 
 /** Maximum number of VMs or hosts named in one message. */
-const SHOWN = 8;
+const NAMES_IN_MESSAGE = 8;
 /** Maximum number of names in the details of a refusal. */
-const KEPT = 64;
+const NAMES_IN_DETAILS = 64;
 
 /**
  * Hosts other than `host` that may vote: servers and hosts with the role auto that are in the group and not leaving.
@@ -48,8 +52,8 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
       name,
     });
   }
-  const left = otherPossibleVoters(tx, host);
-  if (left.length === 0) {
+  const possibleVoters = otherPossibleVoters(tx, host);
+  if (possibleVoters.length === 0) {
     return no(
       ERROR_CODES.refused,
       `host ${name} is the last server: join another, or give an agent the role auto, before this host leaves`,
@@ -58,17 +62,17 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
   }
   if (host.membership !== 'voter') return undefined;
   const voters = [...tx.state.hosts()].filter((other) => other.membership === 'voter' && other.id !== host.id);
-  // The host is the only voter. One of the followers takes over, so at least one must be reachable.
-  const needed = voters.length === 0 ? left : voters;
+  // If the host is the only voter, another server takes over, so at least one must be reachable.
+  const needed = voters.length === 0 ? possibleVoters : voters;
   const up = needed.filter((other) => other.reachable);
   const quorum = voters.length === 0 ? 1 : Math.floor(voters.length / 2) + 1;
   if (up.length >= quorum) return undefined;
   const down = needed.filter((other) => !other.reachable).map((other) => other.name);
-  const one = down.length === 1;
+  const isSingular = down.length === 1;
   return no(
     ERROR_CODES.refused,
-    `host ${name} is needed: ${firstFew(down, SHOWN)} ${one ? 'is' : 'are'} unreachable, and without ${name} the other voters would have no quorum. Bring ${one ? 'it' : 'them'} back, or remove ${one ? 'it' : 'them'} with \`n3xctl host remove\` first`,
-    { name, unreachable: down.slice(0, KEPT) },
+    `host ${name} is needed: ${firstFew(down, NAMES_IN_MESSAGE)} ${isSingular ? 'is' : 'are'} unreachable, and without ${name} the other voters would have no quorum. Bring ${isSingular ? 'it' : 'them'} back, or remove ${isSingular ? 'it' : 'them'} with \`n3xctl host remove\` first`,
+    { name, unreachable: down.slice(0, NAMES_IN_DETAILS) },
   );
 }
 
@@ -89,7 +93,10 @@ function volumesOn({ state }: Transaction, hostId: number): string[] {
   return found;
 }
 
-/** `hostLeave`. */
+/**
+ * Applies `hostLeave`. Refused while the quorum needs the host, or while it has VMs, volumes or the only copy of
+ * anything.
+ */
 export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'>): Verdict {
   const host = tx.state.hostByName(command.name);
   if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
@@ -98,26 +105,26 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   if (refusal !== undefined) return refusal;
   const vms = [...tx.state.vmsOnHost(host.id)].map((vm) => vm.name).sort();
   if (vms.length > 0) {
-    const lost = host.reachable ? '' : `, or give it up with \`n3xctl host remove ${host.name}\``;
+    const removeAdvice = host.reachable ? '' : `, or give it up with \`n3xctl host remove ${host.name}\``;
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} still has the VMs ${firstFew(vms, SHOWN)}: move them off with \`n3xctl host drain ${host.name}\`, or delete them, before it leaves${lost}`,
-      { name: host.name, vms: vms.slice(0, KEPT) },
+      `host ${host.name} still has the VMs ${firstFew(vms, NAMES_IN_MESSAGE)}: move them off with \`n3xctl host drain ${host.name}\`, or delete them, before it leaves${removeAdvice}`,
+      { name: host.name, vms: vms.slice(0, NAMES_IN_DETAILS) },
     );
   }
   const volumes = volumesOn(tx, host.id);
   if (volumes.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `host ${host.name} still has the volumes ${firstFew(volumes, SHOWN)}: move a VM with \`n3xctl vm migrate\`, and a detached volume with \`n3xctl volume move\`, or delete them, before it leaves`,
-      { name: host.name, volumes: volumes.slice(0, KEPT) },
+      `host ${host.name} still has the volumes ${firstFew(volumes, NAMES_IN_MESSAGE)}: move a VM with \`n3xctl vm migrate\`, and a detached volume with \`n3xctl volume move\`, or delete them, before it leaves`,
+      { name: host.name, volumes: volumes.slice(0, NAMES_IN_DETAILS) },
     );
   }
   const held = heldOnlyBy(tx.state, host.id);
   if (held.length > 0) {
     return no(
       ERROR_CODES.refused,
-      `only host ${host.name} has ${firstFew(held, SHOWN)}: drain it and wait until other hosts have copies, or delete snapshots and end replication, before it leaves`,
+      `only host ${host.name} has ${firstFew(held, NAMES_IN_MESSAGE)}: drain it and wait until other hosts have copies, or delete snapshots and end replication, before it leaves`,
       { name: host.name },
     );
   }
@@ -126,15 +133,15 @@ export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'
   return done({ hostId: host.id });
 }
 
-/** `hostRemove` of a compromised host, which may be up, leaving or gone. */
+/** Applies `hostRemove` for a compromised host, which may be up, leaving or gone. */
 function removeCompromised(tx: Transaction, name: string): Verdict {
   const former = tx.state.cluster?.formerHosts?.findLast((one) => one.name === name);
   const host = tx.state.hostByName(name);
   if (host === undefined) {
     if (former === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
-    const again = tx.state.hostByPeer(former.peerId)?.name;
-    if (again === undefined) return distrust(tx, former);
-    return no(ERROR_CODES.refused, `host ${name} has joined again as ${again}: remove it under that name`, { name });
+    const newName = tx.state.hostByPeer(former.peerId)?.name;
+    if (newName === undefined) return distrust(tx, former);
+    return no(ERROR_CODES.refused, `host ${name} has joined again as ${newName}: remove it under that name`, { name });
   }
   const refusal = host.membership === 'leaving' ? undefined : departureRefusal(tx, host);
   if (refusal !== undefined) return refusal;
@@ -146,7 +153,8 @@ function removeCompromised(tx: Transaction, name: string): Verdict {
 }
 
 /**
- * `hostRemove`. Its VMs stay assigned until it is out: if it comes back before that, it must not treat them as orphans.
+ * Applies `hostRemove`. The host's VMs stay assigned until it is out of the Raft group: if it comes back before that,
+ * it must not treat them as orphans.
  */
 export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemove'>): Verdict {
   if (command.compromised === true) return removeCompromised(tx, command.name);
@@ -183,14 +191,14 @@ function fateText(tx: Transaction, host: Host): string {
     parts.push(
       `its VMs move to other hosts: ${firstFew(
         moving.map(({ name }) => name),
-        SHOWN,
+        NAMES_IN_MESSAGE,
       )}`,
     );
   if (lost.length > 0)
     parts.push(
       `its VMs are lost with it: ${firstFew(
         lost.map(({ name }) => name),
-        SHOWN,
+        NAMES_IN_MESSAGE,
       )}`,
     );
   return parts.join('; ');
@@ -207,7 +215,9 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
     tx.event(about, 'Deleted', `was lost with host ${host.name}`);
     return;
   }
+  // `home` is set if the VM may have data on its host outside its volumes.
   const hasData = vmVolumes(vm).some(({ created }) => created) || vm.home !== undefined;
+  // The advice names the best way to get the data back: a mirror, then a replica.
   const message = isMirroredElsewhere(vm)
     ? `host ${host.name} was removed: \`n3xctl vm start ${vm.name}\` continues with its mirrored data on another host`
     : newestReplica(tx.state, vm) !== undefined
@@ -223,7 +233,10 @@ function abandon(tx: Transaction, vm: Vm, host: Host): void {
   tx.event(about, 'HostRemoved', message, 'error');
 }
 
-/** `hostRemoved`. */
+/**
+ * Applies `hostRemoved`: deletes a leaving host, and marks its remaining VMs as lost. Refused while it still has fenced
+ * VMs.
+ */
 export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemoved'>): Verdict {
   const host = tx.state.host(command.hostId);
   if (host === undefined) return unchanged();
@@ -237,7 +250,10 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   const leased = vms.filter(({ spec }) => isFenced(spec));
   if (leased.length > 0) {
     const message = `host ${host.name} may still run VMs under a lease: it is removed once the lease has expired`;
-    return no(ERROR_CODES.refused, message, { name: host.name, vms: leased.slice(0, KEPT).map(({ name }) => name) });
+    return no(ERROR_CODES.refused, message, {
+      name: host.name,
+      vms: leased.slice(0, NAMES_IN_DETAILS).map(({ name }) => name),
+    });
   }
   cancelMovesTo(tx, host);
   giveUpVolumeMoves(tx, host);

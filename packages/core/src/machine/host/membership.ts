@@ -1,4 +1,4 @@
-/** Keeps the membership of hosts in step with the Raft configuration. */
+/** Keeps the `membership` of each host (voter, learner, or not in the group) in step with the Raft configuration. */
 import type { Host, Membership } from '../../model/host/host.ts';
 import type { ConfState } from '../../raft/types.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -25,13 +25,13 @@ export function applyConfState(state: ClusterState, index: number, confState: Co
   state.advance(index);
   // A configuration change has no timestamp. The time of the newest event is the same on every host.
   const tx = new Transaction(state, index, state.lastEvent?.atMs ?? state.cluster?.createdAtMs ?? 0);
-  const moved: [Host, keyof typeof EVENTS][] = [];
+  const changedHosts: [Host, keyof typeof EVENTS][] = [];
   for (const host of state.hosts()) {
     const membership = membershipIn(confState, host.id);
     if (host.membership === 'leaving' || host.membership === 'lost' || host.membership === membership) continue;
-    moved.push([host, membership]);
+    changedHosts.push([host, membership]);
   }
-  for (const [host, membership] of moved) {
+  for (const [host, membership] of changedHosts) {
     tx.put({ ...host, membership });
     const [reason, message] = EVENTS[membership];
     tx.event({ kind: 'host', name: host.name }, reason, message);

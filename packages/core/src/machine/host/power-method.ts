@@ -1,4 +1,7 @@
-/** Stores how the power of a host is switched. */
+/**
+ * Stores how the power of a host is switched: by Wake-on-LAN (`wol`), or by IPMI through its BMC (baseboard management
+ * controller).
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { PowerMethod } from '../../model/host/power-method.ts';
 import { aboutHost } from '../about.ts';
@@ -26,7 +29,7 @@ export function bmcSecretRefusal(state: ClusterState, name: string): Verdict | u
   return no(ERROR_CODES.refused, message, { name });
 }
 
-/** `hostPowerMethod`. */
+/** Applies `hostPowerMethod`. A `method` of null deletes the host's method. */
 export function applyHostPowerMethod(tx: Transaction, { name, method }: HostCommand<'hostPowerMethod'>): Verdict {
   const host = tx.state.hostByName(name);
   if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');

@@ -29,7 +29,8 @@ export function whyNoPowerCut(state: ClusterState, host: Host): string | undefin
   if (vms.length > 0) {
     return `host ${name} is up and runs ${listed(vms.map((vm) => vm.name).sort())}: first run \`n3xctl host drain ${name}\``;
   }
-  // In an orderly shutdown, the only voter would first hand its vote to another host.
+  // True if this host votes, and no other does. In an orderly shutdown, the only voter would first hand its vote to
+  // another host.
   if ([...state.hosts()].every((one) => (one.membership === 'voter') === (one.id === id)))
     return `${name} is the only voter, so the cluster would stop: shut it down cleanly`;
   const obstacle = rebootObstacle(state, host);

@@ -11,8 +11,9 @@ import type { ClusterState } from '../state/state.ts';
 /** Why the host should not reboot now, in one line. */
 export function rebootObstacle(state: ClusterState, host: Host): string | undefined {
   for (const rollout of state.table('rollout').all()) {
-    const part = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
-    if (part !== undefined && isTaken(part)) return `${host.name} is being updated by rollout ${rollout.name}`;
+    const rolloutHost = rollout.finishedAtMs === undefined ? hostOf(state, rollout, host.id) : undefined;
+    if (rolloutHost !== undefined && isTaken(rolloutHost))
+      return `${host.name} is being updated by rollout ${rollout.name}`;
   }
   const unbootable = whyUnbootable(state, host);
   if (unbootable !== undefined) return `${host.name} boots from the network, and ${unbootable}`;

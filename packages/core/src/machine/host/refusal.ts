@@ -4,7 +4,10 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
-/** `hostRefusal`. */
+/**
+ * Applies `hostRefusal`. `work` names the decision that is being refused, such as `set/web`. Without `refusal`, the
+ * problem has ended.
+ */
 export function applyHostRefusal(tx: Transaction, { hostId, refusal }: HostCommand<'hostRefusal'>): Verdict {
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');

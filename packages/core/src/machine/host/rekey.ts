@@ -1,9 +1,9 @@
-/** Applies the commands by which a host replaces its peer key. */
+/** Applies the commands by which a host replaces its peer key, the key by which other hosts know it. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
-import { bannedKey } from './compromised.ts';
+import { bannedKeyRefusal } from './compromised.ts';
 
 /**
  * Applies `hostRekeyAsk`. The request is stored until the host has carried it out, so the host may be unreachable now.
@@ -32,7 +32,7 @@ export function applyHostRekey(tx: Transaction, { hostId, from, to }: HostComman
     const message = `host ${name} cannot change from key ${from} to ${to}: see \`n3xctl host show ${name}\``;
     return no(ERROR_CODES.conflict, message, { name });
   }
-  const banned = bannedKey(tx, to);
+  const banned = bannedKeyRefusal(tx, to);
   if (banned !== undefined) return banned;
   const { rekeyIndex, ...rest } = host;
   tx.put({ ...rest, peerId: to });

@@ -34,7 +34,10 @@ const LEASE_EVENTS: Readonly<Record<RestartCause | 'restart', readonly [string, 
   ],
 };
 
-/** The longest time that a fenced guest of the host may take to shut down, including the wait for its successors. */
+/**
+ * The longest time that a fenced guest of the host may take to shut down, including the wait for the VMs that must stop
+ * before it.
+ */
 function stopSecondsOn(tx: Transaction, hostId: number): number {
   let seconds = 0;
   for (const vm of tx.state.vmsOnHost(hostId))
@@ -42,7 +45,10 @@ function stopSecondsOn(tx: Transaction, hostId: number): number {
   return seconds;
 }
 
-/** `hostRestarting`. */
+/**
+ * Applies `hostRestarting`: grants a restart lease. The host may keep its fenced VMs running for `holdMs`, and they do
+ * not start elsewhere for `waitMs`.
+ */
 export function applyHostRestarting(
   tx: Transaction,
   { hostId, bootId, cause }: HostCommand<'hostRestarting'>,
@@ -52,8 +58,8 @@ export function applyHostRestarting(
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');
   // A host that loses the quorum may be the next to shut down, and could then not ask again. So it also gets time to
   // stop its guests.
-  const stops = cause === 'shutdown' || cause === 'quorum';
-  const limits = restartLimits(cluster.settings, stops ? stopSecondsOn(tx, hostId) : undefined);
+  const mayStopGuests = cause === 'shutdown' || cause === 'quorum';
+  const limits = restartLimits(cluster.settings, mayStopGuests ? stopSecondsOn(tx, hostId) : undefined);
   if (limits === undefined) {
     return no(ERROR_CODES.refused, `host ${host.name} gets no restart lease: restart-lease is 0`, {
       name: host.name,
@@ -80,7 +86,10 @@ export function applyHostRestarting(
   return done();
 }
 
-/** Applies `hostRestartOver`. Ignored unless it names the current restart lease. */
+/**
+ * Applies `hostRestartOver`: the host is `back`, its guests are `off`, or the lease is `overdue`. Ignored unless it
+ * names the current restart lease, or else the host's shutdown.
+ */
 export function applyHostRestartOver(
   tx: Transaction,
   { hostId, index, cause }: HostCommand<'hostRestartOver'>,

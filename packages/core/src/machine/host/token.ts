@@ -1,4 +1,4 @@
-/** Join tokens. */
+/** Applies the commands that create and revoke join tokens. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Token } from '../../model/cluster/cluster.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -15,7 +15,7 @@ function oldestSpentToken(tx: Transaction): Token | undefined {
     .sort((a, b) => a.modifiedIndex - b.modifiedIndex || (a.id < b.id ? -1 : 1))[0];
 }
 
-/** `tokenCreate`. */
+/** Applies `tokenCreate`. */
 export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCreate'>): Verdict {
   const { id, secretHash, expiresAtMs, role } = command;
   const existing = tx.state.table('token').get(id);
@@ -52,7 +52,7 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
   return done();
 }
 
-/** `tokenRevoke`. */
+/** Applies `tokenRevoke`. */
 export function applyTokenRevoke(tx: Transaction, command: HostCommand<'tokenRevoke'>): Verdict {
   const token = tx.state.table('token').get(command.id);
   if (token === undefined) return notFound('token', command.id, '`n3xctl token list` shows those that do');

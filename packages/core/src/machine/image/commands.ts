@@ -1,4 +1,7 @@
-/** Commands about images. */
+/**
+ * Schemas of the commands about images. An image is "pending" until a first host has made it from its source. Other
+ * hosts then fetch copies.
+ */
 import { z } from 'zod';
 import {
   imageContentSchema,
@@ -18,7 +21,6 @@ const image = { name: vmNameSchema, id: imageIdSchema };
  */
 const ofCopy = { ...image, hostId, since: z.int().min(1) };
 
-/** Commands about images. */
 export const IMAGE_COMMANDS = [
   /** A user adds an image. `on` is the host that makes it, which an upload must name. */
   z.strictObject({
@@ -31,7 +33,10 @@ export const IMAGE_COMMANDS = [
   z.strictObject({ type: z.literal('imageDelete'), name: vmNameSchema, id: imageIdSchema.optional() }),
   /** The leader chooses a host that must make or fetch an image. */
   z.strictObject({ type: z.literal('imageAssign'), ...image, on: hostId, pool: nameSchema }),
-  /** The leader withdraws its choice of a host. A member that has the whole image keeps it. */
+  /**
+   * The leader withdraws its choice of a host. A host that has the whole image keeps it, unless it has left the cluster
+   * or is lost.
+   */
   z.strictObject({ type: z.literal('imageUnassign'), ...image, on: hostId, since: ofCopy.since }),
   /** The host does not have the whole image: not yet, or no longer. */
   z.strictObject({

@@ -1,6 +1,7 @@
 /**
  * Tracks the copies of an image on the hosts. The leader chooses the hosts, and they report what they have. The first
- * host that makes the image decides its content.
+ * host that makes the image decides its content. Until then the image is "pending". A copy's `since` is the log index
+ * at which its host was chosen, and `isWhole` says that it is complete.
  */
 import {
   copyOn,
@@ -10,24 +11,24 @@ import {
   type ImageCopy,
   shownSource,
 } from '../../model/image/image.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
-import { shortage } from '../volume/room.ts';
+import { spaceShortage } from '../volume/room.ts';
 import type { ImageCommand } from './commands.ts';
 import { hostsFor, mayHold } from './places.ts';
 
 type Named = Pick<Image, 'name' | 'id'>;
 
-function find({ state }: Transaction, { name, id }: Named): Image | undefined {
+function findImage({ state }: Transaction, { name, id }: Named): Image | undefined {
   const image = state.table('image').get(name);
   return image?.id === id ? image : undefined;
 }
 
 /** The image and the copy that a command is about, unless the leader has chosen again since. */
 function findCopy(tx: Transaction, command: Named & { readonly since: number }, hostId: number) {
-  const image = find(tx, command);
+  const image = findImage(tx, command);
   const copy = image && copyOn(image, hostId);
   return image !== undefined && copy?.since === command.since ? { image, copy } : undefined;
 }
@@ -65,27 +66,28 @@ function fail(tx: Transaction, image: Image, why: string): Verdict {
  */
 function retryElsewhere(tx: Transaction, image: Image, hostId: number, why: string): Verdict {
   const next = { ...image, tried: [...(image.tried ?? []), hostId], copies: [] };
-  const mayGoOn = image.source.type !== 'upload' && image.origin === undefined && next.tried.length < DOWNLOADERS_MAX;
-  if (!mayGoOn || hostsFor(tx.state, next).length === 0) return fail(tx, image, why);
+  // An upload, or an image from a VM's snapshot (`origin`), can be made only on its first host.
+  const mayRetry = image.source.type !== 'upload' && image.origin === undefined && next.tried.length < DOWNLOADERS_MAX;
+  if (!mayRetry || hostsFor(tx.state, next).length === 0) return fail(tx, image, why);
   tx.put(next);
   tx.event(about(image), 'DownloadFailed', `${why}. Another host tries`, 'warning');
   return done();
 }
 
-/** `imageAssign`. */
+/** Applies `imageAssign`: chooses a host for a copy. A pending image has only one such host. */
 export function applyAssign(tx: Transaction, command: ImageCommand<'imageAssign'>): Verdict {
   const { on: hostId, pool } = command;
-  const image = find(tx, command);
+  const image = findImage(tx, command);
   const host = tx.state.host(hostId);
   if (image === undefined || host === undefined || image.failure !== undefined) return unchanged();
   if (copyOn(image, hostId) !== undefined) return unchanged();
   if (image.content === undefined && image.copies.length > 0) return unchanged();
-  if (shortage(tx.state, host, [{ pool, sizeMib: image.content?.usedMib ?? 0 }]) !== undefined) return unchanged();
+  if (spaceShortage(tx.state, host, [{ pool, sizeMib: image.content?.usedMib ?? 0 }]) !== undefined) return unchanged();
   tx.put(withCopy(image, hostId, { hostId, pool, since: tx.index }));
   return done();
 }
 
-/** `imageUnassign`. */
+/** Applies `imageUnassign`: withdraws that choice. A pending image fails if no other host can make it. */
 export function applyUnassign(tx: Transaction, command: ImageCommand<'imageUnassign'>): Verdict {
   const { on } = command;
   const { image, copy } = findCopy(tx, command, on) ?? {};
@@ -99,7 +101,7 @@ export function applyUnassign(tx: Transaction, command: ImageCommand<'imageUnass
   return done();
 }
 
-/** `imageLacking`. */
+/** Applies `imageLacking`: records the progress or the problem of a copy that is incomplete or has vanished. */
 export function applyLacking(tx: Transaction, command: ImageCommand<'imageLacking'>): Verdict {
   const { hostId, progress, problem } = command;
   const found = findCopy(tx, command, hostId);
@@ -126,10 +128,12 @@ export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): 
   if (found === undefined || host === undefined || found.image.content !== undefined) return unchanged();
   const { image } = found;
   const { pool } = found.copy;
-  const over = dataRefusal(tx.state, image.name, 'it is too large', { adds: { diskMib: content.usedMib } });
-  if (over?.ok === false) return fail(tx, image, over.error.message);
-  const lack = shortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);
-  if (lack !== undefined) return retryElsewhere(tx, image, hostId, `${host.name} ${lack}`);
+  const quotaRefusal = dataQuotaRefusal(tx.state, image.name, 'it is too large', {
+    adds: { diskMib: content.usedMib },
+  });
+  if (quotaRefusal?.ok === false) return fail(tx, image, quotaRefusal.error.message);
+  const spaceProblem = spaceShortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);
+  if (spaceProblem !== undefined) return retryElsewhere(tx, image, hostId, `${host.name} ${spaceProblem}`);
   const moment = image.origin && tx.state.table('snapshot').get(image.origin.snapshot)?.moment;
   const copies: ImageCopy[] = [{ hostId, pool, since: tx.index, isWhole: true }];
   tx.put<Image>({ ...withoutPendingState(image), content, copies, ...(moment && { moment }) });
@@ -138,7 +142,7 @@ export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): 
   return done();
 }
 
-/** `imageFailed`. */
+/** Applies `imageFailed`. Another host may try, unless the failure is final. */
 export function applyFailed(tx: Transaction, command: ImageCommand<'imageFailed'>): Verdict {
   const { hostId, failure, isFinal } = command;
   const image = findCopy(tx, command, hostId)?.image;
@@ -151,7 +155,7 @@ export function applyFailed(tx: Transaction, command: ImageCommand<'imageFailed'
  */
 export function applyHeld(tx: Transaction, command: ImageCommand<'imageHeld'>): Verdict {
   const { hostId, pool } = command;
-  const image = find(tx, command);
+  const image = findImage(tx, command);
   if (image?.content === undefined || !mayHold(tx.state, image, hostId)) return unchanged();
   if (copyOn(image, hostId)?.isWhole) return unchanged();
   // The new `since` makes late progress reports invalid.

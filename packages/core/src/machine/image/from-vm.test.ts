@@ -11,7 +11,7 @@ import { isNeeded } from '../snapshot/keeping.ts';
 import { said, XFS } from '../snapshot/test-cluster.ts';
 import type { VmSource } from './from-vm.ts';
 import { ImageCluster } from './test-cluster.ts';
-import { troubleOf } from './uses.ts';
+import { imageTroubleText } from './uses.ts';
 
 const disk = (name: string) => ({ name, sizeMib: 100, fsType: 'none' }) as const;
 
@@ -126,7 +126,7 @@ t.test('no other host takes the work over, and a failure keeps no snapshot', asy
     cause(lab);
     lab.settle(600_000);
     t.match(lab.image().failure, text);
-    t.match(troubleOf(lab.image()), '`n3xctl image create base --from-vm db --volume data`');
+    t.match(imageTroubleText(lab.image()), '`n3xctl image create base --from-vm db --volume data`');
     t.same([lab.needed, lab.image().machine], [[false], undefined]);
   }
 });

@@ -1,6 +1,7 @@
 /**
- * Images from VMs. One entry adds the image and asks for a snapshot of one disk. The host with that snapshot makes the
- * image, and the snapshot expires afterwards.
+ * Finds the data for an image that is made from a disk of a VM. One log entry adds the image and asks for a snapshot of
+ * that disk. The host with that snapshot makes the image, and the snapshot expires afterwards. The image's `origin`
+ * names that snapshot, and the volume in it.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -28,6 +29,7 @@ export interface VmDisk {
   readonly volume: VmVolume;
   /** The host that takes or holds the snapshot. */
   readonly host: Host;
+  /** Fields for the record of the image. `machine` is set only for the VM's first disk, which boots. */
   readonly fields: Pick<Image, 'origin' | 'machine'>;
 }
 
@@ -44,13 +46,13 @@ export function machineOf({ source }: VmSpec): ImageMachine | undefined {
   return { firmware, tpm, os, machine, diskBus: first?.bus ?? diskBus, nic };
 }
 
-type Data = Pick<VmDisk, 'host'> & Pick<Image, 'origin'>;
+type DataLocation = Pick<VmDisk, 'host'> & Pick<Image, 'origin'>;
 
 /**
  * Returns the host and the origin for an image of the disk's current data, or a string that says why that is not
  * possible.
  */
-function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): Data | string {
+function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): DataLocation | string {
   const problem = snapshotProblem(state, { vm, volumes: [volume], purpose: 'image' });
   const host = state.host(volume.place?.hostId);
   if (problem !== undefined || host === undefined) return problem ?? `volume ${volume.name} is on no host`;
@@ -61,7 +63,13 @@ function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): D
  * Returns the host and the origin for an image from the existing snapshot `id`, or else a refusal or a reason. The host
  * `on` is preferred.
  */
-function earlierData(state: ClusterState, vm: Vm, volume: VmVolume, id: string, on?: number): Data | Verdict | string {
+function earlierData(
+  state: ClusterState,
+  vm: Vm,
+  volume: VmVolume,
+  id: string,
+  on?: number,
+): DataLocation | Verdict | string {
   const snapshot = state.table('snapshot').get(id);
   if (snapshot === undefined) return unknownSnapshot(id);
   const part = partOf(snapshot, volume);
@@ -89,6 +97,7 @@ export function findDisk(tx: Transaction, command: ImageCommand<'imageCreate'>, 
     return refuse(`Nix builds its system, so no disk of it can boot. For another VM like it, ${wayOut}`);
   }
   const disks = guestDisks(vm);
+  // Without a named volume, take the first disk.
   const volume = disks.find((one) => one.name === (source.volume ?? one.name));
   if (disks.length === 0) return refuse('it has no disk');
   if (volume === undefined)

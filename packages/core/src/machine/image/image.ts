@@ -12,7 +12,7 @@ import { poolNames } from '../../model/volume/pool.ts';
 import { aboutVm } from '../about.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import { inOrder } from '../state/in-order.ts';
 import { recordHash } from '../state/record-hash.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -23,13 +23,14 @@ import { findDisk, snapshotDisk, type VmSource } from './from-vm.ts';
 import { poolFor } from './places.ts';
 import { countRefusal, isAddedByUse, sourceText, usersOf } from './uses.ts';
 
+/** Maximum number of VMs and sets that a message names. */
 const USERS_NAMED = 3;
 
 function hashOf(request: ImageRequest): number {
   return recordHash('', inOrder(request));
 }
 
-function add(
+function addImage(
   tx: Transaction,
   name: string,
   request: ImageRequest,
@@ -48,8 +49,8 @@ function add(
 function isRepeated(image: Image, request: ImageRequest): boolean {
   const { source } = request;
   if (source.type === 'vm' && source.snapshot === undefined && image.content !== undefined) return false;
-  const isKnown = source.type !== 'upload' || (source.sha256 !== undefined && image.content !== undefined);
-  return isKnown && image.requestHash === hashOf(request);
+  const isComparable = source.type !== 'upload' || (source.sha256 !== undefined && image.content !== undefined);
+  return isComparable && image.requestHash === hashOf(request);
 }
 
 /** The first copy of an image, in the pool that the user has named, or else in `preferred` if possible. */
@@ -60,6 +61,7 @@ function firstCopy(
   preferred?: string,
 ): ImageCopy | Verdict {
   const pool = poolFor(tx.state, host, {}, named ?? preferred);
+  // A pool that the user has named must be the one that is chosen.
   if (host.reachable && pool !== undefined && pool === (named ?? pool))
     return { hostId: host.id, pool, since: tx.index };
   const which = named === undefined ? 'pool' : `pool ${named}`;
@@ -80,7 +82,7 @@ function addFromVm(tx: Transaction, command: ImageCommand<'imageCreate'>, source
   if ('ok' in copy) return copy;
   const requested = snapshotDisk(tx, disk, source);
   if (!requested.ok) return requested;
-  add(tx, command.name, command.request, [copy], disk.fields);
+  addImage(tx, command.name, command.request, [copy], disk.fields);
   tx.event(aboutVm(source.vm), 'ImageRequested', `its volume ${disk.volume.name} becomes the image ${command.name}`);
   return done();
 }
@@ -97,10 +99,11 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
     const message = `image ${name} exists, and images never change: choose another name, or run \`n3xctl image delete ${name}\` first`;
     return no(ERROR_CODES.conflict, message, { name });
   }
+  // The size is not known yet, so the quota must have 1 MiB free. A replaced image frees its space.
   const adds = { diskMib: 1 - (known?.content?.usedMib ?? 0) };
   const refusal =
     (known === undefined ? countRefusal(state, project) : undefined) ??
-    dataRefusal(state, name, `image ${name} cannot be added`, { adds });
+    dataQuotaRefusal(state, name, `image ${name} cannot be added`, { adds });
   if (refusal !== undefined) return refusal;
   if (request.source.type === 'vm') return addFromVm(tx, command, request.source);
   const copies: ImageCopy[] = [];
@@ -111,11 +114,14 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
     if ('ok' in copy) return copy;
     copies.push(copy);
   }
-  add(tx, name, request, copies);
+  addImage(tx, name, request, copies);
   return done();
 }
 
-/** `imageDelete`. Hosts delete the files of images that the log does not have. */
+/**
+ * Applies `imageDelete`. Refused while a VM or set needs the image. Hosts delete the files of images that the log does
+ * not have.
+ */
 export function applyImageDelete(tx: Transaction, { name, id }: ImageCommand<'imageDelete'>): Verdict {
   const image = tx.state.table('image').get(name);
   if (id !== undefined && image?.id !== id) return unchanged();
@@ -141,7 +147,7 @@ export function addCatalogueImages(tx: Transaction): void {
     const had = before?.kind === 'vm' || before?.kind === 'vmset' ? neededImages(before) : [];
     for (const { ref: entry } of newUses(had, needed)) {
       if (!isAddedByUse(tx.state, object.name, entry)) continue;
-      add(tx, imageNameFor(object.name, entry), { source: { type: 'catalogue', entry } });
+      addImage(tx, imageNameFor(object.name, entry), { source: { type: 'catalogue', entry } });
     }
   }
 }

@@ -22,8 +22,8 @@ export function checkImages(state: ClusterState, found: string[]): void {
     if (needsSnapshot !== (origin !== undefined)) wrong(needsSnapshot ? 'has no snapshot' : 'keeps a snapshot');
     if (origin !== undefined && state.indexes.images.madeFrom(origin.snapshot) === undefined) wrong('is not indexed');
     for (const { hostId, pool } of copies) {
-      const there = images.filter((one) => one.copies.some((copy) => copy.hostId === hostId && copy.pool === pool));
-      const mib = there.reduce((sum, one) => sum + (one.content?.usedMib ?? 0), 0);
+      const inPool = images.filter((one) => one.copies.some((copy) => copy.hostId === hostId && copy.pool === pool));
+      const mib = inPool.reduce((sum, one) => sum + (one.content?.usedMib ?? 0), 0);
       if (state.indexes.images.mib(hostId, pool) !== mib) wrong(`is counted wrongly on host ${hostId}`);
     }
   }
@@ -34,8 +34,10 @@ export function checkImageStep(state: ClusterState, changes: readonly ObjectChan
   for (const { name, before, object } of changes) {
     if (before?.kind !== 'image') continue;
     if (object?.kind === 'image') {
-      const isFixed = object.id === before.id || before.copies.some(({ isWhole }) => isWhole);
-      if (isFixed && before.content && !same(before.content, object.content)) found.push(`image ${name} has changed`);
+      // Only a new image in place of one without a complete copy may have other content.
+      const mustKeepContent = object.id === before.id || before.copies.some(({ isWhole }) => isWhole);
+      if (mustKeepContent && before.content && !same(before.content, object.content))
+        found.push(`image ${name} has changed`);
       continue;
     }
     for (const user of [...state.vms(), ...state.table('vmset').all()]) {

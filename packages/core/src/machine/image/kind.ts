@@ -1,4 +1,4 @@
-/** Images. */
+/** Registers the commands about images with the state machine. */
 import { kind } from '../kind.ts';
 import { IMAGE_COMMANDS } from './commands.ts';
 import { applyAssign, applyFailed, applyHeld, applyLacking, applyMade, applyUnassign } from './copies.ts';

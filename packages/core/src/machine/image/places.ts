@@ -6,7 +6,7 @@ import { poolAbilities, poolFailure, poolNames } from '../../model/volume/pool.t
 import type { ClusterState } from '../state/state.ts';
 import { freeMib } from '../volume/room.ts';
 
-/** Whether a pool of a host exists, works, and takes data from n3x. */
+/** Whether a pool of a host exists, works, and is not mirrored. */
 export function takesImages(host: Host, pool: string): boolean {
   return poolNames(host).includes(pool) && poolEngine(host, pool) === undefined && !poolFailure(host, pool);
 }
@@ -34,10 +34,10 @@ export function poolFor(
  * failed, are left out.
  */
 export function hostsFor(state: ClusterState, image: Image): { readonly host: Host; readonly pool: string }[] {
-  const taken = new Set([...(image.tried ?? []), ...image.copies.map(({ hostId }) => hostId)]);
+  const excludedIds = new Set([...(image.tried ?? []), ...image.copies.map(({ hostId }) => hostId)]);
   return [...state.hosts()].flatMap((host) => {
-    const isIn = host.reachable && (host.membership === 'voter' || host.membership === 'learner');
-    const pool = isIn && !taken.has(host.id) ? poolFor(state, host, image) : undefined;
+    const isActiveMember = host.reachable && (host.membership === 'voter' || host.membership === 'learner');
+    const pool = isActiveMember && !excludedIds.has(host.id) ? poolFor(state, host, image) : undefined;
     return pool === undefined ? [] : { host, pool };
   });
 }

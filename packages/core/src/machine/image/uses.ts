@@ -49,7 +49,7 @@ export function sourceWords(source: ImageSource): string {
 }
 
 /** Why an image has failed or is lost, with advice for the user. The string is worded to follow the image's name. */
-export function troubleOf(image: Image): string | undefined {
+export function imageTroubleText(image: Image): string | undefined {
   const { name, source, failure } = image;
   const again = `\`n3xctl image create ${name} ${sourceWords(source)}\``;
   if (failure !== undefined) return `has failed: ${failure}. To try again: ${again}`;
@@ -62,19 +62,20 @@ export function troubleOf(image: Image): string | undefined {
 
 /** Why an image does not suit a use, as far as its content is known. An ISO may be a disk, as on a USB stick. */
 export function mismatchOf({ name, content, system }: Image, { volume }: ImageUse): string | undefined {
-  const built = system ?? content?.system ?? 'x86_64-linux';
-  if (built !== 'x86_64-linux') {
-    return `image ${name} is for ${built}, and VMs from images are x86_64-linux: use the image for amd64`;
+  const imageSystem = system ?? content?.system ?? 'x86_64-linux';
+  if (imageSystem !== 'x86_64-linux') {
+    return `image ${name} is for ${imageSystem}, and VMs from images are x86_64-linux: use the image for amd64`;
   }
   if (content === undefined) return undefined;
+  // A use without a volume is a CD-ROM.
   if (volume === undefined) {
     return content.type === 'iso'
       ? undefined
       : `image ${name} is a disk, and a CD-ROM needs an ISO: use it with --image`;
   }
   if (volume.sizeMib * MIB >= content.bytes) return undefined;
-  const least = formatSizeMib(Math.ceil(content.bytes / MIB));
-  return `volume ${volume.name} has ${formatSizeMib(volume.sizeMib)}, less than its image ${name}: create it with ${least} or more`;
+  const minSize = formatSizeMib(Math.ceil(content.bytes / MIB));
+  return `volume ${volume.name} has ${formatSizeMib(volume.sizeMib)}, less than its image ${name}: create it with ${minSize} or more`;
 }
 
 /** The text for a volume from an image in a mirrored pool, before command format 7. */
@@ -106,7 +107,7 @@ function useRefusal(state: ClusterState, owner: string, use: ImageUse): Verdict 
   const image = imageOf(state, owner, ref);
   if (isAddedByUse(state, owner, ref)) return image === undefined ? countRefusal(state, projectOf(owner)) : undefined;
   if (image === undefined) return notFound('image', imageNameFor(owner, ref), 'add it with `n3xctl image create`');
-  const trouble = troubleOf(image);
+  const trouble = imageTroubleText(image);
   const why = trouble === undefined ? mismatchOf(image, use) : `image ${image.name} ${trouble}`;
   return why === undefined ? undefined : no(ERROR_CODES.refused, why, { name: owner, image: image.name });
 }

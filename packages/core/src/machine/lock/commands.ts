@@ -1,4 +1,7 @@
-/** Commands about locks. */
+/**
+ * Schemas of the commands about locks. A "claim" either holds a slot of a lock or waits in its queue. Its "ticket" is
+ * the log index of its request. It expires unless it is renewed within `ttlMs`.
+ */
 import { z } from 'zod';
 import { lockHolderSchema, lockReasonSchema, lockSlotsSchema, lockTtlSchema } from '../../model/lock/lock.ts';
 import { nameSchema } from '../../model/names.ts';
@@ -7,7 +10,6 @@ import { hostId } from '../command-fields.ts';
 
 const lockToken = z.int().min(1);
 
-/** The commands about locks. */
 export const LOCK_COMMANDS = [
   /** Claims a slot of a lock. If the holder already has a claim, it is renewed and keeps its token or ticket. */
   z.strictObject({
@@ -38,7 +40,7 @@ export const LOCK_COMMANDS = [
     token: lockToken.optional(),
     reason: lockReasonSchema.min(1),
   }),
-  /** The leader has seen a session expire. It counted from the renewal at `renewedIndex`. */
+  /** The leader has seen a claim expire. It counted from the renewal at `renewedIndex`. */
   z.strictObject({ type: z.literal('lockExpire'), name: nameSchema, ticket: lockToken, renewedIndex: z.int() }),
 ] as const;
 

@@ -1,4 +1,7 @@
-/** Invariants of locks. They are written from the rules, independently of `apply`. */
+/**
+ * Invariants of locks. They are written from the rules, independently of `apply`. A claim's `ticket` is the log index
+ * of its request, and its fencing `token` is the index at which it got its slot.
+ */
 import { LOCK_LIMIT, LOCK_WAITERS_MAX, type Lock } from '../../model/lock/lock.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -31,6 +34,7 @@ function checkLock(lock: Lock, index: number, found: string[]): void {
     tickets.add(claim.ticket);
     token = Math.max(token, claim.renewedIndex);
   }
+  // By now `token` also covers all renewals, so this is the highest index that the lock names.
   if (Math.max(token, ticket) > index) found.push(`lock ${name} refers to future index ${Math.max(token, ticket)}`);
 }
 
@@ -40,12 +44,12 @@ export function checkLockStep(_state: ClusterState, changes: readonly ObjectChan
 }
 
 export function checkLocks(state: ClusterState, found: string[]): void {
-  let before = '';
+  let previousName = '';
   let count = 0;
   for (const lock of state.table('lock').all()) {
     checkLock(lock, state.index, found);
-    if (lock.name <= before) found.push(`lock ${lock.name} is listed after ${before}`);
-    before = lock.name;
+    if (lock.name <= previousName) found.push(`lock ${lock.name} is listed after ${previousName}`);
+    previousName = lock.name;
     count += 1;
   }
   if (count !== state.table('lock').size)

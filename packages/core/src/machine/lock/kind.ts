@@ -1,4 +1,4 @@
-/** Locks. */
+/** Registers the commands about locks with the state machine. */
 import { kind } from '../kind.ts';
 import { LOCK_COMMANDS } from './commands.ts';
 import { checkLockStep, checkLocks } from './invariants.ts';

@@ -12,12 +12,12 @@ import type { LockCommand } from './commands.ts';
 import { aboutLock, holdersText, newLock, reasonSuffix, whyNoNewLock, whyOtherSlots, withdraw } from './slots.ts';
 
 /** The answer to a claim that holds a slot. */
-function held({ token, ticket }: LockHold): Verdict {
+function heldVerdict({ token, ticket }: LockHold): Verdict {
   return done({ state: 'held', token, ticket });
 }
 
 /** The answer to a claim that waits. The first in the queue has position 1. */
-function waiting(lock: Lock, { ticket }: LockWaiter): Verdict {
+function waitingVerdict(lock: Lock, { ticket }: LockWaiter): Verdict {
   return done({ state: 'waiting', ticket, position: lock.waiters.findIndex((one) => one.ticket === ticket) + 1 });
 }
 
@@ -65,7 +65,7 @@ function withRenewed<T extends LockWaiter>(tx: Transaction, claims: readonly T[]
   );
 }
 
-/** Restarts the session of a claim. */
+/** Renews a claim, so that its time to live begins again. */
 function renew(tx: Transaction, lock: Lock, claim: LockHold | LockWaiter, ttlMs?: number): Verdict {
   const { ticket } = claim;
   const next = tx.put({
@@ -73,19 +73,19 @@ function renew(tx: Transaction, lock: Lock, claim: LockHold | LockWaiter, ttlMs?
     holders: withRenewed(tx, lock.holders, ticket, ttlMs),
     waiters: withRenewed(tx, lock.waiters, ticket, ttlMs),
   });
-  return 'token' in claim ? held(claim) : waiting(next, claim);
+  return 'token' in claim ? heldVerdict(claim) : waitingVerdict(next, claim);
 }
 
-/** `lockAcquire`. */
+/** Applies `lockAcquire`: renews the holder's claim, or else takes a free slot, or queues. */
 export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcquire'>): Verdict {
   const { name, holder, reason, ttlMs, slots, wait, hostId } = command;
   const existing = tx.state.table('lock').get(name);
   const limit = existing === undefined ? whyNoNewLock(tx.state, name) : undefined;
   if (limit !== undefined) return no(ERROR_CODES.refused, limit, { kind: 'lock', name });
   const lock = existing ?? newLock(tx, name, slots);
-  const other = whyOtherSlots(lock, slots);
-  if (other !== undefined) {
-    return no(ERROR_CODES.conflict, other, { kind: 'lock', name, slots: lock.slots, asked: slots });
+  const slotsProblem = whyOtherSlots(lock, slots);
+  if (slotsProblem !== undefined) {
+    return no(ERROR_CODES.conflict, slotsProblem, { kind: 'lock', name, slots: lock.slots, asked: slots });
   }
   const own = lock.holders.find((one) => one.holder === holder) ?? lock.waiters.find((one) => one.holder === holder);
   if (own !== undefined) return rolloutClaimRefusal(name, own) ?? renew(tx, lock, own, ttlMs);
@@ -100,27 +100,28 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     renewedAtMs: atMs,
   };
   if (lock.holders.length < lock.slots) {
+    // A claim for a host takes that host out of service, so the quorum must not need it.
     const host = hostId === undefined ? undefined : tx.state.host(hostId);
     const why = host === undefined ? undefined : whyNeeded(tx.state, host, []);
     if (why !== undefined) return no(ERROR_CODES.refused, why, { kind: 'lock', name, host: host?.name });
-    const away = host === undefined ? {} : { hostId: host.id };
-    const hold: LockHold = { ...claim, token: index, acquiredAtMs: atMs, ...away };
+    const hostField = host === undefined ? {} : { hostId: host.id };
+    const hold: LockHold = { ...claim, token: index, acquiredAtMs: atMs, ...hostField };
     tx.put({ ...lock, holders: [...lock.holders, hold] });
     tx.event(aboutLock(name), 'LockAcquired', `by ${holder}${reasonSuffix(reason)}, token ${index}`);
-    return held(hold);
+    return heldVerdict(hold);
   }
-  const facts = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder), waiters: lock.waiters.length };
+  const details = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder), waiters: lock.waiters.length };
   // A claim for a host cannot queue, because the quorum is not checked again when a queued claim gets its slot.
   if (!wait || hostId !== undefined) {
     const canBreak = lock.holders.some(({ rollout }) => rollout === undefined);
-    const way = canBreak ? 'wait for it, or break it if its holder is known to be gone' : 'wait for it';
-    return no(ERROR_CODES.locked, `lock ${name} is held by ${holdersText(lock)}: ${way}`, facts);
+    const advice = canBreak ? 'wait for it, or break it if its holder is known to be gone' : 'wait for it';
+    return no(ERROR_CODES.locked, `lock ${name} is held by ${holdersText(lock)}: ${advice}`, details);
   }
   if (lock.waiters.length >= LOCK_WAITERS_MAX) {
     return no(
       ERROR_CODES.refused,
       `lock ${name} has ${LOCK_WAITERS_MAX} waiters, which is the limit: try again later`,
-      facts,
+      details,
     );
   }
   const next = tx.put({ ...lock, waiters: [...lock.waiters, claim] });
@@ -129,10 +130,10 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     'LockQueued',
     `${holder}${reasonSuffix(reason)} waits, ${next.waiters.length} in the queue`,
   );
-  return waiting(next, claim);
+  return waitingVerdict(next, claim);
 }
 
-/** `lockRenew`. */
+/** Applies `lockRenew`. */
 export function applyLockRenew(tx: Transaction, command: LockCommand<'lockRenew'>): Verdict {
   const { name, holder, token } = command;
   const lock = tx.state.table('lock').get(name);
@@ -141,7 +142,7 @@ export function applyLockRenew(tx: Transaction, command: LockCommand<'lockRenew'
   return rolloutClaimRefusal(name, claim) ?? renew(tx, lock, claim);
 }
 
-/** `lockRelease`. */
+/** Applies `lockRelease`: frees a slot, or leaves the queue. */
 export function applyLockRelease(tx: Transaction, command: LockCommand<'lockRelease'>): Verdict {
   const { name, holder, token } = command;
   const lock = tx.state.table('lock').get(name);
@@ -156,7 +157,7 @@ export function applyLockRelease(tx: Transaction, command: LockCommand<'lockRele
 }
 
 /** The claim to break, or the reason why there is none. */
-function toBreak(lock: Lock, command: LockCommand<'lockBreak'>): LockHold | LockWaiter | Verdict {
+function claimToBreak(lock: Lock, command: LockCommand<'lockBreak'>): LockHold | LockWaiter | Verdict {
   const { name, holder, token } = command;
   const all: (LockHold | LockWaiter)[] = [...lock.holders, ...lock.waiters];
   const named = all.filter(
@@ -167,28 +168,28 @@ function toBreak(lock: Lock, command: LockCommand<'lockBreak'>): LockHold | Lock
   const found = holder === undefined && token === undefined ? lock.holders : named;
   const [first] = found;
   if (found.length === 1 && first !== undefined) return first;
-  const facts = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder) };
+  const details = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder) };
   if (first === undefined) {
     const who = holder ?? `token ${token}`;
     return no(
       ERROR_CODES.conflict,
       `lock ${name} is not held by ${who} but by ${holdersText(lock)}: look again`,
-      facts,
+      details,
     );
   }
   return no(
     ERROR_CODES.refused,
     `lock ${name} is held by ${holdersText(lock)}: name the holder whose claim to break`,
-    facts,
+    details,
   );
 }
 
-/** `lockBreak`. */
+/** Applies `lockBreak`: ends the claim of another holder. */
 export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'>): Verdict {
   const { name, reason } = command;
   const lock = tx.state.table('lock').get(name);
   if (lock === undefined) return notFound('lock', name, 'nobody holds it; `n3xctl lock list` shows those in use');
-  const claim = toBreak(lock, command);
+  const claim = claimToBreak(lock, command);
   if ('ok' in claim) return claim;
   const refusal = rolloutClaimRefusal(name, claim);
   if (refusal !== undefined) return refusal;
@@ -199,14 +200,17 @@ export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'
   return done({ holder: claim.holder, token: 'token' in claim ? claim.token : claim.ticket });
 }
 
-/** `lockExpire`. Refused if the claim was renewed or got its slot after the leader began to count. */
+/**
+ * Applies `lockExpire`. Refused if the claim was renewed or got its slot after the leader began to count, and for the
+ * claim of a rollout.
+ */
 export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpire'>): Verdict {
   const { name, ticket, renewedIndex } = command;
   const lock = tx.state.table('lock').get(name);
   const all: (LockHold | LockWaiter)[] = lock === undefined ? [] : [...lock.holders, ...lock.waiters];
   const claim = all.find((one) => one.ticket === ticket);
-  const isCounted = claim !== undefined && rolloutClaimRefusal(name, claim) === undefined;
-  if (lock === undefined || !isCounted || claim?.renewedIndex !== renewedIndex) {
+  const canExpire = claim !== undefined && rolloutClaimRefusal(name, claim) === undefined;
+  if (lock === undefined || !canExpire || claim?.renewedIndex !== renewedIndex) {
     return no(
       ERROR_CODES.conflict,
       `lock ${name}: the claim with ticket ${ticket} has changed since index ${renewedIndex}`,
@@ -216,9 +220,9 @@ export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpir
       },
     );
   }
-  const silent = `${claim.holder}${reasonSuffix(claim.reason)} has not renewed it for ${claim.ttlMs} ms`;
-  if ('token' in claim) tx.event(aboutLock(name), 'LockExpired', `token ${claim.token}: ${silent}`, 'warning');
-  else tx.event(aboutLock(name), 'LockGivenUp', `ticket ${ticket}: ${silent}`);
+  const expiryText = `${claim.holder}${reasonSuffix(claim.reason)} has not renewed it for ${claim.ttlMs} ms`;
+  if ('token' in claim) tx.event(aboutLock(name), 'LockExpired', `token ${claim.token}: ${expiryText}`, 'warning');
+  else tx.event(aboutLock(name), 'LockGivenUp', `ticket ${ticket}: ${expiryText}`);
   withdraw(tx, lock, ticket);
   return done();
 }

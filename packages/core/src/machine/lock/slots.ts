@@ -1,4 +1,7 @@
-/** The slots of locks: their holders, the queue, and the slots that rollouts take for their hosts. */
+/**
+ * Manages the slots of locks: their holders, the queue, and the slots that rollouts take for their hosts. A "claim"
+ * holds a slot or waits for one. Its `ticket`, the log index of its request, identifies it.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import { LOCK_LIMIT, type Lock, type LockHold } from '../../model/lock/lock.ts';
 import { LOCK_TTL_MS_RANGE } from '../../model/lock/lock-timing.ts';
@@ -57,7 +60,7 @@ export function withdraw(tx: Transaction, lock: Lock, ticket: number): void {
   const waiters = lock.waiters.filter((one) => one.ticket !== ticket);
   const next = holders.length < lock.slots ? waiters.shift() : undefined;
   if (next !== undefined) {
-    // The session starts again, because its holder does not know yet that it has the lock.
+    // Its time to live begins again, because its holder does not know yet that it has the lock.
     holders.push({ ...next, renewedIndex: tx.index, token: tx.index, acquiredAtMs: tx.atMs });
     const text = `passed on to ${next.holder}${reasonSuffix(next.reason)}, token ${tx.index}`;
     tx.event(aboutLock(lock.name), 'LockAcquired', text);

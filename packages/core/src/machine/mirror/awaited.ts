@@ -1,4 +1,7 @@
-/** Helpers for volumes that wait for their mirror, or for the mirror's initial content. */
+/**
+ * Helpers for volumes that wait for their mirror, or for the mirror's initial content. A volume that has an `origin` is
+ * still being filled from it, as in a restore. The "peer" is the host with the second image of a DRBD mirror.
+ */
 
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -12,8 +15,8 @@ import type { ClusterState } from '../state/state.ts';
 export const OLD_HOSTS_TEXT = 'that needs a newer n3xd on every host, so finish the upgrade first';
 
 /**
- * Returns the facts of a pool as they may be written to the log. Before command format 7, a mirrored pool is reported
- * as unable to take snapshots, because older builds must not see that ability.
+ * Returns what a host reports about a pool, as it may be written to the log. Before command format 7, a mirrored pool
+ * is reported as unable to take snapshots, because older builds must not see that ability.
  */
 export function factsInForce(state: ClusterState, pool: PoolFacts): PoolFacts {
   const { can } = pool;

@@ -1,4 +1,8 @@
-/** Commands about mirrors. Hosts propose all but one of them. */
+/**
+ * Schemas of the commands about mirrors. Hosts propose all but the first. The "members" of a mirror are the volume's
+ * host and, with DRBD, its "peer", which has the second image. A report with a `revision` counts only if the mirror has
+ * not changed since.
+ */
 import { z } from 'zod';
 import { cephClientSchema, mirrorAddressSchema, mirrorNameSchema } from '../../model/mirror/mirror.ts';
 import { nameSchema } from '../../model/names.ts';
@@ -8,7 +12,6 @@ import { epoch, hostId } from '../command-fields.ts';
 const name = mirrorNameSchema;
 const revision = z.int().min(1);
 
-/** Commands about mirrors. */
 export const MIRROR_COMMANDS = [
   /** A user wants another peer for a volume on DRBD, and for the other ones of its VM. Without `host`, the cluster chooses. */
   z.strictObject({ type: z.literal('volumeReplacePeer'), uid: volumeUidSchema, host: nameSchema.optional() }),
@@ -26,8 +29,8 @@ export const MIRROR_COMMANDS = [
     problem: z.string().max(256).optional(),
   }),
   /**
-   * The peer is out of sync: the volume's host continues without it, or it has lost its image. `ask` is the request of
-   * DRBD.
+   * The peer is out of sync: the volume's host continues without it, or the peer has lost its image. `ask` identifies
+   * DRBD's request to continue without the peer, which this command grants.
    */
   z.strictObject({ type: z.literal('mirrorBehind'), hostId, name, ask: z.string().max(64).optional() }),
   /** The volume's host sees both images up to date. Ignored if the mirror has changed since `revision`. */
@@ -44,7 +47,10 @@ export const MIRROR_COMMANDS = [
     doneMib: z.int().min(0),
     differingKib: z.int().min(1).optional(),
   }),
-  /** The host of the volume's VM, or the target of its stream, has opened the mirror. It may start a process only after this. */
+  /**
+   * The host of the volume's VM, or the target of its live migration, has opened the mirror. It may start a process
+   * only after this. `client` is its address as a client of Ceph.
+   */
   z.strictObject({
     type: z.literal('mirrorOpened'),
     hostId,

@@ -1,10 +1,13 @@
-/** The comparisons of both images of a DRBD mirror, and the differences that they find. */
+/**
+ * Records the comparisons of both images of a DRBD mirror, and the differences that they find. The "peer" is the host
+ * with the second image.
+ */
 import type { Mirror } from '../../model/mirror/mirror.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { MirrorCommand } from './commands.ts';
-import { outdated, setInSync } from './mirror.ts';
-import { mirrored } from './mirrored.ts';
+import { outdatedRefusal, setInSync } from './mirror.ts';
+import { findMirrored } from './mirrored.ts';
 
 type Comparison = NonNullable<Mirror['comparison']>;
 
@@ -24,12 +27,12 @@ function withComparison(mirror: Mirror, comparison: Comparison, atMs: number): M
  */
 export function applyMirrorCompared(tx: Transaction, command: MirrorCommand<'mirrorCompared'>): Verdict {
   const { hostId, revision, doneMib, differingKib } = command;
-  const found = mirrored(tx.state, command.name);
+  const found = findMirrored(tx.state, command.name);
   if (found?.link.peer === undefined) return unchanged();
   const { mirror, volume, place } = found;
-  if (place.hostId !== hostId || mirror.revision !== revision) return outdated(command);
+  if (place.hostId !== hostId || mirror.revision !== revision) return outdatedRefusal(command);
   const before = mirror.comparison;
-  // A repeated report must not be taken for a part of the next comparison.
+  // A comparison must begin at 0, so that a repeated report is not taken for a part of the next one.
   const isProgress = before === undefined ? doneMib === 0 : doneMib > before.doneMib;
   if (!isProgress && differingKib === undefined) return unchanged();
   const comparison = { begunAtMs: tx.atMs, doneMib: 0, ...before, ...(isProgress && { doneMib }) };
@@ -38,6 +41,7 @@ export function applyMirrorCompared(tx: Transaction, command: MirrorCommand<'mir
     return done();
   }
   const { host } = found.link.peer;
+  // Differences add up within one comparison.
   const kib = differingKib + (before?.hasDiffered === true ? (mirror.difference?.kib ?? 0) : 0);
   const difference = { atMs: tx.atMs, kib, host, isPending: true } as const;
   tx.put(withComparison({ ...mirror, revision: tx.index, difference }, { ...comparison, hasDiffered: true }, tx.atMs));

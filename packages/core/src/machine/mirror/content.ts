@@ -11,7 +11,7 @@ import { applyVolumeRestored } from '../volume/settings.ts';
 import { applyVolumesCreated } from '../volume/volume.ts';
 import { awaitsContent } from './awaited.ts';
 import type { MirrorCommand } from './commands.ts';
-import { type Mirrored, mirrored } from './mirrored.ts';
+import { findMirrored, type Mirrored } from './mirrored.ts';
 
 function withoutMirror<V extends VmVolume>({ mirror: _, ...volume }: V) {
   return volume;
@@ -21,8 +21,9 @@ function withoutMirror<V extends VmVolume>({ mirror: _, ...volume }: V) {
  * Detaches a lost, unfinished mirror from its volume. The mirror's members then delete it, and the volume's host asks
  * for a new mirror.
  */
-function giveUp(tx: Transaction, { volume, vm, place }: Mirrored): Verdict {
+function abandonMirror(tx: Transaction, { volume, vm, place }: Mirrored): Verdict {
   const { uid, name } = volume;
+  // Only a volume without a VM is a record of its own, with a `kind`.
   if ('kind' in volume) tx.put(withoutMirror(volume));
   if (vm !== undefined)
     tx.put({ ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? withoutMirror(one) : one)) });
@@ -34,6 +35,7 @@ function giveUp(tx: Transaction, { volume, vm, place }: Mirrored): Verdict {
 /** Records that the content is complete, which makes the volume count as restored or created. */
 function finish(tx: Transaction, { mirror: { isBegun: _, ...mirror }, volume, vm, place }: Mirrored): Verdict {
   const { hostId } = place;
+  // A volume that already counts as created was being restored. Any other is a new volume of its VM.
   if (volume.created) {
     tx.put(mirror);
     return applyVolumeRestored(tx, { type: 'volumeRestored', hostId, uid: volume.uid });
@@ -50,10 +52,11 @@ function finish(tx: Transaction, { mirror: { isBegun: _, ...mirror }, volume, vm
  * that the log has accepted.
  */
 export function applyMirrorContent(tx: Transaction, { hostId, name, stage }: MirrorCommand<'mirrorContent'>): Verdict {
-  const known = mirrored(tx.state, name);
+  const known = findMirrored(tx.state, name);
   if (known?.place.hostId !== hostId || !awaitsContent(known.volume)) return unchanged();
+  // `begun` counts only before the writing has begun. `whole` and `lost` count only after that.
   if ((stage === 'begun') === (known.mirror.isBegun === true)) return unchanged();
-  if (stage !== 'begun') return stage === 'lost' ? giveUp(tx, known) : finish(tx, known);
+  if (stage !== 'begun') return stage === 'lost' ? abandonMirror(tx, known) : finish(tx, known);
   tx.put({ ...known.mirror, isBegun: true });
   return done();
 }

@@ -1,4 +1,7 @@
-/** Decides in advance whether a restore or a clone can get its mirrors. */
+/**
+ * Decides in advance whether a restore or a clone can get its mirrors. Each new volume in a DRBD pool needs a "peer",
+ * the host for its second image.
+ */
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import type { Vm } from '../../model/vm/vm.ts';

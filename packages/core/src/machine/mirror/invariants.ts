@@ -3,6 +3,7 @@ import { vmVolumes } from '../../model/vm/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 
+/** Checks that a volume's link to its mirror (its field `mirror`) agrees with the mirror's record. */
 function checkLink(state: ClusterState, volume: VmVolume | StoredVolume, found: string[]): void {
   const { uid, mirror: link, place } = volume;
   if (link === undefined) return;
@@ -21,9 +22,11 @@ function checkLink(state: ClusterState, volume: VmVolume | StoredVolume, found: 
   if (mirror.formerPeers?.some((one) => members.includes(one))) wrong('has a peer that must delete its image');
   if (mirror.difference?.isPending === true && link.peer?.inSync === true) wrong('is in sync with a peer that differs');
   if (mirror.sizeMib !== volume.sizeMib) wrong('has another size than its mirror');
+  // `former` is the place that a volume was copied from.
   if (volume.former !== undefined) wrong('is mirrored but was copied');
 }
 
+/** Checks all mirrored volumes, and that no two DRBD mirrors share a port or a minor number. */
 export function checkMirrors(state: ClusterState, found: string[]): void {
   for (const vm of state.vms()) for (const volume of vmVolumes(vm)) checkLink(state, volume, found);
   for (const volume of state.table('volume').all()) checkLink(state, volume, found);

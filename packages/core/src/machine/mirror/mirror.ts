@@ -9,10 +9,10 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { MirrorCommand } from './commands.ts';
-import { changeVolume, incomingEpoch, type Mirrored, mirrored } from './mirrored.ts';
+import { changeVolume, findMirrored, incomingEpoch, type Mirrored } from './mirrored.ts';
 
 /** Refuses a report that is based on an outdated view of the mirror. */
-export function outdated({ name, hostId }: { readonly name: string; readonly hostId: number }): Verdict {
+export function outdatedRefusal({ name, hostId }: { readonly name: string; readonly hostId: number }): Verdict {
   return no(ERROR_CODES.conflict, `mirror ${name} has changed since host ${hostId} looked at it`, { name, hostId });
 }
 
@@ -30,37 +30,41 @@ export function setInSync(tx: Transaction, { volume, link, place }: Mirrored, in
   else tx.event(about, 'MirrorDegraded', `${peer.host} is behind: only ${place.host} has ${volume.name}`, 'warning');
 }
 
-/** `mirrorReport`. */
+/** Applies `mirrorReport`: records the address and the problem of one of the mirror's hosts. */
 export function applyMirrorReport(tx: Transaction, command: MirrorCommand<'mirrorReport'>): Verdict {
   const { hostId, address, problem } = command;
   const mirror = tx.state.table('mirror').get(command.name);
   const before = mirror?.members.find((one) => one.hostId === hostId);
   if (mirror === undefined || before === undefined) return unchanged();
   if ((address ?? before.address) === before.address && problem === before.problem) return unchanged();
-  const news = { ...(address === undefined ? {} : { address }), ...(problem === undefined ? {} : { problem }) };
-  tx.put(withMember(mirror, hostId, ({ problem: _, ...rest }) => ({ ...rest, ...news })));
+  const reported = { ...(address === undefined ? {} : { address }), ...(problem === undefined ? {} : { problem }) };
+  tx.put(withMember(mirror, hostId, ({ problem: _, ...rest }) => ({ ...rest, ...reported })));
   return done();
 }
 
-/** `mirrorBehind`. It always raises the revision, so that no earlier `mirrorInSync` can take effect afterwards. */
+/**
+ * Applies `mirrorBehind`: marks the peer as out of sync, and grants DRBD's request (`ask`) to continue without it. It
+ * always raises the revision, so that no earlier `mirrorInSync` can take effect afterwards.
+ */
 export function applyMirrorBehind(tx: Transaction, command: MirrorCommand<'mirrorBehind'>): Verdict {
   const { hostId, ask } = command;
-  const found = mirrored(tx.state, command.name);
+  const found = findMirrored(tx.state, command.name);
   if (found?.link.peer === undefined) return unchanged();
   const isOwner = found.place.hostId === hostId;
   // A host that has lost the volume to another host must not be allowed to write on alone. The peer may only report
   // that its own image is behind.
-  if (!isOwner && (ask !== undefined || found.link.peer.hostId !== hostId)) return outdated(command);
+  if (!isOwner && (ask !== undefined || found.link.peer.hostId !== hostId)) return outdatedRefusal(command);
   tx.put({ ...found.mirror, revision: tx.index, ...(ask === undefined ? {} : { granted: ask }) });
   setInSync(tx, found, false);
   return done();
 }
 
-/** `mirrorInSync`. */
+/** Applies `mirrorInSync`: marks the peer as in sync, which also repairs a difference that a comparison has found. */
 export function applyMirrorInSync(tx: Transaction, command: MirrorCommand<'mirrorInSync'>): Verdict {
-  const found = mirrored(tx.state, command.name);
+  const found = findMirrored(tx.state, command.name);
   if (found?.link.peer?.inSync !== false) return unchanged();
-  if (found.place.hostId !== command.hostId || found.mirror.revision !== command.revision) return outdated(command);
+  if (found.place.hostId !== command.hostId || found.mirror.revision !== command.revision)
+    return outdatedRefusal(command);
   const { difference } = found.mirror;
   if (difference?.isPending === true) {
     const { isPending: _, ...repaired } = difference;
@@ -70,15 +74,19 @@ export function applyMirrorInSync(tx: Transaction, command: MirrorCommand<'mirro
   return done();
 }
 
-/** `mirrorOpened`. */
+/**
+ * Applies `mirrorOpened`: records that the VM's host may write under this epoch. The opening by the target of a live
+ * migration is kept as `incoming` until the hand-over.
+ */
 export function applyMirrorOpened(tx: Transaction, command: MirrorCommand<'mirrorOpened'>): Verdict {
   const { hostId, epoch, client } = command;
-  const found = mirrored(tx.state, command.name);
+  const found = findMirrored(tx.state, command.name);
   if (found === undefined) return unchanged();
   const { mirror, volume, vm } = found;
   const isAssigned = vm?.assignment?.hostId === hostId && vm.assignment.epoch === epoch;
   const isIncoming = incomingEpoch(found, hostId) === epoch && inForce(tx.state, 7);
-  if (!(isAssigned || isIncoming) || !volume.created || mirror.revision !== command.revision) return outdated(command);
+  if (!(isAssigned || isIncoming) || !volume.created || mirror.revision !== command.revision)
+    return outdatedRefusal(command);
   if ((mirror.engine === 'rbd') !== (client !== undefined)) {
     return no(ERROR_CODES.refused, `only a mirror in Ceph has a client, and it must have one`, { name: mirror.name });
   }
@@ -93,10 +101,13 @@ export function applyMirrorOpened(tx: Transaction, command: MirrorCommand<'mirro
 }
 
 /** The hosts that must still delete something of a mirror without a volume. Any host can delete an image in Ceph. */
-export function removers(state: ClusterState, { members, engine, pool, formerPeers = [] }: Mirror): readonly number[] {
+export function hostsToCleanUp(
+  state: ClusterState,
+  { members, engine, pool, formerPeers = [] }: Mirror,
+): readonly number[] {
   const keeping = members.flatMap(({ hostId, removed }) => (removed === true ? [] : hostId));
-  const left = [...keeping, ...formerPeers].filter((hostId) => state.host(hostId) !== undefined);
-  if (left.length > 0 || engine === 'drbd') return left;
+  const remaining = [...keeping, ...formerPeers].filter((hostId) => state.host(hostId) !== undefined);
+  if (remaining.length > 0 || engine === 'drbd') return remaining;
   return [...state.hosts()].filter((host) => poolEngine(host, pool) === 'rbd').map(({ id }) => id);
 }
 
@@ -108,13 +119,14 @@ export function applyMirrorRemoved(tx: Transaction, command: MirrorCommand<'mirr
   const { hostId, name } = command;
   const mirror = tx.state.table('mirror').get(name);
   if (mirror === undefined) return unchanged();
-  const isInUse = mirrored(tx.state, name) !== undefined;
-  const hosts = removers(tx.state, mirror);
+  const isInUse = findMirrored(tx.state, name) !== undefined;
+  const hosts = hostsToCleanUp(tx.state, mirror);
+  // A former peer has deleted its old image, but the mirror is still in use or other hosts have images left.
   if (mirror.formerPeers?.includes(hostId) === true && (isInUse || hosts.length > 1)) {
     tx.put({ ...mirror, formerPeers: mirror.formerPeers.filter((one) => one !== hostId) });
     return done();
   }
-  if (isInUse) return outdated(command);
+  if (isInUse) return outdatedRefusal(command);
   if (hosts.length > 0 && !hosts.includes(hostId)) return unchanged();
   if (mirror.engine === 'rbd' || hosts.length <= 1) tx.delete(mirror);
   else tx.put(withMember(mirror, hostId, (one) => ({ ...one, removed: true })));

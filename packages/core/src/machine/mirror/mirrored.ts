@@ -14,7 +14,9 @@ import { volumeOf } from '../volume/volume-of.ts';
 export interface Mirrored {
   readonly mirror: Mirror;
   readonly volume: VmVolume | StoredVolume;
+  /** The volume's own field `mirror`, which names the mirror and its peer. */
   readonly link: VolumeMirror;
+  /** The host that has the volume. */
   readonly place: VolumePlace;
   readonly vm: Vm | undefined;
   /** Whether a snapshot of the volume is still pending. */
@@ -22,7 +24,7 @@ export interface Mirrored {
 }
 
 /** The mirror with this name; undefined when it does not exist or its volume no longer refers to it. */
-export function mirrored(state: ClusterState, name: string): Mirrored | undefined {
+export function findMirrored(state: ClusterState, name: string): Mirrored | undefined {
   const mirror = state.table('mirror').get(name);
   const found = mirror === undefined ? undefined : volumeOf(state, mirror.volume);
   if (mirror === undefined || found === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Creates mirrors: chooses the peer, and allocates the port and the minor number. */
+/**
+ * Creates mirrors. For DRBD, it chooses the peer (the host for the second image), and allocates the TCP port and the
+ * device's minor number.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostZone } from '../../model/host/host.ts';
@@ -29,6 +32,7 @@ type Volume = VmVolume | StoredVolume;
 
 /** The address of a host for DRBD when it has no storage network: its first announced address, IPv4 before IPv6. */
 export function announcedAddress({ addresses }: Host): string | undefined {
+  // The addresses have the form `/ip4/192.0.2.1/...`. Loopback addresses are of no use.
   const all = addresses.flatMap((one) => /^\/ip[46]\/([^/]+)\//.exec(one)?.[1] ?? []);
   const usable = all.filter((one) => mirrorAddressSchema.safeParse(one).success && !/^(?:127\.|::1$)/.test(one));
   return usable.find((one) => !one.includes(':')) ?? usable[0];
@@ -95,17 +99,24 @@ export type Pairing = { readonly peer: Host; readonly port: number } | { readonl
 export function choosePairing(
   state: ClusterState,
   volume: Pick<Volume, 'uid' | 'pool' | 'sizeMib' | 'mirror'>,
-  present: Vm | undefined,
+  currentVm: Vm | undefined,
   owner: Host,
 ): Pairing {
   const { uid, pool, sizeMib } = volume;
-  const vm = present ?? futureVm(state, uid);
+  const vm = currentVm ?? futureVm(state, uid);
   const next = nextPeerOf(state, volume);
-  const common = next ?? commonPeer(state, vm);
-  const [peer] = rankPeers(state, common === undefined ? uncordonedHosts(state) : [common], volume, vm, owner);
+  const requiredPeer = next ?? commonPeer(state, vm);
+  const [peer] = rankPeers(
+    state,
+    requiredPeer === undefined ? uncordonedHosts(state) : [requiredPeer],
+    volume,
+    vm,
+    owner,
+  );
   if (peer === undefined) {
     const who =
-      next?.name ?? (common === undefined ? 'a second host' : `${common.name}, the peer of the VM's other volumes,`);
+      next?.name ??
+      (requiredPeer === undefined ? 'a second host' : `${requiredPeer.name}, the peer of the VM's other volumes,`);
     return { problem: `${who} must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}` };
   }
   // A former peer must first delete its old image, because DRBD cannot tell what that image lacks.
@@ -137,12 +148,15 @@ export function needsPairing(state: ClusterState, volume: Volume, host: Host): b
   return state.host(mirror.peer.hostId) === undefined || nextPeerOf(state, volume) !== undefined;
 }
 
-function member(host: Host): Mirror['members'][number] {
+function newMember(host: Host): Mirror['members'][number] {
   const address = announcedAddress(host);
   return { hostId: host.id, epoch: 0, ...(address === undefined ? {} : { address }) };
 }
 
-/** `mirrorPair`. */
+/**
+ * Applies `mirrorPair`: creates the mirror of a volume, or gives its DRBD mirror a new peer. `rbd` is Ceph, which needs
+ * no peer.
+ */
 export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorPair'>, { cluster }: Entry): Verdict {
   const { state } = tx;
   const found = volumeOf(state, command.volume);
@@ -161,14 +175,14 @@ export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorP
   const pairing = choosePairing(state, found.volume, found.vm, owner);
   if ('problem' in pairing) return no(ERROR_CODES.refused, `volume ${uid} has no peer: ${pairing.problem}`, { uid });
   const { peer, port } = pairing;
-  const members = before?.members.map((one) => (one.hostId === owner.id ? one : member(peer)));
+  const members = before?.members.map((one) => (one.hostId === owner.id ? one : newMember(peer)));
   const drbd = { minor: before?.drbd?.minor ?? freeMinor(state), port, pairedAt: tx.index };
   const { nextPeer: _next, formerPeers: earlier = [], ...kept } = before ?? {};
   const formerPeers = [...earlier, found.volume.mirror?.peer?.hostId ?? 0].filter((id) => state.host(id) !== undefined);
   tx.put({
     ...kept,
     ...fields,
-    members: members ?? [member(owner), member(peer)],
+    members: members ?? [newMember(owner), newMember(peer)],
     drbd,
     ...(formerPeers.length > 0 && { formerPeers }),
     modifiedIndex: tx.index,

@@ -1,6 +1,6 @@
 /**
- * Applies a user's request to give the DRBD volumes of a VM another peer. This only records the request. The volumes'
- * host carries it out.
+ * Applies a user's request to give the DRBD volumes of a VM another peer, the host with their second images. This only
+ * records the request. The volumes' host carries it out.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -13,9 +13,10 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { awaitsContent } from './awaited.ts';
 import type { MirrorCommand } from './commands.ts';
-import { type Mirrored, mirrored } from './mirrored.ts';
+import { findMirrored, type Mirrored } from './mirrored.ts';
 import { rankPeers, uncordonedHosts } from './pair.ts';
 
+/** Why the peer of a volume cannot be replaced now, or undefined if it can. */
 function problemOf(state: ClusterState, { volume, vm, mirror, place }: Mirrored): string | undefined {
   if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
   if (vm?.moving !== undefined) return `VM ${vm.name} is moving: try again when it has arrived`;
@@ -36,13 +37,13 @@ function choosePeer(
   vm: Vm | undefined,
   owner: Host,
 ): Host | string {
-  let left = hosts;
+  let candidates = hosts;
   for (const pool of new Set(all.map(({ volume }) => volume.pool))) {
     const sizeMib = all.reduce((sum, { volume }) => sum + (volume.pool === pool ? volume.sizeMib : 0), 0);
-    left = rankPeers(state, left, { pool, sizeMib }, vm, owner);
-    if (left.length === 0) return `must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}`;
+    candidates = rankPeers(state, candidates, { pool, sizeMib }, vm, owner);
+    if (candidates.length === 0) return `must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}`;
   }
-  return left[0] ?? 'must be up';
+  return candidates[0] ?? 'must be up';
 }
 
 /** Applies `volumeReplacePeer`. Naming the current peer withdraws a request that has not been carried out yet. */
@@ -59,7 +60,7 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
   if (host !== undefined && named === undefined)
     return notFound('host', host, '`n3xctl host list` shows those that do');
   const all = (vm === undefined ? [volume] : vmVolumes(vm)).flatMap(({ mirror }) =>
-    mirror?.peer === undefined ? [] : (mirrored(state, mirror.name) ?? []),
+    mirror?.peer === undefined ? [] : (findMirrored(state, mirror.name) ?? []),
   );
   const problem = all.map((one) => problemOf(state, one)).find(Boolean);
   const owner = state.host(volume.place?.hostId);

@@ -19,18 +19,18 @@ export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, vol
   const { place, mirror: link } = volume;
   const mirror = tx.state.table('mirror').get(link?.name);
   assert(place !== undefined && link !== undefined && mirror !== undefined, `${volume.uid} has a mirror`);
-  const isShared = link.engine === 'rbd';
-  tx.put({ ...mirror, revision: tx.index, ...(isShared ? { members: [{ hostId: host.id, epoch: 0 }] } : {}) });
+  const isCeph = link.engine === 'rbd';
+  tx.put({ ...mirror, revision: tx.index, ...(isCeph ? { members: [{ hostId: host.id, epoch: 0 }] } : {}) });
   const message = `${host.name} takes ${volume.name} over from ${place.host}, without a copy`;
   tx.event({ kind: 'volume', name: volume.uid }, 'TakenOver', message);
   const peer = { hostId: place.hostId, host: place.host, inSync: true };
-  const next: VolumeMirror = isShared ? link : { ...link, peer };
+  const next: VolumeMirror = isCeph ? link : { ...link, peer };
   return { ...volume, place: { hostId: host.id, host: host.name, since: tx.index }, mirror: next };
 }
 
 /** Whether the receiver of the live migration with this index has opened the mirror of a volume, and the log knows that. */
-export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, move: number): boolean {
-  return state.table('mirror').get(mirror?.name)?.incoming?.epoch === move;
+export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, moveIndex: number): boolean {
+  return state.table('mirror').get(mirror?.name)?.incoming?.epoch === moveIndex;
 }
 
 /**
@@ -73,7 +73,10 @@ export function finishMirroredDeletions(tx: Transaction, host: Host): void {
   for (const volume of due.sort((a, b) => (a.uid < b.uid ? -1 : 1))) tx.delete(volume);
 }
 
-/** `volumeMove` of a mirrored volume without a VM. It is done immediately, also when the former place is lost. */
+/**
+ * Applies `volumeMove` to a mirrored volume without a VM. The move is done immediately, even if the volume's host is
+ * lost.
+ */
 export function moveMirrored(tx: Transaction, volume: StoredVolume, link: VolumeMirror, hostName: string): Verdict {
   const { uid, pool } = volume;
   const host = tx.state.hostByName(hostName);

@@ -19,7 +19,7 @@ import {
 import { isNameable, parentFeature } from '../../model/placement/cpu-features.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/placement/cpu-names.ts';
 import { hardwareOf } from '../../model/vm/hardware-revision.ts';
-import { BASIC_HYPER_V, furtherHyperV, isEnlightenment, withPrerequisites } from '../../model/vm/hyper-v.ts';
+import { additionalHyperV, BASIC_HYPER_V, isEnlightenment, withPrerequisites } from '../../model/vm/hyper-v.ts';
 import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isMovable, vendorOf } from './obstacles.ts';
@@ -51,7 +51,7 @@ function hasAvx2(processor: Processor): boolean {
 }
 
 /** The processors to which a guest should be able to move, each kind once. */
-function peersOf(state: ClusterState, vm: Vm, own: Processor): Processor[] {
+function targetProcessors(state: ClusterState, vm: Vm, own: Processor): Processor[] {
   const { placement, cpu } = vm.spec;
   if (placement.host !== undefined || !isMovable(state, vm)) return [];
   const labels = Object.entries(placement.requireLabels);
@@ -62,6 +62,8 @@ function peersOf(state: ClusterState, vm: Vm, own: Processor): Processor[] {
     if (labels.every(([key, value]) => hostLabels(host)[key] === value))
       kinds.set(JSON.stringify(processor), processor);
   }
+  // A processor must be able to offer the CPU that the spec names. If it names none, a processor without AVX2 is
+  // ignored where this host has AVX2.
   return [...kinds.values()].filter((peer) =>
     cpu === undefined ? hasAvx2(peer) || !hasAvx2(own) : cpuProblem(peer, cpu) === undefined,
   );
@@ -90,8 +92,10 @@ function sharedFeatures(own: Processor, peers: readonly Processor[]): string[] {
 function sharedCpu({ spec }: Vm, own: Processor, peers: readonly Processor[]): Cpu {
   const shared = sharedFeatures(own, peers);
   const hidden = [...CPU_FEATURES.unpack(own.features)].filter((flag) => !shared.includes(flag));
-  const isOneType = peers.every(({ id }) => id === own.id);
-  if (isOneType && hidden.every((flag) => isNameable(flag, spec))) return { features: shared };
+  const areAllSameType = peers.every(({ id }) => id === own.id);
+  // The host's own processor can be used if all hosts have its type, and QEMU can be told to hide each feature that
+  // some host lacks.
+  if (areAllSameType && hidden.every((flag) => isNameable(flag, spec))) return { features: shared };
   return {
     model: sharedModel(own, peers) ?? PLAIN_MODEL,
     features: shared.filter((flag) => isNameable(flag, spec) && !ONLY_WITH_HOST.test(parentFeature(flag))),
@@ -106,8 +110,9 @@ function chosenCpu({ spec }: Vm, choice: CpuChoice, own: Processor, peers: reado
   const further = sharedFeatures(own, peers).filter(
     (flag) => WITH_ANY_MODEL.includes(flag) || (needed.includes(parentFeature(flag)) && isNameable(flag, spec)),
   );
-  // The meaning of a name without a version depends on the machine type.
+  // The meaning of a model's name without a version depends on the machine type, so use version 1 if there is one.
   const exact = CPU_MODELS.unpack(own.allModels).has(`${model}-v1`) ? `${model}-v1` : model;
+  // A level such as x86-64-v2 is the plain model with further features.
   return { model: CPU_LEVELS.has(model) ? PLAIN_MODEL : exact, features: [...needed, ...further] };
 }
 
@@ -115,9 +120,13 @@ function isWindows({ spec }: Vm): boolean {
   return bootOf(spec.source)?.os === 'windows';
 }
 
-/** Returns the packed enlightenments of a guest, or undefined if it keeps those of its runner. */
+/**
+ * Returns the packed enlightenments of a guest, or undefined if it keeps those of its runner. `on` and `off` are the
+ * flags that its spec turns on and off. From hardware revision 2 on, Windows gets further ones if all `hosts` offer
+ * them.
+ */
 function hyperVOf(vm: Vm, { on, off }: CpuChoice, features: readonly string[], hosts: readonly Processor[]) {
-  const further = isWindows(vm) && hardwareOf(vm) >= 2 ? furtherHyperV(new Set(features)) : [];
+  const further = isWindows(vm) && hardwareOf(vm) >= 2 ? additionalHyperV(new Set(features)) : [];
   const offered = further.filter((flag) =>
     withPrerequisites(flag).every((one) => hosts.every((host) => offersFlag(host, one))),
   );
@@ -138,11 +147,13 @@ export function bootStateOn(state: ClusterState, vm: Vm, own: Processor): BootSt
   const { cpu, source } = vm.spec;
   // Without KVM, the runner of a guest from Nix has its own model.
   if (own.id === EMULATED && cpu === undefined && bootOf(source) === undefined) return { processor: own.id };
-  const all = peersOf(state, vm, own);
+  const all = targetProcessors(state, vm, own);
   if (own.features === undefined) return byModels(own, all);
   const peers = all.filter(({ features }) => features !== undefined);
   const choice = parseCpu(cpu ?? HOST_MODEL);
   const { model, features } = cpu === undefined ? sharedCpu(vm, own, peers) : chosenCpu(vm, choice, own, peers);
+  // With control-flow enforcement (CET), Windows may hang once it starts Hyper-V. So hide that unless the spec asks for
+  // it.
   const harmful = isWindows(vm) && hardwareOf(vm) >= 2 ? CET.filter((flag) => !choice.on.includes(flag)) : [];
   const without = [...harmful, ...choice.off.filter((flag) => !isEnlightenment(flag))];
   const kept = features.filter((flag) => !without.includes(flag) && !without.includes(parentFeature(flag)));

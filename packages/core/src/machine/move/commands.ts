@@ -1,6 +1,9 @@
-/** Commands that move VMs between hosts. */
+/**
+ * Schemas of the commands that move VMs between hosts. A move is identified by `index`, the log index at which it
+ * began. In reports, `hostId` is the reporting host.
+ */
 import { z } from 'zod';
-import { liveProgressSchema, MOVE_WISHES } from '../../model/move/live.ts';
+import { liveProgressSchema, MOVE_OPTIONS } from '../../model/move/live.ts';
 import { moveCauseSchema, TOGETHER_MAX } from '../../model/move/move.ts';
 import { weighingSchema } from '../../model/placement/weighing.ts';
 import { since } from '../../model/since.ts';
@@ -17,7 +20,6 @@ const plannedMoveSchema = z.strictObject({ name: vmNameSchema, uid, epoch, targe
 /** A host, and the move that it reports on. */
 const OF_MOVE = { hostId, name: vmNameSchema, uid, index: z.int() } as const;
 
-/** Commands that move VMs between hosts. */
 export const MOVE_COMMANDS = [
   /** Starts to move a VM off its host. Has no effect if the VM no longer has the assignment from `epoch`. */
   z.strictObject({
@@ -31,7 +33,8 @@ export const MOVE_COMMANDS = [
     ifModifiedIndex: z.int().optional(),
     /** The comparison of hosts that led to the target; absent when a user named the target. */
     weighing: weighingSchema.optional(),
-    ...MOVE_WISHES,
+    // The user's options: live or offline, and the bandwidth.
+    ...MOVE_OPTIONS,
   }),
   /** Moves VMs with an affinity to each other off their host together: all of them or none. */
   z.strictObject({
@@ -42,7 +45,7 @@ export const MOVE_COMMANDS = [
       .array(z.strictObject({ name: vmNameSchema, uid, epoch, weighing: weighingSchema.optional() }))
       .min(2)
       .max(TOGETHER_MAX),
-    ...MOVE_WISHES,
+    ...MOVE_OPTIONS,
   }),
   /** The target of a move has built the VM, or failed to. `index` is the index at which the move began. */
   z.strictObject({
@@ -71,6 +74,7 @@ export const MOVE_COMMANDS = [
   z.strictObject({
     type: z.literal('vmArrived'),
     ...OF_MOVE,
+    /** How long the guest was paused. */
     pauseMs: z.int().min(0).optional(),
     isLost: z.literal(true).optional(),
   }),
@@ -96,7 +100,7 @@ export const MOVE_COMMANDS = [
     name: vmNameSchema,
     uid,
     index: z.int(),
-    /** Each volume with the epoch stamped next to it. */
+    /** Each volume with the epoch of its last writer, as recorded next to its data. */
     volumes: z.array(z.strictObject({ uid: volumeUidSchema, epoch: z.int().min(0) })).max(16),
     failure: z.string().max(256).optional(),
   }),

@@ -1,7 +1,7 @@
 /**
- * Copying the data of a moving VM. The target copies it once nothing else of the VM is left on its host. One entry then
- * confirms that all copies are complete and hands the VM and its volumes to the target together. Until then they stay
- * where they were.
+ * Applies the commands of the step `copy` of a move. The target copies the VM's volumes once nothing else of the VM is
+ * left on its host. One entry then confirms that all copies are complete, and hands the VM and its volumes to the
+ * target together. Until then they stay where they were.
  */
 import { assert } from '../../base/assert.ts';
 import { type Move, withoutMove } from '../../model/move/move.ts';
@@ -39,7 +39,7 @@ export function startCopying(tx: Transaction, vm: Vm, move: Move, targetId: numb
   return done();
 }
 
-/** `vmMoveCopying`. */
+/** Applies `vmMoveCopying`: records the progress of the copy. */
 export function applyVmMoveCopying(tx: Transaction, command: MoveCommand<'vmMoveCopying'>): Verdict {
   const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
@@ -53,7 +53,10 @@ export function applyVmMoveCopying(tx: Transaction, command: MoveCommand<'vmMove
   return done();
 }
 
-/** `vmMoveCopied`. */
+/**
+ * Applies `vmMoveCopied`: gives the VM and its volumes to the target. Cancels the move if the copy has failed or is
+ * outdated, or if the VM no longer fits.
+ */
 export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveCopied'>, { cluster }: Entry): Verdict {
   const found = findMove(tx.state, command);
   // The move was cancelled in the meantime, so the copies are useless.
@@ -62,14 +65,15 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
   if (move.targetId !== command.hostId || move.step !== 'copy') return unchanged();
   const target = tx.state.host(command.hostId);
   if (target === undefined) return notFound('host', String(command.hostId), 'it is no member');
-  const stay = (message: string): Verdict => {
+  const cancelMove = (message: string): Verdict => {
     const moveFailure = { hostId: target.id, message: message.slice(0, 256), atMs: tx.atMs };
     giveUp(tx, { ...vm, moveFailure }, message);
     return done();
   };
-  if (command.failure !== undefined) return stay(`${target.name} cannot copy its data: ${command.failure}`);
+  if (command.failure !== undefined) return cancelMove(`${target.name} cannot copy its data: ${command.failure}`);
   const epochs = new Map(command.volumes.map(({ uid, epoch }) => [uid, epoch]));
   const copied = new Set(volumesToCopy(vm, target.id).map(({ uid }) => uid));
+  // `writer` is the epoch of a volume's last writer. The copy must be at least that new.
   for (const { uid, name, writer } of vmVolumes(vm)) {
     const epoch = epochs.get(uid);
     if (!copied.has(uid) || (epoch !== undefined && epoch >= writer)) continue;
@@ -79,11 +83,13 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
         : `was copied at epoch ${epoch}, but its newest data is from epoch ${writer}`;
     // A retry would give the same result: the data on the host is older than expected, for example after a disk was
     // restored.
-    return stay(`volume ${name} (${uid}) ${what}`);
+    return cancelMove(`volume ${name} (${uid}) ${what}`);
   }
   // Check that the VM still fits on the target before handing it over.
   const misfit = unfit(vm, target, misfits(vm, target, loadsWithout(tx.state, vm)));
-  if (misfit?.ok === false) return stay(misfit.error.message);
+  if (misfit?.ok === false) return cancelMove(misfit.error.message);
+  // `move` is the index at which the move began. Each volume's `former` place keeps the old copy until the VM has run
+  // with the new one.
   const place = { hostId: target.id, host: target.name, since: tx.index, move: move.index };
   const volumes = vmVolumes(vm).map((volume): VmVolume => {
     if (!copied.has(volume.uid) || volume.place === undefined) return volume;
@@ -93,13 +99,13 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const rest = unsettleVolumes({ ...withoutMove(vm), volumes });
-  const free = tx.putVmStatus({ ...rest, assignment: null }, { ...vm.status, phase });
-  const assigned = assign(tx, cluster, free, target, `, off ${from}, with its data`, {
+  const unassigned = tx.putVmStatus({ ...rest, assignment: null }, { ...vm.status, phase });
+  const assigned = assign(tx, cluster, unassigned, target, `, off ${from}, with its data`, {
     maker: 'move',
     cause: move.cause,
     weighing: move.weighing,
   });
   assert(assigned.ok, `${target.name} takes ${vm.name}, since it was found to fit`);
-  warnOfEndedReplicas(tx, vm, free);
+  warnOfEndedReplicas(tx, vm, unassigned);
   return assigned;
 }

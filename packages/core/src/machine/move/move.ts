@@ -1,6 +1,9 @@
 /**
  * Applies the commands that move VMs between hosts. The target reserves capacity from the beginning. The assignment
  * changes only when the old host confirms that nothing of the VM is left on it.
+ *
+ * An offline move has the steps `prepare` (the target builds the VM), `leave` (its host stops and removes it) and
+ * `copy` (the target copies its volumes). A "parked" VM has data on a host, but no assignment.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -8,25 +11,25 @@ import type { Cluster } from '../../model/cluster/cluster.ts';
 import { isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
 import { liveText } from '../../model/move/live-text.ts';
-import { displacedBy, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
+import { type Move, type MoveCause, moveOf, moveTargetId, preemptedBy, withoutMove } from '../../model/move/move.ts';
 import { type Vm, withoutProcess } from '../../model/vm/vm.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
-import { spareBlocker, sparesSets } from '../set/spare.ts';
+import { respectsSetLimits, spareBlocker } from '../set/spare.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withoutHome } from '../vm/data-places.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, findMove, giveUp, loadsWithout, whyMustStay } from './moving.ts';
 import { atItsData, isParked, unparked } from './parked.ts';
-import { failingHosts, withStartOwed } from './starts.ts';
+import { failingHosts, withStartAwaited } from './starts.ts';
 import { beginStream, failLive, moveMode } from './stream.ts';
 
 const CAUSE_TEXTS: Readonly<Record<MoveCause, string>> = {
@@ -50,11 +53,12 @@ function drainRefusal(state: ClusterState, vm: Vm, host: Host, cause: MoveCause)
 }
 
 /**
- * Marks a move as part of a group that moves together. With `judge`, the move is only checked, against the resource
- * usage that `judge` returns: without the VMs that leave, and with the others on their new host. Once all moves have
- * passed, each is begun with `judged`.
+ * Marks a move as part of a group, whose moves begin in two passes.
+ * - `{ judge }`: only check the move. `judge` returns the resource usage as if the group had left, and its other VMs
+ *   were on the target.
+ * - `'judged'`: all moves have passed that check, so begin this one.
  */
-export type Together = { readonly judge: (vm: Vm) => Loads } | 'judged';
+export type GroupPass = { readonly judge: (vm: Vm) => Loads } | 'judged';
 
 type MoveRequest = Omit<MoveCommand<'vmMove'>, 'type'>;
 
@@ -63,6 +67,7 @@ function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdi
   if (vm.moving === undefined) return undefined;
   const { name, targetId } = command;
   const { live } = moveOf(vm) ?? {};
+  // `way` is the mode that the user asks for, live or offline. `only` marks a move that must not fall back to offline.
   const isSameMode = command.way === undefined || (command.way === 'live' ? live?.only === true : live === undefined);
   if (live !== undefined && (command.mibPerSecond ?? live.mibPerSecond) !== live.mibPerSecond) {
     return refused(
@@ -72,7 +77,7 @@ function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdi
   }
   if (targetId !== undefined && moveTargetId(vm) === targetId && isSameMode) return unchanged({ hostId: targetId });
   const moves = vm.moving.cause === 'outgrown' ? 'leaves it' : `moves to ${hostNameOf(state, moveTargetId(vm))}`;
-  const what = displacedBy(vm) === undefined ? moves : 'is being preempted';
+  const what = preemptedBy(vm) === undefined ? moves : 'is being preempted';
   const canCancel = vm.moving.cause === 'migrate';
   return refused(
     vm,
@@ -86,7 +91,7 @@ function sourceRefusal(
   vm: Vm,
   source: Host,
   cause: MoveCause,
-  together?: Together,
+  together?: GroupPass,
 ): Verdict | undefined {
   const stays = whyMustStay(state, vm, cause);
   if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);
@@ -95,9 +100,10 @@ function sourceRefusal(
   }
   // For a group, the caller checks the limits of drains and sets.
   if (together !== undefined) return undefined;
-  const full = drainRefusal(state, vm, source, cause);
-  if (full !== undefined) return full;
-  const blocker = sparesSets(cause) ? spareBlocker(state, [vm]) : undefined;
+  const drainLimit = drainRefusal(state, vm, source, cause);
+  if (drainLimit !== undefined) return drainLimit;
+  // Drains and rebalancing respect the `maxUnavailable` of sets.
+  const blocker = respectsSetLimits(cause) ? spareBlocker(state, [vm]) : undefined;
   return blocker === undefined ? undefined : refused(vm, `waits: ${blocker.message}`);
 }
 
@@ -115,7 +121,7 @@ function targetRefusal(
   vm: Vm,
   target: Host,
   cause: MoveCause,
-  together?: Together,
+  together?: GroupPass,
 ): Verdict | undefined {
   const { name } = vm;
   if (target.id === vm.assignment?.hostId) return refused(vm, `is on ${target.name} already`);
@@ -123,16 +129,16 @@ function targetRefusal(
   if (failing !== undefined) return refused(vm, `waits: ${failing}`);
   if (together === 'judged') return undefined;
   const against = misfits(vm, target, together === undefined ? loadsWithout(state, vm) : together.judge(vm));
-  const isBound = cause === 'migrate' && against.some(({ rule }) => rule === 'near');
-  const along = isBound
+  const hasAffinity = cause === 'migrate' && against.some(({ rule }) => rule === 'near');
+  const togetherAdvice = hasAffinity
     ? `; to move it with the VMs that it must be near, run \`n3xctl vm migrate ${name} --together\``
     : '';
-  const hint = `\`n3xctl vm explain ${name}\` shows where it fits${along}`;
+  const hint = `\`n3xctl vm explain ${name}\` shows where it fits${togetherAdvice}`;
   return unfit(vm, target, against, hint);
 }
 
 /** Starts one move, or returns the reason why it cannot start. */
-export function beginMove(tx: Transaction, command: MoveRequest, together?: Together): Verdict {
+export function beginMove(tx: Transaction, command: MoveRequest, together?: GroupPass): Verdict {
   const { state } = tx;
   const { name, uid, epoch, cause, targetId } = command;
   const found = state.vm(name);
@@ -153,6 +159,7 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Toge
     sourceRefusal(state, vm, source, cause, together) ??
     (target === undefined ? noTargetRefusal(vm, targetId) : targetRefusal(state, vm, target, cause, together));
   if (answer !== undefined) return answer;
+  // `only` is set here if the move must be live, but cannot be. `whyCold` says why it would be offline.
   const { only, ...mode } = moveMode(state, vm, [source, target], command);
   if (only === true) return refused(vm, `cannot migrate live, because ${mode.whyCold}`);
   if (together !== undefined && together !== 'judged') return done();
@@ -197,21 +204,25 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const to = move.targetId === undefined ? '' : ` to ${hostNameOf(tx.state, move.targetId)}`;
   const message = `moves off ${from}${to} ${CAUSE_TEXTS[move.cause]}`;
-  // The host now deletes the adopted files. If the move is cancelled after that, it must build the VM like any other.
+  // The host now deletes the files of an adopted VM. If the move is cancelled after that, the host must build the VM
+  // like any other.
   const { adoptedAt: _, ...ordinary } = vm;
-  const owed = withStartOwed(tx.state, inForce(tx.state, 8) ? ordinary : vm, move);
-  tx.putVmStatus({ ...owed, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
+  const awaitingStart = withStartAwaited(tx.state, inForce(tx.state, 8) ? ordinary : vm, move);
+  tx.putVmStatus({ ...awaitingStart, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
   tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }
 
-/** `vmMove`. */
+/** Applies `vmMove`. */
 export function applyVmMove(tx: Transaction, command: MoveCommand<'vmMove'>): Verdict {
   const vm = tx.state.vm(command.name);
-  const late = vm === undefined ? undefined : overtaken('VM', vm, command.ifModifiedIndex);
-  return late ?? beginMove(tx, command);
+  const conflict = vm === undefined ? undefined : staleRequestRefusal('VM', vm, command.ifModifiedIndex);
+  return conflict ?? beginMove(tx, command);
 }
 
-/** `clusterRebalance`. Skips VMs that have moved since, and moves that no longer fit. Reports the first reason. */
+/**
+ * Applies `clusterRebalance`. Skips VMs that have moved since, and moves that no longer fit. The result counts the
+ * moves that have begun (`moved`) and the skipped ones (`left`), and gives the first reason.
+ */
 export function applyClusterRebalance(tx: Transaction, command: MoveCommand<'clusterRebalance'>): Verdict {
   let moved = 0;
   let left = 0;
@@ -229,7 +240,10 @@ export function applyClusterRebalance(tx: Transaction, command: MoveCommand<'clu
   return done({ moved, left, ...(reason?.ok === false ? { reason: reason.error.message } : {}) });
 }
 
-/** `vmMoveBuilt`. */
+/**
+ * Applies `vmMoveBuilt`. The VM now leaves its host or begins its live migration, unless the build has failed or
+ * something now keeps it on its host.
+ */
 export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBuilt'>): Verdict {
   const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
@@ -241,13 +255,13 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
     giveUp(tx, { ...vm, moveFailure }, message);
     return done();
   }
-  // Another member may have failed during the build. Members whose targets still build count as available:
-  // this check runs for each of them later.
-  const lacks = sparesSets(move.cause) ? spareBlocker(tx.state, [vm], () => false) : undefined;
+  // Check the VM's set again, because another member may have failed during the build. Members whose targets still
+  // build count as available: this check runs for each of them later.
+  const setBlocker = respectsSetLimits(move.cause) ? spareBlocker(tx.state, [vm], () => false) : undefined;
   // The move may have begun before the cluster recorded where VMs keep data (`dataPlaces`), so check that now.
-  const bound = vm.dataPlaces && boundText(vm);
+  const bound = vm.dataPlaces && hostBoundText(vm);
   const against =
-    (bound && `it ${bound}`) ?? lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
+    (bound && `it ${bound}`) ?? setBlocker?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
   if (against !== undefined) {
     giveUp(tx, vm, against);
     return done();
@@ -257,7 +271,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   return done();
 }
 
-/** `vmMoveCancel`. */
+/** Applies `vmMoveCancel`. */
 export function applyVmMoveCancel(tx: Transaction, command: MoveCommand<'vmMoveCancel'>): Verdict {
   const found = findMove(tx.state, command);
   // The move is complete, or was cancelled before.
@@ -279,14 +293,14 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   }
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const waits = vm.power === 'running';
-  const preemptor = displacedBy(vm);
+  const preemptor = preemptedBy(vm);
   const status = withoutProcess(vm.status);
   const phase = waits ? 'pending' : 'stopped';
-  const off = `${preemptor === undefined ? `left ${from}` : `was preempted for ${preemptor} on ${from}`}`;
+  const departureText = `${preemptor === undefined ? `left ${from}` : `was preempted for ${preemptor} on ${from}`}`;
   const isOutgrown = vm.moving?.cause === 'outgrown';
-  const message = `${off}${isOutgrown ? ', where it has no room' : ''}${waits ? ', and waits for a host' : ''}`;
+  const message = `${departureText}${isOutgrown ? ', where it has no room' : ''}${waits ? ', and waits for a host' : ''}`;
   const reason = isOutgrown ? 'Outgrown' : preemptor === undefined ? 'Moving' : 'Preempted';
-  const free = tx.putVmStatus(
+  const unassigned = tx.putVmStatus(
     { ...unsettleVolumes(withoutHome(withoutMove(vm))), assignment: null },
     { ...status, phase, reason, message },
   );
@@ -296,7 +310,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
     tx.event(aboutVm(vm.name), preemptor === undefined ? 'Moved' : 'Displaced', message);
     return done();
   }
-  const verdict = assign(tx, cluster, free, target, `, off ${from}`, {
+  const verdict = assign(tx, cluster, unassigned, target, `, off ${from}`, {
     maker: 'move',
     cause: move?.cause,
     weighing: move?.weighing,
@@ -306,7 +320,7 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   tx.event(
     aboutVm(vm.name),
     'TargetLost',
-    `${off}, and ${target.name} does not take it any more: ${verdict.error.message}`,
+    `${departureText}, and ${target.name} does not take it any more: ${verdict.error.message}`,
     'warning',
   );
   return done();

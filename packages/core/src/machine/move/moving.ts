@@ -6,7 +6,7 @@ import { type Host, hostZone } from '../../model/host/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
@@ -18,7 +18,10 @@ import { unsettleVolumes } from '../volume/volumes.ts';
 import { liveObstacle } from './obstacles.ts';
 import { dataHostIds, isParked } from './parked.ts';
 
-/** Why a VM must not be moved for this cause, as text to follow its name; undefined when it may. */
+/**
+ * Why a VM must not be moved for this cause: a reason for its status, and a message to follow its name. Undefined when
+ * it may move.
+ */
 export function whyMustStay(
   state: ClusterState,
   vm: Vm,
@@ -39,13 +42,15 @@ export function whyMustStay(
   }
   if (changingPool(state, vm) !== undefined)
     return { reason: 'HasData', message: 'has a volume that moves to another pool, and can move when that is done' };
+  // `dataPlaces` lists where a VM keeps data outside its volumes. Older command formats lack it, so any flake may have
+  // such data.
   if (vm.dataPlaces === undefined && vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
     return {
       reason: 'HasData',
       message: 'is built from its own flake, which may keep data on its host: upgrade all hosts',
     };
   }
-  const bound = vm.dataPlaces && boundText(vm);
+  const bound = vm.dataPlaces && hostBoundText(vm);
   if (bound !== undefined) return { reason: 'HasData', message: bound };
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
     return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
@@ -65,6 +70,7 @@ export function whyMustStay(
 
 /** Resource usage without this VM, on both its current host and its move target. */
 export function loadsWithout(state: ClusterState, vm: Vm, loads: Loads = state.indexes): Loads {
+  // A parked VM (one without a stored assignment) only appears to be assigned, and uses no resources.
   if (isParked(state, vm) && vm.assignment !== null) return loads;
   const place = (hostId: number) => {
     const host = state.host(hostId);

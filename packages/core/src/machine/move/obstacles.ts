@@ -51,6 +51,7 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
     return `its UEFI variables are on a mirror, and its hardware is old: run \`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\``;
   const [place] = vm.dataPlaces ?? [];
   if (place !== undefined) return `n3x cannot copy ${dataPlaceText(place)} while the guest runs`;
+  // A `declared` volume serves an image or a share of the guest's own configuration.
   const unused = volumes.find(({ declared }) => declared !== undefined);
   if (unused !== undefined) return `its build does not use its volume ${unused.name}: detach that`;
   return (vm.status.evaluated?.disks ?? 0) > volumes.length
@@ -61,6 +62,7 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
 /** Returns a transient obstacle, which usually ends within seconds. */
 export function transientObstacle(vm: Vm): string | undefined {
   const { bootState, reason } = vm.status;
+  // `bootState` is set only while the VM has a process that can migrate live.
   if (bootState === undefined) return undefined;
   if (vm.status.switching === true) return 'it is switching to another build: wait for that';
   const volume = vmVolumes(vm).find(({ created, growing }) => !created || growing === true);
@@ -70,6 +72,7 @@ export function transientObstacle(vm: Vm): string | undefined {
     : undefined;
 }
 
+/** Why the VM's current process cannot migrate live, or undefined if it can. */
 function processObstacle(vm: Vm): string | undefined {
   const { name, spec, status, revision } = vm;
   if (vm.power !== 'running' || vm.deleting || status.pid === undefined) return 'it does not run';
@@ -87,8 +90,8 @@ function processObstacle(vm: Vm): string | undefined {
       ? `it has booted under an older n3xd, or its build rules that out: try \`n3xctl vm restart ${name}\`, or ${rebuild}`
       : `its build is too old for that, or a module rules it out: try ${rebuild}`;
   }
-  const isBooted = activeRunner(status) === (wantedBuild(vm)?.runner ?? status.currentRunner);
-  return isBooted ? undefined : `a disk was added since it booted: run \`n3xctl vm restart ${name}\``;
+  const runsWantedBuild = activeRunner(status) === (wantedBuild(vm)?.runner ?? status.currentRunner);
+  return runsWantedBuild ? undefined : `a disk was added since it booted: run \`n3xctl vm restart ${name}\``;
 }
 
 /** Whether a VM could migrate live once it runs. */
@@ -101,7 +104,10 @@ export function vendorOf(processor: string): string | undefined {
   return processor.split('-')[0];
 }
 
-/** The features and enlightenments of a guest that a host is known to lack. */
+/**
+ * Returns the CPU features and enlightenments (Hyper-V features) of a guest that a host is known to lack. A host
+ * without QEMU knows only its `kernelFlags`.
+ */
 function missingFlags({ features, kernelFlags, hyperV }: BootState, there: Processor): string[] {
   const needed = [...CPU_FEATURES.unpack(features ?? kernelFlags), ...ENLIGHTENMENTS.unpack(hyperV)];
   if (there.features !== undefined) return needed.filter((flag) => !offersFlag(there, flag));
@@ -109,10 +115,14 @@ function missingFlags({ features, kernelFlags, hyperV }: BootState, there: Proce
   return needed.filter((flag) => KERNEL_FLAGS.includes(flag) && !CPU_FEATURES.unpack(there.kernelFlags).has(flag));
 }
 
+/**
+ * Whether a host offers the CPU model that a guest has booted on. Without a model, the guest needs the same type of
+ * processor.
+ */
 function hasModel({ processor, cpu, flags = [] }: BootState, there: Processor): boolean {
   if (cpu === undefined) return there.id === processor;
-  const isWhole = there.models.includes(cpu) || CPU_MODELS.unpack(there.allModels).has(cpu);
-  return isWhole && flags.every((flag) => there.flags?.includes(flag));
+  const offersModel = there.models.includes(cpu) || CPU_MODELS.unpack(there.allModels).has(cpu);
+  return offersModel && flags.every((flag) => there.flags?.includes(flag));
 }
 
 /** Why a host cannot reproduce the virtual machine that a guest has booted on. */
@@ -120,6 +130,7 @@ function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host):
   const { processor, cpu } = booted;
   const there = facts?.processor;
   if (there === undefined) return `${name} cannot receive guests: it needs x86_64 and the current n3xd`;
+  // `EMULATED` is the processor of a host without KVM.
   if ((processor === EMULATED) !== (there.id === EMULATED)) return `only one of its host and ${name} has KVM`;
   if (vendorOf(there.id) !== vendorOf(processor)) return `the processor of ${name} is from another vendor`;
   const choose = 'give it a --cpu that both hosts have';
@@ -148,7 +159,7 @@ export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
  * Returns a note for a plan if a VM could migrate live, but not to `target`, so that it must restart. Otherwise returns
  * an empty string.
  */
-export function coldNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
+export function offlineNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
   const why = vm === undefined || liveObstacle(state, vm) !== undefined ? undefined : liveObstacle(state, vm, target);
   return why === undefined ? '' : `migrates offline, because ${why}`;
 }

@@ -5,7 +5,7 @@
  */
 import type { Host } from '../../model/host/host.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
+import { isHostBound, needsNoHostData } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -41,8 +41,9 @@ export function atItsData(state: ClusterState, vm: Vm): Vm {
 export function vmsToDrain(state: ClusterState, { id, reachable }: Host): Vm[] {
   const parked = [...(inForce(state, 8) ? state.indexes.unassignedWithData : [])]
     .flatMap((name) => state.vm(name) ?? [])
-    .filter((vm) => dataHostIds(vm).includes(id) && !mayLoseData(vm))
-    // The failover looks after the VMs that it has taken from a lost host.
+    .filter((vm) => dataHostIds(vm).includes(id) && !needsNoHostData(vm))
+    // A VM with `leaseEndedAtMs` was taken from a lost host by a failover, which looks after it while that host is
+    // unreachable.
     .filter(({ leaseEndedAtMs }) => reachable || leaseEndedAtMs === undefined);
   return [...state.vmsOnHost(id), ...parked.map((vm) => atItsData(state, vm))];
 }

@@ -6,7 +6,7 @@
 import type { Move, MoveCause } from '../../model/move/move.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
-import { sparesSets } from '../set/spare.ts';
+import { respectsSetLimits } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 
@@ -18,7 +18,7 @@ function hasProcess({ pid, phase }: VmStatus): boolean {
  * Returns the VM with `stoppedOn` set if `move` stops its running guest, so that the cluster waits for its next start.
  * A migration that a user has asked for does not count.
  */
-export function withStartOwed(state: ClusterState, vm: Vm, { cause }: Move): Vm {
+export function withStartAwaited(state: ClusterState, vm: Vm, { cause }: Move): Vm {
   if (!inForce(state, 6) || cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
   return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
 }
@@ -62,7 +62,7 @@ export function startProblem(state: ClusterState, vm: Vm): string | undefined {
 /** The hosts that must not get `vm` for this cause, by id, each with the reason in one line. */
 export function failingHosts(state: ClusterState, vm: Vm, cause: MoveCause): ReadonlyMap<number, string> {
   const hosts = new Map<number, string>();
-  if (!sparesSets(cause) || vm.power !== 'running') return hosts;
+  if (!respectsSetLimits(cause) || vm.power !== 'running') return hosts;
   for (const { name, assignment, status } of unstartedVms(state)) {
     const host = state.host(assignment?.hostId);
     if (host === undefined || status.phase !== 'failed' || hosts.has(host.id)) continue;

@@ -24,11 +24,11 @@ import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { MoveCommand } from './commands.ts';
 import { findMove, giveUp, loadsWithout, warnOfEndedReplicas } from './moving.ts';
 import { liveObstacle, mirrorObstacle } from './obstacles.ts';
-import { withStartOwed, withStartSeen } from './starts.ts';
+import { withStartAwaited, withStartSeen } from './starts.ts';
 
 /**
- * Decides whether a move is live or offline. If the result has both `only` and `whyCold`, the move must be live but
- * cannot be, so it must not begin.
+ * Decides whether a move is live or offline. `whyCold` says why it cannot be live, and `only` that it must be. If the
+ * result has both, the move must not begin.
  */
 export function moveMode(
   state: ClusterState,
@@ -39,9 +39,11 @@ export function moveMode(
   // A rebalancing is not worth the downtime of copying volumes, so it moves a VM with data only live.
   const only = way === 'live' || (cause === 'rebalance' && !isDisposable(vm)) ? ({ only: true } as const) : undefined;
   if (!inForce(state, 6) || way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
+  // If a live migration has already failed during this drain, the VM moves offline. It does not count if the VM merely
+  // no longer fitted on its target (`isUnfit`).
   const { liveIndex = 0, isUnfit } = vm.moveFailure ?? {};
-  const hasFailed = cause === 'drain' && !isUnfit && liveIndex > (source.drain?.index ?? 0);
-  const whyCold = hasFailed ? vm.moveFailure?.message : liveObstacle(state, vm, target);
+  const hasFailedInThisDrain = cause === 'drain' && !isUnfit && liveIndex > (source.drain?.index ?? 0);
+  const whyCold = hasFailedInThisDrain ? vm.moveFailure?.message : liveObstacle(state, vm, target);
   if (whyCold !== undefined) return { whyCold: whyCold.slice(0, 256), ...only };
   return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
 }
@@ -54,7 +56,7 @@ export function streamWaits(state: ClusterState, vm: Vm): boolean {
   return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
 }
 
-/** Ends a live migration, and records why. */
+/** Aborts a live migration, and records why. `isUnfit` says that the VM no longer fits on its target. */
 export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move, why: string, isUnfit?: true): Verdict {
   const message = `its live migration to ${hostNameOf(tx.state, targetId)} was aborted: ${why}`.slice(0, 256);
   const moveFailure = { hostId: targetId, message, atMs: tx.atMs, liveIndex: index, ...(isUnfit && { isUnfit }) };
@@ -69,9 +71,9 @@ export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move,
 export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string | undefined): Verdict {
   if (streamWaits(tx.state, vm)) return unchanged();
   const target = tx.state.host(move.targetId);
-  const differs =
+  const runnerProblem =
     runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
-  const why = liveObstacle(tx.state, vm, target) ?? differs;
+  const why = liveObstacle(tx.state, vm, target) ?? runnerProblem;
   const { live, ...cold } = move;
   if (why !== undefined && live?.only === true) return failLive(tx, vm, move, why);
   tx.put({ ...vm, moving: why === undefined ? { ...move, step: 'stream' } : { ...cold, whyCold: why.slice(0, 256) } });
@@ -79,7 +81,7 @@ export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string 
   return done();
 }
 
-/** `vmMoveStreaming`. */
+/** Applies `vmMoveStreaming`: records the progress of a live migration, or aborts it. */
 export function applyVmMoveStreaming(tx: Transaction, command: MoveCommand<'vmMoveStreaming'>): Verdict {
   const { hostId, progress, failure } = command;
   const { vm, move } = findMove(tx.state, command) ?? {};
@@ -103,16 +105,17 @@ export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHande
   const misfit = unfit(vm, target, misfits(vm, target, loadsWithout(tx.state, vm)));
   if (misfit?.ok === false) return failLive(tx, vm, move, misfit.error.message, true);
   const { index: epoch, cause, weighing } = move;
-  const closed = vmVolumes(vm).find((one) => one.mirror !== undefined && !isOpenToReceiver(tx.state, one, epoch));
-  if (closed !== undefined) return failLive(tx, vm, move, `${target.name} has not opened its volume ${closed.name}`);
+  const unopened = vmVolumes(vm).find((one) => one.mirror !== undefined && !isOpenToReceiver(tx.state, one, epoch));
+  if (unopened !== undefined)
+    return failLive(tx, vm, move, `${target.name} has not opened its volume ${unopened.name}`);
   const place = { hostId: target.id, host: target.name, since: tx.index, move: epoch };
   const volumes = vm.volumes?.map((one) =>
     one.mirror === undefined ? { ...one, place, former: one.place, writer: epoch } : handOver(tx, one, target),
   );
-  const rest = withoutMove(withStartOwed(tx.state, vm, move));
-  const free = tx.put<Vm>({ ...rest, ...(volumes && { volumes }), assignment: null });
+  const rest = withoutMove(withStartAwaited(tx.state, vm, move));
+  const unassigned = tx.put<Vm>({ ...rest, ...(volumes && { volumes }), assignment: null });
   const how = `, live from ${hostNameOf(tx.state, vm.assignment?.hostId)}`;
-  const verdict = assign(tx, cluster, free, target, how, { maker: 'move', cause, weighing });
+  const verdict = assign(tx, cluster, unassigned, target, how, { maker: 'move', cause, weighing });
   const assigned = tx.state.vm(vm.name);
   assert(verdict.ok && assigned !== undefined, `${target.name} takes ${vm.name}, since it was found to fit`);
   const assignment = { hostId: target.id, epoch };
@@ -122,11 +125,11 @@ export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHande
     status: { ...vm.status, pid: command.pid },
     arrival: { epoch, state: 'paused' },
   });
-  warnOfEndedReplicas(tx, vm, free);
+  warnOfEndedReplicas(tx, vm, unassigned);
   return done(assignment);
 }
 
-/** `vmArrived`. */
+/** Applies `vmArrived`: records that the guest has resumed on its new host, or that its process has ended there. */
 export function applyVmArrived(tx: Transaction, command: MoveCommand<'vmArrived'>): Verdict {
   const { name, uid, hostId, index: epoch, pauseMs } = command;
   const vm = tx.state.vm(name);

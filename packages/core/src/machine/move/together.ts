@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { spareBlocker, sparesSets } from '../set/spare.ts';
+import { respectsSetLimits, spareBlocker } from '../set/spare.ts';
 import { type Loads, withoutVms, withVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -27,10 +27,10 @@ export function loadsBeside(
     const host = state.host(hostId);
     return host === undefined ? '' : hostZone(host);
   };
-  const gone = withoutVms(loads, sourceId, zoneOf(sourceId), group);
+  const withoutGroup = withoutVms(loads, sourceId, zoneOf(sourceId), group);
   return (vm) =>
     withVms(
-      gone,
+      withoutGroup,
       targetId,
       zoneOf(targetId),
       group.filter((other) => other.name !== vm.name),
@@ -54,10 +54,10 @@ export function applyVmMoveTogether(
   }
   const sourceId = group[0]?.assignment?.hostId ?? 0;
   const source = tx.state.host(sourceId);
-  const stray = group.find(({ assignment }) => assignment?.hostId !== sourceId);
-  if (stray !== undefined || source === undefined) {
-    const message = `VM ${stray?.name ?? moves[0]?.name} is not on the same host as the others: plan again`;
-    return no(ERROR_CODES.conflict, message, { name: stray?.name ?? '' });
+  const elsewhere = group.find(({ assignment }) => assignment?.hostId !== sourceId);
+  if (elsewhere !== undefined || source === undefined) {
+    const message = `VM ${elsewhere?.name ?? moves[0]?.name} is not on the same host as the others: plan again`;
+    return no(ERROR_CODES.conflict, message, { name: elsewhere?.name ?? '' });
   }
   const isEmptied = cause === 'drain' || cause === 'evacuate';
   const before = emptying(tx.state, sourceId);
@@ -67,9 +67,10 @@ export function applyVmMoveTogether(
     const message = `${group.length} VMs wait: ${before} are already moving off host ${source.name}, and the limit is ${most}`;
     return no(ERROR_CODES.refused, message, { host: source.name });
   }
-  const blocker = sparesSets(cause) ? spareBlocker(tx.state, group) : undefined;
+  const blocker = respectsSetLimits(cause) ? spareBlocker(tx.state, group) : undefined;
   if (blocker !== undefined)
     return no(ERROR_CODES.refused, `${group.length} VMs wait: ${blocker.message}`, { set: blocker.set });
+  // First check all moves, and then begin them.
   const judge = loadsBeside(tx.state, tx.state.indexes, group, sourceId, targetId);
   for (const move of moves) {
     const verdict = beginMove(tx, { ...move, cause, targetId, way, mibPerSecond }, { judge });

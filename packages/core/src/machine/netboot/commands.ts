@@ -1,4 +1,8 @@
-/** Commands about installs and boot images. */
+/**
+ * Schemas of the commands about installs and boot images. An "install" puts NixOS on a bare machine. During a
+ * "discovery", unknown machines that boot from the network get an installer. A "trial boot" starts a host's new system
+ * once.
+ */
 
 import { z } from 'zod';
 import { tokenSchema } from '../../model/cluster/cluster.ts';
@@ -22,9 +26,11 @@ const installReportSchema = z.discriminatedUnion('step', [
 /** The next step of an install. */
 export type InstallReport = z.infer<typeof installReportSchema>;
 
-/** Commands about installs and boot images. */
 export const NETBOOT_COMMANDS = [
-  /** `name` is the installer's configuration, and `locked` is `flake` with its revision. */
+  /**
+   * Starts a discovery that lasts `forMs`. `name` is the installer's configuration, and `locked` is `flake` with its
+   * revision.
+   */
   z.strictObject({
     type: z.literal('discoveryStart'),
     name: nameSchema,
@@ -33,11 +39,15 @@ export const NETBOOT_COMMANDS = [
     forMs: z.int().min(1).max(DISCOVERY_MS_MAX),
   }),
   z.strictObject({ type: z.literal('discoveryStop') }),
+  // A boot server (`holder`) reports on the build of an image that was requested at `askedIndex`.
   z.strictObject({ type: z.literal('bootImageReport'), name, askedIndex: z.int(), holder: imageHolderSchema }),
   z.strictObject({ type: z.literal('installAccept'), ...installFields, machine: bareMachineSchema }),
   z.strictObject({ type: z.literal('installCancel'), name }),
   z.strictObject({ type: z.literal('installReport'), name, createdIndex: z.int(), report: installReportSchema }),
-  /** A netboot host has armed its rollback guard, and wants its new system at the next boot. */
+  /**
+   * A netboot host has armed the guard that rolls a failed update back, and wants its new system at the next boot.
+   * `token` identifies its turn in the rollout.
+   */
   z.strictObject({ type: z.literal('bootTrialAsk'), hostId, token: z.int() }),
   /** Uses up the trial boot. A boot server may send the new system only if this command succeeds. */
   z.strictObject({ type: z.literal('bootTrialUse'), hostId, token: z.int() }),

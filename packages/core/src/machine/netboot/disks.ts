@@ -2,6 +2,9 @@
  * Decides which disks an install may touch. `apply` checks this when a machine is accepted, and the installer checks
  * again just before it writes. The partitioning tool, disko, checks nothing: it finds partitions by their labels, and
  * destroys the whole pool of a disk that it wipes.
+ *
+ * The `layout` names the disks and partitions of the host's configuration. `wipe` gives the serial number that the user
+ * has chosen for each of these disks.
  */
 
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
@@ -13,7 +16,7 @@ import { roughSizeMib } from '../../model/quantity.ts';
 /** The minimum size of a disk in MiB. No host fits on less, and the install would fail only after the wipe. */
 const SMALLEST_MIB = 4_096;
 
-type Asked = Pick<Install, 'layout' | 'wipe'>;
+type DiskRequest = Pick<Install, 'layout' | 'wipe'>;
 
 /** The machine's disks by their names in the layout, or why there is no install. */
 export type DiskChoice = { readonly disks: ReadonlyMap<string, BareDisk> } | { readonly error: ErrorBody };
@@ -21,13 +24,13 @@ export type DiskChoice = { readonly disks: ReadonlyMap<string, BareDisk> } | { r
 const invalid = (message: string): DiskChoice => ({ error: { code: ERROR_CODES.invalid, message } });
 const refused = (message: string): DiskChoice => ({ error: { code: ERROR_CODES.refused, message } });
 
-function advice(machine: BareMachine, { layout }: Asked): string {
+function advice(machine: BareMachine, { layout }: DiskRequest): string {
   const flags = Object.keys(layout.disks).map((name) => `--wipe ${name}=SERIAL`);
   return `write ${flags.join(' ')}. The machine has ${disksText(machine)}`;
 }
 
 /** Matches the layout's disks to the machine's by the serial numbers that the user has chosen to wipe. */
-function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
+function bySerial(machine: BareMachine, asked: DiskRequest): DiskChoice {
   const disks = new Map<string, BareDisk>();
   const wrong = (what: string) => invalid(`${what}: ${advice(machine, asked)}`);
   for (const [name, serial] of Object.entries(asked.wipe)) {
@@ -46,7 +49,7 @@ function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
 }
 
 /** Matches the layout's disks to the machine's by their partition labels, for an install that wipes nothing. */
-function byLabel(machine: BareMachine, asked: Asked): DiskChoice {
+function byLabel(machine: BareMachine, asked: DiskRequest): DiskChoice {
   const disks = new Map<string, BareDisk>();
   for (const [name, labels] of Object.entries(asked.layout.disks)) {
     const disk = machine.disks.find((one) => labels.length > 0 && labels.every((label) => one.labels.includes(label)));
@@ -63,7 +66,7 @@ export function wipes({ wipe }: Pick<Install, 'wipe'>): boolean {
 }
 
 /** Finds the disks of an install, and makes sure that disko can reach no others. */
-export function chooseDisks(machine: BareMachine, asked: Asked): DiskChoice {
+export function chooseDisks(machine: BareMachine, asked: DiskRequest): DiskChoice {
   const choice = wipes(asked) ? bySerial(machine, asked) : byLabel(machine, asked);
   if ('error' in choice) return choice;
   const chosen = [...choice.disks.values()];

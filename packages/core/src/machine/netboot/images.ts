@@ -1,6 +1,7 @@
 /**
  * Manages boot images, which boot servers build and send to machines that boot from the network. An image boots either
- * a host's system or an installer. During a discovery, unknown machines get an installer.
+ * a host's system (whose store path is its `toplevel`) or an installer. During a discovery, unknown machines get an
+ * installer. An image's `holders` are the reports of the boot servers about it.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -52,12 +53,12 @@ export function whyNotServed(state: ClusterState, toplevel: string): string | un
   const servers = bootServers(state).filter(({ reachable }) => reachable);
   if (servers.length === 0) return 'no boot server is reachable';
   const serving = servingOf(state, image);
-  const late = servers.find(({ id }) => !serving.some(({ host }) => host.id === id));
-  if (late === undefined) return undefined;
-  const problem = image.holders.find(({ hostId }) => hostId === late.id)?.problem;
+  const notServing = servers.find(({ id }) => !serving.some(({ host }) => host.id === id));
+  if (notServing === undefined) return undefined;
+  const problem = image.holders.find(({ hostId }) => hostId === notServing.id)?.problem;
   return problem === undefined
-    ? `${late.name} builds the boot image`
-    : `${late.name} cannot serve the boot image: ${problem}`;
+    ? `${notServing.name} builds the boot image`
+    : `${notServing.name} cannot serve the boot image: ${problem}`;
 }
 
 /** The installers, the latest first. */
@@ -69,9 +70,10 @@ export function installersOf(state: ClusterState): BootImage[] {
 
 /** Whether unknown machines get this installer at the wall-clock time `wallMs`, provided that it is built. */
 export function isDiscovering({ discovery, createdAtMs }: BootImage, wallMs: number): boolean {
-  // Wait at most a day for the first build, so that a late build does not start a discovery that nobody expects.
+  // `untilMs` is set once the installer is built. Wait at most a day for that, so that a late build does not start a
+  // discovery that nobody expects.
   if (discovery?.untilMs === undefined) return discovery !== undefined && wallMs < createdAtMs + 86_400_000;
-  // A clock that was set far back must not reopen the discovery.
+  // A clock that was set back to more than an hour before the start must not reopen the discovery.
   return wallMs < discovery.untilMs && wallMs > discovery.untilMs - discovery.forMs - 3_600_000;
 }
 
@@ -112,9 +114,13 @@ export function sweepImages(tx: Transaction): void {
   }
 }
 
-/** `discoveryStart`. */
+/**
+ * Applies `discoveryStart`: asks the boot servers to build an installer, and deletes the oldest installers above the
+ * limit.
+ */
 export function applyDiscoveryStart(tx: Transaction, command: NetbootCommand<'discoveryStart'>): Verdict {
   const { name, flake, locked, forMs } = command;
+  // The images of systems have names of this form.
   if (/^system-\w{32}$/.test(name))
     return no(ERROR_CODES.refused, `the name ${name} is reserved: rename the installer`);
   const others = installersOf(tx.state).filter((one) => one.name !== name);
@@ -124,7 +130,7 @@ export function applyDiscoveryStart(tx: Transaction, command: NetbootCommand<'di
   return done();
 }
 
-/** `discoveryStop`. */
+/** Applies `discoveryStop`: ends all discoveries, by setting their `untilMs` to 0. */
 export function applyDiscoveryStop(tx: Transaction): Verdict {
   const open = installersOf(tx.state).filter(({ discovery }) => discovery?.untilMs !== 0);
   for (const image of open) {
@@ -134,7 +140,7 @@ export function applyDiscoveryStop(tx: Transaction): Verdict {
   return open.length === 0 ? unchanged() : done();
 }
 
-/** `bootImageReport`. */
+/** Applies `bootImageReport`. The time of a discovery begins with the first successful build of its installer. */
 export function applyBootImageReport(tx: Transaction, command: NetbootCommand<'bootImageReport'>): Verdict {
   const { name, askedIndex, holder } = command;
   const image = tx.state.table('bootimage').get(name);

@@ -1,6 +1,7 @@
 /**
  * Applies the commands about installs. An install puts NixOS on a bare machine, and lasts from `host accept` until that
- * machine joins as a host.
+ * machine joins as a host. Its `layout` describes the disks of the host's configuration, and `files` names the secret
+ * for each path on the new host.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -47,8 +48,8 @@ function whyUnfit({ name, layout, machine, files }: Accept): string | undefined 
     return `the configuration needs the firmware ${layout.firmware.join(' or ')}, and the machine has booted with ${machine.firmware}: change that in its setup, or choose another class`;
   if ((layout.name ?? name) !== name)
     return `the configuration names its host ${layout.name}: remove services.n3x.settings.name from it`;
-  const isKept = (path: string) => layout.mounts.some((mount) => mount === '/' || `${path}/`.startsWith(`${mount}/`));
-  const lost = [layout.dataDir, ...Object.keys(files)].find((path) => !isKept(path) || path.startsWith('/run/'));
+  const isOnDisk = (path: string) => layout.mounts.some((mount) => mount === '/' || `${path}/`.startsWith(`${mount}/`));
+  const lost = [layout.dataDir, ...Object.keys(files)].find((path) => !isOnDisk(path) || path.startsWith('/run/'));
   return (
     lost &&
     `${lost} is on no disk of the layout, so a reboot would lose it: use a path in ${layout.mounts.join(' or ') || 'a file system of disko'}`
@@ -98,13 +99,16 @@ function revokeTokens(tx: Transaction, install: Install): void {
   for (const token of unusedTokens(tx.state, install)) tx.delete(token);
 }
 
-function drop(tx: Transaction, install: Install): void {
+function deleteInstall(tx: Transaction, install: Install): void {
   revokeTokens(tx, install);
   tx.delete(install);
   sweepImages(tx);
 }
 
-/** `installAccept`. It replaces a failed install, or the install of the same name on a machine that has restarted. */
+/**
+ * Applies `installAccept`. It replaces a failed install, or the install of the same name on a machine that has
+ * restarted.
+ */
 export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   const { type: _, machine, ...fields } = command;
   const { name, peerId, wipe } = fields;
@@ -112,7 +116,8 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   const earlier = all.filter((one) => one.name === name || one.peerId === peerId);
   for (const one of earlier.filter(({ step }) => step !== 'failed')) {
     if (same(one, { ...one, ...fields })) return unchanged();
-    // Servers of one make may share the MAC of the link to their BMC.
+    // A machine that has restarted has a new key, but the same MACs. All MACs must match, because servers of one make
+    // may share the MAC of the link to their BMC.
     if (one.peerId !== peerId && one.macs.length > 0 && same(one.macs.toSorted(), machine.macs.toSorted())) continue;
     const who = one.peerId === peerId ? 'this machine' : 'another machine';
     const message = `${who} is already accepted as ${one.name}: wait, or cancel that with \`n3xctl host reject ${one.name}\``;
@@ -122,7 +127,7 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   if (refusal !== undefined) return refusal;
   if (all.length - earlier.length >= INSTALLS_MAX)
     return no(ERROR_CODES.refused, `the cluster has ${INSTALLS_MAX} installs: end some with \`n3xctl host reject\``);
-  for (const one of earlier) drop(tx, one);
+  for (const one of earlier) deleteInstall(tx, one);
   const times = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
   tx.put<Install>({ kind: 'install', ...fields, ...times, macs: machine.macs, step: 'building', message: '' });
   const disks = Object.values(wipe).map((serial) => `the disk ${serial}`);
@@ -131,11 +136,11 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
   return done();
 }
 
-/** `installCancel`. */
+/** Applies `installCancel`. The result says whether the installer may have written to the disks. */
 export function applyInstallCancel(tx: Transaction, { name }: NetbootCommand<'installCancel'>): Verdict {
   const install = tx.state.table('install').get(name);
   if (install === undefined) return notFound('install', name, '`n3xctl host list --discovered` shows all installs');
-  drop(tx, install);
+  deleteInstall(tx, install);
   tx.event({ kind: 'install', name }, 'Rejected', 'its machine may no longer join');
   return done({ hasWritten: Number(install.hasWritten === true) });
 }
@@ -169,7 +174,7 @@ function allowWriting(
   return done({ tokenId: id });
 }
 
-/** `installReport`. */
+/** Applies `installReport`: advances an install to its next step. */
 export function applyInstallReport(tx: Transaction, command: NetbootCommand<'installReport'>): Verdict {
   const { name, createdIndex, report } = command;
   const install = tx.state.table('install').get(name);

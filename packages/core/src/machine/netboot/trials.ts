@@ -2,6 +2,8 @@
  * Manages the trial boots of netboot hosts, for which the log acts as the boot loader. In a trial, a new system is sent
  * at most once, and becomes the default only when the host has kept it. So a panic, a power cut or a boot request from
  * a non-member all lead back to the previous system.
+ *
+ * `netboot.toplevel` is the store path of a host's default system. A `token` identifies a host's turn in a rollout.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -36,8 +38,11 @@ export function whyUnbootable(state: ClusterState, { netboot }: Host): string | 
 /** Why a host must wait for its turn because of netboot, in one line; undefined when it need not. */
 export function netbootBlocker(state: ClusterState, rollout: Rollout, host: Host): string | undefined {
   if (host.netboot === undefined && !isBootServer(host)) return undefined;
-  const away = holdingUp(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
-  const other = away.find((one) => (host.netboot === undefined ? one.netboot !== undefined : isBootServer(one)));
+  const outOfService = holdingUp(state, rollout).flatMap((one) => (isTaken(one) && state.host(one.hostId)) || []);
+  // A netboot host and a boot server must not be out of service at the same time.
+  const other = outOfService.find((one) =>
+    host.netboot === undefined ? one.netboot !== undefined : isBootServer(one),
+  );
   if (other !== undefined) return `${other.name} is being updated, and a netboot host needs its boot servers`;
   if (host.netboot === undefined) return undefined;
   const { toplevel } = host.netboot;
@@ -64,7 +69,7 @@ export function dueTrial(state: ClusterState, { id, netboot }: Host): { token: n
   return to === undefined ? undefined : { token, to };
 }
 
-/** `bootTrialAsk`. */
+/** Applies `bootTrialAsk`: records that the host gets its new system at its next boot. */
 export function applyBootTrialAsk(tx: Transaction, { hostId, token }: NetbootCommand<'bootTrialAsk'>): Verdict {
   const host = tx.state.host(hostId);
   if (host?.netboot === undefined || host.netboot.trial?.token === token || !turnOf(tx.state, hostId, token))
@@ -73,7 +78,7 @@ export function applyBootTrialAsk(tx: Transaction, { hostId, token }: NetbootCom
   return done();
 }
 
-/** `bootTrialUse`. */
+/** Applies `bootTrialUse`: uses up the trial. Refused if none is waiting. */
 export function applyBootTrialUse(tx: Transaction, { hostId, token }: NetbootCommand<'bootTrialUse'>): Verdict {
   const host = tx.state.host(hostId);
   if (host?.netboot === undefined || dueTrial(tx.state, host)?.token !== token)

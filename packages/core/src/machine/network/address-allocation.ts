@@ -1,6 +1,9 @@
 /**
  * Allocates addresses for VMs. Released addresses are reused first, in the order of their release, unless they are held
  * back. After them come addresses that no VM ever had. A spec may also request an address, and gets it if it is free.
+ *
+ * Each released address has a `sequence` number, and is held back while that is above the network's `freed`. The
+ * network's `last` is the address up to which the search for unused ones has come.
  */
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -35,7 +38,7 @@ export type AddressResult =
   | { readonly ok: true; readonly draft: AddressDraft }
   | { readonly ok: false; readonly refusal: Verdict };
 
-/** An allocation for one VM in progress. */
+/** An allocation in progress. It collects its changes, and leaves the cluster's state untouched. */
 class Draft {
   readonly #state: ClusterState;
   readonly #vm: string;
@@ -56,6 +59,7 @@ class Draft {
     return [...this.#taken.values()];
   }
 
+  /** The network as this draft has changed it, or else as the cluster has it. */
   network(name: string): Network | undefined {
     return this.#networks.get(name) ?? this.#state.table('network').get(name);
   }
@@ -83,10 +87,10 @@ class Draft {
 
   /** The next free address of a network; undefined when all are in use or held back. */
   next(network: Network, family: Family, plan: SubnetPlan): string | undefined {
-    return this.#oldestReleased(network, family, plan) ?? this.#neverGiven(network, family, plan);
+    return this.#takeOldestReleased(network, family, plan) ?? this.#takeNeverUsed(network, family, plan);
   }
 
-  #oldestReleased(network: Network, family: Family, plan: SubnetPlan): string | undefined {
+  #takeOldestReleased(network: Network, family: Family, plan: SubnetPlan): string | undefined {
     for (const released of this.#state.addresses.oldestFirst(network.name, family)) {
       if (released.sequence > network.freed) return undefined;
       const { address } = released;
@@ -100,7 +104,10 @@ class Draft {
     return undefined;
   }
 
-  #neverGiven(network: Network, family: Family, plan: SubnetPlan): string | undefined {
+  /**
+   * Takes the first address after the network's `last` that is not excluded, in use or released, and advances `last`.
+   */
+  #takeNeverUsed(network: Network, family: Family, plan: SubnetPlan): string | undefined {
     const { subnet, skipped } = plan;
     const last = parseAddress(network.last[family] ?? '');
     let value = last === undefined ? subnet.first : last.value + 1n;
@@ -115,15 +122,15 @@ class Draft {
       if (!this.isUsed(address) && this.#state.addresses.released(address) === undefined) found = this.#take(address);
       value += 1n;
     }
-    const upTo = formatAddress({ family, value: value > subnet.last ? subnet.last : value - 1n });
-    if (upTo !== network.last[family]) {
-      this.#networks.set(network.name, { ...network, last: { ...network.last, [family]: upTo } });
+    const searchedUpTo = formatAddress({ family, value: value > subnet.last ? subnet.last : value - 1n });
+    if (searchedUpTo !== network.last[family]) {
+      this.#networks.set(network.name, { ...network, last: { ...network.last, [family]: searchedUpTo } });
     }
     return found;
   }
 
   /** The requested address, or the reason why the VM cannot have it. */
-  byRequest(network: Network, text: string, plan: SubnetPlan): string | Verdict {
+  takeRequested(network: Network, text: string, plan: SubnetPlan): string | Verdict {
     const address = parseAddress(text);
     assert(address !== undefined, `${text} is an address`);
     const { subnet } = plan;
@@ -176,9 +183,9 @@ function networkFullRefusal(network: Network, family: Family, vm: string): Verdi
   const { name, spec } = network;
   const held = heldCount(network);
   const version = family === 'ipv4' ? 'IPv4' : 'IPv6';
-  const waits = held === 0 ? '' : `, and ${held} held after their release`;
+  const heldText = held === 0 ? '' : `, and ${held} held after their release`;
   const message =
-    `VM ${vm} cannot have an ${version} address: network ${name} has none left in ${spec[family]?.subnet}${waits}. ` +
+    `VM ${vm} cannot have an ${version} address: network ${name} has none left in ${spec[family]?.subnet}${heldText}. ` +
     'Delete VMs, wait for held addresses, or use another network';
   return no(ERROR_CODES.refused, message, { kind: 'network', name, vm, held });
 }
@@ -188,25 +195,26 @@ function networkFullRefusal(network: Network, family: Family, vm: string): Verdi
  */
 export function unknownNetworkHint(state: ClusterState, name: string): string {
   const bridged = [...state.table('network').all()].filter(({ spec }) => spec.link?.bridge === name);
-  const meant = bridged.find(({ spec }) => vlansOf(spec.link ?? {}).length === 0)?.name;
-  if (meant !== undefined) return `network ${meant} has that bridge, so use --net ${meant}`;
+  const untaggedNetwork = bridged.find(({ spec }) => vlansOf(spec.link ?? {}).length === 0)?.name;
+  if (untaggedNetwork !== undefined)
+    return `network ${untaggedNetwork} has that bridge, so use --net ${untaggedNetwork}`;
   if (bridged.length > 0) return '`n3xctl network list` shows the networks on that bridge';
   return '`n3xctl network list` shows those that do';
 }
 
 /**
- * Allocates the addresses of one interface, or returns a refusal. `own` returns an address of the given IP version that
+ * Allocates the addresses of one interface, or returns a refusal. `ownedAddress` returns an address of the given IP version that
  * the VM already has.
  */
-function addressFor(
+function allocateInterface(
   draft: Draft,
   state: ClusterState,
   vm: string,
   wanted: WantedAddress,
-  own: (family: Family) => string | undefined = () => undefined,
+  ownedAddress: (family: Family) => string | undefined = () => undefined,
 ): AllocatedAddress | Verdict {
-  const first = draft.network(wanted.network);
-  if (first === undefined) {
+  const initialNetwork = draft.network(wanted.network);
+  if (initialNetwork === undefined) {
     return notFound(
       'network',
       wanted.network,
@@ -216,7 +224,7 @@ function addressFor(
   const ips: Partial<Record<Family, AllocatedIp>> = {};
   for (const family of FAMILIES) {
     // Allocating the other IP version may have changed the network.
-    const network = draft.network(wanted.network) ?? first;
+    const network = draft.network(wanted.network) ?? initialNetwork;
     const plan = state.addresses.plan(network.name, family);
     const asked = wanted[family];
     if (plan === undefined) {
@@ -226,16 +234,20 @@ function addressFor(
       return no(ERROR_CODES.refused, message, { kind: 'network', name: network.name, vm, address: asked });
     }
     const address =
-      own(family) ?? (asked === undefined ? draft.next(network, family, plan) : draft.byRequest(network, asked, plan));
+      ownedAddress(family) ??
+      (asked === undefined ? draft.next(network, family, plan) : draft.takeRequested(network, asked, plan));
     if (address === undefined) return networkFullRefusal(network, family, vm);
     if (typeof address !== 'string') return address;
     ips[family] = allocatedIp(network, address, plan);
   }
-  const mtu = mtuOf(first.spec);
-  // The host answers for all names of the cluster.
-  const servers = FAMILIES.flatMap((family) => first.nameServer?.[family] ?? ips[family]?.gateway ?? []);
-  const dns = first.spec.dns ?? (mtu === undefined ? [] : servers);
-  const { vlan, bridge } = first.spec.link ?? {};
+  const mtu = mtuOf(initialNetwork.spec);
+  // Only a network on a VXLAN or VLAN of n3x has an MTU. There, the guest's default name server is its host, which
+  // answers for all names of the cluster. The host has the address `nameServer`, or else the gateway's.
+  const hostNameServers = FAMILIES.flatMap(
+    (family) => initialNetwork.nameServer?.[family] ?? ips[family]?.gateway ?? [],
+  );
+  const dns = initialNetwork.spec.dns ?? (mtu === undefined ? [] : hostNameServers);
+  const { vlan, bridge } = initialNetwork.spec.link ?? {};
   const { position, network } = wanted;
   return {
     position,
@@ -253,21 +265,22 @@ export function draftAddresses(state: ClusterState, vm: string, spec: VmSpec): A
   const draft = new Draft(state, vm);
   const addresses: AllocatedAddress[] = [];
   for (const wanted of wantedAddresses(spec)) {
-    const address = addressFor(draft, state, vm, wanted);
+    const address = allocateInterface(draft, state, vm, wanted);
     if ('ok' in address) return { ok: false, refusal: address };
     addresses.push(address);
   }
   return { ok: true, draft: { addresses, networks: draft.networks, taken: draft.taken } };
 }
 
-/** The addresses of a VM after a change of its spec, and those that it gives up. */
+/** The addresses of a VM after a change of its spec. `former` lists those that it gives up. */
 export type RedraftResult =
   | { readonly ok: true; readonly draft: AddressDraft; readonly former: readonly FormerAddress[] }
   | { readonly ok: false; readonly refusal: Verdict };
 
 /**
  * Chooses addresses for an existing VM. An interface that stays keeps its addresses, unless it requests others. A new
- * interface gets a former address of the VM back. A rollback prefers the addresses in `restored`, if the VM still owns them.
+ * interface gets a former address of the VM back. A rollback prefers the addresses in `restored`, if the VM still owns
+ * them. `pairs` gives the old position of each interface.
  */
 export function redraftAddresses(
   state: ClusterState,
@@ -277,26 +290,28 @@ export function redraftAddresses(
   restored: readonly AllocatedAddress[] = [],
 ): RedraftResult {
   const draft = new Draft(state, vm.name);
-  const all = wantedAddresses(spec);
-  const requested = new Set(all.flatMap((wanted) => FAMILIES.flatMap((family) => wanted[family] ?? [])));
+  const interfaces = wantedAddresses(spec);
+  const requested = new Set(interfaces.flatMap((wanted) => FAMILIES.flatMap((family) => wanted[family] ?? [])));
   const owned = ownedAddresses(vm);
   const addresses: AllocatedAddress[] = [];
-  for (const wanted of all) {
+  for (const wanted of interfaces) {
     const { position, network } = wanted;
     const before = vm.allocation.addresses?.find((one) => one.position === pairs[position]);
-    const isOn = (one: FormerAddress) => one.network === network;
-    const own = (family: Family): string | undefined => {
+    const isOnNetwork = (one: FormerAddress) => one.network === network;
+    const ownedAddress = (family: Family): string | undefined => {
       const asked = wanted[family];
       if (asked !== undefined)
-        return owned.find((one) => isOn(one) && one.address === asked && draft.keep(asked))?.address;
-      const former = (vm.formerAddresses ?? []).filter(isOn).map(({ address }) => address);
-      const earlier = restored.find((one) => one.position === position)?.[family]?.address;
-      const stillOwned = owned.find((one) => isOn(one) && one.address === earlier)?.address;
+        return owned.find((one) => isOnNetwork(one) && one.address === asked && draft.keep(asked))?.address;
+      const former = (vm.formerAddresses ?? []).filter(isOnNetwork).map(({ address }) => address);
+      const restoredAddress = restored.find((one) => one.position === position)?.[family]?.address;
+      const stillOwned = owned.find((one) => isOnNetwork(one) && one.address === restoredAddress)?.address;
+      // Take the first candidate that no interface requests or has taken: the restored address, then the current one,
+      // then a former one.
       return [stillOwned ?? [], before?.[family]?.address ?? [], former]
         .flat()
         .find((one) => parseAddress(one)?.family === family && !requested.has(one) && draft.keep(one));
     };
-    const given = addressFor(draft, state, vm.name, wanted, own);
+    const given = allocateInterface(draft, state, vm.name, wanted, ownedAddress);
     if ('ok' in given) return { ok: false, refusal: given };
     // An interface with unchanged addresses also keeps the gateway and the name servers that its guest knows.
     const stays = before !== undefined && allocatedTexts([before]).join() === allocatedTexts([given]).join();
@@ -315,21 +330,21 @@ export function draftHosts(state: ClusterState, network: Network, ids: readonly 
   const draft = new Draft(state, '');
   const hosts = [...(network.hosts ?? [])];
   // After its first allocation, the draft holds the network with the updated `last` address.
-  const now = (): Network => draft.networks[0] ?? network;
+  const currentNetwork = (): Network => draft.networks[0] ?? network;
   for (const id of ids) {
     const host: HostAddress = { id };
     for (const family of FAMILIES) {
       const plan = state.addresses.plan(network.name, family);
-      const address = plan === undefined ? undefined : draft.next(now(), family, plan);
+      const address = plan === undefined ? undefined : draft.next(currentNetwork(), family, plan);
       if (address !== undefined) host[family] = address;
     }
     hosts.push(host);
   }
-  return { addresses: [], networks: [{ ...network, last: now().last, hosts }], taken: draft.taken };
+  return { addresses: [], networks: [{ ...network, last: currentNetwork().last, hosts }], taken: draft.taken };
 }
 
 /** Applies the changes of a draft, except for the VM itself. */
-export function takeAddresses(tx: Transaction, { networks, taken }: AddressDraft): void {
+export function applyAddressDraft(tx: Transaction, { networks, taken }: AddressDraft): void {
   for (const network of networks) tx.put(network);
   for (const released of taken) tx.deleteReleased(released);
 }

@@ -6,7 +6,10 @@ import type { FormerAddress } from '../../model/network/vm-address.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { Transaction } from '../state/transaction.ts';
 
-/** Puts each address at the end of its network's queue. It is held back unless the network's hold time is 0. */
+/**
+ * Puts each address at the end of its network's queue. It is held back unless the network's hold time is 0. The
+ * network's `released` counts all releases, and the hold has ended for those up to number `freed`.
+ */
 function release(tx: Transaction, vm: string, networkName: string, addresses: readonly string[]): void {
   const network = tx.state.table('network').get(networkName);
   assert(network !== undefined, `network ${networkName} exists while VM ${vm} is on it`);
@@ -30,13 +33,15 @@ export function releaseAddresses(tx: Transaction, { name, allocation, formerAddr
 }
 
 /**
- * Whether a guest may run with addresses from before the last update, or a failed build may still roll back to them. A
- * frozen guest on a former host does not count: it never thaws after a change of its VM.
+ * Whether the VM may still need its former addresses: a guest may run with addresses from before the last update, or a
+ * failed build may still roll back to them. A frozen guest on a former host does not count: it never thaws after a
+ * change of its VM.
  */
 function mayNeedFormer({ assignment, power, generation, revision, status }: Vm): boolean {
   if (assignment === null) return false;
   if (status.observedGeneration < generation) return true;
   if (power === 'stopped' && status.phase === 'stopped') return false;
+  // The update may still be rolled back, or the guest has not switched to the new runner yet.
   return revision?.state !== 'ready' || activeRunner(status) !== status.currentRunner;
 }
 

@@ -19,20 +19,24 @@ const RESERVED_RANGES = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.
   (one) => parseRange(one) ?? [],
 );
 
+/** The bridge that a network is on, if any. */
 function bridgeOf(state: ClusterState, network = ''): string | undefined {
   return state.table('network').get(network)?.spec.link?.bridge;
 }
 
 /**
- * Whether a VLAN network would take its VLAN away from a bridged network. Linux delivers the frames of a VLAN to the
- * link that n3x creates for it on a trunk, and not to the bridge above that trunk.
+ * Whether the second argument, a VLAN network, would take its VLAN away from the network `bridged`. Linux delivers the
+ * frames of a VLAN to the link that n3x creates for it on a trunk, and not to the bridge above that trunk.
  */
 function takesVlan(state: ClusterState, { vlan = 0, bridge }: NetworkLink, bridged: NetworkLink): boolean {
   if (bridge !== undefined || bridged.bridge === undefined || !vlansOf(bridged).includes(vlan)) return false;
   return [...state.hosts()].some(({ facts }) => facts?.trunk !== undefined && facts.trunk.name !== bridged.bridge);
 }
 
-/** Why a network cannot have `link` while another network has `other`. Networks that are trunks may share VLANs. */
+/**
+ * Why a network cannot have `link` while another network has `other`. Networks with `trunk`, which pass tagged VLANs to
+ * their guests, may share VLANs.
+ */
 function clashOf(state: ClusterState, link: NetworkLink, other: NetworkLink): string | undefined {
   const { bridge, vlan, trunk } = link;
   if (takesVlan(state, other, link)) return `has VLAN ${other.vlan} on the hosts' trunks. Use another VLAN`;
@@ -43,22 +47,22 @@ function clashOf(state: ClusterState, link: NetworkLink, other: NetworkLink): st
 }
 
 /** Refuses a link that would share a bridge or one of its VLANs with another network. */
-export function twinRefusal(
+export function linkClashRefusal(
   state: ClusterState,
   name: string,
   { link }: NetworkSpec,
-  deed: 'created' | 'changed',
+  action: 'created' | 'changed',
 ): Verdict | undefined {
   for (const { name: other, spec } of state.table('network').all()) {
     const clash = other !== name && link && spec.link && clashOf(state, link, spec.link);
     if (!clash) continue;
-    const message = `network ${name} cannot be ${deed}: network ${other} ${clash}`;
+    const message = `network ${name} cannot be ${action}: network ${other} ${clash}`;
     return no(ERROR_CODES.conflict, message, { kind: 'network', name, other });
   }
   return undefined;
 }
 
-/** The link of a network on a bridge after a change of its VLANs. */
+/** The link of a network on a bridge after a change of its VLANs. A `vlan` of null in `changes` removes the VLAN. */
 export function changedVlans({ vlan, trunk, untagged, ...rest }: NetworkLink, changes: NetworkChanges): NetworkLink {
   const nextVlan = changes.vlan === undefined ? vlan : changes.vlan;
   const nextTrunk = changes.trunk?.toSorted((a, b) => a - b) ?? trunk;
@@ -70,24 +74,24 @@ export function changedVlans({ vlan, trunk, untagged, ...rest }: NetworkLink, ch
   };
 }
 
-/** Why a new network cannot use its bridge. One host with it is enough. */
-export function bridgeRefusal(state: ClusterState, name: string, { link }: NetworkSpec): Verdict | undefined {
+/** Refuses a new network whose bridge no host has. */
+export function missingBridgeRefusal(state: ClusterState, name: string, { link }: NetworkSpec): Verdict | undefined {
   const bridge = link?.bridge;
   if (bridge === undefined) return undefined;
   const reported = [...state.hosts()].map(({ facts }) => facts?.bridges ?? []);
   if (reported.some((bridges) => bridgeProblem(bridges, bridge) === undefined)) return undefined;
-  const others = [...new Set(reported.flat())].sort().slice(0, 4);
-  const wayOut = `Make it, on NixOS with services.n3x.hostNetwork${others.length === 0 ? '' : `, or use ${others.join(' or ')}`}`;
+  const knownBridges = [...new Set(reported.flat())].sort().slice(0, 4);
+  const wayOut = `Make it, on NixOS with services.n3x.hostNetwork${knownBridges.length === 0 ? '' : `, or use ${knownBridges.join(' or ')}`}`;
   const message = `network ${name} cannot be created: no host has a bridge ${bridge}. ${wayOut}`;
   return no(ERROR_CODES.refused, message, { kind: 'network', name });
 }
 
 /** Refuses an interface on a bridged network unless it is a plain tap without a requested address. */
-export function bridgedRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
+export function bridgedInterfaceRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
   for (const { position, network, ipv4, ipv6 } of wantedAddresses(spec)) {
     if (bridgeOf(state, network) === undefined) continue;
-    const one = spec.source.kind === 'inline' ? spec.source.interfaces[position] : undefined;
-    if (one !== undefined && (one.type !== 'tap' || one.routed === true)) {
+    const nic = spec.source.kind === 'inline' ? spec.source.interfaces[position] : undefined;
+    if (nic !== undefined && (nic.type !== 'tap' || nic.routed === true)) {
       const message = `VM ${name}: n3x connects network ${network} to its bridge, so write only --net ${network}`;
       return no(ERROR_CODES.invalid, message, { name });
     }
@@ -99,14 +103,14 @@ export function bridgedRefusal(state: ClusterState, name: string, spec: VmSpec):
 }
 
 /**
- * Returns the interfaces that get their addresses from n3x, and not from a router. Before command format 7, only
- * interfaces on bridged networks can change.
+ * Returns the interfaces that get their addresses from n3x, and not from a router. In a cluster with a command format
+ * below 7, an update of a VM cannot change these.
  */
 export function assignedAddresses(state: ClusterState, spec: VmSpec): WantedAddress[] {
   return wantedAddresses(spec).filter(({ network }) => bridgeOf(state, network) === undefined);
 }
 
-/** The VM with the addresses in `seen` that belong to its interfaces. */
+/** Returns the VM with `seenAddresses` replaced by the entries of `seen` that match its interfaces on bridges. */
 export function withSeen({ seenAddresses: _, ...vm }: Vm, seen: readonly SeenAddress[] = []): Vm {
   const seenAddresses = (vm.allocation.addresses ?? [])
     .filter(({ bridge }) => bridge !== undefined)
@@ -115,21 +119,24 @@ export function withSeen({ seenAddresses: _, ...vm }: Vm, seen: readonly SeenAdd
 }
 
 /** Whether a guest on a bridge can have this address. Hosts connect to it, so it must not lead into the cluster. */
-export function mayBeGuest(state: ClusterState, address: string): boolean {
+export function isValidGuestAddress(state: ClusterState, address: string): boolean {
   const range = parseRange(address);
   if (range === undefined || RESERVED_RANGES.some((one) => contains(one, range))) return false;
   if (address === state.cluster?.settings.address || state.indexes.addressUser(address) !== undefined) return false;
+  // A host's address is a path of the form `/ip4/ADDRESS/tcp/PORT`.
   return ![...state.hosts()].some(({ addresses }) => addresses.some((one) => one.split('/')[2] === address));
 }
 
-/** `vmAddressesSeen`. It writes no event, because a guest can cause it. */
+/** Applies `vmAddressesSeen`. It writes no event, because a guest can cause it. */
 export function applyVmAddressesSeen(tx: Transaction, command: NetworkCommand<'vmAddressesSeen'>): Verdict {
   const { hostId, name, uid, epoch, seen } = command;
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid || vm.assignment?.hostId !== hostId || vm.assignment.epoch !== epoch) return unchanged();
+  // A DHCP server gave out `leased`. `claimed` is the address that the guest says it uses instead.
   const all = seen.flatMap(({ leased, claimed }) => [leased ?? [], claimed ?? []].flat());
-  const wrong = all.find((address) => !mayBeGuest(tx.state, address));
-  if (wrong !== undefined) return no(ERROR_CODES.refused, `VM ${name} cannot have the address ${wrong}`, { name });
+  const invalidAddress = all.find((address) => !isValidGuestAddress(tx.state, address));
+  if (invalidAddress !== undefined)
+    return no(ERROR_CODES.refused, `VM ${name} cannot have the address ${invalidAddress}`, { name });
   const next = withSeen(vm, seen);
   if (same(next.seenAddresses, vm.seenAddresses)) return unchanged();
   tx.put(next);

@@ -9,7 +9,7 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** One port of the cluster's address. */
+/** One port of the cluster's virtual IP. */
 export interface PortClaim {
   readonly protocol: Forward['protocol'];
   readonly port: number;
@@ -17,7 +17,7 @@ export interface PortClaim {
   readonly at: number;
 }
 
-/** The ports of the cluster's address that a spec asks for. */
+/** The ports of the cluster's virtual IP that a spec asks for. */
 export function portClaims({ source }: VmSpec): PortClaim[] {
   if (source.kind !== 'inline') return [];
   return source.forwards.flatMap(({ protocol, clusterPort: port }, at) =>
@@ -30,8 +30,11 @@ export function claimText({ port, protocol }: PortClaim): string {
   return `${port}/${protocol}`;
 }
 
-/** Whether the port is in n3x's own range, or a host has moved its peer port or its remote API there. */
-export function isOwnPort(state: ClusterState, { protocol, port }: PortClaim): boolean {
+/**
+ * Whether the port is in n3x's own range, or a host has moved its peer port or its remote API there. A host's address
+ * has the form `/ip4/ADDRESS/tcp/PORT`.
+ */
+export function isN3xPort(state: ClusterState, { protocol, port }: PortClaim): boolean {
   if (port >= 7420 && port <= 7449) return true;
   if (protocol !== 'tcp') return false;
   return [...state.hosts()].some(
@@ -56,30 +59,30 @@ export function holderOf(name: string, set?: string): PortHolder {
  * Returns the claims of a set, even if it has no members. The ports of the last good revision stay claimed, because a
  * failed update returns to that revision.
  */
-export function setClaims(set: VmSet): PortClaim[] {
+export function claimsOfSet(set: VmSet): PortClaim[] {
   const used = set.revisions.filter(({ number }) => number === set.current || number === set.good);
   return used.flatMap(({ template }) => portClaims(template));
 }
 
 /** Finds the holder of a port by scanning all sets and VMs. Few specs claim a port, so there is no index. */
 function findHolder(state: ClusterState, claim: PortClaim): PortHolder | undefined {
-  const isIn = (claims: readonly PortClaim[]) => claims.map(claimText).includes(claimText(claim));
-  const set = [...state.table('vmset').all()].find((one) => isIn(setClaims(one)));
+  const includesClaim = (claims: readonly PortClaim[]) => claims.map(claimText).includes(claimText(claim));
+  const set = [...state.table('vmset').all()].find((one) => includesClaim(claimsOfSet(one)));
   if (set !== undefined) return { kind: 'set', name: set.name };
-  const vm = [...state.vms()].find(({ spec }) => isIn(portClaims(spec)));
+  const vm = [...state.vms()].find(({ spec }) => includesClaim(portClaims(spec)));
   return vm && holderOf(vm.name, vm.memberOf?.set);
 }
 
 /** Why the VM or set `name` cannot have this port; undefined when it can. */
 export function claimProblem(state: ClusterState, name: string, claim: PortClaim): string | undefined {
   const holder = findHolder(state, claim);
-  if (holder === undefined) return isOwnPort(state, claim) ? 'n3x itself uses it' : undefined;
+  if (holder === undefined) return isN3xPort(state, claim) ? 'n3x itself uses it' : undefined;
   if (holder.name === name) return undefined;
-  const isNear = projectOf(holder.name) === projectOf(name);
-  return isNear ? `${holder.kind} ${holder.name} has it` : `a ${holder.kind} of another project has it`;
+  const isSameProject = projectOf(holder.name) === projectOf(name);
+  return isSameProject ? `${holder.kind} ${holder.name} has it` : `a ${holder.kind} of another project has it`;
 }
 
-/** Refuses a spec with a port of the cluster's address that the VM or set cannot have. */
+/** Refuses a spec with a port of the cluster's virtual IP that the VM or set cannot have. */
 export function clusterPortRefusal(state: ClusterState, { kind, name }: PortHolder, spec: VmSpec): Verdict | undefined {
   const seen = new Set<string>();
   for (const claim of portClaims(spec)) {

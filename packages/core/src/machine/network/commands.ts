@@ -1,4 +1,7 @@
-/** Commands about networks. */
+/**
+ * Schemas of the log's commands for networks and traffic shaping. A link profile is a named set of settings for
+ * shaping, and the field `shape` holds its name. `createdIndex` tells a network from a deleted one of the same name.
+ */
 
 import { z } from 'zod';
 import { linkParamsSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/host/shaping.ts';
@@ -8,7 +11,7 @@ import { seenAddressSchema } from '../../model/network/vm-address.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { INTERFACES_MAX } from '../../model/vm/vm-source.ts';
 
-/** Commands about networks. */
+/** One schema for each command type. */
 export const NETWORK_COMMANDS = [
   /** Changes nothing if the network exists with the same spec. Refused when it overlaps another network. */
   z.strictObject({ type: z.literal('networkCreate'), name: nameSchema, spec: networkSpecSchema }),
@@ -16,7 +19,7 @@ export const NETWORK_COMMANDS = [
   z.strictObject({ type: z.literal('networkSet'), name: nameSchema, changes: networkChangesSchema }),
   /** Refused while VMs are on it, or released addresses are held back. */
   z.strictObject({ type: z.literal('networkDelete'), name: nameSchema }),
-  /** The leader has seen the hold time end for all released addresses up to number `through`. */
+  /** The leader has seen the hold time end for all released addresses up to sequence number `through`. */
   z.strictObject({
     type: z.literal('networkHoldEnd'),
     name: nameSchema,
@@ -24,7 +27,10 @@ export const NETWORK_COMMANDS = [
     generation: z.int().min(1),
     through: z.int().min(1),
   }),
-  /** Every host gets an address on the network, and addresses of former hosts become free. Only with `link`. */
+  /**
+   * Every host gets an address on the network, and addresses of former hosts become free. Only for a network on a VXLAN
+   * or VLAN.
+   */
   z.strictObject({ type: z.literal('networkHosts'), name: nameSchema, createdIndex: z.int().min(1) }),
   /** Gives the links of a VM a profile. With null they follow their networks again. */
   z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: shapeNameSchema.nullable() }),
@@ -32,7 +38,10 @@ export const NETWORK_COMMANDS = [
   z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkParamsSchema }),
   /** Refused while it is in use. */
   z.strictObject({ type: z.literal('linkProfileDelete'), name: nameSchema }),
-  /** Gives the traffic between a host and the other hosts a profile for a time. Null ends that early. */
+  /**
+   * Gives the traffic between a host and the other hosts a profile for a time. Null ends that early. With
+   * `acceptFreeze`, the user accepts that fenced VMs may be frozen.
+   */
   z.strictObject({
     type: z.literal('hostShape'),
     name: nameSchema,
@@ -41,8 +50,8 @@ export const NETWORK_COMMANDS = [
     acceptFreeze: z.boolean(),
   }),
   /**
-   * A host reports whether it is applying the shaping order from `index`. Once it has reported that it is not, it never
-   * will.
+   * A host reports in `isOn` whether it shapes its traffic as the `hostShape` at log index `index` asked. After a
+   * report of false, it never applies that command again.
    */
   z.strictObject({
     type: z.literal('hostShaped'),
@@ -64,6 +73,9 @@ export const NETWORK_COMMANDS = [
   }),
 ] as const;
 
-type Any = z.infer<(typeof NETWORK_COMMANDS)[number]>;
+type AnyNetworkCommand = z.infer<(typeof NETWORK_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type NetworkCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type NetworkCommand<T extends AnyNetworkCommand['type'] = AnyNetworkCommand['type']> = Extract<
+  AnyNetworkCommand,
+  { type: T }
+>;

@@ -1,4 +1,7 @@
-/** Orders to shape the traffic between a host and the others. See docs/internals/decisions/shaping.md. */
+/**
+ * Applies the commands that shape the traffic between a host and the others. The host's record keeps the request in
+ * `shape`, whose `step` is `asked`, `active`, `ending` or `failed`. See docs/internals/decisions/shaping.md.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { isFenced } from '../../model/vm/vm.ts';
@@ -23,6 +26,7 @@ function freezeRefusal(state: ClusterState, { id, name, settings, membership }: 
   return no(ERROR_CODES.refused, `${risk}: consent with acceptFreeze`, { name, risk });
 }
 
+/** Asks the host to stop shaping. A failed request has nothing to undo, so it is removed immediately. */
 function endEarly(tx: Transaction, { shape, ...rest }: Host): Verdict {
   if (shape === undefined || shape.step === 'ending') return unchanged();
   if (shape.step === 'failed') tx.put(rest);
@@ -30,14 +34,14 @@ function endEarly(tx: Transaction, { shape, ...rest }: Host): Verdict {
   return done();
 }
 
-/** `hostShape`. It replaces an earlier order, so repeating it starts the time again. */
+/** Applies `hostShape`. It replaces an earlier request, so repeating it starts the time again. */
 export function applyHostShape(tx: Transaction, command: NetworkCommand<'hostShape'>): Verdict {
   const { name, shape: profile, seconds, acceptFreeze } = command;
   const host = tx.state.hostByName(name);
   if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
   if (profile === null) return endEarly(tx, host);
-  const unknown = profileRefusal(tx.state, profile);
-  if (unknown !== undefined) return unknown;
+  const unknownProfile = profileRefusal(tx.state, profile);
+  if (unknownProfile !== undefined) return unknownProfile;
   if (!host.reachable)
     return no(ERROR_CODES.refused, `host ${name} is unreachable: shape it when it is back`, { name });
   if ([...tx.state.hosts()].length === 1)
@@ -51,7 +55,7 @@ export function applyHostShape(tx: Transaction, command: NetworkCommand<'hostSha
   return done();
 }
 
-/** `hostShaped`. */
+/** Applies `hostShaped`, in which a host reports that its shaping has begun, ended or failed. */
 export function applyHostShaped(
   tx: Transaction,
   { hostId, index, isOn, failure }: NetworkCommand<'hostShaped'>,
@@ -59,6 +63,7 @@ export function applyHostShaped(
   const host = tx.state.host(hostId);
   if (host === undefined) return unchanged();
   const { shape, ...rest } = host;
+  // Ignore a report about another request or a failed one, and a report of a start that is no longer awaited.
   if (shape?.index !== index || shape.step === 'failed' || (isOn && shape.step !== 'asked')) return unchanged();
   if (isOn) tx.put<Host>({ ...rest, shape: { ...shape, step: 'active' } });
   else if (failure === undefined) {

@@ -1,14 +1,17 @@
-/** Invariants of networks and addresses. They are written from the rules, independently of `apply`. */
+/**
+ * Invariants of networks and addresses. They are written from the rules, independently of `apply`. Each check appends
+ * its violations to `found`.
+ */
 import { type Family, formatAddress, formatSubnet, parseAddress, parseSubnet } from '../../model/network/ip.ts';
 import { NETWORK_LIMIT, type Network, type ReleasedAddress } from '../../model/network/network.ts';
 import { wantedAddresses } from '../../model/network/vm-address.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
-const ALL: readonly Family[] = ['ipv4', 'ipv6'];
+const IP_FAMILIES: readonly Family[] = ['ipv4', 'ipv6'];
 
 /** Why an address cannot belong to a network; undefined when it can. */
-function misplaced(network: Network, family: Family, text: string): string | undefined {
+function addressProblem(network: Network, family: Family, text: string): string | undefined {
   const address = parseAddress(text);
   const spec = network.spec[family];
   const subnet = parseSubnet(spec?.subnet ?? '');
@@ -23,8 +26,8 @@ export function checkVmAddresses(state: ClusterState, vm: Vm, found: string[]): 
   const given = vm.allocation.addresses ?? [];
   const wanted = wantedAddresses(vm.spec);
   if (given.length !== wanted.length) found.push(`${vm.name} is on ${given.length} networks, not ${wanted.length}`);
-  for (const [place, allocated] of given.entries()) {
-    const asked = wanted[place];
+  for (const [listIndex, allocated] of given.entries()) {
+    const asked = wanted[listIndex];
     const network = state.table('network').get(allocated.network);
     if (asked?.network !== allocated.network || asked.position !== allocated.position) {
       found.push(`${vm.name} is on network ${allocated.network}, which it did not request`);
@@ -33,13 +36,13 @@ export function checkVmAddresses(state: ClusterState, vm: Vm, found: string[]): 
       found.push(`${vm.name} is on network ${allocated.network}, which does not exist`);
       continue;
     }
-    for (const family of ALL) {
+    for (const family of IP_FAMILIES) {
       const ip = allocated[family];
       if (ip === undefined) continue;
       if (asked?.[family] !== undefined && asked[family] !== ip.address) {
         found.push(`${vm.name} requested ${asked[family]} but has ${ip.address}`);
       }
-      const wrong = misplaced(network, family, ip.address);
+      const wrong = addressProblem(network, family, ip.address);
       if (wrong !== undefined) found.push(`${vm.name} on network ${network.name}: ${wrong}`);
       if (network.spec[family]?.gateway === ip.address) found.push(`${vm.name} has the gateway ${ip.address}`);
       const other = state.indexes.addressUser(ip.address);
@@ -51,6 +54,7 @@ export function checkVmAddresses(state: ClusterState, vm: Vm, found: string[]): 
   checkFormerAddresses(state, vm, found);
 }
 
+/** Checks that the addresses that a VM has given up, but not yet released, are still reserved for it. */
 function checkFormerAddresses(state: ClusterState, vm: Vm, found: string[]): void {
   for (const { network, address } of vm.formerAddresses ?? []) {
     if (state.table('network').get(network) === undefined) found.push(`${vm.name} had ${address} of a missing network`);
@@ -59,13 +63,17 @@ function checkFormerAddresses(state: ClusterState, vm: Vm, found: string[]): voi
   }
 }
 
+/**
+ * Checks the counters of a network, and that it overlaps no other. `released` counts all releases, and `freed` those
+ * whose hold has ended.
+ */
 function checkNetwork(state: ClusterState, network: Network, found: string[]): void {
   const { name, released, freed } = network;
   if (freed > released) found.push(`network ${name} has ${released} released and ${freed} freed addresses`);
   if (network.createdIndex > state.index) found.push(`network ${name} was created at a future index`);
   for (const other of state.table('network').all()) {
     if (other.name <= name) continue;
-    for (const family of ALL) {
+    for (const family of IP_FAMILIES) {
       const a = parseSubnet(network.spec[family]?.subnet ?? '');
       const b = parseSubnet(other.spec[family]?.subnet ?? '');
       if (a !== undefined && b !== undefined && a.first <= b.last && b.first <= a.last) {
@@ -75,6 +83,7 @@ function checkNetwork(state: ClusterState, network: Network, found: string[]): v
   }
 }
 
+/** Checks that the records of released addresses are unique, and agree with the counters of their networks. */
 function checkReleased(state: ClusterState, records: readonly ReleasedAddress[], found: string[]): void {
   const texts = new Set<string>();
   const sequences = new Set<string>();
@@ -102,19 +111,21 @@ function checkReleased(state: ClusterState, records: readonly ReleasedAddress[],
   if (records.length !== state.addresses.size) found.push(`${records.length} addresses are released`);
 }
 
-/** Checks the addresses of hosts. */
+/**
+ * Checks the addresses of hosts and of the name server, and adds them to `users`, which maps each address to its owner.
+ */
 function checkHosts(state: ClusterState, network: Network, users: Map<string, string>, found: string[]): void {
   const { name, hosts = [] } = network;
   if (hosts.length > 0 && network.spec.link === undefined) found.push(`hosts have addresses on network ${name}`);
-  for (const text of ALL.flatMap((family) => network.nameServer?.[family] ?? [])) {
+  for (const text of IP_FAMILIES.flatMap((family) => network.nameServer?.[family] ?? [])) {
     if (users.has(text)) found.push(`address ${text} belongs to ${users.get(text)} and the name server`);
     users.set(text, 'the name server');
   }
   for (const host of hosts) {
-    for (const family of ALL) {
+    for (const family of IP_FAMILIES) {
       const text = host[family];
       if (text === undefined) continue;
-      const wrong = misplaced(network, family, text);
+      const wrong = addressProblem(network, family, text);
       if (wrong !== undefined) found.push(`host ${host.id} on network ${name}: ${wrong}`);
       if (network.spec[family]?.gateway === text) found.push(`host ${host.id} has the gateway ${text}`);
       if (state.addresses.released(text) !== undefined) found.push(`host ${host.id} has ${text}, which is released`);
@@ -128,31 +139,32 @@ function checkHosts(state: ClusterState, network: Network, users: Map<string, st
 /** Checks all networks and addresses. */
 export function checkNetworks(state: ClusterState, found: string[]): void {
   const users = new Map<string, string>();
-  const uses = new Map<string, number>();
+  const usesByNetwork = new Map<string, number>();
   for (const vm of state.vms()) {
     checkVmAddresses(state, vm, found);
     const { allocation, formerAddresses = [] } = vm;
     const given = allocation.addresses ?? [];
-    for (const { network } of [...given, ...formerAddresses]) uses.set(network, (uses.get(network) ?? 0) + 1);
-    const present = given.flatMap((one) => ALL.flatMap((family) => one[family] ?? []));
+    for (const { network } of [...given, ...formerAddresses])
+      usesByNetwork.set(network, (usesByNetwork.get(network) ?? 0) + 1);
+    const present = given.flatMap((one) => IP_FAMILIES.flatMap((family) => one[family] ?? []));
     for (const { address } of [...present, ...formerAddresses]) {
       const other = users.get(address);
       if (other !== undefined) found.push(`address ${address} belongs to ${other} and ${vm.name}`);
       users.set(address, vm.name);
     }
   }
-  const count = users.size;
-  let before = '';
+  const vmAddressCount = users.size;
+  let previousName = '';
   for (const network of state.table('network').all()) {
-    if (network.name <= before) found.push(`network ${network.name} is listed after ${before}`);
-    before = network.name;
+    if (network.name <= previousName) found.push(`network ${network.name} is listed after ${previousName}`);
+    previousName = network.name;
     checkNetwork(state, network, found);
     checkHosts(state, network, users, found);
-    const counted = uses.get(network.name) ?? 0;
+    const counted = usesByNetwork.get(network.name) ?? 0;
     const indexed = state.indexes.networkUses(network.name);
     if (counted !== indexed) found.push(`network ${network.name} has ${counted} uses, ${indexed} are indexed`);
   }
-  if (count !== state.indexes.addressCount) found.push(`${count} addresses are in use`);
+  if (vmAddressCount !== state.indexes.addressCount) found.push(`${vmAddressCount} addresses are in use`);
   if (state.table('network').size > NETWORK_LIMIT) found.push(`there are ${state.table('network').size} networks`);
   checkReleased(state, [...state.releasedAddresses()], found);
 }

@@ -1,4 +1,7 @@
-/** Networks. */
+/**
+ * Registers the commands and invariants of networks. For each command, `since` is the command format that introduced
+ * it, and `needs` says who may send it.
+ */
 
 import { kind } from '../kind.ts';
 import { applyVmAddressesSeen } from './bridged.ts';

@@ -27,21 +27,21 @@ import {
   withNetworkDefaults,
 } from '../../model/network/network.ts';
 import { trunkProblem } from '../../model/network/trunk.ts';
-import { otherNetworkAdvice } from '../../model/vm/ways-around.ts';
+import { replaceNetworkAdvice } from '../../model/vm/ways-around.ts';
 import { rangeAt, subnetPlan } from '../state/address-book.ts';
 import { differences, same, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
-import { bridgeRefusal, changedVlans, twinRefusal } from './bridged.ts';
+import { changedVlans, linkClashRefusal, missingBridgeRefusal } from './bridged.ts';
 import type { NetworkCommand } from './commands.ts';
 import { profileRefusal } from './profiles.ts';
 import { changedRules, ruleRefusal } from './rules.ts';
 
-/** Subnets that are not for networks: own host, link-local, multicast and broadcast. */
+/** Subnets that are not for networks: unspecified, loopback, link-local, multicast and broadcast. */
 const RESERVED = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3', '::/96', 'fe80::/10', 'ff00::/8'];
 
-function about(name: string): { kind: 'network'; name: string } {
+function aboutNetwork(name: string): { kind: 'network'; name: string } {
   return { kind: 'network', name };
 }
 
@@ -56,7 +56,7 @@ function specText(spec: NetworkSpec): string {
 }
 
 /** Another network that overlaps this one. */
-function overlapping(state: ClusterState, spec: NetworkSpec): { other: Network; subnet: string } | undefined {
+function findOverlap(state: ClusterState, spec: NetworkSpec): { other: Network; subnet: string } | undefined {
   const subnets = FAMILIES.flatMap((family) => parseSubnet(spec[family]?.subnet ?? '') ?? []);
   for (const other of state.table('network').all()) {
     for (const mine of subnets) {
@@ -75,10 +75,11 @@ function unsafeSubnetReason(state: ClusterState, spec: NetworkSpec): string | un
   if (spec.link === undefined) return undefined;
   const subnets = FAMILIES.flatMap((family) => parseSubnet(spec[family]?.subnet ?? '') ?? []);
   for (const subnet of subnets) {
-    const special = RESERVED.find((text) => overlaps(subnet, parseSubnet(text) ?? subnet));
-    if (special !== undefined) return `${formatSubnet(subnet)} is reserved for other purposes`;
+    const reservedSubnet = RESERVED.find((text) => overlaps(subnet, parseSubnet(text) ?? subnet));
+    if (reservedSubnet !== undefined) return `${formatSubnet(subnet)} is reserved for other purposes`;
     for (const host of state.hosts()) {
       for (const text of host.addresses) {
+        // A host's address is a path of the form `/ip4/ADDRESS/tcp/PORT`.
         const address = parseAddress(text.split('/')[2] ?? '');
         if (address === undefined || !contains(subnet, only(address))) continue;
         return `host ${host.name} has the address ${formatAddress(address)}, and would lose its own network`;
@@ -89,29 +90,30 @@ function unsafeSubnetReason(state: ClusterState, spec: NetworkSpec): string | un
 }
 
 /**
- * Refuses a new network whose VLAN or VXLAN is in use, or whose VLAN no host can carry. One host with a suitable trunk
- * is enough.
+ * Refuses a new network whose carrier, which is its VLAN or VXLAN, is in use, or whose VLAN no host can carry. One host
+ * with a suitable trunk is enough.
  */
 function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdict | undefined {
   const carrier = carrierOf({ spec, createdIndex: tx.index });
   if (carrier === undefined) return undefined;
-  const twin = [...tx.state.table('network').all()].find((other) => same(carrierOf(other), carrier));
-  if (twin !== undefined) {
-    const another = carrier.kind === 'vlan' ? 'Use that network, or choose another VLAN' : 'Choose another, or auto';
-    const wayOut = spec.link?.vxlan === 'auto' ? 'Repeat the command' : another;
-    const message = `network ${name} cannot be created: network ${twin.name} has ${carrierText(carrier)}. ${wayOut}`;
-    return no(ERROR_CODES.conflict, message, { kind: 'network', name, other: twin.name });
+  const carrierOwner = [...tx.state.table('network').all()].find((other) => same(carrierOf(other), carrier));
+  if (carrierOwner !== undefined) {
+    const manualAdvice =
+      carrier.kind === 'vlan' ? 'Use that network, or choose another VLAN' : 'Choose another, or auto';
+    const wayOut = spec.link?.vxlan === 'auto' ? 'Repeat the command' : manualAdvice;
+    const message = `network ${name} cannot be created: network ${carrierOwner.name} has ${carrierText(carrier)}. ${wayOut}`;
+    return no(ERROR_CODES.conflict, message, { kind: 'network', name, other: carrierOwner.name });
   }
   if (carrier.kind === 'vxlan') return undefined;
   const hosts = [...tx.state.hosts()];
   const problems = hosts.map(({ facts }) => trunkProblem(facts?.trunk, carrier.id, mtuOf(spec) ?? 0));
   if (problems.includes(undefined)) return undefined;
   // Report the problem of a host that has a trunk configured, because that host is the easiest to fix.
-  const at = Math.max(
+  const hostIndex = Math.max(
     0,
     hosts.findIndex(({ facts }) => facts?.trunk !== undefined),
   );
-  const message = `network ${name} cannot be created: no host can carry ${carrierText(carrier)}. Host ${hosts[at]?.name}: ${problems[at]?.why}; ${problems[at]?.wayOut}`;
+  const message = `network ${name} cannot be created: no host can carry ${carrierText(carrier)}. Host ${hosts[hostIndex]?.name}: ${problems[hostIndex]?.why}; ${problems[hostIndex]?.wayOut}`;
   return no(ERROR_CODES.refused, message, { kind: 'network', name });
 }
 
@@ -124,9 +126,9 @@ function nameServerOf(spec: NetworkSpec): Pick<Network, 'nameServer'> {
   const nameServer: Network['nameServer'] = {};
   for (const family of FAMILIES) {
     const plan = subnetPlan(spec, family);
-    const taken = plan && rangeAt(plan.skipped, plan.subnet.first);
-    if (plan === undefined || taken === undefined || taken.last >= plan.subnet.last) continue;
-    nameServer[family] = formatAddress({ family, value: taken.last + 1n });
+    const leadingSkipped = plan && rangeAt(plan.skipped, plan.subnet.first);
+    if (plan === undefined || leadingSkipped === undefined || leadingSkipped.last >= plan.subnet.last) continue;
+    nameServer[family] = formatAddress({ family, value: leadingSkipped.last + 1n });
   }
   return { nameServer };
 }
@@ -150,7 +152,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
       .slice(0, 4)
       .map(({ path, old, new: next }) => `${path} is ${shown(old)}, asked for ${shown(next)}`);
     const wayOut = found.some(({ path }) => isImmutable(existing.spec, path))
-      ? `That cannot change: ${otherNetworkAdvice(name)}`
+      ? `That cannot change: ${replaceNetworkAdvice(name)}`
       : 'Change it with `n3xctl network set`, or choose another name';
     return no(ERROR_CODES.conflict, `network ${name} exists with another spec: ${named.join('; ')}. ${wayOut}`, {
       kind: 'network',
@@ -161,9 +163,9 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const message = `network ${name} cannot be created: the cluster has ${NETWORK_LIMIT} networks, which is the limit`;
     return no(ERROR_CODES.refused, message, { kind: 'network', name });
   }
-  const unknown = profileRefusal(tx.state, spec.shape);
-  if (unknown !== undefined) return unknown;
-  const clash = overlapping(tx.state, spec);
+  const unknownProfile = profileRefusal(tx.state, spec.shape);
+  if (unknownProfile !== undefined) return unknownProfile;
+  const clash = findOverlap(tx.state, spec);
   if (clash !== undefined) {
     const { other, subnet } = clash;
     return no(
@@ -179,8 +181,8 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
   }
   const refusal =
     carrierRefusal(tx, name, spec) ??
-    twinRefusal(tx.state, name, spec, 'created') ??
-    bridgeRefusal(tx.state, name, spec);
+    linkClashRefusal(tx.state, name, spec, 'created') ??
+    missingBridgeRefusal(tx.state, name, spec);
   if (refusal !== undefined) return refusal;
   tx.put({
     kind: 'network',
@@ -195,7 +197,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     freed: 0,
     ...nameServerOf(spec),
   });
-  tx.event(about(name), 'Created', `created with ${specText(spec)}`);
+  tx.event(aboutNetwork(name), 'Created', `created with ${specText(spec)}`);
   return done();
 }
 
@@ -223,11 +225,12 @@ function changedSubnet(
   const { gateway, exclude, ...rest } = before;
   const ofFamily = (texts: readonly string[]) => texts.filter((text) => parseRange(text)?.family === family);
   const gateways = changes.gateways === null ? [] : changes.gateways;
+  // Null removes the gateway. Otherwise a new gateway of this IP version replaces the old one.
   const nextGateway = changes.gateways === null ? undefined : (ofFamily(gateways ?? [])[0] ?? gateway);
   const excluded = changes.exclude === undefined ? exclude : ofFamily(changes.exclude);
   // Guests go on using the gateway that they know, and their hosts keep it. No VM may get that address.
-  const former = ofFamily(known).filter((one) => one !== nextGateway && excluded?.includes(one) !== true);
-  const nextExclude = [...(excluded ?? []), ...former];
+  const formerGateways = ofFamily(known).filter((one) => one !== nextGateway && excluded?.includes(one) !== true);
+  const nextExclude = [...(excluded ?? []), ...formerGateways];
   return {
     ...rest,
     ...(nextGateway === undefined ? {} : { gateway: nextGateway }),
@@ -235,6 +238,7 @@ function changedSubnet(
   };
 }
 
+/** Returns the spec with the changes applied. `known` lists the gateways that the network's guests were given. */
 function changedSpec(spec: NetworkSpec, changes: NetworkChanges, known: readonly string[]): NetworkSpec {
   const { ipv4: _ipv4, ipv6: _ipv6, dns, rules: _rules, open: _open, shape, ...rest } = spec;
   const nextShape = changes.shape === undefined ? shape : changes.shape;
@@ -254,8 +258,8 @@ function changedSpec(spec: NetworkSpec, changes: NetworkChanges, known: readonly
   return next;
 }
 
-/** Why a change does not fit the network; undefined when it does. */
-function changeRefusal(
+/** Why the new gateways or excluded ranges do not fit the network; undefined when they do. */
+function addressChangeRefusal(
   state: ClusterState,
   { name, spec, hosts = [], nameServer }: Network,
   changes: NetworkChanges,
@@ -291,14 +295,14 @@ function changeRefusal(
 
 /**
  * Refuses an unsupported change of VLANs. Only a network on a bridge can change its VLAN. No network can become a
- * trunk, because its VMs would lose their filters.
+ * trunk, which passes tagged VLANs to its guests, because its VMs would lose their packet filters.
  */
 function vlanRefusal(
   { name, spec: { link } }: Network,
   { vlan, trunk, untagged }: NetworkChanges,
 ): Verdict | undefined {
   const refuse = (why: string) =>
-    no(ERROR_CODES.refused, `network ${name} ${why}: ${otherNetworkAdvice(name)}`, { kind: 'network', name });
+    no(ERROR_CODES.refused, `network ${name} ${why}: ${replaceNetworkAdvice(name)}`, { kind: 'network', name });
   if ((trunk !== undefined || untagged) && link?.trunk === undefined) return refuse('cannot become a trunk');
   if (vlan === undefined || link?.bridge !== undefined || (vlan ?? undefined) === link?.vlan) return undefined;
   return refuse('is not on a bridge, so its VLAN cannot change');
@@ -309,7 +313,7 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
   const network = tx.state.table('network').get(name);
   if (network === undefined) return unknownNetwork(name);
   const refusal =
-    changeRefusal(tx.state, network, changes) ??
+    addressChangeRefusal(tx.state, network, changes) ??
     vlanRefusal(network, changes) ??
     ruleRefusal(tx.state, network, changes) ??
     profileRefusal(tx.state, changes.shape);
@@ -322,21 +326,23 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
     const why = checked.error.issues[0]?.message ?? 'the new settings are invalid';
     return no(ERROR_CODES.invalid, `network ${name}: ${why}`, { kind: 'network', name });
   }
-  const twin = same(network.spec.link, spec.link) ? undefined : twinRefusal(tx.state, name, spec, 'changed');
-  if (twin !== undefined) return twin;
-  const addressesMoved = !same({ ...network.spec, holdSeconds: 0 }, { ...spec, holdSeconds: 0 });
+  const linkClash = same(network.spec.link, spec.link) ? undefined : linkClashRefusal(tx.state, name, spec, 'changed');
+  if (linkClash !== undefined) return linkClash;
+  const changesMoreThanHold = !same({ ...network.spec, holdSeconds: 0 }, { ...spec, holdSeconds: 0 });
   tx.put({
     ...network,
     spec,
     generation: network.generation + 1,
-    // Addresses that were excluded before may be allowed now, so the search starts again.
-    ...(addressesMoved ? { last: {} } : {}),
+    // The search for free addresses continues after `last`. Addresses that were excluded before may be allowed now, so
+    // it starts again.
+    ...(changesMoreThanHold ? { last: {} } : {}),
+    // Without a hold time, the hold of every released address ends immediately.
     ...(spec.holdSeconds === 0 ? { freed: network.released } : {}),
   });
   const changeTexts = differences(network.spec, spec).map(
     ({ path, old, new: next }) => `${path} ${shown(next)}, ${shown(old)} before`,
   );
-  tx.event(about(name), 'Changed', changeTexts.join('; '));
+  tx.event(aboutNetwork(name), 'Changed', changeTexts.join('; '));
   return done();
 }
 
@@ -361,11 +367,14 @@ export function applyNetworkDelete(tx: Transaction, { name }: NetworkCommand<'ne
     for (const released of [...tx.state.addresses.oldestFirst(name, family)]) tx.deleteReleased(released);
   }
   tx.delete(network);
-  tx.event(about(name), 'Deleted', 'deleted');
+  tx.event(aboutNetwork(name), 'Deleted', 'deleted');
   return done();
 }
 
-/** `networkHoldEnd`. Refused when the network has changed or been replaced since the leader began to count. */
+/**
+ * Applies `networkHoldEnd`, which ends the hold of the released addresses up to sequence number `through`. Refused when
+ * the network has changed or been replaced since the leader began to time the hold.
+ */
 export function applyNetworkHoldEnd(tx: Transaction, command: NetworkCommand<'networkHoldEnd'>): Verdict {
   const { name, createdIndex, generation, through } = command;
   const network = tx.state.table('network').get(name);

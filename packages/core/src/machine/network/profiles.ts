@@ -32,14 +32,15 @@ export function applyLinkProfileCreate(
   const { linkProfiles = [] } = cluster;
   if (Object.hasOwn(LINK_PROFILES, name))
     return no(ERROR_CODES.conflict, `link profile ${name} is built in: choose another name`, { name });
-  const known = linkProfiles.find((one) => one.name === name);
-  if (known !== undefined) {
+  const existing = linkProfiles.find((one) => one.name === name);
+  if (existing !== undefined) {
     const message = `link profile ${name} exists with other values: delete it first, or choose another name`;
-    return same(known.links, links) ? unchanged() : no(ERROR_CODES.conflict, message, { name });
+    return same(existing.links, links) ? unchanged() : no(ERROR_CODES.conflict, message, { name });
   }
   if (linkProfiles.length >= PROFILES_MAX)
     return no(ERROR_CODES.refused, `a cluster has at most ${PROFILES_MAX} link profiles: delete one first`);
-  // Avoid reusing the lowest free number: a host that was unreachable may still have the queues of a deleted profile.
+  // Hosts recognise a profile's traffic queues by its number. Avoid reusing the lowest free number: a host that was
+  // unreachable may still have the queues of a deleted profile.
   let number = tx.index % PROFILE_NUMBERS;
   while (linkProfiles.some((one) => one.number === number)) number = (number + 1) % PROFILE_NUMBERS;
   tx.put({ ...cluster, linkProfiles: [...linkProfiles, { name, links, number }] });

@@ -16,7 +16,7 @@ import { no, type Verdict } from '../verdict.ts';
 /**
  * Returns the first selector of a rule (`from` or `to`) that matches no VM on the network, or undefined if both match.
  */
-export function unmatchedEnd(
+export function unmatchedSelector(
   state: ClusterState,
   network: string,
   { from, to }: NetworkRule,
@@ -30,7 +30,7 @@ export function unmatchedEnd(
   return [from, to].find((selector) => !isEverybody(selector) && !matches(selector));
 }
 
-function has(rules: readonly NetworkRule[] | undefined, rule: NetworkRule): boolean {
+function hasRule(rules: readonly NetworkRule[] | undefined, rule: NetworkRule): boolean {
   return rules?.some((one) => ruleText(one) === ruleText(rule)) === true;
 }
 
@@ -42,7 +42,7 @@ export function ruleRefusal(
 ): Verdict | undefined {
   const { removeRule, force } = changes;
   const facts = { kind: 'network', name };
-  if (removeRule !== undefined && !has(spec.rules, removeRule)) {
+  if (removeRule !== undefined && !hasRule(spec.rules, removeRule)) {
     const message = `network ${name} has no rule "${ruleText(removeRule)}": \`n3xctl network acl list ${name}\` shows its rules`;
     return no(ERROR_CODES.refused, message, facts);
   }
@@ -52,22 +52,25 @@ export function ruleRefusal(
     const message = `network ${name} has ${RULES_MAX} rules, which is the limit: remove one, or give one rule several ports`;
     return no(ERROR_CODES.refused, message, facts);
   }
-  const added = force === true ? [] : rules.filter((rule) => !has(spec.rules, rule));
-  const [nobody] = added.flatMap((rule) => unmatchedEnd(state, name, rule) ?? []);
-  if (nobody === undefined) return undefined;
-  const message = `no VM on network ${name} matches ${selectorWords(nobody).join(' and ')}: correct the rule, or add --force if such VMs come later`;
+  const added = force === true ? [] : rules.filter((rule) => !hasRule(spec.rules, rule));
+  const [unmatched] = added.flatMap((rule) => unmatchedSelector(state, name, rule) ?? []);
+  if (unmatched === undefined) return undefined;
+  const message = `no VM on network ${name} matches ${selectorWords(unmatched).join(' and ')}: correct the rule, or add --force if such VMs come later`;
   return no(ERROR_CODES.refused, message, facts);
 }
 
-/** The rules after a change. A new list of rules is enforced, even if the network was open. */
+/**
+ * Returns the rules after a change, and `open` if they are kept but not enforced. Without `rules`, all traffic is
+ * allowed. A new list of rules is enforced, even if the network was open.
+ */
 export function changedRules(spec: NetworkSpec, changes: NetworkChanges): Pick<NetworkSpec, 'rules' | 'open'> {
   const { addRule, removeRule } = changes;
   let rules = changes.rules === undefined ? spec.rules : (changes.rules ?? undefined);
-  if (removeRule !== undefined) rules = rules?.filter((one) => !has([one], removeRule));
+  if (removeRule !== undefined) rules = rules?.filter((one) => !hasRule([one], removeRule));
   // If the first rule limits outbound traffic, also allow all traffic to the VMs, so that it does not cut off their
   // clients.
   if (addRule?.outside !== undefined) rules ??= [{ from: {}, to: {} }];
-  if (addRule !== undefined && !has(rules, addRule)) rules = [...(rules ?? []), addRule];
+  if (addRule !== undefined && !hasRule(rules, addRule)) rules = [...(rules ?? []), addRule];
   if (changes.default === 'closed') return { rules: rules ?? [] };
   const isOpen = changes.default === 'open' || (spec.open === true && changes.rules === undefined);
   return { ...(rules === undefined ? {} : { rules }), ...(isOpen ? { open: true } : {}) };

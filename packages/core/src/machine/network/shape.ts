@@ -1,4 +1,4 @@
-/** Shapes the links of one VM. */
+/** Sets the link profile of one VM: the named settings with which its host shapes the VM's network traffic. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isConnected } from '../../model/network/vm-address.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,6 +1,8 @@
 /**
- * Turns failover on or off for a running guest. Only the spec says whether the VM may be taken from its host, so the
- * spec gains failover last, and loses it first. The host confirms each step of `fenceChange`:
+ * Turns failover on or off for a running guest. The VM's spec decides whether other hosts may take the VM over, which
+ * is safe only while the fencing watchdog watches the guest. So the spec gains failover after the watchdog has the
+ * guest, and loses it before the watchdog lets the guest go. The VM's `fenceChange` holds the current step, which its
+ * host confirms:
  *
  * - Step 1, without `isWatched`: the host arms its fencing watchdog for a lease, but keeps the guest off the watchdog's
  *   list, because an old deadline would stop a listed guest immediately. This is also the only step for turning
@@ -16,13 +18,13 @@ import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
-import { awaitingStart, awaitsFence, mayRun, withPending } from '../vm/split-update.ts';
+import { awaitingStart, awaitsFence, mayBeRunning, withPending } from '../vm/split-update.ts';
 import { update } from '../vm/update.ts';
 
 /**
  * Whether the VM is moving, transferring volumes or being deleted. It cannot be updated then, so the steps must wait.
  */
-export function isChangingPlace(vm: Vm): boolean {
+export function isMovingOrDeleting(vm: Vm): boolean {
   return (vm.moving ?? vm.volumeTransfer) !== undefined || isArriving(vm) || vm.deleting;
 }
 
@@ -35,21 +37,24 @@ function withoutFenceChange({ fenceChange: _, ...vm }: Vm): Vm {
  * Call this only when no guest of the VM runs outside the fencing watchdog.
  */
 function turnOn(tx: Transaction, vm: Vm): void {
-  const rest = withPending(vm, vm.pending && { ...vm.pending, fields: awaitingStart(vm) });
+  const withoutPendingFailover = withPending(vm, vm.pending && { ...vm.pending, fields: awaitingStart(vm) });
   const spec = withFieldsOf(wantedSpec(vm), FENCE_FIELDS, vm.spec);
   const event = { reason: 'FailoverOn', message: 'fails over from now on, if its host is lost' };
-  const verdict = update(tx, withoutFenceChange(rest), { spec, isFenceConfirmed: true }, event);
+  const verdict = update(tx, withoutFenceChange(withoutPendingFailover), { spec, isFenceConfirmed: true }, event);
   if (verdict.ok) return;
-  tx.put<Vm>({ ...rest, generation: vm.generation + 1, fenceChange: { index: tx.index } });
+  tx.put<Vm>({ ...withoutPendingFailover, generation: vm.generation + 1, fenceChange: { index: tx.index } });
   tx.event(aboutVm(vm.name), 'FailoverStaysOff', `its failover stays off: ${verdict.error.message}`, 'warning');
 }
 
-/** `vmFenceConfirmed`. */
+/**
+ * Applies `vmFenceConfirmed`, by which the host confirms the current step. The next step begins, or the change is
+ * complete.
+ */
 export function applyVmFenceConfirmed(tx: Transaction, command: VmCommand<'vmFenceConfirmed'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm?.uid !== command.uid || vm.assignment?.hostId !== command.hostId) return unchanged();
   const { fenceChange } = vm;
-  if (fenceChange?.index !== command.index || isChangingPlace(vm)) return unchanged();
+  if (fenceChange?.index !== command.index || isMovingOrDeleting(vm)) return unchanged();
   if (!awaitsFence(vm)) tx.put(withoutFenceChange(vm));
   else if (fenceChange.isWatched === true) turnOn(tx, vm);
   else tx.put<Vm>({ ...vm, fenceChange: { index: tx.index, isWatched: true } });
@@ -60,12 +65,16 @@ export function applyVmFenceConfirmed(tx: Transaction, command: VmCommand<'vmFen
 export function settleFence(tx: Transaction, before: Vm, vm: Vm): void {
   const { fenceChange, spec } = vm;
   const awaits = awaitsFence(vm);
-  if (isFenced(spec) || !mayRun(tx.state, vm)) {
-    if (awaits && !isChangingPlace(vm)) turnOn(tx, vm);
+  // No steps are needed if the watchdog already has the guest, or if the guest has no process.
+  if (isFenced(spec) || !mayBeRunning(tx.state, vm)) {
+    if (awaits && !isMovingOrDeleting(vm)) turnOn(tx, vm);
     else if (fenceChange !== undefined) tx.put(withoutFenceChange(vm));
     return;
   }
+  // The steps begin when failover is requested, or has just been turned off.
   const begins = fenceChange === undefined && (awaits || isFenced(before.spec));
-  const isVoid = !awaits || isChangingPlace(vm) || before.assignment?.epoch !== vm.assignment?.epoch;
-  if (begins || (fenceChange?.isWatched === true && isVoid)) tx.put<Vm>({ ...vm, fenceChange: { index: tx.index } });
+  // Step 2 falls back to step 1 if the request was withdrawn, or if the VM is moving or has a new epoch.
+  const isStepObsolete = !awaits || isMovingOrDeleting(vm) || before.assignment?.epoch !== vm.assignment?.epoch;
+  if (begins || (fenceChange?.isWatched === true && isStepObsolete))
+    tx.put<Vm>({ ...vm, fenceChange: { index: tx.index } });
 }

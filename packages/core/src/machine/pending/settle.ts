@@ -1,6 +1,10 @@
 /**
- * Keeps a VM's pending changes, its change of failover and its stop for a restore consistent with all other changes to
- * the VM, so that no other command needs code for that.
+ * Runs after every command, and brings three fields of each changed VM in line with the rest of the VM, so that no
+ * command needs code for that:
+ *
+ * - `pending`: changes of the spec that wait, mostly for the next start.
+ * - `fenceChange`: the steps that turn failover on or off.
+ * - `stoppedForRestore`: a stop for the restore of a snapshot.
  */
 import { wantedSpec } from '../../model/pending/pending.ts';
 import { isFenced, type Vm } from '../../model/vm/vm.ts';
@@ -12,7 +16,7 @@ import { PENDING_SINCE, withPending } from '../vm/split-update.ts';
 import { settleFence } from './fence.ts';
 
 /** Drops the pending fields that the spec already has, as it may after a rollback or a restore. */
-function forgetReached(tx: Transaction, before: Vm, vm: Vm): void {
+function dropAppliedFields(tx: Transaction, before: Vm, vm: Vm): void {
   if (vm.pending === undefined || vm.spec === before.spec) return;
   const fields = changedFields(vm.spec, wantedSpec(vm));
   if (fields.length < vm.pending.fields.length) tx.put(withPending(vm, { ...vm.pending, fields }));
@@ -23,14 +27,15 @@ export function settlePending(tx: Transaction): void {
   let changed: Vm[] | undefined;
   for (const { before, object } of tx.changesSoFar()) {
     if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
-    const waits = (object.pending ?? object.fenceChange ?? object.stoppedForRestore) !== undefined;
-    if (!waits && (before.spec === object.spec || !isFenced(before.spec) || isFenced(object.spec))) continue;
+    const hasPendingState = (object.pending ?? object.fenceChange ?? object.stoppedForRestore) !== undefined;
+    // Skip a VM without pending state, unless this command has just turned its failover off.
+    if (!hasPendingState && (before.spec === object.spec || !isFenced(before.spec) || isFenced(object.spec))) continue;
     changed ??= [];
     changed.push(before);
   }
   if (changed === undefined || !inForce(tx.state, PENDING_SINCE)) return;
   for (const before of changed) {
-    for (const settle of [settleRestore, forgetReached, settleFence]) {
+    for (const settle of [settleRestore, dropAppliedFields, settleFence]) {
       const vm = tx.state.vm(before.name);
       if (vm !== undefined) settle(tx, before, vm);
     }

@@ -1,7 +1,8 @@
 /**
- * Applies a VM's pending changes when a user asks for a stop, a start, a restart, or an update that restarts the guest.
- * They then become an ordinary update, which is tried and can be rolled back. An automatic start, as after a crash or a
- * failover, must need neither a quorum nor a build, so it keeps the spec that is known to work.
+ * Applies a VM's pending changes (updates that wait for its next start) when a user asks for a stop, a start, a
+ * restart, or an update that restarts the guest. They then become an ordinary update, which is tried and can be rolled
+ * back. An automatic start, as after a crash or a failover, must need neither a quorum nor a build, so it keeps the
+ * spec that is known to work.
  */
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { wantedSpec } from '../../model/pending/pending.ts';
@@ -40,9 +41,9 @@ function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
   const fields = vm === undefined || vm.deleting ? [] : awaitingStart(vm);
   if (vm === undefined || fields.length === 0) return verdict;
   const draft = draftPending(tx.state, vm);
-  const taken = 'error' in draft ? draft : changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
-  if ('error' in taken) {
-    const message = `the change of ${causesText(fields)} stays pending: ${taken.error.message}`;
+  const outcome = 'error' in draft ? draft : changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
+  if ('error' in outcome) {
+    const message = `the change of ${causesText(fields)} stays pending: ${outcome.error.message}`;
     tx.event(aboutVm(name), 'StaysPending', message, 'warning');
   }
   return verdict;
@@ -56,13 +57,14 @@ function startSmaller(tx: Transaction, name: string, verdict: Verdict): Verdict 
   const { state } = tx;
   const vm = !verdict.ok && verdict.error.code === ERROR_CODES.refused ? state.vm(name) : undefined;
   if (vm === undefined || vm.overQuota !== undefined || awaitingStart(vm).length === 0) return undefined;
+  // Try the pending changes only if the VM does not fit as it is.
   const draft = startRefusal(state, vm) && draftPending(state, vm);
   if (draft === undefined || 'error' in draft) return undefined;
   const refusal = startRefusal(state, draft.vm);
   if (refusal !== undefined) return refusal;
   // The update itself starts a guest that has powered itself off.
-  const taken = changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
-  return taken.ok && vm.power === 'stopped' ? setPower(tx, state.vm(name) ?? vm, 'running') : taken;
+  const outcome = changeSpec(tx, vm, { spec: wantedSpec(vm), rebuild: false, when: 'now' });
+  return outcome.ok && vm.power === 'stopped' ? setPower(tx, state.vm(name) ?? vm, 'running') : outcome;
 }
 
 /**
@@ -74,7 +76,7 @@ export function setPowerWithPending(tx: Transaction, command: VmCommand<'vmSetPo
   return startSmaller(tx, command.name, verdict) ?? takePending(tx, command.name, verdict);
 }
 
-/** Like {@link setPowerWithPending}, for a step of a collection, but without retrying a refused start. */
+/** Like {@link setPowerWithPending}, for a step of `n3xctl apply`, but without retrying a refused start. */
 export function declarePowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   return takePending(tx, command.name, applyDeclaredPower(tx, command));
 }
@@ -82,17 +84,17 @@ export function declarePowerWithPending(tx: Transaction, command: VmCommand<'vmS
 /** `vmUpdate`, which may start or stop the VM too. */
 export function updateWithPending(tx: Transaction, command: VmCommand<'vmUpdate'>): Verdict {
   const { name, power } = command;
-  const isPowered = power !== undefined && power !== tx.state.vm(name)?.power;
+  const changesPower = power !== undefined && power !== tx.state.vm(name)?.power;
   const verdict = applyVmUpdate(tx, command);
-  return isPowered ? takePending(tx, name, verdict) : verdict;
+  return changesPower ? takePending(tx, name, verdict) : verdict;
 }
 
 /** Applies `vmRestart`. A reboot is refused if the pending changes cannot take effect. A reset (`force`) is not. */
 export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestart'>): Verdict {
   const { name, force } = command;
   const vm = tx.state.vm(name);
-  const needsThem = vm?.power === 'running' && !vm.deleting && force !== true && awaitingStart(vm).length > 0;
-  const draft = needsThem ? draftPending(tx.state, vm) : undefined;
+  const mustApplyPending = vm?.power === 'running' && !vm.deleting && force !== true && awaitingStart(vm).length > 0;
+  const draft = mustApplyPending ? draftPending(tx.state, vm) : undefined;
   if (draft === undefined || 'vm' in draft) {
     const verdict = applyVmRestart(tx, command);
     return (vm?.power === 'running' && startSmaller(tx, name, verdict)) || takePending(tx, name, verdict);

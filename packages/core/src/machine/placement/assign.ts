@@ -11,35 +11,47 @@ import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
 import { withoutFormerGrace } from '../vm/grace.ts';
-import { settleVolumes } from '../volume/volumes.ts';
+import { placeVolumes } from '../volume/volumes.ts';
 import type { Misfit } from './fit.ts';
 import { describeMisfit, explainMisfit } from './fit-text.ts';
 import { misfitsOfReturn } from './return.ts';
 
-/** Who decided about a VM, and how the hosts compared. The rest of the decision's record comes from the entry. */
+/**
+ * Who decided about a VM (`maker`), why (`cause`), and how the hosts compared (`weighing`). The rest of the decision's
+ * record comes from the log entry.
+ */
 export type DecidedBy = Pick<PlacementDecision, 'maker' | 'cause' | 'weighing'>;
 
 /**
- * Assigns a VM to a host. If a rule forbids it, nothing changes. `how` is appended to the message about the assignment.
+ * Assigns a VM to a host. If a rule forbids it, nothing changes. `messageSuffix` is appended to the message about the assignment,
+ * as in ` by hand`. It is empty for an ordinary decision of the scheduler.
  */
-export function assign(tx: Transaction, cluster: Cluster, vm: Vm, host: Host, how: string, by: DecidedBy): Verdict {
-  const hint = how === '' ? 'Decide again' : `\`n3xctl vm explain ${vm.name}\` shows where it fits`;
+export function assign(
+  tx: Transaction,
+  cluster: Cluster,
+  vm: Vm,
+  host: Host,
+  messageSuffix: string,
+  by: DecidedBy,
+): Verdict {
+  const hint = messageSuffix === '' ? 'Decide again' : `\`n3xctl vm explain ${vm.name}\` shows where it fits`;
   const refusal = unfit(vm, host, misfitsOfReturn(vm, host, tx.state.indexes), hint, explainMisfit);
   if (refusal !== undefined) return refusal;
   if (strategyOf(cluster, findProject(tx.state, projectOf(vm.name)), vm.spec.placement) === 'round-robin')
     tx.put({ ...cluster, lastTurnHostId: host.id });
   // Reusing the VM's former epoch lets a process that is frozen on this host resume.
   const epoch = formerEpoch(vm, host.id) ?? tx.index;
+  // Drop the traces of a failover. With a new epoch no old process can resume, so its grace period is dropped too.
   const { takenFrom: _, leaseEndedAtMs: _ended, ...free } = epoch === tx.index ? withoutFormerGrace(vm) : vm;
   tx.putVmStatus(
     {
-      ...settleVolumes(tx, free, host),
+      ...placeVolumes(tx, free, host),
       assignment: { hostId: host.id, epoch },
       decision: decision(tx, by, { hostId: host.id }),
     },
-    { ...vm.status, phase: 'building', reason: 'Assigned', message: `assigned to ${host.name}${how}` },
+    { ...vm.status, phase: 'building', reason: 'Assigned', message: `assigned to ${host.name}${messageSuffix}` },
   );
-  tx.event({ kind: 'vm', name: vm.name }, 'Assigned', `assigned to ${host.name}${how}`);
+  tx.event({ kind: 'vm', name: vm.name }, 'Assigned', `assigned to ${host.name}${messageSuffix}`);
   return done({ hostId: host.id, epoch });
 }
 
@@ -63,15 +75,15 @@ export function decision(
 export function unfit(
   vm: Vm,
   host: Host,
-  against: readonly Misfit[],
+  brokenRules: readonly Misfit[],
   hint = 'Decide again',
   describe = describeMisfit,
 ): Verdict | undefined {
-  if (against.length === 0) return undefined;
-  const reasons = against.map(describe).join(' and ');
+  if (brokenRules.length === 0) return undefined;
+  const reasons = brokenRules.map(describe).join(' and ');
   return no(ERROR_CODES.refused, `VM ${vm.name} cannot go to ${host.name}: it ${reasons}. ${hint}`, {
     name: vm.name,
     host: host.name,
-    rules: against.map((misfit) => misfit.rule),
+    rules: brokenRules.map((misfit) => misfit.rule),
   });
 }

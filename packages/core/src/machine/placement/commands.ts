@@ -1,4 +1,7 @@
-/** Commands that choose the host of a VM. */
+/**
+ * Schemas of the log's commands that choose the host of a VM. The placement controller is the scheduler, which runs on
+ * the leader.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { weighingSchema } from '../../model/placement/weighing.ts';
@@ -8,7 +11,7 @@ import { epoch, hostId, uid } from '../command-fields.ts';
 /** Maximum number of VMs that may be preempted for one VM. */
 export const PREEMPT_MAX = 64;
 
-/** Commands that choose the host of a VM. */
+/** One schema for each command type. */
 export const PLACEMENT_COMMANDS = [
   /**
    * A decision of the placement controller. Refused if the VM or the host has changed since, or the VM does not fit.
@@ -23,7 +26,10 @@ export const PLACEMENT_COMMANDS = [
     /** How the hosts compared. Recorded for explanations only; it has no effect. */
     weighing: weighingSchema.optional(),
   }),
-  /** A user places a pending VM. The hard rules apply here too. */
+  /**
+   * A user places a pending VM. The hard rules of `fit.ts` apply here too. With `ifModifiedIndex`, it is refused if the
+   * VM has changed since.
+   */
   z.strictObject({
     type: z.literal('vmPlace'),
     name: vmNameSchema,
@@ -54,6 +60,9 @@ export const PLACEMENT_COMMANDS = [
   }),
 ] as const;
 
-type Any = z.infer<(typeof PLACEMENT_COMMANDS)[number]>;
+type AnyPlacementCommand = z.infer<(typeof PLACEMENT_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type PlacementCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type PlacementCommand<T extends AnyPlacementCommand['type'] = AnyPlacementCommand['type']> = Extract<
+  AnyPlacementCommand,
+  { type: T }
+>;

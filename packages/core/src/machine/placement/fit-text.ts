@@ -1,12 +1,12 @@
 /** Describes why a VM does not fit on a host, and what would make it fit. */
 
-import type { MirrorGap } from '../../model/mirror/mirror.ts';
+import type { TakeOverObstacle } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { unusedText } from '../volume/unused-text.ts';
 import type { Misfit } from './fit.ts';
 
 /** A size for people, rounded: `5.5G`. */
-function size(mib: number): string {
+function sizeText(mib: number): string {
   if (mib <= 0) return 'nothing';
   return mib > 1024 && mib % 1024 !== 0 ? `${(mib / 1024).toFixed(1)}G` : formatSizeMib(mib);
 }
@@ -15,8 +15,13 @@ function zoneSuffix({ per, zone }: Misfit & { rule: 'limit' }): string {
   return per === 'host' ? '' : zone === '' ? ' among the hosts without a zone' : ` in its zone ${zone}`;
 }
 
-/** The explanation and the remedy for each reason why a host cannot open a mirrored volume. */
-const GAPS: Readonly<Record<MirrorGap, { readonly why: string; remedy(host: string, owner: string): string }>> = {
+/**
+ * The explanation and the remedy for each reason why a host cannot open a mirrored volume. `owner` is the host that has
+ * the volume now, and the peer is the host that keeps its second image.
+ */
+const MIRROR_GAP_TEXTS: Readonly<
+  Record<TakeOverObstacle, { readonly why: string; remedy(host: string, owner: string): string }>
+> = {
   filling: { why: 'cannot yet open', remedy: (_, owner) => `wait until ${owner} has filled the volume` },
   pool: { why: 'lacks the pool of', remedy: (host) => `give ${host} that pool` },
   peer: { why: 'is not the peer of', remedy: (host) => `make ${host} the peer with n3xctl volume replace-peer` },
@@ -59,9 +64,9 @@ export function describeMisfit(misfit: Misfit): string {
     case 'vcpu':
       return `has ${Math.max(0, misfit.free)} vcpu free of ${misfit.capacity}`;
     case 'memory':
-      return `has ${size(misfit.free)} of memory free of ${size(misfit.capacity)}`;
+      return `has ${sizeText(misfit.free)} of memory free of ${sizeText(misfit.capacity)}`;
     case 'data':
-      if (misfit.gap !== undefined) return `${GAPS[misfit.gap].why} its mirrored volume ${misfit.volume}`;
+      if (misfit.gap !== undefined) return `${MIRROR_GAP_TEXTS[misfit.gap].why} its mirrored volume ${misfit.volume}`;
       return misfit.volume === ''
         ? `does not have its data, which is on ${misfit.on}`
         : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
@@ -73,8 +78,8 @@ export function describeMisfit(misfit: Misfit): string {
       return `cannot replicate a running VM from its pool ${misfit.pool} on ${misfit.backend}`;
     case 'disk': {
       const copies =
-        misfit.copies === undefined ? '' : `, where full copies of the snapshots take ${size(misfit.copies)} more`;
-      return `has ${size(misfit.free)} free of ${size(misfit.capacity)} in its pool ${misfit.pool}${copies}${unusedText(misfit.unused ?? [])}`;
+        misfit.copies === undefined ? '' : `, where full copies of the snapshots take ${sizeText(misfit.copies)} more`;
+      return `has ${sizeText(misfit.free)} free of ${sizeText(misfit.capacity)} in its pool ${misfit.pool}${copies}${unusedText(misfit.unused ?? [])}`;
     }
     case 'apart':
       return misfit.asked
@@ -93,7 +98,9 @@ export function describeMisfit(misfit: Misfit): string {
   }
 }
 
-/** Whether stopped VMs hold vCPUs or memory that the VM could use. */
+/**
+ * Whether stopped VMs hold vCPUs or memory that the VM could use. Only the rules `vcpu` and `memory` have `stopped`.
+ */
 export function isHeldByStopped(misfit: Misfit): boolean {
   return 'stopped' in misfit && misfit.stopped > 0 && misfit.needed <= misfit.capacity;
 }
@@ -102,19 +109,20 @@ export function isHeldByStopped(misfit: Misfit): boolean {
 export function explainMisfit(misfit: Misfit): string {
   const text = describeMisfit(misfit);
   if (!('stopped' in misfit && isHeldByStopped(misfit))) return text;
-  return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : size(misfit.stopped)})`;
+  return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : sizeText(misfit.stopped)})`;
 }
 
+/** The remedy for data that is on another host, `on`. An empty `volume` means data that n3x does not manage. */
 function dataRemedy({ gap, on, volume }: Misfit & { rule: 'data' }, host: string): string {
   if (volume === '') return `run it on ${on}, and make its data volumes there with \`n3xctl volume adopt\``;
-  return gap === undefined ? `migrate it to ${host}` : GAPS[gap].remedy(host, on);
+  return gap === undefined ? `migrate it to ${host}` : MIRROR_GAP_TEXTS[gap].remedy(host, on);
 }
 
 /** What would make the VM fit on the host with this name: `free 2G of memory on n1`. */
 export function remedy(misfit: Misfit, host: string): string {
   if ('stopped' in misfit && isHeldByStopped(misfit)) {
     const lacking = misfit.needed - misfit.free;
-    const amount = misfit.rule === 'vcpu' ? `${lacking} vcpu` : `${size(lacking)} of memory`;
+    const amount = misfit.rule === 'vcpu' ? `${lacking} vcpu` : `${sizeText(lacking)} of memory`;
     return `free ${amount} on ${host}, as with n3xctl cluster set reserve-stopped=off or vm update --no-reserve`;
   }
   switch (misfit.rule) {
@@ -146,6 +154,7 @@ export function remedy(misfit: Misfit, host: string): string {
       return `give ${host} the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'qemu':
     case 'network':
+      // `wayOut` is the advice that came with the problem.
       return `${misfit.wayOut} on ${host}`;
     case 'vcpu':
       return misfit.needed > misfit.capacity
@@ -153,8 +162,8 @@ export function remedy(misfit: Misfit, host: string): string {
         : `free ${misfit.needed - misfit.free} vcpu on ${host}, or raise overcommit.vcpu in its configuration`;
     case 'memory':
       return misfit.needed > misfit.capacity
-        ? `ask for ${size(misfit.needed - misfit.capacity)} of memory less, or add a larger host`
-        : `free ${size(misfit.needed - misfit.free)} of memory on ${host}`;
+        ? `ask for ${sizeText(misfit.needed - misfit.capacity)} of memory less, or add a larger host`
+        : `free ${sizeText(misfit.needed - misfit.free)} of memory on ${host}`;
     case 'data':
       return dataRemedy(misfit, host);
     case 'pool':
@@ -164,12 +173,13 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'snapshots':
       return `put the pool ${misfit.pool} of ${host} on XFS, btrfs, ZFS or LVM thin, or remove --max-loss`;
     case 'disk':
+      // The volumes alone would fit, but not with the full copies of their snapshots.
       if (misfit.copies !== undefined && misfit.needed - misfit.copies <= misfit.free) {
-        return `delete ${size(misfit.needed - misfit.free)} of its snapshots, or free that in the pool ${misfit.pool} on ${host}`;
+        return `delete ${sizeText(misfit.needed - misfit.free)} of its snapshots, or free that in the pool ${misfit.pool} on ${host}`;
       }
       return misfit.needed > misfit.capacity
-        ? `ask for volumes ${size(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`
-        : `free ${size(misfit.needed - misfit.free)} of the pool ${misfit.pool} on ${host}`;
+        ? `ask for volumes ${sizeText(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`
+        : `free ${sizeText(misfit.needed - misfit.free)} of the pool ${misfit.pool} on ${host}`;
     case 'apart':
       return misfit.asked
         ? `move the VM with ${misfit.label} off ${host}`

@@ -1,12 +1,12 @@
 /**
- * The hard rules of placement. The scheduler uses them to choose a host. `apply` checks them again and refuses any
- * decision that breaks one, whatever the scheduler believed.
+ * The hard rules of placement: the conditions that a host must meet to take a VM. The scheduler uses them to choose a
+ * host. `apply` checks them again and refuses any decision that breaks one, whatever the scheduler believed.
  */
 
 import { mappingOn, usedDevices } from '../../model/device/device-uses.ts';
 import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS } from '../../model/host/host.ts';
 import { type QemuProblem, qemuProblem } from '../../model/host/qemu.ts';
-import { canTakeOver, type MirrorGap, mirrorGap } from '../../model/mirror/mirror.ts';
+import { canTakeOver, type TakeOverObstacle, takeOverObstacle } from '../../model/mirror/mirror.ts';
 import type { Labels } from '../../model/names.ts';
 import { bridgeProblem } from '../../model/network/bridge.ts';
 import { type LinkProblem, trunkProblem } from '../../model/network/trunk.ts';
@@ -17,14 +17,14 @@ import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/pl
 import { isIdle } from '../../model/placement/reservation.ts';
 import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
 import {
-  blocksReplicas,
+  cannotReplicateLive,
   poolAbilities,
   poolCapacity,
   poolFailure,
   poolHealth,
   poolNames,
 } from '../../model/volume/pool.ts';
-import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
+import { isHostBound, needsNoHostData } from '../../model/volume/vm-data.ts';
 import { isElsewhere } from '../../model/volume/volume.ts';
 import { inProject, pairsInProject } from '../state/label-scope.ts';
 import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occupancy.ts';
@@ -42,18 +42,22 @@ interface Shortage {
 
 /** A rule that excludes a host for a VM. */
 export type Misfit =
+  // The VM may run only on the host `to`.
   | { readonly rule: 'pinned'; readonly to: string }
   | { readonly rule: 'joining' }
   | { readonly rule: 'leaving' }
   | { readonly rule: 'unreachable' }
   | { readonly rule: 'restarting' }
   | { readonly rule: 'cordoned' }
+  // The host has not reported its resources yet.
   | { readonly rule: 'unreported' }
   /** Another cluster or another host left a microVM with the same name there. */
   | { readonly rule: 'taken'; readonly name: string }
   /** Its fencing watchdog cannot be armed, so nothing may run there under a lease. */
   | { readonly rule: 'fence'; readonly why: string }
   | { readonly rule: 'labels'; readonly missing: readonly string[] }
+  // The host has another architecture. `emulation` is `lacking` if the host cannot emulate the VM's, and `unasked` if
+  // it could but the VM does not allow it.
   | {
       readonly rule: 'system';
       readonly needed: string;
@@ -63,7 +67,10 @@ export type Misfit =
   | { readonly rule: 'features'; readonly missing: readonly string[] }
   /** The device is not mapped there. */
   | { readonly rule: 'device'; readonly device: string }
-  /** `isLeaving`: that VM has lost the device in the log, but its process may still have it. */
+  /**
+   * The VM `usedBy` has the device. With `isLeaving`, that VM has lost it in the log, but its process may still have
+   * it.
+   */
   | { readonly rule: 'claim'; readonly device: string; readonly usedBy: string; readonly isLeaving: boolean }
   /** It lacks the programs, the trunk or the bridge for an interface of the VM. A plain bridge has no `network`. */
   | ({ readonly rule: 'network'; readonly network?: string } & LinkProblem)
@@ -71,12 +78,16 @@ export type Misfit =
   | ({ readonly rule: 'qemu' } & QemuProblem)
   | ({ readonly rule: 'vcpu' } & Shortage)
   | ({ readonly rule: 'memory' } & Shortage)
-  /** `volume` is empty for data that n3x does not manage. A mirrored volume has `gap`. */
-  | { readonly rule: 'data'; readonly volume: string; readonly on: string; readonly gap?: MirrorGap }
+  /**
+   * The VM's data is on the host `on`. `volume` is empty for data that n3x does not manage. For a mirrored volume,
+   * `gap` says why this host cannot open it.
+   */
+  | { readonly rule: 'data'; readonly volume: string; readonly on: string; readonly gap?: TakeOverObstacle }
   /** The host lacks the pool, or cannot use it because of `failure`. */
   | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[]; readonly failure?: string }
   /** The VM has a limit for lost data, and would get no replicas in this pool. */
   | { readonly rule: 'snapshots'; readonly pool: string; readonly backend: string }
+  // The pool has too little space. Sizes are in MiB.
   | {
       readonly rule: 'disk';
       readonly pool: string;
@@ -88,9 +99,11 @@ export type Misfit =
       readonly free: number;
       readonly capacity: number;
     }
-  /** `asked`: this VM has the anti-affinity, not the VMs already there. */
+  /** An anti-affinity is broken. `asked` is true if this VM has the rule, and false if a VM on the host has it. */
   | { readonly rule: 'apart'; readonly label: string; readonly asked: boolean }
+  // The VM must share a host with a VM that has this label, and the host has none.
   | { readonly rule: 'near'; readonly label: string }
+  // The host or its zone (`per`) would have more than `max` VMs with this label.
   | {
       readonly rule: 'limit';
       readonly label: string;
@@ -100,7 +113,7 @@ export type Misfit =
     }
   | { readonly rule: 'hostPort'; readonly port: string; readonly usedBy: string };
 
-const NONE: readonly Misfit[] = [];
+const NO_MISFITS: readonly Misfit[] = [];
 
 /** The requirements of a VM, computed once and then compared with many hosts. */
 export interface Needs {
@@ -116,6 +129,7 @@ export interface Needs {
   readonly pairs: readonly LabelPair[];
   /** The labels that it has an anti-affinity to, each as written in the spec and as scoped to its project. */
   readonly apart: readonly (readonly [label: LabelPair, scoped: LabelPair])[];
+  /** The labels of the VMs that it must share a host with, in the same form as `apart`. */
   readonly near: readonly (readonly [label: LabelPair, scoped: LabelPair])[];
   readonly ports: readonly PortKey[];
   readonly devices: readonly string[];
@@ -134,31 +148,32 @@ export function needsOf(vm: Vm): Needs {
     memoryMib,
     isIdle: isIdle(vm),
     isFenced: isFenced(vm.spec),
-    requireLabels: isEmpty(requireLabels) ? NOTHING : Object.entries(requireLabels),
+    requireLabels: isEmpty(requireLabels) ? NO_PAIRS : Object.entries(requireLabels),
     pairs: pairsInProject(vm),
-    apart: apart === undefined ? NOTHING : scoped(vm, apart),
-    near: near === undefined ? NOTHING : scoped(vm, near),
+    apart: apart === undefined ? NO_PAIRS : withProjectScope(vm, apart),
+    near: near === undefined ? NO_PAIRS : withProjectScope(vm, near),
     ports: vmPorts(vm),
     devices: usedDevices(vm.spec),
     hasData: vm.home !== undefined || vmVolumes(vm).length > 0,
   };
 }
 
-const NOTHING: readonly (readonly [string, string])[] = [];
+const NO_PAIRS: readonly (readonly [string, string])[] = [];
 
 function isEmpty(labels: Labels): boolean {
   for (const _ in labels) return false;
   return true;
 }
 
-function scoped(vm: Vm, labels: readonly LabelPair[]): (readonly [LabelPair, LabelPair])[] {
+function withProjectScope(vm: Vm, labels: readonly LabelPair[]): (readonly [LabelPair, LabelPair])[] {
   return labels.map((label) => [label, inProject(vm, label)]);
 }
 
-type Found = Misfit[] | undefined;
+/** The misfits found so far, or undefined for none. Each check takes this list and returns it extended. */
+type MisfitList = Misfit[] | undefined;
 
 /** Appends a misfit to the list. The list is created only when needed, so that hosts that fit allocate nothing. */
-function addMisfit(found: Found, misfit: Misfit): Misfit[] {
+function addMisfit(found: MisfitList, misfit: Misfit): Misfit[] {
   if (found === undefined) return [misfit];
   found.push(misfit);
   return found;
@@ -169,7 +184,7 @@ const NO_PROGRAMS: LinkProblem = {
   wayOut: 'install iproute2, nftables and dnsmasq, and restart n3xd with CAP_NET_ADMIN',
 };
 
-/** The first network of the VM that a host cannot connect it to. */
+/** The misfit for the first bridge or network of the VM that a host cannot connect it to. */
 function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, facts: HostFacts): Misfit | undefined {
   const { features, trunk, bridges, blockedNetworks } = facts;
   if (source.kind === 'inline') {
@@ -183,17 +198,17 @@ function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, fact
     if (!isConnected(given)) continue;
     const { network, mtu = 0, vlan, bridge } = given;
     if (!features.includes(NETWORKS)) return { rule: 'network', network, ...NO_PROGRAMS };
-    const lacks = bridge === undefined ? undefined : bridgeProblem(bridges ?? [], bridge);
+    const missingBridge = bridge === undefined ? undefined : bridgeProblem(bridges ?? [], bridge);
     const blocked = blockedNetworks?.find((one) => one.network === network);
-    const problem = vlan === undefined ? (lacks ?? blocked) : trunkProblem(trunk, vlan, mtu);
+    const problem = vlan === undefined ? (missingBridge ?? blocked) : trunkProblem(trunk, vlan, mtu);
     if (problem !== undefined) return { rule: 'network', network, ...problem };
   }
   return undefined;
 }
 
 /** Rules about the host itself, independent of the VMs on it. */
-function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found {
-  let found: Found;
+function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): MisfitList {
+  let found: MisfitList;
   if (host.membership === 'leaving') found = addMisfit(found, { rule: 'leaving' });
   if (host.membership === 'joining') found = addMisfit(found, { rule: 'joining' });
   if (!host.reachable) found = addMisfit(found, { rule: 'unreachable' });
@@ -235,29 +250,30 @@ type PoolNeeds = Map<string, { mib: number; copies: number }>;
  * Checks the rules about where the VM's data is. Adds the space for volumes that the host does not have yet to
  * `needed`.
  */
-function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before: Found): Found {
-  let found = before;
-  const mayLeave = mayLoseData(vm);
+function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, foundSoFar: MisfitList): MisfitList {
+  let found = foundSoFar;
+  const mayDropData = needsNoHostData(vm);
+  // `home` is the host that may hold data of the VM outside its volumes.
   if (vm.home !== undefined && vm.home.hostId !== host.id && isHostBound(vm)) {
     found = addMisfit(found, { rule: 'data', volume: '', on: vm.home.host });
   }
   // A host that gets the replicas of a VM has already reserved space for its volumes.
-  const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
+  const hasReservedSpace = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
     const { name, pool, place, sizeMib, created } = volume;
     if (created && canTakeOver(volume, host)) continue;
     // A VM that has a host can only be moved off it, and a move copies its volumes, unless they are mirrored.
     const isCopied = volume.mirror === undefined && place !== undefined && place.hostId === vm.assignment?.hostId;
-    const comes = mayLeave || isCopied;
+    const comes = mayDropData || isCopied;
     if (isElsewhere(volume, host.id) && !comes) {
-      const gap = mirrorGap(volume, host);
+      const gap = takeOverObstacle(volume, host);
       found = addMisfit(found, { rule: 'data', volume: name, on: place?.host ?? 'no host', ...(gap && { gap }) });
       continue;
     }
     if (created && place?.hostId === host.id) continue;
     const sum = needed.get(pool) ?? { mib: 0, copies: 0 };
-    if (!created || !hasRoom) sum.mib += sizeMib;
-    if (created && !mayLeave) sum.copies += snapshotCopiesMib(loads, host, volume);
+    if (!created || !hasReservedSpace) sum.mib += sizeMib;
+    if (created && !mayDropData) sum.copies += snapshotCopiesMib(loads, host, volume);
     if (sum.mib + sum.copies > 0 || poolFailure(host, pool) !== undefined) needed.set(pool, sum);
   }
   return found;
@@ -267,17 +283,17 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before
  * Adds a misfit if a volume would come into a pool that cannot replicate it. For VMs with a limit on lost data
  * (`--max-loss`).
  */
-function replicaMisfits(vm: Vm, host: Host, found: Found): Found {
+function replicaMisfits(vm: Vm, host: Host, found: MisfitList): MisfitList {
   // The VM may run with volumes that are on the host already: that is better than not running.
-  const coming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
-  const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
+  const incoming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
+  const pool = incoming.find((volume) => cannotReplicateLive(host, volume.pool))?.pool;
   if (pool === undefined) return found;
   return addMisfit(found, { rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
 }
 
 /** Checks the pools of the host: each must exist, work, and have the needed space. */
-function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found): Found {
-  let found = before;
+function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, foundSoFar: MisfitList): MisfitList {
+  let found = foundSoFar;
   for (const [pool, { mib, copies }] of needed) {
     const failure = poolFailure(host, pool)?.message ?? (mib > 0 ? poolHealth(host, pool)?.refusal : undefined);
     const capacity = poolCapacity(host, pool);
@@ -294,33 +310,43 @@ function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found)
   return found;
 }
 
-/** Limits on the number of VMs with a label in one place: the VM's own limits, and the limits of VMs already there. */
-function limitMisfits({ vm, pairs }: Needs, place: Occupancy, per: Domain, zone: string, found: Found): Found {
+/**
+ * Checks the limits on the number of VMs with a label on one host or in one zone: the VM's own limits, and the limits
+ * of VMs already there.
+ */
+function limitMisfits(
+  { vm, pairs }: Needs,
+  occupancy: Occupancy,
+  per: Domain,
+  zone: string,
+  found: MisfitList,
+): MisfitList {
   const { labels, placement } = vm.spec;
-  if (placement.limits === undefined && !place.hasLimits) return found;
-  const over = new Map<string, number>();
-  const exceeded = (label: string, max: number): void => {
-    over.set(label, Math.min(max, over.get(label) ?? max));
+  if (placement.limits === undefined && !occupancy.hasLimits) return found;
+  const exceededLimits = new Map<string, number>();
+  const recordExceeded = (label: string, max: number): void => {
+    exceededLimits.set(label, Math.min(max, exceededLimits.get(label) ?? max));
   };
   for (const limit of placement.limits ?? []) {
     if (limit.per !== per) continue;
-    const there = place.count(inProject(vm, limit.label)) + (hasPair(labels, limit.label) ? 1 : 0);
-    if (there > limit.max) exceeded(limit.label, limit.max);
+    const countWithVm = occupancy.count(inProject(vm, limit.label)) + (hasPair(labels, limit.label) ? 1 : 0);
+    if (countWithVm > limit.max) recordExceeded(limit.label, limit.max);
   }
   pairs.forEach((pair, at) => {
-    const max = place.limit(pair);
-    if (max !== Number.POSITIVE_INFINITY && place.count(pair) + 1 > max) exceeded(labelPairs(labels)[at] ?? pair, max);
+    const max = occupancy.limit(pair);
+    if (max !== Number.POSITIVE_INFINITY && occupancy.count(pair) + 1 > max)
+      recordExceeded(labelPairs(labels)[at] ?? pair, max);
   });
   let all = found;
-  for (const [label, max] of over) all = addMisfit(all, { rule: 'limit', label, per, max, zone });
+  for (const [label, max] of exceededLimits) all = addMisfit(all, { rule: 'limit', label, per, max, zone });
   return all;
 }
 
 /** Rules about other VMs on the host and in its zone. */
-function neighbourMisfits(needs: Needs, host: Host, loads: Loads, load: Occupancy, before: Found): Found {
+function neighbourMisfits(needs: Needs, host: Host, loads: Loads, load: Occupancy, foundSoFar: MisfitList): MisfitList {
   const { vm, pairs, apart, near, ports } = needs;
   const { labels } = vm.spec;
-  let found = before;
+  let found = foundSoFar;
   for (const [label, scoped] of apart) {
     if (load.count(scoped) > 0) found = addMisfit(found, { rule: 'apart', label, asked: true });
   }
@@ -331,6 +357,7 @@ function neighbourMisfits(needs: Needs, host: Host, loads: Loads, load: Occupanc
     });
   }
   for (const [label, scoped] of near) {
+    // The first VM with a label may go anywhere, although it must be near VMs with that same label.
     if (load.count(scoped) > 0 || (hasPair(labels, label) && loads.placed(scoped) === 0)) continue;
     found = addMisfit(found, { rule: 'near', label });
   }
@@ -344,6 +371,7 @@ function neighbourMisfits(needs: Needs, host: Host, loads: Loads, load: Occupanc
   return found;
 }
 
+/** The misfit if the host lacks the device, or another VM has it or has not released it yet. */
 function deviceMisfit(vm: Vm, device: string, host: Host, loads: Loads, load: Occupancy): Misfit | undefined {
   const known = loads.devices.get(device);
   if (mappingOn(known, host.name) === undefined) return { rule: 'device', device };
@@ -360,10 +388,11 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
   // For a VM that may run on one host only, further reasons on other hosts are just noise.
   if (pinnedTo !== undefined && pinnedTo !== host.name) return [{ rule: 'pinned', to: pinnedTo }];
   let found = hostMisfits(needs, host);
-  if (host.facts === undefined) return found ?? NONE;
+  if (host.facts === undefined) return found ?? NO_MISFITS;
   const capacity = hostCapacity(host);
   const freeVcpu = capacity.vcpu - load.vcpu;
   const freeMemory = capacity.memoryMib - load.memoryMib;
+  // `isIdle` means that the VM reserves nothing, so only the host's total capacity matters.
   if (vcpu > (needs.isIdle ? capacity.vcpu : freeVcpu)) {
     const stopped = load.stoppedVcpu;
     found = addMisfit(found, { rule: 'vcpu', needed: vcpu, free: freeVcpu, capacity: capacity.vcpu, stopped });
@@ -388,7 +417,7 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
     if (vm.spec.maxLossSeconds !== undefined) found = replicaMisfits(vm, host, found);
     if (needed.size > 0) found = poolMisfits(needed, host, loads, found);
   }
-  return neighbourMisfits(needs, host, loads, load, found) ?? NONE;
+  return neighbourMisfits(needs, host, loads, load, found) ?? NO_MISFITS;
 }
 
 /** Every rule that keeps `vm` off `host`. `loads` is the resource usage without `vm` itself. Empty when it fits. */
@@ -397,7 +426,7 @@ export function misfits(vm: Vm, host: Host, loads: Loads): readonly Misfit[] {
 }
 
 /** Rules that stay broken even if other VMs leave the host. */
-const LASTING: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
+const LASTING_RULES: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'pinned',
   'joining',
   'leaving',
@@ -420,5 +449,5 @@ const LASTING: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
 
 /** Whether the rule stays broken whichever VMs leave the host. */
 export function isLasting({ rule }: Misfit): boolean {
-  return LASTING.has(rule);
+  return LASTING_RULES.has(rule);
 }

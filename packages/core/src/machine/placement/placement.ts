@@ -1,4 +1,7 @@
-/** Applies placement decisions of the placement controller and of users. */
+/**
+ * Applies the placement decisions of users and of the scheduler (the placement controller): assigning a VM to a host,
+ * preempting other VMs for it, and recording that no host fits.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host/host.ts';
@@ -10,13 +13,13 @@ import type { Entry } from '../kind.ts';
 import { protectingGuarantee } from '../project/quota.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { assign, decision, unfit } from './assign.ts';
 import type { PlacementCommand } from './commands.ts';
 import { misfits } from './fit.ts';
 
 /** Returns the VM that a placement decision is about, or a refusal if the decision is out of date. */
-function decidedFor(
+function findDecisionVm(
   tx: Transaction,
   command: { name: string; uid: string; baseIndex: number },
 ): { vm: Vm } | { refusal: Verdict } {
@@ -39,9 +42,9 @@ function needsNoHostRefusal(tx: Transaction, { name, assignment, deleting, power
   return no(ERROR_CODES.refused, `VM ${name} ${state}: it needs no host`, { name });
 }
 
-/** `vmAssign`. */
+/** Applies `vmAssign`, the scheduler's choice of a host. */
 export function applyVmAssign(tx: Transaction, command: PlacementCommand<'vmAssign'>, { cluster }: Entry): Verdict {
-  const found = decidedFor(tx, command);
+  const found = findDecisionVm(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const host = tx.state.host(command.hostId);
@@ -49,16 +52,17 @@ export function applyVmAssign(tx: Transaction, command: PlacementCommand<'vmAssi
   return assign(tx, cluster, vm, host, '', { maker: 'scheduler', weighing: command.weighing });
 }
 
-/** `vmPlace`. The same rules apply to decisions of users. */
+/** Applies `vmPlace`, a user's choice of a host. The same rules apply as for the scheduler. */
 export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace'>, { cluster }: Entry): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return notFound('VM', command.name, '`n3xctl vm list` shows those that do');
-  const late = overtaken('VM', vm, command.ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const host = tx.state.hostByName(command.host);
   if (host === undefined) return notFound('host', command.host, '`n3xctl host list` shows those that do');
   if (vm.assignment?.hostId === host.id) return unchanged({ hostId: host.id, epoch: vm.assignment.epoch });
-  // An imported VM must get its volumes without a start, because its original may still run.
+  // A stopped VM normally gets no host. An imported VM is the exception: it must get its volumes without a start,
+  // because its original may still run.
   const refusal = vm.assignment === null && awaitsImages(vm) ? undefined : needsNoHostRefusal(tx, vm);
   return refusal ?? assign(tx, cluster, vm, host, ' by hand', { maker: 'user' });
 }
@@ -80,7 +84,7 @@ type Victim = PlacementCommand<'vmPreempt'>['victims'][number];
  * reserved until then.
  */
 export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPreempt'>): Verdict {
-  const found = decidedFor(tx, command);
+  const found = findDecisionVm(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const host = tx.state.host(command.hostId);
@@ -96,6 +100,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     victims.set(other.name, other);
   }
   const others = [...victims.values()];
+  // A project's guarantee is the part of its quota that preemption must leave it.
   const guarantee = protectingGuarantee(tx.state, vm, others);
   if (guarantee !== undefined) {
     const names = others.map(({ name }) => name).join(', ');
@@ -121,9 +126,9 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
   return done({ hostId: host.id });
 }
 
-/** `vmUnplaceable`. */
+/** Applies `vmUnplaceable`: the VM stays pending, and its status says why no host fits. */
 export function applyVmUnplaceable(tx: Transaction, command: PlacementCommand<'vmUnplaceable'>): Verdict {
-  const found = decidedFor(tx, command);
+  const found = findDecisionVm(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const { reason, message, weighing } = command;

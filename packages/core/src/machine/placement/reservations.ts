@@ -3,6 +3,9 @@
  * count for it on its host. A VM at rest (stopped, or halted until a user acts) may release it, and must get it back
  * before it runs again.
  *
+ * The VM's `room` is `released` while it has no reservation, `kept` while it is stopped for some work and keeps its
+ * reservation, and otherwise absent. `withRoom` removes the field.
+ *
  * This runs after every command, so no rule can start a VM without capacity: a host starts a released VM only after
  * this file has granted its reservation.
  */
@@ -21,10 +24,11 @@ import { startsElsewhere } from './start-room.ts';
  * capacity.
  */
 function withUpdatedRoom(state: ClusterState, vm: Vm): Vm {
-  const rests = isAtRest(vm);
+  const atRest = isAtRest(vm);
   if (vm.room === 'kept') return vm.power === 'running' ? withRoom(vm) : vm;
+  // The VM has its reservation. It releases it once it is at rest, need not keep it, and has no process.
   if (vm.room === undefined)
-    return rests && !keepsRoom(state.cluster, vm) && isOff(vm) ? { ...vm, room: 'released' } : vm;
+    return atRest && !keepsRoom(state.cluster, vm) && isOff(vm) ? { ...vm, room: 'released' } : vm;
   // Somebody has started the VM outside n3x. Its resources count, whether they fit or not.
   if (vm.status.pid !== undefined) return withRoom(vm);
   // A VM without a host needs no check here, because the scheduler finds capacity for it.
@@ -38,7 +42,7 @@ function isPromised(state: ClusterState, vm: Vm, hostId: number): boolean {
   for (const name of state.waiting) {
     const other = state.vm(name);
     if (other?.status.reason !== 'WaitsForRoom' || vmPriority(other) <= vmPriority(vm)) continue;
-    const hostIds = state.indexes.roomMadeOn(name);
+    const hostIds = state.indexes.preemptingOn(name);
     if (hostIds.length === 0 || hostIds.includes(hostId)) return true;
   }
   return false;
@@ -60,7 +64,8 @@ function findsRoom(state: ClusterState, vm: Vm): boolean {
 
 /**
  * Returns the released VMs that need a reservation again. Those that should run come first, then the order is by
- * priority and name.
+ * priority and name. Released VMs that may stay without one (`idle`) are included unless the cluster has turned
+ * `reserveStopped` off.
  */
 function vmsToReserve(state: ClusterState): Vm[] {
   const { awaitingRoom, idle } = state.indexes;
@@ -105,11 +110,13 @@ export function settleReservations(tx: Transaction): void {
   for (const name of names) {
     const vm = state.vm(name);
     if (vm === undefined || (vm.room === undefined && !isAtRest(vm))) continue;
+    // A VM without a process stops counting with the size of an earlier build (`withColdBuild`).
     const next = withUpdatedRoom(state, isOff(vm) ? withColdBuild(vm) : vm);
     if (next !== vm) tx.put(next);
   }
   if (state.indexes.awaitingRoom.size + state.indexes.idle.size === 0) return;
   for (const vm of vmsToReserve(state)) {
+    // A VM that should run but does not fit leaves its host, if this entry has changed it and its size is known.
     if (findsRoom(state, vm)) tx.put(withRoom(vm));
     else if (!isAtRest(vm) && !isUnsized(vm) && names.includes(vm.name) && startsElsewhere(state, vm))
       leaveHost(tx, vm);

@@ -17,23 +17,24 @@ function isEmptied({ drain }: Host): boolean {
 
 /** Like {@link misfits}, but without the rules that keep only new VMs away, if the VM returns to this host. */
 export function misfitsOfReturn(vm: Vm, host: Host, loads: Loads): readonly Misfit[] {
-  const against = misfits(vm, host, loads);
-  const before = formerEpoch(vm, host.id) === undefined ? undefined : vm.takenFrom?.load;
-  if (before === undefined) return against;
+  const allMisfits = misfits(vm, host, loads);
+  // `takenFrom` is the assignment that the failover took from the VM, with the load that its host had then.
+  const loadAtFailover = formerEpoch(vm, host.id) === undefined ? undefined : vm.takenFrom?.load;
+  if (loadAtFailover === undefined) return allMisfits;
   const load = loads.of(host.id);
-  return against.filter((misfit) => {
+  return allMisfits.filter((misfit) => {
     switch (misfit.rule) {
       case 'cordoned':
         return isEmptied(host);
       case 'labels':
       case 'features':
         return false;
-      // Lack of capacity counts only if the load would exceed that at the failover, so another VM has taken this VM's
-      // share.
+      // A lack of capacity counts only if the host would have more load than at the failover. That means that another
+      // VM has taken this VM's share.
       case 'vcpu':
-        return load.vcpu + misfit.needed > before.vcpu;
+        return load.vcpu + misfit.needed > loadAtFailover.vcpu;
       case 'memory':
-        return load.memoryMib + misfit.needed > before.memoryMib;
+        return load.memoryMib + misfit.needed > loadAtFailover.memoryMib;
       default:
         return true;
     }
@@ -41,8 +42,8 @@ export function misfitsOfReturn(vm: Vm, host: Host, loads: Loads): readonly Misf
 }
 
 /**
- * Whether the host was unreachable when it lost the VM, and is reachable again. A host that was reachable all along may
- * never get a lease.
+ * Whether the host was unreachable when it lost the VM, and is reachable again. A host that stayed reachable does not
+ * count, because it might never get a lease.
  */
 export function hasComeBack({ leaseEndedAtMs }: Vm, { reachable, reachableSinceMs }: Host): boolean {
   return reachable && leaseEndedAtMs !== undefined && reachableSinceMs >= leaseEndedAtMs;
@@ -52,6 +53,6 @@ export function hasComeBack({ leaseEndedAtMs }: Vm, { reachable, reachableSinceM
  * Sorts VMs into the order in which they must return. The VM that a host lost last comes first, so that each VM finds
  * the host with the load that it left behind.
  */
-export function byReturn({ takenFrom: a }: Vm, { takenFrom: b }: Vm): number {
+export function compareReturnOrder({ takenFrom: a }: Vm, { takenFrom: b }: Vm): number {
   return (a?.load?.memoryMib ?? 0) - (b?.load?.memoryMib ?? 0);
 }

@@ -1,10 +1,13 @@
-/** Changes to the flakes, networks and images that a project approves. */
+/**
+ * Computes changes to a project's approvals: the lists of flakes (`sources`), networks and images that are approved for
+ * use in the project.
+ */
 import type { Approved } from '../../model/project/project.ts';
 import type { ProjectCommand } from './commands.ts';
 
 /**
  * Builds a project's approvals by calling `listOf` for each list. Returns undefined if all are empty. An empty list of
- * images is left out, because earlier formats have no such list.
+ * images is left out, because earlier command formats have no such list.
  */
 export function approvedOf(listOf: (list: keyof Approved) => string[]): Approved | undefined {
   const sources = listOf('sources');

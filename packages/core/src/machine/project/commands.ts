@@ -1,11 +1,14 @@
-/** Commands about projects. */
+/**
+ * Schemas of the log's commands that create, change and delete projects. `strategy` is the placement strategy of the
+ * project's VMs. With `ifModifiedIndex`, a command is refused if the project has changed since.
+ */
 import { z } from 'zod';
 import { strategySchema } from '../../model/placement/placement.ts';
 import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project/project.ts';
 import { since } from '../../model/since.ts';
 import { projectNameSchema } from '../../model/vm/vm-name.ts';
 
-/** Commands about projects. */
+/** One schema for each command type. */
 export const PROJECT_COMMANDS = [
   /**
    * Changes nothing if the project exists with the same quotas and strategy. Otherwise an existing project is a
@@ -23,6 +26,10 @@ export const PROJECT_COMMANDS = [
     name: projectNameSchema,
     quotas: quotaChangesSchema,
     strategy: strategySchema.nullable().optional(),
+    /**
+     * Flakes, networks and images to add to the project's approved lists. `withdraw` removes entries. Clusters before
+     * command format 4 refuse both.
+     */
     approve: since(4, 'refuse', approvedSchema.optional()),
     withdraw: since(4, 'refuse', approvedSchema.optional()),
     ifModifiedIndex: z.int().optional(),
@@ -31,6 +38,9 @@ export const PROJECT_COMMANDS = [
   z.strictObject({ type: z.literal('projectDelete'), name: projectNameSchema, ifModifiedIndex: z.int().optional() }),
 ] as const;
 
-type Any = z.infer<(typeof PROJECT_COMMANDS)[number]>;
+type AnyProjectCommand = z.infer<(typeof PROJECT_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type ProjectCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type ProjectCommand<T extends AnyProjectCommand['type'] = AnyProjectCommand['type']> = Extract<
+  AnyProjectCommand,
+  { type: T }
+>;

@@ -1,6 +1,6 @@
 /**
  * Checks the invariants of projects by recounting their usage object by object. The checks are written from the rules,
- * independently of `apply`.
+ * independently of `apply`. Each check appends its violations to `found`.
  */
 
 import type { Image } from '../../model/image/image.ts';
@@ -23,12 +23,12 @@ import { findProject } from './find.ts';
 
 type Sums = Record<QuotaResource, number>;
 /** An object that counts for a project. */
-type Counted = Vm | StoredVolume | Snapshot | Image;
+type QuotaObject = Vm | StoredVolume | Snapshot | Image;
 
 /** Resources whose maximum a project may exceed. While it does, no request may increase their usage. */
 const MAY_EXCEED: readonly QuotaResource[] = ['diskMib', 'snapshotMib'];
 
-function sumOf(vms: Iterable<Vm>): Sums {
+function quotaUseOfVms(vms: Iterable<Vm>): Sums {
   const sums: Sums = { ...NO_AMOUNTS };
   for (const vm of vms) {
     const use = quotaUse(vm);
@@ -42,41 +42,46 @@ function total(numbers: readonly (number | undefined)[]): number {
 }
 
 /**
- * Adds up the quota usage of these objects. `askedMib` is the part of the snapshot usage that users have taken or
- * scheduled.
+ * Adds up the quota usage of these objects. `detachedMib` is the size of the volumes that no VM has. `askedMib` is the
+ * part of the snapshot usage that users have taken or scheduled.
  */
-function usageOf(objects: readonly Counted[]): Sums & { detachedMib: number; askedMib: number } {
+function usageOf(objects: readonly QuotaObject[]): Sums & { detachedMib: number; askedMib: number } {
   const vms = objects.filter((one) => one.kind === 'vm');
   const detached = objects.filter((one) => one.kind === 'volume').filter(({ deleting }) => deleting !== true);
   const snapshots = objects.filter((one) => one.kind === 'snapshot').filter(({ failure }) => failure === undefined);
   const partsOf = (purpose: Snapshot['purpose']) =>
     snapshots.flatMap((one) => (one.purpose === purpose ? one.parts : []));
-  const planned = new Map<string, number>();
+  // A schedule counts with all snapshots that its retention may keep, plus one. A "line" is a volume together with
+  // those that it has replaced in restores and failovers.
+  const plannedMibByLine = new Map<string, number>();
   for (const volume of [...vms.flatMap(vmVolumes), ...detached]) {
     const { snapshotSeconds, retention = DEFAULT_RETENTION } = volume.protection ?? {};
     if (snapshotSeconds !== undefined)
-      planned.set(lineOf(volume), volume.sizeMib * total([1, ...Object.values(retention)]));
+      plannedMibByLine.set(lineOf(volume), volume.sizeMib * total([1, ...Object.values(retention)]));
   }
-  const taken = new Map<string, number>();
-  for (const { line, sizeMib } of partsOf('schedule')) taken.set(line, (taken.get(line) ?? 0) + sizeMib);
-  const askedMib = total([...planned.values(), ...partsOf('user').map(({ sizeMib }) => sizeMib)]);
-  const unplannedMib = total([...taken].map(([line, mib]) => Math.max(0, mib - (planned.get(line) ?? 0))));
+  const takenMibByLine = new Map<string, number>();
+  for (const { line, sizeMib } of partsOf('schedule'))
+    takenMibByLine.set(line, (takenMibByLine.get(line) ?? 0) + sizeMib);
+  const askedMib = total([...plannedMibByLine.values(), ...partsOf('user').map(({ sizeMib }) => sizeMib)]);
+  const unplannedMib = total(
+    [...takenMibByLine].map(([line, mib]) => Math.max(0, mib - (plannedMibByLine.get(line) ?? 0))),
+  );
   const detachedMib = total(detached.map(({ sizeMib }) => sizeMib));
-  const sums = sumOf(vms);
+  const sums = quotaUseOfVms(vms);
   const imagesMib = total(objects.map((one) => (one.kind === 'image' ? one.content?.usedMib : 0)));
   const diskMib = sums.diskMib + detachedMib + imagesMib;
   return { ...sums, diskMib, snapshotMib: askedMib + unplannedMib, detachedMib, askedMib };
 }
 
-function isCounted(object: ClusterObject | null | undefined): object is Counted {
+function isCounted(object: ClusterObject | null | undefined): object is QuotaObject {
   return object?.kind === 'vm' || object?.kind === 'volume' || object?.kind === 'snapshot' || object?.kind === 'image';
 }
 
-function projectOfObject(object: Counted): string {
+function projectOfObject(object: QuotaObject): string {
   return projectOf(object.kind === 'snapshot' ? object.vm : object.kind === 'volume' ? object.formerVm : object.name);
 }
 
-function objectsOf(state: ClusterState, project: string): Counted[] {
+function objectsOf(state: ClusterState, project: string): QuotaObject[] {
   const all = [
     ...state.vms(),
     ...state.table('volume').all(),
@@ -90,6 +95,7 @@ function* vmsOf(state: ClusterState, project: string): Generator<Vm> {
   for (const vm of state.vms()) if (projectOf(vm.name) === project) yield vm;
 }
 
+/** Whether a VM has a host and will keep it. Guarantees are compared with the usage of such VMs. */
 function isStaying(vm: Vm): boolean {
   return vm.assignment !== null && !vm.deleting && vm.moving?.cause !== 'preempted';
 }
@@ -108,19 +114,21 @@ function checkProject(state: ClusterState, name: string, found: string[], change
     if (isDeleted && used.detachedMib > 0 && inForce(state, 6)) found.push(`project ${name} has left volumes behind`);
     return;
   }
-  const standing = sumOf(vms.filter(isStaying));
-  const counted = state.indexes.projectUse(name);
-  if (used.detachedMib !== counted.detachedMib) found.push(`project ${name}: its detached volumes are counted wrongly`);
+  const stayingUse = quotaUseOfVms(vms.filter(isStaying));
+  const indexed = state.indexes.projectUse(name);
+  if (used.detachedMib !== indexed.detachedMib) found.push(`project ${name}: its detached volumes are counted wrongly`);
   for (const resource of QUOTA_RESOURCES) {
     const { guaranteed = 0, maximum = Number.POSITIVE_INFINITY } = project.quotas[resource] ?? {};
-    const isWrong = (): boolean => {
-      if (!inForce(state, 6)) return sumOf(vms)[resource] > maximum;
+    // Before command format 6, only the VMs had to stay within a maximum. From then on everything counts, but disk and
+    // snapshots may be over their maximum unless this entry has made that worse.
+    const isExcessForbidden = (): boolean => {
+      if (!inForce(state, 6)) return quotaUseOfVms(vms)[resource] > maximum;
       return !MAY_EXCEED.includes(resource) || (changes !== undefined && worsensExcess(state, name, resource, changes));
     };
-    if (used[resource] > maximum && isWrong())
+    if (used[resource] > maximum && isExcessForbidden())
       found.push(`project ${name} uses ${used[resource]} ${resource}, more than ${maximum}`);
     if (guaranteed > maximum) found.push(`project ${name} is guaranteed more ${resource} than its maximum`);
-    if (used[resource] !== counted.used[resource] || standing[resource] !== counted.standing[resource]) {
+    if (used[resource] !== indexed.used[resource] || stayingUse[resource] !== indexed.standing[resource]) {
       found.push(`project ${name}: its ${resource} is counted wrongly`);
     }
   }
@@ -147,17 +155,19 @@ function worsensExcess(
   changes: readonly ObjectChange[],
 ): boolean {
   const maximum = findProject(state, name)?.quotas[resource]?.maximum ?? 0;
-  const settings = changes.find((change) => change.kind === 'project' && change.name === name);
-  const former = settings?.before?.kind === 'project' ? settings.before.quotas[resource]?.maximum : undefined;
-  if (settings !== undefined && maximum < (former ?? Number.POSITIVE_INFINITY)) return true;
+  const projectChange = changes.find((change) => change.kind === 'project' && change.name === name);
+  const formerMaximum =
+    projectChange?.before?.kind === 'project' ? projectChange.before.quotas[resource]?.maximum : undefined;
+  // The entry has lowered the maximum below the usage.
+  if (projectChange !== undefined && maximum < (formerMaximum ?? Number.POSITIVE_INFINITY)) return true;
   // The size that a host reports for an image is a fact, and cannot be refused.
   if (changes.some(({ object }) => object?.kind === 'event' && object.reason === 'SizeFound')) return false;
-  const own = (list: readonly (ClusterObject | null | undefined)[]): Counted[] =>
+  const inProject = (list: readonly (ClusterObject | null | undefined)[]): QuotaObject[] =>
     list.filter(isCounted).filter((object) => projectOfObject(object) === name);
-  const old = own(changes.map(({ before }) => before));
-  const made = own(changes.map(({ object }) => object));
+  const oldVersions = inProject(changes.map(({ before }) => before));
+  const newVersions = inProject(changes.map(({ object }) => object));
   const now = objectsOf(state, name);
-  const before = usageOf([...now.filter((one) => !made.includes(one)), ...old]);
+  const before = usageOf([...now.filter((one) => !newVersions.includes(one)), ...oldVersions]);
   const after = usageOf(now);
   if (after[resource] <= before[resource]) return false;
   if (resource === 'snapshotMib') return after.askedMib > before.askedMib;
@@ -165,17 +175,21 @@ function worsensExcess(
   const isFailover = changes.some(
     ({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover',
   );
-  const isChosen = old.some((one) => one.kind === 'vm' && state.host(one.assignment?.hostId)?.reachable === true);
-  return !isFailover || (isChosen && before.diskMib > maximum);
+  // A failover may exceed the maximum, unless the VM's host was still reachable and the project was already over it.
+  const isVoluntary = oldVersions.some(
+    (one) => one.kind === 'vm' && state.host(one.assignment?.hostId)?.reachable === true,
+  );
+  return !isFailover || (isVoluntary && before.diskMib > maximum);
 }
 
+/** Checks the list of projects, and the usage of every project that exists or has objects. */
 export function checkProjects(state: ClusterState, found: string[]): void {
   const names = new Set<string>();
-  let before = '';
+  let previousName = '';
   let count = 0;
   for (const { name } of state.table('project').all()) {
-    if (name <= before) found.push(`project ${name} is listed after ${before}`);
-    before = name;
+    if (name <= previousName) found.push(`project ${name} is listed after ${previousName}`);
+    previousName = name;
     count += 1;
     names.add(name);
   }
@@ -202,24 +216,27 @@ export function checkProjectStep(state: ClusterState, changes: readonly ObjectCh
     displaced.set(object.moving.for, others);
   }
   for (const name of touched) checkProject(state, name, found, changes);
-  for (const [by, victims] of displaced) {
+  for (const [preemptor, victims] of displaced) {
     // A report also changes a VM that was preempted earlier. An entry that really preempts VMs always changes the
     // preempting VM too.
-    if (!changes.some(({ kind, name }) => kind === 'vm' && name === by)) continue;
-    checkGuarantees(state, by, victims, found);
+    if (!changes.some(({ kind, name }) => kind === 'vm' && name === preemptor)) continue;
+    checkGuarantees(state, preemptor, victims, found);
   }
 }
 
-/** Checks that every project, except the one of `by`, still has its guarantees after losing `victims`. */
-function checkGuarantees(state: ClusterState, by: string, victims: readonly Vm[], found: string[]): void {
+/**
+ * Checks that every project, except that of the preempting VM, still has its guarantees after losing `victims`. A
+ * guarantee is the part of a quota that preemption must leave a project.
+ */
+function checkGuarantees(state: ClusterState, preemptor: string, victims: readonly Vm[], found: string[]): void {
   for (const project of new Set(victims.map(({ name }) => projectOf(name)))) {
-    if (project === projectOf(by)) continue;
-    const lost = sumOf(victims.filter(({ name }) => projectOf(name) === project));
-    const kept = sumOf([...vmsOf(state, project)].filter(isStaying));
+    if (project === projectOf(preemptor)) continue;
+    const lost = quotaUseOfVms(victims.filter(({ name }) => projectOf(name) === project));
+    const kept = quotaUseOfVms([...vmsOf(state, project)].filter(isStaying));
     for (const resource of QUOTA_RESOURCES) {
       const guaranteed = findProject(state, project)?.quotas[resource]?.guaranteed ?? 0;
       if (lost[resource] === 0 || kept[resource] >= guaranteed) continue;
-      found.push(`${by} preempts VMs of ${project}, which keeps ${kept[resource]} ${resource} of ${guaranteed}`);
+      found.push(`${preemptor} preempts VMs of ${project}, which keeps ${kept[resource]} ${resource} of ${guaranteed}`);
     }
   }
 }

@@ -1,4 +1,7 @@
-/** Projects: create, change and delete them. */
+/**
+ * Applies the commands that create, change and delete projects, and checks their quotas. Each quota has an optional
+ * `maximum`, and an optional `guaranteed` amount that preemption must leave the project.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostCapacity } from '../../model/host/host.ts';
@@ -21,7 +24,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { accessChanged, dropGrantsIn } from '../user/grants.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
@@ -61,6 +64,7 @@ function mergeQuotas(before: Quotas, changes: QuotaChanges): Quotas {
 function capacityOf(state: ClusterState, resource: QuotaResource): number | undefined {
   if (resource !== 'vcpu' && resource !== 'memoryMib') return undefined;
   let sum = 0;
+  // A host whose membership is `lost` was left out when the cluster was recovered or restored.
   for (const host of state.hosts()) if (host.membership !== 'lost') sum += hostCapacity(host)[resource];
   return sum;
 }
@@ -80,7 +84,8 @@ function quotaChangeRefusal(state: ClusterState, name: string, before: Quotas, a
       const message = `project ${name} cannot be guaranteed ${amountText(resource, guaranteed)} with a maximum of ${amountText(resource, maximum)}: raise the maximum, or guarantee less`;
       return no(ERROR_CODES.invalid, message, { name, resource });
     }
-    // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then.
+    // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then, so from
+    // command format 6 only a lowered maximum is refused.
     const isLowered = (maximum ?? 0) < (before[resource]?.maximum ?? Number.POSITIVE_INFINITY);
     if (maximum !== undefined && used[resource] > maximum && (isLowered || !inForce(state, 6))) {
       const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${deletableText(state, name, resource)} of it first`;
@@ -107,9 +112,9 @@ function quotasText(quotas: Quotas): string {
     const quota = quotas[resource];
     if (quota === undefined) continue;
     const { guaranteed, maximum } = quota;
-    const least = guaranteed === undefined ? [] : [`${amountText(resource, guaranteed)} guaranteed`];
-    const most = maximum === undefined ? [] : [`${amountText(resource, maximum)} at most`];
-    parts.push([...least, ...most].join(', '));
+    const guaranteedText = guaranteed === undefined ? [] : [`${amountText(resource, guaranteed)} guaranteed`];
+    const maximumText = maximum === undefined ? [] : [`${amountText(resource, maximum)} at most`];
+    parts.push([...guaranteedText, ...maximumText].join(', '));
   }
   return parts.join('; ');
 }
@@ -130,11 +135,11 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
   const settings = { quotas, ...(strategy === undefined ? {} : { strategy }) };
   const existing = findProject(tx.state, name);
   if (existing !== undefined) {
-    const there = {
+    const existingSettings = {
       quotas: existing.quotas,
       ...(existing.strategy === undefined ? {} : { strategy: existing.strategy }),
     };
-    if (same(there, settings)) return unchanged();
+    if (same(existingSettings, settings)) return unchanged();
     const message = `project ${name} exists with other settings (${settingsText(existing)}): change them with \`n3xctl project set ${name}\``;
     return no(ERROR_CODES.conflict, message, { name });
   }
@@ -165,7 +170,7 @@ function findTarget(
 ): { project: Project } | { refusal: Verdict } {
   const project = findProject(tx.state, name);
   if (project === undefined) return { refusal: unknownProject(name) };
-  const refusal = overtaken('project', project, ifModifiedIndex);
+  const refusal = staleRequestRefusal('project', project, ifModifiedIndex);
   return refusal === undefined ? { project } : { refusal };
 }
 
@@ -196,8 +201,9 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
     const message = `a project approves at most ${APPROVED_MAX} images: remove one with --withdraw-image`;
     return no(ERROR_CODES.refused, message, { name: project.name });
   }
-  const unknown = command.approve?.networks.find((name) => tx.state.table('network').get(name) === undefined);
-  if (unknown !== undefined) return notFound('network', unknown, 'create it first');
+  const unknownNetwork = command.approve?.networks.find((name) => tx.state.table('network').get(name) === undefined);
+  if (unknownNetwork !== undefined) return notFound('network', unknownNetwork, 'create it first');
+  // An absent strategy keeps the old one, and null removes it.
   const strategy = command.strategy === undefined ? before : (command.strategy ?? undefined);
   const next: Project = {
     ...rest,
@@ -207,6 +213,7 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
   };
   if (same(project, next)) return unchanged();
   tx.put(next);
+  // Requests that were authorised under the old approvals must be checked again.
   if (command.withdraw !== undefined) accessChanged(tx);
   tx.event(aboutProject(project.name), 'Changed', `${settingsText(next)}; before: ${settingsText(project)}`);
   return done();
@@ -218,8 +225,8 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   if ('refusal' in found) return found.refusal;
   const { name } = found.project;
   if (name === DEFAULT_PROJECT) {
-    const take = QUOTA_RESOURCES.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
-    const message = `project ${name} cannot be deleted: remove its quotas with \`n3xctl project set ${name} ${take}\``;
+    const removalArgs = QUOTA_RESOURCES.map((resource) => `${QUOTA_WORDS[resource]}-`).join(' ');
+    const message = `project ${name} cannot be deleted: remove its quotas with \`n3xctl project set ${name} ${removalArgs}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   const { vms } = tx.state.indexes.projectUse(name).used;
@@ -252,8 +259,8 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     const message = `project ${name} has a backup schedule: run \`n3xctl backup schedule remove ${schedule.name}\` first`;
     return no(ERROR_CODES.refused, message, { name });
   }
-  const leftover = clearLeftovers(tx, name);
-  if (leftover !== undefined) return leftover;
+  const leftoverRefusal = clearLeftovers(tx, name);
+  if (leftoverRefusal !== undefined) return leftoverRefusal;
   tx.delete(found.project);
   dropGrantsIn(tx, name);
   if (found.project.approved !== undefined) accessChanged(tx);

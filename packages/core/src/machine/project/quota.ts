@@ -1,4 +1,7 @@
-/** Quotas of projects: how much a project may still use, and which VMs must not be preempted. */
+/**
+ * Checks requests against the quotas of projects. A quota's `maximum` limits what a project may use, and its
+ * `guaranteed` amount protects the project's VMs from preemption.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
@@ -103,66 +106,69 @@ export function deletableText(state: ClusterState, project: string, resource: Qu
   const { detachedMib } = countedUse(state, project);
   if (resource === 'snapshotMib') return 'snapshots or schedules';
   if (resource !== 'diskMib') return 'VMs';
-  const others = imagesIn(state, project).some(({ content }) => content) ? 'VMs, images' : 'VMs';
-  return detachedMib === 0 ? `${others} or volumes` : `${others} or detached volumes (${formatSizeMib(detachedMib)})`;
+  const vmsAndImages = imagesIn(state, project).some(({ content }) => content) ? 'VMs, images' : 'VMs';
+  return detachedMib === 0
+    ? `${vmsAndImages} or volumes`
+    : `${vmsAndImages} or detached volumes (${formatSizeMib(detachedMib)})`;
 }
 
-/** The refusal of a request about `name`. Its message begins with `failed`, such as `VM web cannot be created`. */
-function refusal(
+/** The refusal of a request about `name`. Its message begins with `messageStart`, such as `VM web cannot be created`. */
+function excessRefusal(
   state: ClusterState,
   project: string,
   name: string,
-  failed: string,
+  messageStart: string,
   exceeded: readonly Excess[],
 ): Verdict {
   const things = [...new Set(exceeded.map(({ resource }) => deletableText(state, project, resource)))].join(' and ');
   const wayOut = `Delete ${things} of ${project}, or ask an admin to raise it`;
-  const message = `${failed}: ${excessText(project, exceeded)}. ${wayOut}: ${raiseCommand(project, exceeded)}`;
+  const message = `${messageStart}: ${excessText(project, exceeded)}. ${wayOut}: ${raiseCommand(project, exceeded)}`;
   return no(ERROR_CODES.refused, message, { name, project, quota: exceeded.map((excess) => ({ ...excess })) });
 }
 
 /**
  * Refuses to create or change a VM if the result, `after`, exceeds its project's quotas. `before` is the current VM,
- * absent for a new one. `what` completes the message, as in `be created`. `taken` are the detached volumes that it gets.
+ * absent for a new one. `action` completes the message, as in `be created`. `attachedVolumes` are the detached volumes that it gets.
  */
 export function quotaRefusal(
   state: ClusterState,
   before: Vm | undefined,
   after: Vm,
-  what: string,
-  taken: readonly StoredVolume[] = [],
+  action: string,
+  attachedVolumes: readonly StoredVolume[] = [],
 ): Verdict | undefined {
-  const exceeded = growthExcesses(state, before, after, taken);
+  const exceeded = growthExcesses(state, before, after, attachedVolumes);
   const { name } = after;
   return exceeded.length === 0
     ? undefined
-    : refusal(state, projectOf(name), name, `VM ${name} cannot ${what}`, exceeded);
+    : excessRefusal(state, projectOf(name), name, `VM ${name} cannot ${action}`, exceeded);
 }
 
 /** Volumes and snapshots that a request adds to a project, or changes there. */
 export interface DataGrowth {
   readonly before?: readonly (VmVolume | StoredVolume)[];
   readonly after?: readonly (VmVolume | StoredVolume)[];
-  /** Further amounts. */
+  /** Usage that the request adds apart from those volumes. */
   readonly adds?: Partial<Amounts>;
 }
 
 /**
- * Refuses volumes or snapshots that exceed the quotas of a project. `owner` names their VM, which may be deleted. `failed` begins
- * the message. Formats before 6 have no such limit.
+ * Refuses volumes or snapshots that exceed the quotas of a project. `owner` names their VM, which may be deleted.
+ * `messageStart` begins the message. Command formats before 6 have no such limit.
  */
-export function dataRefusal(
+export function dataQuotaRefusal(
   state: ClusterState,
   owner: string,
-  failed: string,
+  messageStart: string,
   { before = [], after = [], adds }: DataGrowth,
 ): Verdict | undefined {
   const project = projectOf(owner);
   const quotas = findProject(state, project)?.quotas;
   if (quotas === undefined || !inForce(state, 6)) return undefined;
-  const changed = plus(volumesUse(state, project, after), volumesUse(state, project, before), -1);
-  const exceeded = excesses(quotas, countedUse(state, project).used, plus(changed, { ...NO_AMOUNTS, ...adds }, 1));
-  return exceeded.length === 0 ? undefined : refusal(state, project, owner, failed, exceeded);
+  // With -1, `plus` subtracts.
+  const growth = plus(volumesUse(state, project, after), volumesUse(state, project, before), -1);
+  const exceeded = excesses(quotas, countedUse(state, project).used, plus(growth, { ...NO_AMOUNTS, ...adds }, 1));
+  return exceeded.length === 0 ? undefined : excessRefusal(state, project, owner, messageStart, exceeded);
 }
 
 /**
@@ -190,9 +196,10 @@ export function overDiskQuotaText(state: ClusterState, project: string): string 
 }
 
 /**
- * How many of `count` new VMs with the same spec fit the quotas, and why the next one does not; undefined when all fit.
+ * For a set that grows: how many of `count` new VMs with the same spec fit the quotas, and why the next one does not.
+ * Undefined when all fit.
  */
-export function setQuotaExcess(
+export function vmSetQuotaExcess(
   state: ClusterState,
   name: string,
   spec: VmSpec,
@@ -214,12 +221,12 @@ export function setQuotaExcess(
   return undefined;
 }
 
-/** The quotas that are exceeded when a VM grows from `before` to `after`. `taken` are the detached volumes that it gets. */
+/** The quotas that are exceeded when a VM grows from `before` to `after`. `attachedVolumes` are the detached volumes that it gets. */
 export function growthExcesses(
   state: ClusterState,
   before: Vm | undefined,
   after: Vm,
-  taken: readonly StoredVolume[] = [],
+  attachedVolumes: readonly StoredVolume[] = [],
 ): Excess[] {
   const project = projectOf(after.name);
   const quotas = findProject(state, project)?.quotas;
@@ -228,13 +235,21 @@ export function growthExcesses(
     ...quotaUse(vm),
     snapshotMib: volumesUse(state, project, vmVolumes(vm)).snapshotMib,
   });
-  const counted = taken.filter(({ formerVm }) => inForce(state, 6) && projectOf(formerVm) === project);
-  const usedBefore = plus(before === undefined ? NO_AMOUNTS : useOf(before), volumesUse(state, project, counted), 1);
+  // A detached volume of the same project is part of its usage already, so attaching it adds nothing.
+  const alreadyCounted = attachedVolumes.filter(({ formerVm }) => inForce(state, 6) && projectOf(formerVm) === project);
+  const usedBefore = plus(
+    before === undefined ? NO_AMOUNTS : useOf(before),
+    volumesUse(state, project, alreadyCounted),
+    1,
+  );
   return excesses(quotas, countedUse(state, project).used, plus(useOf(after), usedBefore, -1));
 }
 
-/** The message for a VM that may not start because its build exceeds a quota. Before format 7, a rule compares this text. */
-export function heldText(state: ClusterState, vmName: string, exceeded: readonly Excess[]): string {
+/**
+ * The message for a VM that may not start because its build exceeds a quota. Before command format 7, a rule of `apply`
+ * compares this text.
+ */
+export function builtOverQuotaText(state: ClusterState, vmName: string, exceeded: readonly Excess[]): string {
   const project = projectOf(vmName);
   const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';
   return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseCommand(project, exceeded)}`;
@@ -252,14 +267,15 @@ export function protectingGuarantee(
   preempted: readonly Vm[] = [],
 ): string | undefined {
   let lostByProject: Map<string, Amounts> | undefined;
-  const own = projectOf(vm.name);
+  const ownProject = projectOf(vm.name);
   for (const victim of victims) {
     const project = projectOf(victim.name);
-    if (project === own || !keepsHost(victim) || !hasGuarantee(findProject(state, project))) continue;
+    if (project === ownProject || !keepsHost(victim) || !hasGuarantee(findProject(state, project))) continue;
     lostByProject ??= new Map();
     lostByProject.set(project, plus(lostByProject.get(project) ?? NO_USE.used, quotaUse(victim), 1));
   }
   for (const [project, amounts] of lostByProject ?? []) {
+    // `standing` is the usage of the project's VMs that have a host and will keep it.
     let { standing } = state.indexes.projectUse(project);
     for (const other of preempted)
       if (projectOf(other.name) === project) standing = plus(standing, quotaUse(other), -1);

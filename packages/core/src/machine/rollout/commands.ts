@@ -1,4 +1,8 @@
-/** Commands about rollouts. */
+/**
+ * Schemas of the log's commands about rollouts: the requests of users, the reports of hosts, and the steps of the
+ * leader's controller. A host's "turn" is the time in which it is out of service to drain and switch to its new system.
+ * A `token` is the log index at which the host was allowed to switch, and identifies that attempt.
+ */
 import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout/rollout.ts';
@@ -18,8 +22,8 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
   /** The host has resolved the revision of the flake. All hosts build the first reported revision. */
   z.strictObject({ type: z.literal('locked'), flake: flakeRefSchema }),
   /**
-   * The host has built its new system. `way` says how it will activate it. `unchanged`: it already runs that system,
-   * and would also boot into it.
+   * The host has built its new system `to`, and now runs `from`. `way` says whether it will activate it live or with a
+   * reboot. `changes` describes what differs. `unchanged`: it already runs that system, and would also boot into it.
    */
   z.strictObject({
     type: z.literal('built'),
@@ -66,7 +70,7 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('drained'), hostId, lost: z.array(hostId).max(16) }),
   /** The rollout goes on without an unreachable or removed host. */
   z.strictObject({ type: z.literal('skip'), hostId }),
-  /** Hosts have failed, so a user must decide. `failures`: how many. */
+  /** Hosts have failed, so a user must decide. */
   z.strictObject({ type: z.literal('pause'), message }),
   /** The only voter is the next host to update, so its vote should move to another host. */
   since(6, 'refuse', z.strictObject({ type: z.literal('yield'), hostId })),
@@ -74,7 +78,10 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   since(6, 'refuse', z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch })),
   /** The VMs of a host that has rebooted are ready, and have returned as far as they will. */
   since(6, 'refuse', z.strictObject({ type: z.literal('settle'), hostId })),
-  /** `vms` are not ready in time, or a set keeps `hostId` from rebooting. A user must decide. */
+  /**
+   * The rollout has waited too long: `vms` are not ready in time, or a set cannot spare the VMs of `hostId` for its
+   * reboot. A user must decide.
+   */
   since(
     6,
     'refuse',
@@ -93,7 +100,7 @@ export type RolloutControl = z.infer<typeof rolloutControlSchema>;
 /** The step with this type. */
 export type ControlOf<T extends RolloutControl['type']> = Extract<RolloutControl, { type: T }>;
 
-/** The commands about rollouts. */
+/** One schema for each command type. */
 export const ROLLOUT_COMMANDS = [
   /**
    * Creates a rollout over the named hosts and those with all of the labels; over all hosts when neither is given. Its
@@ -118,6 +125,7 @@ export const ROLLOUT_COMMANDS = [
     action: z.enum(['start', 'pause', 'resume', 'abort']),
     back: z.boolean().optional(),
   }),
+  // A host reports its progress. `createdIndex` tells the rollout from an earlier one of the same name.
   z.strictObject({
     type: z.literal('rolloutReport'),
     name: nameSchema,
@@ -125,6 +133,7 @@ export const ROLLOUT_COMMANDS = [
     hostId,
     report: rolloutReportSchema,
   }),
+  // The leader's controller takes a step.
   z.strictObject({
     type: z.literal('rolloutControl'),
     name: nameSchema,
@@ -133,6 +142,9 @@ export const ROLLOUT_COMMANDS = [
   }),
 ] as const;
 
-type Any = z.infer<(typeof ROLLOUT_COMMANDS)[number]>;
+type AnyRolloutCommand = z.infer<(typeof ROLLOUT_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type RolloutCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type RolloutCommand<T extends AnyRolloutCommand['type'] = AnyRolloutCommand['type']> = Extract<
+  AnyRolloutCommand,
+  { type: T }
+>;

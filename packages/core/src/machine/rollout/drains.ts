@@ -1,4 +1,7 @@
-/** Starts, suspends and resumes the drains of hosts that reboot for a rollout. */
+/**
+ * Starts, suspends and resumes the drains of hosts that reboot for a rollout. `drained` on a host's rollout record
+ * means that the rollout has cordoned the host, and must uncordon it.
+ */
 import { DRAIN_PARALLEL, isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
@@ -18,7 +21,7 @@ export function startDrain(tx: Transaction, { name, cordonedSinceMs }: Host, sec
 }
 
 /** Ends the drains of a rollout that pauses. Their hosts stay cordoned. A host that a user has cordoned is left alone. */
-export function holdDrains(tx: Transaction, rollout: Rollout): void {
+export function suspendDrains(tx: Transaction, rollout: Rollout): void {
   if (!inForce(tx.state, 6)) return;
   for (const { step, drained, hostId } of hostsOf(tx.state, rollout)) {
     const host = tx.state.host(hostId);
@@ -32,10 +35,11 @@ export function holdDrains(tx: Transaction, rollout: Rollout): void {
 /** Restarts the drains of a resumed rollout, each with its full timeout. */
 export function resumeDrains(tx: Transaction, rollout: Rollout): void {
   if (!inForce(tx.state, 6)) return;
-  for (const one of hostsOf(tx.state, rollout)) {
-    const host = tx.state.host(one.hostId);
-    if (one.step !== 'draining' || host === undefined || isDraining(host.drain)) continue;
+  for (const record of hostsOf(tx.state, rollout)) {
+    const host = tx.state.host(record.hostId);
+    if (record.step !== 'draining' || host === undefined || isDraining(host.drain)) continue;
     // Sets `drained` again. Otherwise the new drain would count as a user's, and the host would stay cordoned.
-    if (startDrain(tx, host, rollout.spec.drainSeconds) || one.drained === true) tx.put({ ...one, drained: true });
+    if (startDrain(tx, host, rollout.spec.drainSeconds) || record.drained === true)
+      tx.put({ ...record, drained: true });
   }
 }

@@ -19,44 +19,46 @@ function wantsToBuild(state: ClusterState, rollout: Rollout, hostId: number): bo
 }
 
 /**
- * Whether a host must wait with its build, because {@link BUILDERS_MAX} hosts are ahead of it. Confined hosts come
- * last, because they wait for the revision.
+ * Whether a host must wait with its build, because {@link BUILDERS_MAX} hosts are ahead of it. Hosts build in the order
+ * of their ids. Confined hosts come last, because they wait until a server has resolved the flake's revision.
  */
 export function isQueuedBuilder(state: ClusterState, rollout: Rollout, hostId: number): boolean {
   if (!wantsToBuild(state, rollout, hostId)) return false;
   const { hosts } = rollout;
-  const own = hosts.indexOf(hostId);
-  const isLate = isConfined(state, hostId);
+  const ownPosition = hosts.indexOf(hostId);
+  const isOwnConfined = isConfined(state, hostId);
   let ahead = 0;
   // The hosts right before a queued one are usually still building, so a search backwards ends early.
-  for (let back = 1; back < hosts.length && ahead < BUILDERS_MAX; back++) {
-    const id = hosts.at(own - back) ?? hostId;
-    if (wantsToBuild(state, rollout, id) && (isConfined(state, id) === isLate ? id < hostId : isLate)) ahead++;
+  for (let offset = 1; offset < hosts.length && ahead < BUILDERS_MAX; offset++) {
+    const id = hosts.at(ownPosition - offset) ?? hostId;
+    // Among hosts of the same kind, the lower id is ahead. Otherwise the other host is ahead if this one is confined.
+    if (wantsToBuild(state, rollout, id) && (isConfined(state, id) === isOwnConfined ? id < hostId : isOwnConfined))
+      ahead++;
   }
   return ahead === BUILDERS_MAX;
 }
 
-/** Whether agents may follow this host. */
+/** Whether the host is a server, so that agents can get the log from it. */
 export function isServer({ settings }: Host): boolean {
   return settings.role !== 'agent';
 }
 
-/** The servers that agents can follow now. */
-export function presentServers(state: ClusterState): Host[] {
+/** The servers that are reachable. */
+export function reachableServers(state: ClusterState): Host[] {
   return [...state.hosts()].filter((host) => isServer(host) && host.reachable);
 }
 
 /**
- * Returns a reachable server that a rollout or a lock has taken, so that its agents may lose it at any moment. The
- * agents of an unreachable server have lost it already.
+ * Returns a reachable server that is out of service for a rollout or a lock, so that its agents may lose it at any
+ * moment. The agents of an unreachable server have lost it already.
  */
 export const busyServer = memo((state): Host | undefined => {
   const taken = takenHosts(state);
-  return presentServers(state).find(({ id }) => taken.has(id));
+  return reachableServers(state).find(({ id }) => taken.has(id));
 });
 
 /**
- * Returns the pause in ms between the turns of two servers, in which agents find new relays. It is 0 unless more than
+ * Returns the pause in ms between the updates of two servers, in which agents find new relays. It is 0 unless more than
  * half of the hosts are agents and the cluster has more than `directHosts` hosts, the size up to which agents follow
  * the leader directly.
  */

@@ -2,15 +2,18 @@
  * Rules for rollouts that a follow has started. The follow blocks their hosts while it is paused or its maintenance
  * window is closed.
  */
-import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
+import { type DeployingFollow, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
 import { isWithin } from '../../model/follow/window.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Returns the follow whose current commit this rollout deploys, if any. */
-export function followOf(state: ClusterState, { createdIndex }: Rollout): Changing | undefined {
+/**
+ * Returns the follow whose current commit this rollout deploys, if any. A `DeployingFollow` is a follow with a `change`, the
+ * deployment of a commit.
+ */
+export function followOf(state: ClusterState, { createdIndex }: Rollout): DeployingFollow | undefined {
   if (state.table('follow').size === 0) return undefined;
   return [...state.table('follow').all()]
     .filter(isChanging)
@@ -23,13 +26,19 @@ export function isUnattended(state: ClusterState, rollout: Rollout): boolean {
   return isOpen && inForce(state, UNATTENDED_SINCE) && followOf(state, rollout) !== undefined;
 }
 
-/** Whether a host has built and still waits for its turn. If somebody switches its system now, it must build again. */
+/**
+ * Whether a host has built and still waits for its turn to switch. If somebody switches its system now, it must build
+ * again.
+ */
 export function awaitsTurn({ state }: Rollout, { step }: RolloutHost): boolean {
   return step === 'ready' || (step === 'unchanged' && state === 'planned');
 }
 
-/** Whether reboots and restarts may begin. With `atMs`, that moment must be in the window too. */
-export function isWindowOpen({ settings, change }: Changing, atMs?: number): boolean {
+/**
+ * Whether the maintenance window allows reboots and restarts to begin. `opening` is set while the window is open. With
+ * `atMs`, that moment must be in the window too.
+ */
+export function isWindowOpen({ settings, change }: DeployingFollow, atMs?: number): boolean {
   if (settings.window === undefined) return true;
   return atMs === undefined ? change.opening !== undefined : isWithin(change.opening, atMs);
 }
@@ -46,9 +55,11 @@ export function followBlocker(
 ): string | undefined {
   const follow = followOf(state, rollout);
   if (follow === undefined || one === undefined) return undefined;
+  // `back` marks a host that is being rolled back. If the follow itself is rolling back, no user has asked for that.
   if (follow.paused && (one.back !== true || goesBack(follow.change))) return `follow ${follow.name} is paused`;
   if (one.back === true || one.step === 'draining') return undefined;
   if (follow.change.wasPaused) return `follow ${follow.name} fetches its branch after a pause`;
+  // `way` says whether the host activates its new system live or with a reboot.
   if (one.way !== 'reboot' || isWindowOpen(follow, atMs)) return undefined;
   return `${one.host} must reboot, so it waits for the window of follow ${follow.name}`;
 }

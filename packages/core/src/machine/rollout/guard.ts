@@ -1,6 +1,9 @@
 /**
  * Decides whether the cluster can spare a host now, for a rollout or for a claim on a lock. Also finds the records of a
  * rollout's hosts.
+ *
+ * A host's `membership` is its standing in the Raft group: `joining`, `learner`, `voter`, `leaving`, or `lost` if the
+ * cluster was recovered without it.
  */
 
 import { firstFew } from '../../base/first-few.ts';
@@ -12,11 +15,11 @@ import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Maximum number of names in one message. */
-const SHOWN = 8;
+const LISTED_MAX = 8;
 
 /** Names as text, the first few of them. */
 export function listed(names: readonly string[]): string {
-  return firstFew(names, SHOWN);
+  return firstFew(names, LISTED_MAX);
 }
 
 /** The records of a rollout's hosts. */
@@ -39,8 +42,8 @@ export function hostOf(state: ClusterState, rollout: Rollout, hostId: number | u
 }
 
 /**
- * Returns the hosts that failed in a rollout: they rolled back, failed before any change, or became unhealthy
- * afterwards.
+ * Returns the hosts that failed in a rollout: they rolled back (`returned`), failed before any change, or became
+ * unhealthy afterwards (`ill`). A rollback that was asked for (`back`) is no failure.
  */
 export function failuresOf(state: ClusterState, rollout: Rollout): RolloutHost[] {
   return holdingUp(state, rollout).filter(
@@ -53,16 +56,16 @@ export function newFailuresOf(state: ClusterState, rollout: Rollout): RolloutHos
   return failuresOf(state, rollout).filter(({ hostId }) => !rollout.accepted.includes(hostId));
 }
 
-/** Whether a rollout has allowed the host to reboot, and has not heard the end of that. */
+/** Whether a rollout has allowed the host to reboot, and the host has not yet reported the outcome. */
 export function isRebooting(state: ClusterState, hostId: number | undefined): boolean {
   for (const rollout of state.table('rollout').all()) {
-    const one = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
-    if (one?.way === 'reboot' && (one.step === 'switching' || one.step === 'keeping')) return true;
+    const record = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
+    if (record?.way === 'reboot' && (record.step === 'switching' || record.step === 'keeping')) return true;
   }
   return false;
 }
 
-/** Whether another host should vote in place of this one, for its shutdown or its turn in a rollout. */
+/** Whether another host should vote in place of this one, because it shuts down or a rollout is about to update it. */
 export function yieldsVote(state: ClusterState, hostId: number): boolean {
   if (state.host(hostId)?.shutdownIndex !== undefined) return true;
   for (const rollout of state.table('rollout').all()) {
@@ -86,15 +89,15 @@ export function whyOnlyVoter(state: ClusterState, host: Host): string | undefine
   if (host.membership !== 'voter' || !inForce(state, 6)) return undefined;
   const others = [...state.hosts()].filter((other) => isOtherMember(other, host));
   if (others.length === 0 || others.some(({ membership }) => membership === 'voter')) return undefined;
-  const only = `${host.name} is the only voter`;
-  const able = others.filter(({ settings }) => settings.role !== 'agent');
-  if (able.length === 0)
-    return `${only}, and agents cannot take its vote: \`n3xctl host set HOST --role auto\` lets one`;
+  const onlyVoterText = `${host.name} is the only voter`;
+  const otherServers = others.filter(({ settings }) => settings.role !== 'agent');
+  if (otherServers.length === 0)
+    return `${onlyVoterText}, and agents cannot take its vote: \`n3xctl host set HOST --role auto\` lets one`;
   const taken = takenHosts(state);
-  if (able.some(({ id, reachable }) => reachable && !taken.has(id)))
-    return `${only}: its vote moves to another host first`;
-  const names = listed(able.map(({ name }) => name).sort());
-  return `${only}, and its vote cannot move while ${names} ${able.length === 1 ? 'is' : 'are'} away`;
+  if (otherServers.some(({ id, reachable }) => reachable && !taken.has(id)))
+    return `${onlyVoterText}: its vote moves to another host first`;
+  const names = listed(otherServers.map(({ name }) => name).sort());
+  return `${onlyVoterText}, and its vote cannot move while ${names} ${otherServers.length === 1 ? 'is' : 'are'} away`;
 }
 
 /** Returns the ids of all "taken" hosts: those that are out of service for a rollout, or under a claim on a lock. */
@@ -115,7 +118,7 @@ export function takenHosts(state: ClusterState): Set<number> {
  * hear from.
  *
  * The other voters must be a majority without it, and one more of them must be able to fail. A group of three can never
- * spare two, so there it is enough that all others are healthy.
+ * spare two, so it is also enough that all others are healthy.
  */
 export function whyNeeded(state: ClusterState, host: Host, lost: readonly number[]): string | undefined {
   if (host.membership !== 'voter') return undefined;

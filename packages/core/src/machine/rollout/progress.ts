@@ -1,6 +1,15 @@
 /**
  * Advances rollouts by applying the reports of hosts and the steps of the leader's controller. A host's "turn" is the
  * time in which it is out of service to drain and switch to its new system.
+ *
+ * Fields of a host's record in a rollout:
+ * - `token`: the log index at which it was allowed to switch, which identifies that attempt.
+ * - `way`: whether it activates its new system live or with a reboot.
+ * - `back`: the rollout was aborted and rolls the host back, so this turn leads to its previous system.
+ * - `ill`: it did not stay healthy after its update.
+ * - `drained`: the rollout has cordoned it.
+ *
+ * An aborted rollout is `stopping`, or `returning` if it rolls its hosts back. `movedOn` refuses what comes too late.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isFinished, isProceeding, needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
@@ -15,7 +24,7 @@ import { startDrain } from './drains.ts';
 import { awaitsTurn, followOf, isUnattended } from './followed.ts';
 import { hostOf, hostsOf } from './guard.ts';
 import { revisionStep } from './revision.ts';
-import { aboutRollout, movedOn, pause, setState, setStep, takeBack } from './rollout.ts';
+import { aboutRollout, movedOn, pauseRollout, scheduleRollback, setState, setStep } from './rollout.ts';
 import { whyNotSwitch, whyNotYet } from './turns.ts';
 import { giveUpWaiting, send, settleHost, withoutVmList } from './vm-steps.ts';
 import { whoIsNotReady, withReadyVms } from './vms.ts';
@@ -31,7 +40,7 @@ function findRollout(tx: Transaction, name: string, createdIndex: number): Rollo
   return rollout?.createdIndex === createdIndex ? rollout : undefined;
 }
 
-/** `rolloutReport`. */
+/** Applies `rolloutReport`, in which a host reports its progress. */
 export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rolloutReport'>): Verdict {
   const { name, createdIndex, hostId, report } = command;
   const rollout = findRollout(tx, name, createdIndex);
@@ -89,8 +98,8 @@ function earlierFailedRollout(tx: Transaction, { hostId, rollout }: RolloutHost,
   for (const other of tx.state.table('rollout').all()) {
     if (other.name === rollout) continue;
     const one = hostOf(tx.state, other, hostId);
-    const isRefused = one?.step === 'returned' && one.back !== true && one.interrupted !== true;
-    if (isRefused && one.to === to) return other.name;
+    const hasRolledBack = one?.step === 'returned' && one.back !== true && one.interrupted !== true;
+    if (hasRolledBack && one.to === to) return other.name;
   }
   return undefined;
 }
@@ -102,22 +111,23 @@ function earlierFailedRollout(tx: Transaction, { hostId, rollout }: RolloutHost,
 function applyBuilt(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'built'>): Verdict {
   if (host.step !== 'building' || revisionStep(tx.state, rollout, host.hostId) !== 'build') return movedOn(rollout);
   const { from, to, way, changes, unchanged: isUnchanged } = report;
-  const found = { from, to, way, ...(changes === '' ? {} : { changes }) };
+  const buildResult = { from, to, way, ...(changes === '' ? {} : { changes }) };
   if (isUnchanged) {
-    setStep(tx, host, { ...found, step: 'unchanged', message: 'runs this system already' });
+    setStep(tx, host, { ...buildResult, step: 'unchanged', message: 'runs this system already' });
     return done();
   }
   const { action, retry } = rollout.spec;
-  const before = action === 'switch' && retry !== true ? earlierFailedRollout(tx, host, to) : undefined;
-  if (before !== undefined) {
+  const failedRollout = action === 'switch' && retry !== true ? earlierFailedRollout(tx, host, to) : undefined;
+  if (failedRollout !== undefined) {
     // For a follow, the follow's warning gives the advice.
     const wayOut = followOf(tx.state, rollout) ? '' : ': change the configuration, or start the rollout with --retry';
-    const message = `it rolled back from this system in rollout ${before}${wayOut}`;
-    setStep(tx, host, { ...found, step: 'failed', message });
+    const message = `it rolled back from this system in rollout ${failedRollout}${wayOut}`;
+    setStep(tx, host, { ...buildResult, step: 'failed', message });
     tx.event(aboutRollout(rollout), 'HostFailed', `${host.host} was not changed: ${message}`, 'error');
     return done();
   }
-  setStep(tx, host, { ...found, step: 'ready' });
+  setStep(tx, host, { ...buildResult, step: 'ready' });
+  // A host that boots from the network needs an image of the new system on the boot servers.
   wantTrialImage(tx, rollout, host.hostId, to);
   return done();
 }
@@ -129,8 +139,8 @@ function applyBuilt(tx: Transaction, rollout: Rollout, host: RolloutHost, report
 function applyPassed(tx: Transaction, rollout: Rollout, host: RolloutHost, { token }: ReportOf<'passed'>): Verdict {
   if (host.token !== token) return movedOn(rollout);
   if (host.step === 'keeping') return unchanged();
-  const goesBack = rollout.state === 'returning' && host.back !== true;
-  if (host.step !== 'switching' || goesBack || rollout.spec.action === 'test') return movedOn(rollout);
+  const mustRollBack = rollout.state === 'returning' && host.back !== true;
+  if (host.step !== 'switching' || mustRollBack || rollout.spec.action === 'test') return movedOn(rollout);
   setStep(tx, host, { step: 'keeping', message: 'passed its checks' });
   return done();
 }
@@ -154,7 +164,9 @@ function applyEnded(tx: Transaction, rollout: Rollout, host: RolloutHost, report
   const { token, kept, message } = report;
   if (host.token !== token || !isTaken(host)) return movedOn(rollout);
   let step: RolloutStep = kept ? 'updated' : 'returned';
+  // In a requested rollback, the system that the host keeps is its previous one, so the outcomes are swapped.
   if (host.back === true) step = kept ? 'returned' : 'updated';
+  // A test always rolls back. It has succeeded if the host reports no reason.
   if (rollout.spec.action === 'test' && !kept && message === '') step = 'tried';
   endTrial(tx, host, kept);
   endCordon(tx, host);
@@ -168,11 +180,11 @@ function applyEnded(tx: Transaction, rollout: Rollout, host: RolloutHost, report
   const ill = report.ill === true && step === 'updated' ? ({ ill: true } as const) : {};
   setStep(tx, rest, { step, message, ...ill, ...(isInterrupted && !kept ? { interrupted: true } : {}) });
   // The rollout was aborted after this host had been allowed to keep its new system.
-  if (rollout.state === 'returning' && step === 'updated' && host.back !== true) takeBack(tx, rest);
+  if (rollout.state === 'returning' && step === 'updated' && host.back !== true) scheduleRollback(tx, rest);
   const [reason, text] = TURN_OUTCOMES[host.back === true ? (kept ? 'back' : 'stuck') : kept ? 'kept' : 'gone'];
   const why = message === '' ? '' : `: ${message}`;
-  const isWell = (kept || step === 'tried') && report.ill !== true;
-  tx.event(aboutRollout(rollout), reason, `${host.host} ${text}${why}`, isWell ? 'info' : 'error');
+  const isSuccess = (kept || step === 'tried') && report.ill !== true;
+  tx.event(aboutRollout(rollout), reason, `${host.host} ${text}${why}`, isSuccess ? 'info' : 'error');
   return done();
 }
 
@@ -182,7 +194,7 @@ function endCordon(tx: Transaction, { drained, hostId }: RolloutHost): void {
   if (drained === true && host !== undefined) applyHostUndrain(tx, { type: 'hostUndrain', name: host.name });
 }
 
-/** `rolloutControl`. */
+/** Applies `rolloutControl`, one step of the leader's controller. */
 export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'rolloutControl'>): Verdict {
   const { name, createdIndex, step } = command;
   const rollout = findRollout(tx, name, createdIndex);
@@ -196,7 +208,7 @@ export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'ro
       return skipHost(tx, rollout, step);
     case 'pause':
       if (rollout.state !== 'running') return movedOn(rollout);
-      pause(tx, rollout, step.message);
+      pauseRollout(tx, rollout, step.message);
       return done();
     case 'yield':
       return yieldVote(tx, rollout, step);
@@ -229,7 +241,7 @@ function skipBlockedHost(
   return done();
 }
 
-/** Sets `yields` on the only voter, so that the membership controller moves its vote before its turn. */
+/** Sets `yields` on the only voter, so that the leader gives its vote to another host before its turn. */
 function yieldVote(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'yield'>): Verdict {
   const one = hostOf(tx.state, rollout, hostId);
   if ((one?.step !== 'ready' && one?.step !== 'draining') || !isProceeding(rollout)) return movedOn(rollout);
@@ -249,8 +261,8 @@ function beginTurn(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlO
   const { drainSeconds } = rollout.spec;
   const vms = withReadyVms(tx.state, one);
   if (one.way === 'reboot' && drainSeconds > 0 && [...tx.state.vmsOnHost(hostId)].length > 0) {
-    const cordons = startDrain(tx, host, drainSeconds);
-    setStep(tx, one, { step: 'draining', ...vms, ...(cordons ? { drained: true } : {}) });
+    const mustUncordon = startDrain(tx, host, drainSeconds);
+    setStep(tx, one, { step: 'draining', ...vms, ...(mustUncordon ? { drained: true } : {}) });
     return done();
   }
   setStep(tx, one, { step: 'switching', token: tx.index, ...vms });
@@ -280,8 +292,8 @@ function drained(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<
 
 /**
  * Skips an unreachable or removed host. A host whose turn has begun stays in the rollout until it reports or is no
- * longer a member. After an abort, the leader also gives up on such a host if it has been silent for too long. It then
- * rolls back without the cluster.
+ * longer a member. After an abort, the leader also gives up on such a host if it has been silent for too long. The host
+ * then rolls back on its own.
  */
 function skipHost(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>): Verdict {
   const host = tx.state.host(hostId);
@@ -289,6 +301,7 @@ function skipHost(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip
   if (one === undefined || isHostDone(one)) return movedOn(rollout);
   const isGone = host === undefined || host.membership === 'lost';
   const isGivenUp = isTaken(one) && rollout.state === 'stopping';
+  // A member is not skipped while it is in its turn (unless given up), must be rolled back, or is reachable.
   if (!isGone && ((isTaken(one) && !isGivenUp) || one.back === true || host.reachable)) return movedOn(rollout);
   const message = isGone
     ? 'the host is no longer a member'

@@ -1,4 +1,4 @@
-/** Turns the request for a rollout into its command. */
+/** Turns the request for a rollout into its command, and chooses the default number of canaries. */
 import { hostLabels } from '../../model/host/host.ts';
 import type { RolloutSpec } from '../../model/rollout/rollout.ts';
 import type { Command } from '../command.ts';
@@ -8,7 +8,7 @@ type Create = Extract<Command, { type: 'rolloutCreate' }>;
 type Request = Omit<Create, 'type' | 'spec'> & Omit<RolloutSpec, 'canary'> & { readonly canary?: number | undefined };
 
 /** With at least this many hosts, a rollout has one canary by default. */
-const CANARY_FROM = 3;
+const CANARY_MIN_HOSTS = 3;
 
 /** Counts the hosts that a request selects. The final selection is made when the command is applied. */
 function countSelectedHosts(state: ClusterState, { hosts, select = {} }: Request): number {
@@ -28,7 +28,7 @@ export function rolloutCommand(state: ClusterState, request: Request): Create {
     plan,
     spec: {
       ...spec,
-      canary: canary ?? (countSelectedHosts(state, request) >= CANARY_FROM ? 1 : 0),
+      canary: canary ?? (countSelectedHosts(state, request) >= CANARY_MIN_HOSTS ? 1 : 0),
       ...(flake === undefined ? {} : { flake }),
       ...(lock === undefined ? {} : { lock }),
       ...(lockSlots === undefined ? {} : { lockSlots }),

@@ -1,4 +1,4 @@
-/** Who chooses the revision that the hosts of a rollout build. */
+/** Decides which host resolves the revision of the flake that all hosts of a rollout build. */
 import { needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
@@ -12,8 +12,8 @@ import { hostsOf } from './guard.ts';
 export function revisionStep(state: ClusterState, rollout: Rollout, hostId: number): 'lock' | 'wait' | 'build' {
   if (!needsRevision(rollout)) return 'build';
   if (!isConfined(state, hostId)) return 'lock';
-  const isComing = hostsOf(state, rollout).some(
+  const willOtherHostLock = hostsOf(state, rollout).some(
     ({ step, hostId: id }) => step === 'building' && state.host(id)?.reachable === true && !isConfined(state, id),
   );
-  return isComing ? 'wait' : 'build';
+  return willOtherHostLock ? 'wait' : 'build';
 }

@@ -1,4 +1,8 @@
-/** Applies the requests of users to create, start, pause, resume and abort rollouts. */
+/**
+ * Applies the requests of users to create, start, pause, resume and abort rollouts. A host's "turn" is the time in
+ * which it is out of service to drain and switch to its new system. An aborted rollout is `stopping`, or `returning` if
+ * it rolls its hosts back (`back`).
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostLabels, NIXOS } from '../../model/host/host.ts';
 import type { Labels } from '../../model/names.ts';
@@ -15,11 +19,11 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { RolloutCommand } from './commands.ts';
-import { holdDrains, resumeDrains } from './drains.ts';
+import { resumeDrains, suspendDrains } from './drains.ts';
 import { followOf } from './followed.ts';
 import { failuresOf, hostOf, hostsOf, listed } from './guard.ts';
 
-const HINT = '`n3xctl rollout history` lists them';
+const NOT_FOUND_HINT = '`n3xctl rollout history` lists them';
 /** The subject of an event about a rollout. */
 export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'; name: string } {
   return { kind: 'rollout', name };
@@ -34,7 +38,7 @@ function hosts(count: number): string {
   return count === 1 ? '1 host' : `${count} hosts`;
 }
 
-function matches(host: Host, select: Labels): boolean {
+function hasLabels(host: Host, select: Labels): boolean {
   const labels = hostLabels(host);
   return Object.entries(select).every(([key, value]) => labels[key] === value);
 }
@@ -54,13 +58,14 @@ function nixosRefusal(found: readonly Host[]): Verdict {
 
 /** Returns the hosts that a request selects, sorted by id, or a refusal. */
 function selectHosts(state: ClusterState, command: RolloutCommand<'rolloutCreate'>): Host[] | Verdict {
+  // A host whose membership is `lost` was left out when the cluster was recovered or restored.
   const members = [...state.hosts()].filter(({ membership }) => membership !== 'leaving' && membership !== 'lost');
   const { select } = command;
   if (command.hosts === undefined) {
-    const found = select === undefined ? members : members.filter((host) => matches(host, select));
+    const found = select === undefined ? members : members.filter((host) => hasLabels(host, select));
     // Hosts without NixOS are left out silently, because the user did not name them.
-    const able = found.filter(runsNixos);
-    if (able.length > 0) return able;
+    const nixosHosts = found.filter(runsNixos);
+    if (nixosHosts.length > 0) return nixosHosts;
     if (found.length > 0) return nixosRefusal(found);
     const labels = Object.entries(select ?? {}).map(([key, value]) => `${key}=${value}`);
     return no(
@@ -76,7 +81,7 @@ function selectHosts(state: ClusterState, command: RolloutCommand<'rolloutCreate
   for (const name of command.hosts) {
     const host = members.find((one) => one.name === name);
     if (host === undefined) return notFound('host', name, '`n3xctl host list` shows those that do');
-    if (select !== undefined && !matches(host, select)) continue;
+    if (select !== undefined && !hasLabels(host, select)) continue;
     found.set(host.id, host);
   }
   return [...found.values()].sort((a, b) => a.id - b.id);
@@ -86,19 +91,19 @@ function selectHosts(state: ClusterState, command: RolloutCommand<'rolloutCreate
  * Returns the unfinished rollout that a host belongs to. An aborted rollout no longer counts for a host that has
  * finished its part.
  */
-export function activeOf(state: ClusterState, hostId: number | undefined): Rollout | undefined {
+export function activeRolloutOf(state: ClusterState, hostId: number | undefined): Rollout | undefined {
   if (hostId === undefined) return undefined;
   for (const rollout of state.table('rollout').all()) {
     if (isFinished(rollout) || !rollout.hosts.includes(hostId)) continue;
-    const one = hostOf(state, rollout, hostId);
+    const record = hostOf(state, rollout, hostId);
     const isAborted = rollout.state === 'stopping' || rollout.state === 'returning';
-    if (!isAborted || one === undefined || !isHostDone(one)) return rollout;
+    if (!isAborted || record === undefined || !isHostDone(record)) return rollout;
   }
   return undefined;
 }
 
 /** Deletes a rollout with the records of its hosts. */
-function drop(tx: Transaction, rollout: Rollout): void {
+function deleteRollout(tx: Transaction, rollout: Rollout): void {
   for (const one of hostsOf(tx.state, rollout)) tx.delete(one);
   tx.delete(rollout);
 }
@@ -111,7 +116,7 @@ function dropOldestIfFull(tx: Transaction): Verdict | undefined {
   if (oldest === undefined) {
     return no(ERROR_CODES.refused, `${ROLLOUTS_MAX} rollouts are unfinished, which is the limit: abort one first`);
   }
-  drop(tx, oldest);
+  deleteRollout(tx, oldest);
   return undefined;
 }
 
@@ -138,11 +143,11 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
         : `${members.length} hosts are selected, and a rollout has at most ${ROLLOUT_HOSTS_MAX}: select fewer`,
     );
   }
-  const without = members.filter((host) => !runsNixos(host));
-  if (without.length > 0) return nixosRefusal(without);
+  const withoutNixos = members.filter((host) => !runsNixos(host));
+  if (withoutNixos.length > 0) return nixosRefusal(withoutNixos);
   const replaced = new Set<Rollout>();
   for (const host of members) {
-    const active = activeOf(tx.state, host.id);
+    const active = activeRolloutOf(tx.state, host.id);
     if (active?.state === 'planned') replaced.add(active);
     if (active === undefined || active.state === 'planned') continue;
     return no(
@@ -152,10 +157,10 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
     );
   }
   // A plan that nobody has started changes nothing, so it does not block a new one.
-  for (const before of replaced) {
-    skipWaitingHosts(tx, before);
-    setState(tx, before, 'aborted', `replaced by ${name}`);
-    tx.event(aboutRollout(before), 'Aborted', `nobody had started this plan, and ${name} replaces it`);
+  for (const oldPlan of replaced) {
+    skipWaitingHosts(tx, oldPlan);
+    setState(tx, oldPlan, 'aborted', `replaced by ${name}`);
+    tx.event(aboutRollout(oldPlan), 'Aborted', `nobody had started this plan, and ${name} replaces it`);
   }
   const refusal = dropOldestIfFull(tx);
   if (refusal !== undefined) return refusal;
@@ -197,28 +202,29 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
 
 /** Changes the state of a rollout, and records the time if that finishes it. */
 export function setState(tx: Transaction, rollout: Rollout, state: RolloutState, message: string): Rollout {
-  const over = isFinished({ state }) ? { finishedAtMs: tx.atMs } : {};
-  return tx.put({ ...rollout, state, message, ...over });
+  const finishTime = isFinished({ state }) ? { finishedAtMs: tx.atMs } : {};
+  return tx.put({ ...rollout, state, message, ...finishTime });
 }
 
 /** Pauses a rollout because something is wrong. */
-export function pause(tx: Transaction, rollout: Rollout, message: string): void {
+export function pauseRollout(tx: Transaction, rollout: Rollout, message: string): void {
   setState(tx, rollout, 'paused', message);
   tx.event(aboutRollout(rollout), 'Paused', message, 'error');
-  holdDrains(tx, rollout);
+  suspendDrains(tx, rollout);
 }
 
-/** Changes the step of a host. It has a slot of the rollout's lock exactly while it is away from service. */
+/** Changes the step of a host. The host holds a slot of the rollout's lock exactly while it is out of service. */
 export function setStep(
   tx: Transaction,
   host: RolloutHost,
   change: Partial<RolloutHost> & Pick<RolloutHost, 'step'>,
 ): void {
   const rollout = tx.state.table('rollout').get(host.rollout);
-  const before = isTaken(host);
+  const wasTaken = isTaken(host);
   const after = isTaken(change);
-  if (rollout !== undefined && after && !before) takeSlot(tx, rollout, host);
-  if (rollout !== undefined && before && !after) freeSlot(tx, rollout, host);
+  if (rollout !== undefined && after && !wasTaken) takeSlot(tx, rollout, host);
+  if (rollout !== undefined && wasTaken && !after) freeSlot(tx, rollout, host);
+  // `retrying` ends with every step. `mayStop` and `yields` last until the host has finished its part.
   const { retrying: _retrying, ...open } = host;
   const { mayStop: _mayStop, yields: _yields, ...lasting } = open;
   tx.put({ ...(isHostDone(change) ? lasting : open), message: '', ...change, sinceMs: tx.atMs });
@@ -240,11 +246,11 @@ function hostsToAccept(state: ClusterState, rollout: Rollout): number[] {
 }
 
 /** Schedules the rollback of an updated host: gives it another turn, to its system from before the rollout. */
-export function takeBack(tx: Transaction, host: RolloutHost): void {
+export function scheduleRollback(tx: Transaction, host: RolloutHost): void {
   const { from, to, back } = host;
   // A host that was only restarted has no other system.
   if (from === undefined || to === undefined || from === to) return;
-  // After an attempt that failed, `to` is the system from before the rollout already.
+  // `back` is already set if an earlier rollback has failed. `to` is then the system from before the rollout already.
   setStep(tx, host, { step: 'ready', ...(back === true ? {} : { from: to, to: from }), back: true });
 }
 
@@ -265,7 +271,7 @@ function abort(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolea
     return unchanged({ name: rollout.name });
   skipWaitingHosts(tx, rollout);
   const updated = back ? hostsOf(tx.state, rollout).filter(({ step }) => step === 'updated') : [];
-  for (const host of updated) if (host.ill || !onlyIll) takeBack(tx, host);
+  for (const host of updated) if (host.ill || !onlyIll) scheduleRollback(tx, host);
   setState(tx, rollout, back ? 'returning' : 'stopping', back ? 'aborted: its hosts roll back' : 'aborted');
   const text = back
     ? `all its ${onlyIll ? 'failed ' : ''}hosts roll back to their previous system`
@@ -274,12 +280,12 @@ function abort(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolea
   return done({ name: rollout.name });
 }
 
-/** `rolloutSet`. A user can only abort the rollout of a follow. */
+/** Applies `rolloutSet`. If a follow has started the rollout, a user may only abort it. */
 export function applyRolloutSet(tx: Transaction, command: RolloutCommand<'rolloutSet'>): Verdict {
   const { name, action } = command;
   const rollout = tx.state.table('rollout').get(name);
   const follow = rollout === undefined || action === 'abort' ? undefined : followOf(tx.state, rollout);
-  if (follow === undefined) return setRollout(tx, command);
+  if (follow === undefined) return applyRolloutAction(tx, command);
   const verb = action === 'start' ? 'show' : action;
   const message = `follow ${follow.name} controls rollout ${name}: run \`n3xctl follow ${verb} ${follow.name}\``;
   return no(ERROR_CODES.refused, message, { name, follow: follow.name });
@@ -289,13 +295,13 @@ export function applyRolloutSet(tx: Transaction, command: RolloutCommand<'rollou
  * Starts, pauses, resumes or aborts a rollout. With `onlyIll`, an abort with `back` rolls back only the hosts that
  * became unhealthy.
  */
-export function setRollout(
+export function applyRolloutAction(
   tx: Transaction,
   { name, action, back }: Omit<RolloutCommand<'rolloutSet'>, 'type'>,
   onlyIll = false,
 ): Verdict {
   const rollout = tx.state.table('rollout').get(name);
-  if (rollout === undefined) return notFound('rollout', name, HINT);
+  if (rollout === undefined) return notFound('rollout', name, NOT_FOUND_HINT);
   const { state } = rollout;
   const about = aboutRollout(rollout);
   switch (action) {
@@ -311,7 +317,7 @@ export function setRollout(
       if (state !== 'running') return wrongState(rollout, 'paused');
       setState(tx, rollout, 'paused', 'paused by a user');
       tx.event(about, 'Paused', 'no further host is updated');
-      holdDrains(tx, rollout);
+      suspendDrains(tx, rollout);
       return done({ name });
     case 'resume':
       if (state === 'running') return unchanged({ name });
@@ -338,9 +344,10 @@ function rollbackRefusal(state: ClusterState, rollout: Rollout): Verdict | undef
   const { name, createdIndex } = rollout;
   const updated = hostsOf(state, rollout).filter(({ step }) => step === 'updated');
   for (const { hostId, host } of updated) {
-    const active = activeOf(state, hostId);
+    const active = activeRolloutOf(state, hostId);
     for (const other of state.table('rollout').all()) {
-      // Plans that were dropped, and rollouts that left the host as it was, do not count.
+      // A host has a `token` once it was allowed to switch. So plans that were dropped, and rollouts that left the host
+      // as it was, do not count.
       const hasChanged = other.createdIndex > createdIndex && hostOf(state, other, hostId)?.token !== undefined;
       if (other.name === name || (other !== active && !hasChanged)) continue;
       const message = `host ${host} was part of rollout ${other.name} since: roll out the configuration that you want`;

@@ -1,4 +1,8 @@
-/** Steps of the leader's rollout controller that are about VMs. Since command format 6. */
+/**
+ * Applies the steps of the leader's rollout controller that are about VMs. The record of a host that reboots lists in
+ * `vms` the VMs that the rollout waits for. `sent` marks a VM that the rollout will not try to move to the host again.
+ * These steps need command format 6.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isProceeding, type Rollout } from '../../model/rollout/rollout.ts';
 import { isHostDone, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
@@ -7,7 +11,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, type Verdict } from '../verdict.ts';
 import type { ControlOf } from './commands.ts';
 import { hostOf, hostsOf, isRebooting } from './guard.ts';
-import { aboutRollout, movedOn, pause } from './rollout.ts';
+import { aboutRollout, movedOn, pauseRollout } from './rollout.ts';
 import { awaitedVms, isSettling, whoIsNotReady } from './vms.ts';
 
 /** Returns the host's record without its list of VMs to wait for. */
@@ -20,23 +24,23 @@ export function withoutVmList({ vms: _, ...rest }: RolloutHost): RolloutHost {
  * even if it was not on this host before.
  */
 export function send(tx: Transaction, rollout: Rollout, { hostId, name, uid, epoch }: ControlOf<'send'>): Verdict {
-  const one = hostOf(tx.state, rollout, hostId);
-  if (one === undefined || !isSettling(one) || !isProceeding(rollout) || isRebooting(tx.state, hostId))
+  const record = hostOf(tx.state, rollout, hostId);
+  if (record === undefined || !isSettling(record) || !isProceeding(rollout) || isRebooting(tx.state, hostId))
     return movedOn(rollout);
   const verdict = beginMove(tx, { name, uid, epoch, cause: 'rebalance', targetId: hostId });
   if (!verdict.ok) return verdict;
-  const others = (one.vms ?? []).filter((entry) => entry.name !== name);
-  tx.put<RolloutHost>({ ...one, vms: [{ name, uid, sent: true as const }, ...others].slice(0, ROLLOUT_VMS_MAX) });
+  const others = (record.vms ?? []).filter((entry) => entry.name !== name);
+  tx.put<RolloutHost>({ ...record, vms: [{ name, uid, sent: true as const }, ...others].slice(0, ROLLOUT_VMS_MAX) });
   return done();
 }
 
 /** Clears a host's list of VMs, once they are ready and no more of them will return. */
 export function settleHost(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'settle'>): Verdict {
-  const one = hostOf(tx.state, rollout, hostId);
-  if (one === undefined || !isSettling(one)) return movedOn(rollout);
-  const why = whoIsNotReady(tx.state, rollout, [one]);
-  if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name, host: one.host });
-  tx.put(withoutVmList(one));
+  const record = hostOf(tx.state, rollout, hostId);
+  if (record === undefined || !isSettling(record)) return movedOn(rollout);
+  const why = whoIsNotReady(tx.state, rollout, [record]);
+  if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name, host: record.host });
+  tx.put(withoutVmList(record));
   return done();
 }
 
@@ -52,20 +56,22 @@ export function giveUpWaiting(
   if (!isProceeding(rollout)) return movedOn(rollout);
   const all = hostsOf(tx.state, rollout);
   const isStillAwaited = awaitedVms(tx.state, rollout, all).some(({ name }) => vms.includes(name));
-  const held = all.find((one) => one.hostId === hostId && !isHostDone(one));
-  const isUnbuilt = vms.some((name) => tx.state.vm(name)?.moveFailure !== undefined);
-  if (!isStillAwaited && !isUnbuilt && held === undefined) return movedOn(rollout);
+  const waitingHost = all.find((one) => one.hostId === hostId && !isHostDone(one));
+  const hasFailedMove = vms.some((name) => tx.state.vm(name)?.moveFailure !== undefined);
+  if (!isStillAwaited && !hasFailedMove && waitingHost === undefined) return movedOn(rollout);
   for (const one of all) {
     if (one.vms?.some(({ name }) => vms.includes(name)) !== true) continue;
-    const left = one.vms.filter(({ name }) => !vms.includes(name));
-    // No further VM is sent to this host.
-    if (!isHostDone(one)) tx.put({ ...one, vms: left });
-    else if (left.length === 0) tx.put(withoutVmList(one));
-    else tx.put<RolloutHost>({ ...one, vms: left.map((entry) => ({ ...entry, sent: true })) });
+    const remaining = one.vms.filter(({ name }) => !vms.includes(name));
+    // Take the overdue VMs off the list. If the host's turn is over, the others are marked `sent`, so that no more are
+    // moved to it.
+    if (!isHostDone(one)) tx.put({ ...one, vms: remaining });
+    else if (remaining.length === 0) tx.put(withoutVmList(one));
+    else tx.put<RolloutHost>({ ...one, vms: remaining.map((entry) => ({ ...entry, sent: true })) });
   }
-  const blockedHost = held === undefined ? undefined : hostOf(tx.state, rollout, held.hostId);
+  const blockedHost = waitingHost === undefined ? undefined : hostOf(tx.state, rollout, waitingHost.hostId);
+  // `mayStop` lets the host's reboot stop more VMs of a set than the set allows.
   if (blockedHost !== undefined) tx.put<RolloutHost>({ ...blockedHost, mayStop: true });
-  if (rollout.state === 'running') pause(tx, rollout, message);
+  if (rollout.state === 'running') pauseRollout(tx, rollout, message);
   else tx.event(aboutRollout(rollout), 'StoppedWaiting', message, 'warning');
   return done();
 }

@@ -1,6 +1,7 @@
 /**
- * Tracks the VMs that a rollout waits for. The record of a host that reboots lists the VMs that were ready on it, from
- * its turn until they are ready again and have returned. Since command format 6.
+ * Tracks the VMs that a rollout waits for. The record of a host that reboots lists the VMs that were ready on it. The
+ * list lasts from the host's turn (its time out of service) until they are ready again and have returned. It needs
+ * command format 6.
  */
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
@@ -22,7 +23,8 @@ export function listedVms(state: ClusterState, { vms = [] }: RolloutHost): Vm[] 
 
 /**
  * Returns the `vms` field for a host that now drains or switches for a reboot: the VMs already listed, plus those that
- * are ready on it. An empty list is kept, because a canary can get a guest from elsewhere.
+ * are ready on it. An empty list is kept, because the rollout may move a VM from elsewhere to a canary, to try the new
+ * system.
  */
 export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<RolloutHost, 'vms'> {
   if (!inForce(state, 6) || one.way !== 'reboot' || state.vmCount === 0) return {};
@@ -34,11 +36,12 @@ export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<Rollou
 /** Whether the rollout must wait for this listed VM to become ready. */
 function isAwaited(state: ClusterState, rollout: Rollout, vm: Vm): boolean {
   if (isServing(state, vm)) return false;
-  const there = hostOf(state, rollout, vm.assignment?.hostId);
-  // The VM may not get ready until its host has rolled back, so waiting for it would block that rollback.
-  if (there?.back === true && (there.step === 'ready' || there.step === 'draining')) return false;
+  const hostRecord = hostOf(state, rollout, vm.assignment?.hostId);
+  // The VM's host waits for its rollback (`back`). The VM may not get ready until then, so waiting for it would block
+  // that rollback.
+  if (hostRecord?.back === true && (hostRecord.step === 'ready' || hostRecord.step === 'draining')) return false;
   // A guest that has ended on the previous system says nothing about the new one.
-  return !isHalted(vm) || (there !== undefined && hasNewSystem(there));
+  return !isHalted(vm) || (hostRecord !== undefined && hasNewSystem(hostRecord));
 }
 
 /** The VMs of these hosts that are not ready again. */
@@ -70,8 +73,9 @@ export function isSettling(one: RolloutHost): boolean {
 /** Why the host may not reboot with the VMs that it has now; undefined when it may. */
 export function rebootBlocker(state: ClusterState, one: RolloutHost, host: Host): SpareBlocker | undefined {
   if (one.way !== 'reboot' || !hasOtherMembers(state, host)) return undefined;
-  // Uses `isAvailable`, so that the host's VMs still count as ready during its turn. The host repeats this check after
-  // its hook.
+  // Use `isAvailable`, not `isServing`, so that the host's VMs still count as ready during its turn. The host repeats
+  // this check after its hook.
   const blocker = spareBlocker(state, [...state.vmsOnHost(host.id)], undefined, isAvailable);
+  // With `mayStop`, the host no longer waits for members of a set that are not expected to become ready by themselves.
   return one.mayStop === true && blocker?.improves === false ? undefined : blocker;
 }

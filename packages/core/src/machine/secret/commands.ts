@@ -1,10 +1,10 @@
 /**
- * Commands about secrets. None of them contains a plain value or a private key. A "wrap" is the data key of a secret,
- * encrypted for one reader.
+ * Commands about secrets. None of them contains a plain value or a private key. A secret's value is encrypted with a
+ * data key (`sealed`). A "wrap" is that data key, encrypted for one reader's public key (its "recipient").
  */
 import { z } from 'zod';
 import {
-  followSchema,
+  onNewVersionSchema,
   recipientSchema,
   sealedSchema,
   sealKeysSchema,
@@ -21,7 +21,10 @@ export const SECRETS_PER_COMMAND = 16;
 
 const name = vmNameSchema;
 const wraps = z.array(wrapSchema).max(WRAPS_PER_COMMAND);
-/** The `changedIndex` of the secret that the proposing host saw; 0 if it saw none. */
+/**
+ * The secret's `changedIndex`, the index of its last change by a user, as the proposing host saw it; 0 if it saw no
+ * secret.
+ */
 const baseIndex = z.int().min(0);
 
 /**
@@ -31,26 +34,33 @@ const baseIndex = z.int().min(0);
 export const SECRET_COMMANDS = [
   /**
    * Sets a secret. Without `draft.value`, the value stays the same. With `rotate`, it must replace a different,
-   * existing value.
+   * existing value. `follow` says whether its VMs restart for a new version.
    */
   z.strictObject({
     type: z.literal('secretSet'),
     name,
-    follow: followSchema.optional(),
+    follow: onNewVersionSchema.optional(),
     rotate: z.boolean(),
     draft: z.strictObject({ baseIndex, value: z.strictObject({ sealed: sealedSchema, wraps }).optional() }),
   }),
   z.strictObject({ type: z.literal('secretDelete'), name, draft: z.strictObject({ baseIndex }) }),
+  // Chooses the hosts that get the secret as a file.
   z.strictObject({ type: z.literal('secretDeliver'), name, hosts: secretHostsSchema }),
   /** Adds the wraps that are still wanted, and drops all that are not. */
   z.strictObject({
     type: z.literal('secretWrap'),
     secrets: z.array(z.strictObject({ name, valueIndex: z.int(), wraps })).max(SECRETS_PER_COMMAND),
   }),
+  // Sets the public half of the recovery key, which can open the secrets. An existing one is replaced only with
+  // `replace`.
   z.strictObject({ type: z.literal('secretRecovery'), recipient: recipientSchema, replace: z.boolean() }),
+  // A host reports the public halves of its seal keys, newest first.
   z.strictObject({ type: z.literal('hostSealKeys'), hostId, sealKeys: sealKeysSchema }),
 ] as const;
 
-type Any = z.infer<(typeof SECRET_COMMANDS)[number]>;
+type AnySecretCommand = z.infer<(typeof SECRET_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type SecretCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type SecretCommand<T extends AnySecretCommand['type'] = AnySecretCommand['type']> = Extract<
+  AnySecretCommand,
+  { type: T }
+>;

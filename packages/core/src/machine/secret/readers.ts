@@ -1,12 +1,12 @@
 /**
  * Decides who may read a secret. A secret's value is encrypted with a data key, and a "wrap" is that key encrypted for
  * one reader's public key (its "recipient"). Servers use these rules to make wraps, and `apply` uses them to check each
- * wrap.
+ * wrap. The recovery key and backup targets are readers too, with the `hostId` `NO_HOST_ID`.
  */
 
 import type { Host } from '../../model/host/host.ts';
 import { moveTargetId } from '../../model/move/move.ts';
-import { RECOVERY, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
+import { NO_HOST_ID, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { SecretUses } from './uses.ts';
@@ -15,17 +15,17 @@ import type { SecretUses } from './uses.ts';
 export type Reader = Omit<Wrap, 'key'>;
 type Readable = Pick<Secret, 'name' | 'hosts' | 'wraps'>;
 
-function isInGroup({ membership }: Host): boolean {
+function isInRaftGroup({ membership }: Host): boolean {
   return membership === 'voter' || membership === 'learner';
 }
 
-const allButAgents = memo((state): readonly Host[] =>
+const nonAgentHosts = memo((state): readonly Host[] =>
   [...state.hosts()].filter((host) => host.settings.role !== 'agent'),
 );
 
 /** The members that read all secrets, so that they can wrap them for others. */
-export function servers(state: ClusterState): Host[] {
-  return allButAgents(state).filter(isInGroup);
+export function secretServers(state: ClusterState): Host[] {
+  return nonAgentHosts(state).filter(isInRaftGroup);
 }
 
 /** Whether the secret has a wrap for one of the host's keys. */
@@ -35,12 +35,12 @@ export function canOpen({ id, sealKeys = [] }: Host, { wraps }: Pick<Secret, 'wr
 
 /** Whether no server can open the secret. */
 export function isLocked(state: ClusterState, secret: Pick<Secret, 'wraps'>): boolean {
-  return !servers(state).some((host) => canOpen(host, secret));
+  return !secretServers(state).some((host) => canOpen(host, secret));
 }
 
 /** Whether the cluster's recovery key opens the secret. */
 export function isRecoverable(state: ClusterState, { wraps }: Secret): boolean {
-  return wraps.some(({ hostId, recipient }) => hostId === RECOVERY && recipient === state.cluster?.recoveryRecipient);
+  return wraps.some(({ hostId, recipient }) => hostId === NO_HOST_ID && recipient === state.cluster?.recoveryRecipient);
 }
 
 /**
@@ -51,7 +51,7 @@ function entitledHosts(state: ClusterState, secret: Readable, uses: SecretUses):
   if (secret.hosts === 'all') return [...state.hosts()];
   const ofVms = new Set((uses.get(secret.name) ?? []).flatMap((vm) => [vm.assignment?.hostId, moveTargetId(vm)]));
   const others = [...[...ofVms].map((id) => state.host(id)), ...secret.hosts.map((name) => state.hostByName(name))];
-  return [...new Set([...allButAgents(state), ...others])]
+  return [...new Set([...nonAgentHosts(state), ...others])]
     .filter((host) => host !== undefined)
     .sort((a, b) => a.id - b.id);
 }
@@ -63,17 +63,17 @@ function isSameReader(one: Reader, other: Reader): boolean {
 /** The backup targets whose keys open the secrets. */
 export function targetReaders(state: ClusterState): Reader[] {
   return [...state.table('backuptarget').all()].flatMap(({ name, recipient }) =>
-    recipient === undefined ? [] : { hostId: RECOVERY, target: name, recipient },
+    recipient === undefined ? [] : { hostId: NO_HOST_ID, target: name, recipient },
   );
 }
 
 /** Returns the readers that need a new wrap. A lost or leaving host gets none, because it may be compromised. */
 export function missingReaders(state: ClusterState, secret: Readable, uses: SecretUses): Reader[] {
   const all = [
-    { hostId: RECOVERY, recipient: state.cluster?.recoveryRecipient },
+    { hostId: NO_HOST_ID, recipient: state.cluster?.recoveryRecipient },
     ...targetReaders(state),
     ...entitledHosts(state, secret, uses)
-      .filter(isInGroup)
+      .filter(isInRaftGroup)
       .map(({ id, sealKeys }) => ({ hostId: id, recipient: sealKeys?.[0] })),
   ];
   const has = new Map(secret.wraps.map((wrap) => [readerOf(wrap), wrap.recipient]));
@@ -89,7 +89,7 @@ export function missingReaders(state: ClusterState, secret: Readable, uses: Secr
 export function addWraps(secret: Secret, added: readonly Wrap[]): Secret {
   const wraps = [...new Map([...secret.wraps, ...added].map((wrap) => [readerOf(wrap), wrap])).values()];
   const informed = new Set([...secret.toldHostIds, ...added.map(({ hostId }) => hostId)]);
-  informed.delete(RECOVERY);
+  informed.delete(NO_HOST_ID);
   return { ...secret, wraps, toldHostIds: [...informed] };
 }
 
@@ -110,7 +110,7 @@ export function rewrapped(state: ClusterState, secret: Secret, offered: readonly
   );
   if (isLocked(state, next)) return { ...next, toldHostIds };
   const kept = new Set([
-    RECOVERY,
+    NO_HOST_ID,
     ...targetReaders(state).map(readerOf),
     ...entitledHosts(state, secret, uses).map(({ id }) => id),
   ]);
@@ -121,13 +121,13 @@ export function rewrapped(state: ClusterState, secret: Secret, offered: readonly
  * Returns the secrets that this server can open and that have missing or surplus wraps, each with the readers that lack
  * one.
  */
-export function wrapWork(
+export function secretsToRewrap(
   state: ClusterState,
   hostId: number,
   uses: SecretUses,
   isValid: (reader: Reader) => boolean = () => true,
 ): { secret: Secret; missing: Reader[] }[] {
-  const host = servers(state).find(({ id }) => id === hostId);
+  const host = secretServers(state).find(({ id }) => id === hostId);
   if (host === undefined) return [];
   return [...state.table('secret').all()].flatMap((secret) => {
     if (!canOpen(host, secret)) return [];
@@ -138,8 +138,8 @@ export function wrapWork(
 }
 
 /**
- * Returns the seal keys that a host must keep. `held` has its newest key first. Once the cluster knows the newest,
- * `apply` accepts no more wraps for the others, so an old key without wraps is never needed again.
+ * Returns the seal keys that a host must keep, out of those that it holds (`held`, newest first). Once the cluster
+ * knows the newest, `apply` accepts no more wraps for the others, so an old key without wraps is never needed again.
  */
 export function neededKeys(state: ClusterState, hostId: number, held: readonly string[]): readonly string[] {
   if (held.length < 2 || state.host(hostId)?.sealKeys?.[0] !== held[0]) return held;

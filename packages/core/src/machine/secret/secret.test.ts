@@ -10,7 +10,7 @@ import { SampleCluster, sampleSpec } from '../sample.ts';
 import { arbitrarySecretCommand, sampleRecipient, sampleSecret, sampleWraps } from '../test-arbitrary-secrets.ts';
 import { isConfined } from '../user/guarded.ts';
 import { warningsOf } from '../warning/warnings.ts';
-import { neededKeys, wrapWork } from './readers.ts';
+import { neededKeys, secretsToRewrap } from './readers.ts';
 import { secretUses } from './uses.ts';
 
 function there<T>(value: T | undefined): T {
@@ -35,7 +35,7 @@ function lab() {
     cluster.apply({ type: 'hostSealKeys', hostId, sealKeys: [sampleRecipient(hostId)] });
   cluster.apply({ type: 'projectCreate', name: 'shop', quotas: {} });
   cluster.apply(sampleSecret(state, 'pw'));
-  const work = () => wrapWork(state, 1, secretUses(state));
+  const work = () => secretsToRewrap(state, 1, secretUses(state));
   const settle = () =>
     cluster.apply({
       type: 'secretWrap',

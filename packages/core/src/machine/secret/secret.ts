@@ -1,6 +1,7 @@
 /**
  * Applies the requests of users to set, delete and deliver secrets. A secret's `follow` field says whether its VMs
- * restart for a new version.
+ * restart for a new version. `draft` is what the proposing host has prepared: the encrypted value, its data key
+ * encrypted for each reader (`wraps`), and the secret's `changedIndex` as that host saw it (`baseIndex`).
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Secret } from '../../model/secret/secret.ts';
@@ -30,11 +31,11 @@ function changedMeanwhile(name: string): Verdict {
 function creationRefusal(state: ClusterState, name: string): Verdict | undefined {
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return unknownProject(project);
-  const full = (what: string, maximum: number): Verdict =>
+  const limitRefusal = (what: string, maximum: number): Verdict =>
     no(ERROR_CODES.refused, `${what} has ${maximum} secrets, which is its limit: delete one first`, { name });
-  if (state.table('secret').size >= SECRETS_MAX) return full('the cluster', SECRETS_MAX);
+  if (state.table('secret').size >= SECRETS_MAX) return limitRefusal('the cluster', SECRETS_MAX);
   const isFull = secretsIn(state, project).length >= PROJECT_SECRETS_MAX;
-  return isFull ? full(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
+  return isFull ? limitRefusal(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
 }
 
 /**
@@ -48,6 +49,7 @@ function restartVms(tx: Transaction, { name, version }: Secret, vms: readonly Vm
   const message = `restarts for version ${version} of secret ${name}`;
   for (const vm of running) {
     const set = vm.memberOf === undefined ? undefined : tx.state.table('vmset').get(vm.memberOf.set);
+    // A set is asked only once, although several of its members may use the secret.
     if (set === undefined) tx.put({ ...vm, restarts: vm.restarts + 1 });
     else if (set.modifiedIndex === tx.index) continue;
     else tx.put({ ...set, restarts: (set.restarts ?? 0) + 1, generation: set.generation + 1 });
@@ -74,36 +76,37 @@ function keepValue(
 export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSet'>): Verdict {
   const { state } = tx;
   const { name, draft } = command;
-  const known = state.table('secret').get(name);
-  if (draft.baseIndex !== (known?.changedIndex ?? 0)) return changedMeanwhile(name);
-  if (draft.value === undefined) return known === undefined ? unknownSecret(name) : keepValue(tx, known, command);
-  if (known === undefined) {
+  const existing = state.table('secret').get(name);
+  if (draft.baseIndex !== (existing?.changedIndex ?? 0)) return changedMeanwhile(name);
+  if (draft.value === undefined) return existing === undefined ? unknownSecret(name) : keepValue(tx, existing, command);
+  if (existing === undefined) {
     const refusal = command.rotate ? unknownSecret(name) : creationRefusal(state, name);
     if (refusal !== undefined) return refusal;
   }
-  const version = (known?.version ?? 0) + 1;
-  const bare: Secret = {
+  const version = (existing?.version ?? 0) + 1;
+  const withoutWraps: Secret = {
     kind: 'secret',
     name,
     version,
-    createdAtMs: known?.createdAtMs ?? tx.atMs,
+    createdAtMs: existing?.createdAtMs ?? tx.atMs,
     setAtMs: tx.atMs,
     modifiedIndex: tx.index,
     changedIndex: tx.index,
     valueIndex: tx.index,
     sealed: draft.value.sealed,
-    follow: command.follow ?? known?.follow ?? 'restart',
-    hosts: known?.hosts ?? [],
-    ...(known?.droppedHosts && { droppedHosts: known.droppedHosts }),
+    follow: command.follow ?? existing?.follow ?? 'restart',
+    hosts: existing?.hosts ?? [],
+    ...(existing?.droppedHosts && { droppedHosts: existing.droppedHosts }),
     wraps: [],
     toldHostIds: [],
     exposedBy: [],
   };
   const uses = secretUses(state);
-  const secret = rewrapped(state, bare, draft.value.wraps, uses);
+  const secret = rewrapped(state, withoutWraps, draft.value.wraps, uses);
+  // No server could open the new value, so the readers have changed since the draft.
   if (isLocked(state, secret)) return changedMeanwhile(name);
   tx.put(secret);
-  tx.event({ kind: 'secret', name }, known === undefined ? 'Created' : 'Rotated', `version ${version}`);
+  tx.event({ kind: 'secret', name }, existing === undefined ? 'Created' : 'Rotated', `version ${version}`);
   return done({ version, restarts: secret.follow === 'restart' ? restartVms(tx, secret, uses.get(name) ?? []) : 0 });
 }
 
@@ -126,20 +129,26 @@ export function applySecretDelete(tx: Transaction, { name, draft }: SecretComman
   return done();
 }
 
-/** `secretDeliver`. */
+/** Applies `secretDeliver`, which chooses the hosts that get the secret as a file. */
 export function applySecretDeliver(tx: Transaction, command: SecretCommand<'secretDeliver'>): Verdict {
   const { name } = command;
   const secret = tx.state.table('secret').get(name);
   if (secret === undefined) return unknownSecret(name);
   const hosts = command.hosts === 'all' ? 'all' : [...new Set(command.hosts)].sort();
-  const unknown = hosts === 'all' ? undefined : hosts.find((host) => tx.state.hostByName(host) === undefined);
-  if (unknown !== undefined) return notFound('host', unknown, '`n3xctl host list` shows all hosts');
+  const unknownHost = hosts === 'all' ? undefined : hosts.find((host) => tx.state.hostByName(host) === undefined);
+  if (unknownHost !== undefined) return notFound('host', unknownHost, '`n3xctl host list` shows all hosts');
   const { droppedHosts = [], ...rest } = secret;
-  // Keeps the names of removed hosts that have not joined again, because the user cannot name them in a new list.
-  const isChoice = hosts !== 'all' && hosts.length > 0;
-  const absent = isChoice ? droppedHosts.filter((host) => tx.state.hostByName(host) === undefined) : [];
-  if (same(hosts, secret.hosts) && same(absent, droppedHosts)) return unchanged();
-  tx.put<Secret>({ ...rest, ...(absent.length > 0 && { droppedHosts: absent }), hosts, changedIndex: tx.index });
+  // `droppedHosts` names hosts that had the secret and have left the cluster. Keep those that have not joined again,
+  // because the user cannot name them in a new list.
+  const namesHosts = hosts !== 'all' && hosts.length > 0;
+  const stillDropped = namesHosts ? droppedHosts.filter((host) => tx.state.hostByName(host) === undefined) : [];
+  if (same(hosts, secret.hosts) && same(stillDropped, droppedHosts)) return unchanged();
+  tx.put<Secret>({
+    ...rest,
+    ...(stillDropped.length > 0 && { droppedHosts: stillDropped }),
+    hosts,
+    changedIndex: tx.index,
+  });
   const where = hosts === 'all' ? 'all hosts' : hosts.join(', ') || 'no host';
   tx.event({ kind: 'secret', name }, 'Changed', `is a file on ${where}`);
   return done();

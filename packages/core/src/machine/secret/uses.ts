@@ -1,4 +1,4 @@
-/** The VMs and sets that use a secret. */
+/** Finds the secrets that a VM or set uses, and the VMs that use a secret. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { VmSet } from '../../model/set/vm-set.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
@@ -11,7 +11,7 @@ export function secretsOf(owner: string, { secrets = [] }: Pick<VmSpec, 'secrets
   return secrets.map((name) => qualifiedName(projectOf(owner), name));
 }
 
-/** The secrets that new or updated members of a set can get. */
+/** The secrets that new or updated members of a set can get: those of its current revision and of its last good one. */
 export function secretsOfSet({ name, revisions, current, good }: VmSet): string[] {
   const live = revisions.filter(({ number }) => number === current || number === good);
   return live.flatMap(({ template }) => secretsOf(name, template));
@@ -34,7 +34,7 @@ export function secretUses(state: ClusterState): SecretUses {
 }
 
 /** The refusal of a spec that names a secret which does not exist. */
-export function missingSecret(state: ClusterState, owner: string, spec: VmSpec): Verdict | undefined {
+export function missingSecretRefusal(state: ClusterState, owner: string, spec: VmSpec): Verdict | undefined {
   const name = secretsOf(owner, spec).find((one) => state.table('secret').get(one) === undefined);
   if (name === undefined) return undefined;
   const message = `secret ${name} does not exist: create it with \`n3xctl secret set ${name}\``;

@@ -1,6 +1,6 @@
 /**
  * Changes who can read secrets: applies new wraps, new keys and the removal of hosts. A "wrap" is the data key of a
- * secret, encrypted for one reader.
+ * secret, encrypted for one reader's public key (its "recipient").
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -15,7 +15,7 @@ import type { SecretCommand } from './commands.ts';
 import { addWraps, canOpen, isLocked, rewrapped } from './readers.ts';
 import { secretUses } from './uses.ts';
 
-/** `secretWrap`. Wraps of another version are skipped. */
+/** Applies `secretWrap`. Wraps that were made for another version of the value (`valueIndex`) are skipped. */
 export function applySecretWrap(tx: Transaction, { secrets }: SecretCommand<'secretWrap'>): Verdict {
   const uses = secretUses(tx.state);
   let verdict = unchanged();
@@ -30,7 +30,7 @@ export function applySecretWrap(tx: Transaction, { secrets }: SecretCommand<'sec
   return verdict;
 }
 
-/** `secretRecovery`. */
+/** Applies `secretRecovery`, which sets the public half of the cluster's recovery key. */
 export function applySecretRecovery(
   tx: Transaction,
   { recipient, replace }: SecretCommand<'secretRecovery'>,
@@ -47,7 +47,7 @@ export function applySecretRecovery(
   return done();
 }
 
-/** `hostSealKeys`. */
+/** Applies `hostSealKeys`, in which a host reports the public halves of its seal keys. */
 export function applyHostSealKeys(tx: Transaction, { hostId, sealKeys }: SecretCommand<'hostSealKeys'>): Verdict {
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');
@@ -56,14 +56,14 @@ export function applyHostSealKeys(tx: Transaction, { hostId, sealKeys }: SecretC
   return done();
 }
 
-function withoutHost({ wraps }: Secret, { id }: Host): Pick<Secret, 'wraps'> {
+function wrapsWithoutHost({ wraps }: Secret, { id }: Host): Pick<Secret, 'wraps'> {
   return { wraps: wraps.filter(({ hostId }) => hostId !== id) };
 }
 
 /** The refusal for a host that wants to leave with the only readable copy of a secret. */
 export function lastReaderRefusal(state: ClusterState, host: Host): Verdict | undefined {
   const secret = [...state.table('secret').all()].find(
-    (one) => canOpen(host, one) && isLocked(state, withoutHost(one, host)),
+    (one) => canOpen(host, one) && isLocked(state, wrapsWithoutHost(one, host)),
   );
   if (secret === undefined) return undefined;
   const message = `only host ${host.name} can read secret ${secret.name}: wait until \`n3xctl secret show ${secret.name}\` lists another server, or set the secret again`;
@@ -77,19 +77,22 @@ export function lastReaderRefusal(state: ClusterState, host: Host): Verdict | un
 export function exposeSecrets(tx: Transaction, host: Host): void {
   let count = 0;
   for (const secret of [...tx.state.table('secret').all()]) {
-    const knew = secret.toldHostIds.includes(host.id);
+    const mayKnowValue = secret.toldHostIds.includes(host.id);
+    // `droppedHosts` keeps the names of removed hosts that got the secret as a file, until a user decides about them.
     const isDropped = secret.hosts !== 'all' && secret.hosts.includes(host.name) && inForce(tx.state, 7);
     const next: Secret = {
       ...secret,
-      ...withoutHost(secret, host),
+      ...wrapsWithoutHost(secret, host),
       // A later host with the same name must not inherit the secret.
       hosts: secret.hosts === 'all' ? 'all' : secret.hosts.filter((name) => name !== host.name),
       ...(isDropped && { droppedHosts: [...(secret.droppedHosts ?? []), host.name].slice(-SECRET_HOSTS_MAX) }),
       toldHostIds: secret.toldHostIds.filter((id) => id !== host.id),
-      exposedBy: knew ? [...new Set([...secret.exposedBy, host.name])].slice(-EXPOSED_BY_MAX) : secret.exposedBy,
+      exposedBy: mayKnowValue
+        ? [...new Set([...secret.exposedBy, host.name])].slice(-EXPOSED_BY_MAX)
+        : secret.exposedBy,
     };
     if (!same(next, secret)) tx.put(next);
-    if (knew) count++;
+    if (mayKnowValue) count++;
   }
   if (count === 0) return;
   const message = `could read ${count} secret${count === 1 ? '' : 's'}: see \`n3xctl secret exposed\``;
@@ -97,7 +100,7 @@ export function exposeSecrets(tx: Transaction, host: Host): void {
 }
 
 /** Secrets that were opened for the first host of a restored cluster. */
-export interface Rescued {
+export interface RescuedSecrets {
   /** The host's newest seal key. */
   readonly recipient: string;
   /** Data keys that are wrapped for it, by the name of their secret. */
@@ -105,7 +108,7 @@ export interface Rescued {
 }
 
 /** Makes the first host of a restored cluster a reader. */
-export function putRescued(tx: Transaction, host: Host, { recipient, keys }: Rescued): void {
+export function putRescued(tx: Transaction, host: Host, { recipient, keys }: RescuedSecrets): void {
   tx.put({ ...host, sealKeys: [recipient] });
   for (const secret of [...tx.state.table('secret').all()]) {
     const key = keys.get(secret.name);

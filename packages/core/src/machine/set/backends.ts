@@ -26,6 +26,6 @@ export function backends(state: ClusterState, members: readonly Vm[]): readonly 
   const ready = members.filter(({ assignment, status }) => assignment !== null && status.phase === 'running');
   const steady = ready.filter((vm) => isSteady(state, vm));
   if (steady.length > 0) return steady;
-  const heard = ready.filter((vm) => effectivePhase(vm, state.host(vm.assignment?.hostId)) === 'running');
-  return heard.length > 0 ? heard : ready;
+  const onReachableHosts = ready.filter((vm) => effectivePhase(vm, state.host(vm.assignment?.hostId)) === 'running');
+  return onReachableHosts.length > 0 ? onReachableHosts : ready;
 }

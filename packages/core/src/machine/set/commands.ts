@@ -1,10 +1,12 @@
-/** Commands about VM sets. */
+/** Schemas of the log's commands about VM sets: the requests of users, and the steps of the leader's set controller. */
 import { z } from 'zod';
 import { maxUnavailableSchema, onFailureSchema, replicasSchema, templateSchema } from '../../model/set/vm-set.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 
 const uid = z.string().min(1).max(40);
+/** The number of a member, as in `web-0`. */
 const ordinal = z.int().min(0);
+/** If given, the command is refused unless the set has this generation. */
 const ifGeneration = z.int().optional();
 
 /** One step of the leader's set controller. `apply` checks each step again, whatever the leader believed. */
@@ -25,7 +27,7 @@ export const setStepSchema = z.discriminatedUnion('type', [
 /** One step of the leader's set controller. */
 export type SetStep = z.infer<typeof setStepSchema>;
 
-/** Commands about VM sets. */
+/** One schema for each command type. */
 export const VM_SET_COMMANDS = [
   /** Changes nothing if the set exists with the same settings. Otherwise an existing set is a conflict. */
   z.strictObject({
@@ -66,9 +68,13 @@ export const VM_SET_COMMANDS = [
     keepVolumes: z.boolean().optional(),
     ifGeneration,
   }),
+  // One step of the leader's set controller. `uid` tells the set from a deleted one of the same name.
   z.strictObject({ type: z.literal('vmSetStep'), name: vmNameSchema, uid, step: setStepSchema }),
 ] as const;
 
-type Any = z.infer<(typeof VM_SET_COMMANDS)[number]>;
+type AnyVmSetCommand = z.infer<(typeof VM_SET_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type VmSetCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type VmSetCommand<T extends AnyVmSetCommand['type'] = AnyVmSetCommand['type']> = Extract<
+  AnyVmSetCommand,
+  { type: T }
+>;

@@ -1,35 +1,41 @@
-/** Invariants of VM sets. They are written from the rules, independently of `apply`. */
+/**
+ * Invariants of VM sets. They are written from the rules, independently of `apply`. Each check appends its violations
+ * to `found`.
+ */
 import type { ObjectChange } from '../../model/object.ts';
 import type { VmSet } from '../../model/set/vm-set.ts';
 import { REVISIONS_MAX } from '../../model/vm/revision.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Checks one set on its own. */
+/**
+ * Checks one set on its own. Its members have numbers below `span`. `current` is the revision that they should have,
+ * and `good` the one that a failed update returns to.
+ */
 function checkSet(state: ClusterState, set: VmSet, found: string[]): void {
   const { name, span, replicas, current, good, revisions } = set;
-  const wrong = (what: string): void => void found.push(`set ${name}: ${what}`);
-  if (state.vm(name) !== undefined) wrong('a VM has the same name');
-  if (span < replicas) wrong(`it should have ${replicas} VMs but has only ${span} places`);
-  if (revisions.length > REVISIONS_MAX + 2) wrong(`${revisions.length} revisions are kept`);
-  let before = 0;
+  const report = (what: string): void => void found.push(`set ${name}: ${what}`);
+  if (state.vm(name) !== undefined) report('a VM has the same name');
+  if (span < replicas) report(`it should have ${replicas} VMs but has only ${span} places`);
+  if (revisions.length > REVISIONS_MAX + 2) report(`${revisions.length} revisions are kept`);
+  let previous = 0;
   for (const { number } of revisions) {
-    if (number <= before) wrong(`revision ${number} follows ${before}`);
-    before = number;
+    if (number <= previous) report(`revision ${number} follows ${previous}`);
+    previous = number;
   }
   for (const number of [current, good]) {
-    if (!revisions.some((one) => one.number === number)) wrong(`revision ${number} is in use but not kept`);
+    if (!revisions.some((one) => one.number === number)) report(`revision ${number} is in use but not kept`);
   }
 }
 
 /** Checks all sets and their members. */
 export function checkSets(state: ClusterState, found: string[]): void {
-  let before = '';
+  let previous = '';
   let count = 0;
   for (const set of state.table('vmset').all()) {
     checkSet(state, set, found);
-    if (set.name <= before) found.push(`set ${set.name} is listed after ${before}`);
-    before = set.name;
+    if (set.name <= previous) found.push(`set ${set.name} is listed after ${previous}`);
+    previous = set.name;
     count += 1;
   }
   if (count !== state.table('vmset').size)
@@ -50,8 +56,8 @@ export function checkSets(state: ClusterState, found: string[]): void {
 
 /** Whether a member should run but has not been ready since its last update or restart. */
 function isDownForSet({ revision, power, deleting, restarts, status }: Vm): boolean {
-  const isOpen = revision?.state === 'pending' || restarts > status.observedRestarts;
-  return isOpen && power === 'running' && !deleting;
+  const hasPendingChange = revision?.state === 'pending' || restarts > status.observedRestarts;
+  return hasPendingChange && power === 'running' && !deleting;
 }
 
 /**
@@ -76,8 +82,8 @@ export function checkSetStep(state: ClusterState, vm: Vm, changes: readonly Obje
   if (!isDownForSet(vm) || !hasEvent('UpdateRequested', 'RestartBySet')) return;
   let down = 0;
   for (const other of state.vms()) {
-    const mine = other.memberOf?.uid === set.uid && other.memberOf.ordinal < set.replicas;
-    if (mine && isDownForSet(other)) down += 1;
+    const isWantedMember = other.memberOf?.uid === set.uid && other.memberOf.ordinal < set.replicas;
+    if (isWantedMember && isDownForSet(other)) down += 1;
   }
   if (down > set.maxUnavailable) {
     found.push(`set ${set.name}: an update or a restart has ${down} VMs down, but ${set.maxUnavailable} are allowed`);

@@ -1,6 +1,9 @@
 /**
- * The progress of a VM set, and the rules for its next step. The controller uses them to propose a step, `apply` to
- * check it again, and the API to explain what the set is waiting for.
+ * Computes the progress of a VM set, and the rules for its next step. The controller uses them to propose a step,
+ * `apply` to check it again, and the API to explain what the set is waiting for.
+ *
+ * A set's `current` revision is the one that its members should have, and `good` is the one that a failed update
+ * returns to. No member has a number of `span` or above.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { specImages } from '../../model/image/image-uses.ts';
@@ -16,7 +19,7 @@ import {
 import type { Vm } from '../../model/vm/vm.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { setQuotaExcess } from '../project/quota.ts';
+import { vmSetQuotaExcess } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
 import { draftVm, specRefusal } from '../vm/vm.ts';
@@ -43,6 +46,7 @@ export interface Place {
   readonly asWanted: boolean;
 }
 
+/** The state of all places of a set. The numbers count the wanted places. */
 export interface SetProgress {
   /** The wanted places, sorted by number. */
   readonly places: readonly Place[];
@@ -123,7 +127,7 @@ export function setProgress(state: ClusterState, set: VmSet): SetProgress {
     if (ordinal < set.replicas && !set.deleting) places.push(place);
     else if (place.vm !== undefined) excess.push(place);
   }
-  const count = (holds: (place: Place) => boolean) => places.filter(holds).length;
+  const count = (predicate: (place: Place) => boolean) => places.filter(predicate).length;
   const ready = count(({ available }) => available);
   return {
     places,
@@ -154,7 +158,7 @@ function whyNoNewMember(state: ClusterState, set: VmSet, places: readonly Place[
   const name = places.find(({ vm, taken }) => vm === undefined && !taken)?.name;
   const template = name === undefined ? undefined : revisionForNew(state, set, name)?.template;
   if (template === undefined || name === undefined || state.cluster === undefined) return {};
-  const excess = setQuotaExcess(state, set.name, template, 1);
+  const excess = vmSetQuotaExcess(state, set.name, template, 1);
   if (excess !== undefined) return { noRoom: excess.message };
   const member = {
     name,
@@ -189,7 +193,7 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
   // Taking down a member that is already down does not make things worse.
   const down = others.filter((other) => !other.available);
   if (place.mayServe && down.length + 1 > maxUnavailable) {
-    return `${namedAre(down)} unavailable, and at most ${maxUnavailable} may be at once`;
+    return `${namesAre(down)} unavailable, and at most ${maxUnavailable} may be at once`;
   }
   return undefined;
 }
@@ -200,7 +204,7 @@ function namesText(places: readonly Place[]): string {
 }
 
 /** For example "web-0 is", or "web-0, web-1 are". */
-function namedAre(places: readonly Place[]): string {
+function namesAre(places: readonly Place[]): string {
   return `${namesText(places)} ${places.length === 1 ? 'is' : 'are'}`;
 }
 
@@ -220,7 +224,7 @@ export function isProven(set: VmSet, progress: SetProgress): boolean {
 /** What the set is waiting for, in one line; empty when it is settled. */
 export function whatSetWaitsFor(set: VmSet, progress: SetProgress): string {
   const { places, excess } = progress;
-  if (set.deleting) return excess.length === 0 ? 'is about to be deleted' : `${namedAre(excess)} being deleted`;
+  if (set.deleting) return excess.length === 0 ? 'is about to be deleted' : `${namesAre(excess)} being deleted`;
   const taken = places.find((place) => place.taken);
   if (taken !== undefined)
     return `VM ${taken.name} has the name of a member but does not belong to the set: delete it, and the set creates its own`;
@@ -236,12 +240,13 @@ export function whatSetWaitsFor(set: VmSet, progress: SetProgress): string {
 function failedRevisionText(set: VmSet, { places }: SetProgress, outdated: readonly Place[]): string | undefined {
   const current = templateRevision(set, set.current);
   if (current?.outcome !== 'failed') return undefined;
-  const left = outdated.length === 0 ? '' : `; ${outdated.length} of ${places.length} keep their previous revision`;
+  const keptText = outdated.length === 0 ? '' : `; ${outdated.length} of ${places.length} keep their previous revision`;
   const canGoBack = set.revisions.some(({ outcome, number }) => outcome === 'ready' && number !== set.current);
-  const orBack = canGoBack && set.onFailure !== 'keep' ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
-  return `revision ${set.current} has failed (${current.message ?? 'a member did not get ready'})${left}: update the set again${orBack}`;
+  const rollbackAdvice = canGoBack && set.onFailure !== 'keep' ? `, or \`n3xctl vm rollback ${set.name}\`` : '';
+  return `revision ${set.current} has failed (${current.message ?? 'a member did not get ready'})${keptText}: update the set again${rollbackAdvice}`;
 }
 
+/** Why no outdated member may be updated now; undefined when one may, or none is outdated. */
 function blockedUpdateText(set: VmSet, progress: SetProgress, [first]: readonly Place[]): string | undefined {
   if (first === undefined || nextToUpdate(set, progress) !== undefined) return undefined;
   const why = whyNotUpdate(set, progress, first);
@@ -249,6 +254,7 @@ function blockedUpdateText(set: VmSet, progress: SetProgress, [first]: readonly 
   return `${why}. Scale the set down for the update, because one of its VMs ${progress.noRoom}`;
 }
 
+/** Why a member is missing, or is stopped because it exceeds a quota; undefined when neither applies. */
 function noRoomText(set: VmSet, progress: SetProgress): string | undefined {
   const { places } = progress;
   const empty = places.find(({ vm }) => vm === undefined);
@@ -261,11 +267,11 @@ function noRoomText(set: VmSet, progress: SetProgress): string | undefined {
 function remainingWorkText(set: VmSet, { places, excess }: SetProgress, outdated: readonly Place[]): string {
   const waiting = places.filter((place) => !place.asWanted);
   const what = set.power === 'stopped' ? 'not stopped' : 'not ready';
-  if (waiting.length > 0) return `${namedAre(waiting)} ${what}`;
+  if (waiting.length > 0) return `${namesAre(waiting)} ${what}`;
   if (outdated.length > 0) return `${outdated.length} of ${places.length} have yet to be updated`;
-  const rest = places.filter((place) => !place.restarted);
-  if (rest.length > 0) return `${rest.length} of ${places.length} have yet to be restarted`;
-  return excess.length === 0 ? '' : `${namedAre(excess)} being removed`;
+  const unrestarted = places.filter((place) => !place.restarted);
+  if (unrestarted.length > 0) return `${unrestarted.length} of ${places.length} have yet to be restarted`;
+  return excess.length === 0 ? '' : `${namesAre(excess)} being removed`;
 }
 
 /** The next member to restart, in the same order as for updates; undefined when none may be restarted now. */

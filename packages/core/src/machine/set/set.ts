@@ -1,4 +1,12 @@
-/** Applies the requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
+/**
+ * Applies the requests of users about VM sets. The leader then works on the set step by step; see `step.ts`.
+ *
+ * Fields of a set:
+ * - `current`: the revision that its members should have.
+ * - `good`: the revision that new members get, and that a failed update returns to.
+ * - `span`: no member has this number or a higher one. It exceeds `replicas` until surplus members are gone.
+ * - `power`: `stopped`, or absent while the set should run.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { neededImages, newUses, specImages } from '../../model/image/image-uses.ts';
@@ -17,11 +25,11 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { firstPins } from '../cluster/sources.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
-import { bridgedRefusal } from '../network/bridged.ts';
+import { bridgedInterfaceRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
-import { missingSecret } from '../secret/uses.ts';
+import { missingSecretRefusal } from '../secret/uses.ts';
 import { startOrderRefusal } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -30,7 +38,7 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { agentRefusal } from '../vm/agent-refusal.ts';
 import { cpuRefusal } from '../vm/cpu-refusal.ts';
 import { inPlaceRefusal } from '../vm/in-place.ts';
-import { setMacRefusal } from '../vm/macs.ts';
+import { templateMacRefusal } from '../vm/macs.ts';
 import { changedSettings } from '../vm/spec-changes.ts';
 import { bootRefusal, keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
@@ -48,15 +56,15 @@ export function templateRefusal(state: ClusterState, name: string, template: VmS
   const set = state.table('vmset').get(name);
   const before = set && templateRevision(set, set.current)?.template;
   return (
-    missingSecret(state, name, template) ??
+    missingSecretRefusal(state, name, template) ??
     deviceRefusal(state, name, template) ??
     bootRefusal(name, template) ??
     cpuRefusal(state, name, template, before) ??
     startOrderRefusal(state, name, template, before) ??
     agentRefusal({ name, spec: template, hardware: NEWEST_HARDWARE }) ??
-    setMacRefusal(name, template) ??
+    templateMacRefusal(name, template) ??
     clusterPortRefusal(state, { kind: 'set', name }, template) ??
-    bridgedRefusal(state, name, template)
+    bridgedInterfaceRefusal(state, name, template)
   );
 }
 
@@ -73,13 +81,14 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
   const existing = tx.state.table('vmset').get(name);
   if (existing !== undefined) {
     if (existing.deleting) return beingDeleted(existing);
-    const now = templateRevision(existing, existing.current);
-    const alike =
+    const currentRevision = templateRevision(existing, existing.current);
+    const hasSameSettings =
       existing.replicas === replicas &&
       existing.power === power &&
       existing.maxUnavailable === maxUnavailable &&
       existing.onFailure === onFailure;
-    if (alike && now !== undefined && same(now.template, template)) return unchanged();
+    if (hasSameSettings && currentRevision !== undefined && same(currentRevision.template, template))
+      return unchanged();
     return no(
       ERROR_CODES.conflict,
       `the set ${name} exists with other settings: change it with \`n3xctl vm update ${name}\` or \`n3xctl vm scale ${name}\``,
@@ -93,8 +102,8 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
       name,
     });
   }
-  const missing = templateRefusal(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
-  if (missing !== undefined) return missing;
+  const templateError = templateRefusal(tx.state, name, template) ?? imageRefusal(tx.state, name, specImages(template));
+  if (templateError !== undefined) return templateError;
   tx.put({
     kind: 'vmset',
     name,
@@ -110,6 +119,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
     good: 1,
     deleting: false,
     ...(power === undefined ? {} : { power }),
+    /** A revision's pins are the locked versions of the sources that its members are built from. */
     revisions: [{ number: 1, atMs: tx.atMs, template, ...firstPins(tx.state, template, 'new'), outcome: 'pending' }],
   });
   tx.event(aboutSet(name), 'Created', `created with ${replicas} VMs${power === undefined ? '' : ', not started'}`);
@@ -151,11 +161,11 @@ export function applyVmSetScale(tx: Transaction, command: VmSetCommand<'vmSetSca
 }
 
 /** The kept revisions plus a new one. Revisions in use are never dropped. */
-function withRevision(set: VmSet, more: TemplateRevision): TemplateRevision[] {
+function withRevision(set: VmSet, added: TemplateRevision): TemplateRevision[] {
   const { revisions, current, good } = set;
-  const all = [...revisions, more];
+  const all = [...revisions, added];
   while (all.length > REVISIONS_MAX) {
-    const at = all.findIndex(({ number }) => number !== current && number !== good && number !== more.number);
+    const at = all.findIndex(({ number }) => number !== current && number !== good && number !== added.number);
     if (at < 0) break;
     all.splice(at, 1);
   }
@@ -175,41 +185,42 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const { template, rebuild, maxUnavailable = set.maxUnavailable, onFailure = set.onFailure } = command;
-  const now = templateRevision(set, set.current);
-  if (now === undefined)
+  const currentRevision = templateRevision(set, set.current);
+  if (currentRevision === undefined)
     return no(ERROR_CODES.internal, `the set ${set.name} has lost revision ${set.current}`, { name: set.name });
-  const limits = { maxUnavailable, onFailure };
+  const updateSettings = { maxUnavailable, onFailure };
   const limitsChanged = set.maxUnavailable !== maxUnavailable || set.onFailure !== onFailure;
-  if (!rebuild && same(now.template, template)) {
+  if (!rebuild && same(currentRevision.template, template)) {
     if (!limitsChanged) return unchanged();
-    tx.put({ ...set, ...limits, generation: set.generation + 1 });
+    tx.put({ ...set, ...updateSettings, generation: set.generation + 1 });
     tx.event(aboutSet(set.name), 'Changed', `at most ${maxUnavailable} unavailable at once, on failure ${onFailure}`);
     return done();
   }
+  // Check the change as for a VM that has a host. The assignment is a dummy.
   const refusal = inPlaceRefusal(
     tx.state,
-    { name: set.name, spec: now.template, assignment: { hostId: 1, epoch: 1 } },
+    { name: set.name, spec: currentRevision.template, assignment: { hostId: 1, epoch: 1 } },
     template,
   );
   if (refusal !== undefined) return refusal;
-  const missing =
+  const templateError =
     templateRefusal(tx.state, set.name, template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
-  if (missing !== undefined) return missing;
+  if (templateError !== undefined) return templateError;
   const number = Math.max(...set.revisions.map((one) => one.number)) + 1;
-  const rebuilds = (now.rebuilds ?? 0) + (rebuild ? 1 : 0);
-  const more: TemplateRevision = {
+  const rebuilds = (currentRevision.rebuilds ?? 0) + (rebuild ? 1 : 0);
+  const added: TemplateRevision = {
     number,
     atMs: tx.atMs,
     template,
     ...(rebuilds === 0 ? {} : { rebuilds }),
-    ...firstPins(tx.state, template, rebuild ? 'rebuild' : now),
+    ...firstPins(tx.state, template, rebuild ? 'rebuild' : currentRevision),
     outcome: 'pending',
   };
   // Until the first revision has been ready there is nothing to fall back to, so new members get the newest one.
   const good = templateRevision(set, set.good)?.outcome === 'ready' ? set.good : number;
-  const revisions = markReplaced(withRevision({ ...set, good }, more), set.current);
-  tx.put({ ...set, ...limits, good, current: number, revisions, generation: set.generation + 1 });
+  const revisions = markReplaced(withRevision({ ...set, good }, added), set.current);
+  tx.put({ ...set, ...updateSettings, good, current: number, revisions, generation: set.generation + 1 });
   tx.event(aboutSet(set.name), 'UpdateRequested', `revision ${number}, at most ${maxUnavailable} unavailable at once`);
   return done({ revision: number });
 }
@@ -220,26 +231,26 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const ready = set.revisions.filter(({ outcome, number }) => outcome === 'ready' && number !== set.current);
-  const back = rollbackTarget(set, command.to);
-  if (back?.number === set.current) return unchanged();
-  if (back === undefined || back.outcome !== 'ready') {
-    const kept = ready.map(({ number }) => number).join(', ');
+  const target = rollbackTarget(set, command.to);
+  if (target?.number === set.current) return unchanged();
+  if (target === undefined || target.outcome !== 'ready') {
+    const readyNumbers = ready.map(({ number }) => number).join(', ');
     const which = command.to === undefined ? 'back' : `back to revision ${command.to}`;
     const hint =
-      kept === ''
+      readyNumbers === ''
         ? 'no other revision was ready on all its VMs'
-        : `only these revisions were ready on all its VMs: ${kept}`;
+        : `only these revisions were ready on all its VMs: ${readyNumbers}`;
     return no(ERROR_CODES.refused, `the set ${set.name} cannot roll ${which}: ${hint}`, { name: set.name });
   }
-  const missing =
-    missingSecret(tx.state, set.name, back.template) ??
-    deviceRefusal(tx.state, set.name, back.template) ??
-    clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, back.template) ??
-    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(back.template)));
-  if (missing !== undefined) return missing;
-  rollBackSet(tx, set, back.number, set.generation + 1);
-  tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${back.number}`);
-  return done({ revision: back.number });
+  const templateError =
+    missingSecretRefusal(tx.state, set.name, target.template) ??
+    deviceRefusal(tx.state, set.name, target.template) ??
+    clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, target.template) ??
+    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(target.template)));
+  if (templateError !== undefined) return templateError;
+  rollBackSet(tx, set, target.number, set.generation + 1);
+  tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${target.number}`);
+  return done({ revision: target.number });
 }
 
 function rollBackSet(tx: Transaction, set: VmSet, to: number, generation: number): VmSet {
@@ -281,33 +292,35 @@ export function applyVmSetRun(tx: Transaction, command: VmSetCommand<'vmSetRun'>
     .map((vm) => setPower(tx, vm, starts ? 'running' : 'stopped'));
   const changed = verdicts.filter((verdict) => verdict.ok && verdict.changed).length;
   const { power, ...rest } = set;
-  const isNew = (power === undefined) !== starts;
+  // The set's own state changes if it is started while stopped, or stopped while running.
+  const changesPower = (power === undefined) !== starts;
   const refusal = verdicts.find((verdict) => !verdict.ok);
-  if (changed === 0 && !isNew) return refusal ?? unchanged();
+  if (changed === 0 && !changesPower) return refusal ?? unchanged();
   tx.put({ ...(starts ? rest : { ...rest, power: 'stopped' }), generation });
-  const left = refusal?.ok === false ? `, but not all: ${refusal.error.message}` : '';
-  if (starts) tx.event(aboutSet(name), 'StartRequested', `its VMs are to be started${left}`);
+  const failureText = refusal?.ok === false ? `, but not all: ${refusal.error.message}` : '';
+  if (starts) tx.event(aboutSet(name), 'StartRequested', `its VMs are to be started${failureText}`);
   else tx.event(aboutSet(name), 'StopRequested', 'its VMs are to be stopped');
   return done();
 }
 
 /** `vmSetDelete`. */
 export function applyVmSetDelete(tx: Transaction, command: VmSetCommand<'vmSetDelete'>): Verdict {
-  const isKept = command.keepVolumes === true;
+  const shouldKeepVolumes = command.keepVolumes === true;
   const before = tx.state.table('vmset').get(command.name);
   // Deleting twice is fine, whatever generation the second request names. It may still ask to keep the volumes.
   if (before?.deleting === true) {
-    const late = isKept ? membersOf(tx.state, before).filter((vm) => !keepsVolumes(vm)) : [];
-    for (const vm of late) tx.put(keepingVolumes(vm));
-    return late.length === 0 ? unchanged() : done();
+    const notYetKeeping = shouldKeepVolumes ? membersOf(tx.state, before).filter((vm) => !keepsVolumes(vm)) : [];
+    for (const vm of notYetKeeping) tx.put(keepingVolumes(vm));
+    return notYetKeeping.length === 0 ? unchanged() : done();
   }
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   tx.put({ ...set, deleting: true, generation: set.generation + 1 });
   for (const vm of membersOf(tx.state, set)) {
-    const leaving = isKept ? keepingVolumes(vm) : vm;
-    if (!removeMember(tx, leaving) && isKept) tx.put(leaving);
+    const leaving = shouldKeepVolumes ? keepingVolumes(vm) : vm;
+    // A member that is already being deleted must still record that it keeps its volumes.
+    if (!removeMember(tx, leaving) && shouldKeepVolumes) tx.put(leaving);
   }
   tx.event(aboutSet(set.name), 'DeleteRequested', 'to be deleted with its VMs');
   return done();
@@ -347,10 +360,12 @@ export function memberFailed(tx: Transaction, vm: Vm, why: string): void {
   const revisions = set.revisions.map(
     (one): TemplateRevision => (one.number === set.current ? { ...one, outcome: 'failed', message } : one),
   );
-  const back = set.onFailure === 'rollback' && set.good !== set.current;
+  const rollsBack = set.onFailure === 'rollback' && set.good !== set.current;
   const failed = { ...set, revisions };
-  if (back) rollBackSet(tx, failed, set.good, set.generation);
+  if (rollsBack) rollBackSet(tx, failed, set.good, set.generation);
   else tx.put(failed);
-  const then = back ? `all VMs roll back to revision ${set.good}${revertedSettingsText(set)}` : 'no other VM gets it';
-  tx.event(aboutSet(set.name), 'UpdateFailed', `revision ${set.current} failed on ${message}; ${then}`, 'error');
+  const consequence = rollsBack
+    ? `all VMs roll back to revision ${set.good}${revertedSettingsText(set)}`
+    : 'no other VM gets it';
+  tx.event(aboutSet(set.name), 'UpdateFailed', `revision ${set.current} failed on ${message}; ${consequence}`, 'error');
 }

@@ -24,13 +24,13 @@ export interface SpareBlocker {
 }
 
 /** Phases from which a VM reaches or keeps its wanted state without anybody's help. */
-const PASSING: ReadonlySet<VmPhase> = new Set<VmPhase>(['building', 'starting', 'running', 'stopping']);
+const PROGRESSING_PHASES: ReadonlySet<VmPhase> = new Set<VmPhase>(['building', 'starting', 'running', 'stopping']);
 
 /**
  * Whether moves for this cause respect the `maxUnavailable` of sets. A migration or an evacuation does not, because a
  * user has ordered the move now.
  */
-export function sparesSets(cause: MoveCause): boolean {
+export function respectsSetLimits(cause: MoveCause): boolean {
   return cause === 'drain' || cause === 'rebalance';
 }
 
@@ -40,12 +40,12 @@ export function isServing(state: ClusterState, vm: Vm): boolean {
 }
 
 /** Whether an unavailable member is expected to become ready without anybody's help. */
-function isOnItsWay(state: ClusterState, vm: Vm | undefined): boolean {
+function isBecomingReady(state: ClusterState, vm: Vm | undefined): boolean {
   if (vm === undefined || vm.power !== 'running' || vm.assignment === null) return false;
   const { hostId } = vm.assignment;
   const phase = effectivePhase(vm, state.host(hostId));
   if (isRebooting(state, hostId) || (vm.moving !== undefined && phase !== 'lost')) return true;
-  return PASSING.has(phase) && vm.revision?.state !== 'failed';
+  return PROGRESSING_PHASES.has(phase) && vm.revision?.state !== 'failed';
 }
 
 /** Returns the set in which this VM is a wanted member, if any. */
@@ -57,30 +57,30 @@ function setOf(state: ClusterState, vm: Vm): VmSet | undefined {
 }
 
 /** Why a set cannot spare the named members; undefined when it can. */
-function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[], isDue: (vm: Vm) => boolean) {
-  const lacking: string[] = [];
-  let coming = 0;
+function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[], countsAsDown: (vm: Vm) => boolean) {
+  const unavailable: string[] = [];
+  let recoveringCount = 0;
   for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
     const name = memberName(set.name, ordinal);
     const found = state.vm(name);
     const vm = isMember(set, found) ? found : undefined;
-    if (stopping.includes(name) || (vm !== undefined && isServing(state, vm) && !isDue(vm))) continue;
-    lacking.push(name);
-    if (isOnItsWay(state, vm)) coming += 1;
+    if (stopping.includes(name) || (vm !== undefined && isServing(state, vm) && !countsAsDown(vm))) continue;
+    unavailable.push(name);
+    if (isBecomingReady(state, vm)) recoveringCount += 1;
   }
-  const overLimit = stopping.length + lacking.length - set.maxUnavailable;
+  const overLimit = stopping.length + unavailable.length - set.maxUnavailable;
   if (overLimit <= 0) return undefined;
   const why =
     stopping.length > set.maxUnavailable
       ? `${firstFew(stopping, 3)} would stop together`
-      : `${firstFew(lacking, 3)} ${lacking.length === 1 ? 'is' : 'are'} moving or not ready`;
+      : `${firstFew(unavailable, 3)} ${unavailable.length === 1 ? 'is' : 'are'} moving or not ready`;
   const limit = `${set.maxUnavailable} ${set.maxUnavailable === 1 ? 'VM' : 'VMs'}`;
   const message = `set ${set.name} may have ${limit} unavailable, and ${why}`;
-  return { set: set.name, message, improves: coming > 0, isStuck: overLimit > coming };
+  return { set: set.name, message, improves: recoveringCount > 0, isStuck: overLimit > recoveringCount };
 }
 
 /**
- * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop. `isDue`:
+ * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop. `countsAsDown`:
  * whether another member counts as unavailable although it is ready, by default because its move has begun. `isUp`:
  * whether one of `vms` is ready.
  *
@@ -89,7 +89,7 @@ function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[],
 export function spareBlocker(
   state: ClusterState,
   vms: readonly Vm[],
-  isDue: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
+  countsAsDown: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
   isUp = isServing,
 ): SpareBlocker | undefined {
   if (!inForce(state, 6)) return undefined;
@@ -100,6 +100,6 @@ export function spareBlocker(
   }
   // The text is stored, so it must not depend on the order of an index.
   const sets = [...stopping].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
-  const blockers = sets.flatMap(([set, names]) => blockerOf(state, set, names.sort(), isDue) ?? []);
+  const blockers = sets.flatMap(([set, names]) => blockerOf(state, set, names.sort(), countsAsDown) ?? []);
   return blockers.find(({ isStuck }) => isStuck) ?? blockers[0];
 }

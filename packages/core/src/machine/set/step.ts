@@ -17,7 +17,7 @@ import { hasOtherSources } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { isMirroredElsewhere } from '../mirror/take-over.ts';
-import { takeAddresses } from '../network/address-allocation.ts';
+import { applyAddressDraft } from '../network/address-allocation.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -41,7 +41,7 @@ export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep
     case 'create':
       return createMember(tx, cluster, set, step.ordinal);
     case 'remove':
-      return remove(tx, set, step.ordinal);
+      return applyRemoveStep(tx, set, step.ordinal);
     case 'update':
       return updateMember(tx, set, step.ordinal, step.template);
     case 'restart':
@@ -49,10 +49,11 @@ export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep
     case 'settle':
       return settle(tx, set);
     case 'forget':
-      return forget(tx, set);
+      return deleteSetRecord(tx, set);
   }
 }
 
+/** Creates the member with this number, with its addresses and any detached volumes that it takes over. */
 function createMember(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: number): Verdict {
   if (set.deleting || ordinal >= set.replicas) return refused(set, `it has no place ${ordinal}`);
   const name = memberName(set.name, ordinal);
@@ -63,9 +64,10 @@ function createMember(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: nu
   const uid = `${set.uid}.${tx.index}`;
   const draft = draftVm(tx.state, cluster, { name, uid, spec, power: set.power ?? 'running', set: set.name }, tx);
   if (draft.type === 'refused') return draft.verdict;
+  // The type `there` means that the VM already exists with this spec.
   if (draft.type === 'there') return unchanged();
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
-  takeAddresses(tx, draft.addresses);
+  applyAddressDraft(tx, draft.addresses);
   if (inForce(tx.state, 6)) for (const volume of draft.taken) tx.delete(volume);
   const restarts = set.restarts === undefined ? {} : { restarts: set.restarts };
   tx.put({ ...draft.vm, memberOf: { set: set.name, uid: set.uid, ordinal, template: revision.number, ...restarts } });
@@ -73,7 +75,8 @@ function createMember(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: nu
   return done();
 }
 
-function remove(tx: Transaction, set: VmSet, ordinal: number): Verdict {
+/** Deletes a member that is no longer wanted, or that was lost with its data. */
+function applyRemoveStep(tx: Transaction, set: VmSet, ordinal: number): Verdict {
   const vm = tx.state.vm(memberName(set.name, ordinal));
   if (!isMember(set, vm)) return unchanged();
   const wanted = ordinal < set.replicas && !set.deleting;
@@ -92,11 +95,13 @@ export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
 
 /** Whether only the host of a VM has its data. */
 export function hasNoOtherCopy(state: ClusterState, vm: Vm): boolean {
+  // `foundVolumes` is set when the guest has used other volumes than its own. They may be on another host.
   const found = state.hostByName(vm.foundVolumes?.host);
   if (found !== undefined && found.id !== vm.assignment?.hostId) return false;
   return !isMirroredElsewhere(vm) && newestReplica(state, vm) === undefined;
 }
 
+/** Updates a member to the revision with the number `template`, if the set can spare it now. */
 function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: number): Verdict {
   const revision = templateRevision(set, template);
   if (set.deleting || template !== set.current || revision === undefined)
@@ -108,17 +113,18 @@ function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: nu
   if (place.updated) return unchanged();
   const why = whyNotUpdate(set, progress, place);
   if (why !== undefined) return refused(set, why);
-  const restores = buildOf(vm, revision);
+  const restores = lastReadyBuild(vm, revision);
   const spec = memberSpec(set.name, revision.template);
   const needsRebuild =
     (revision.rebuilds ?? 0) > (vm.revision?.rebuilds ?? 0) || hasOtherSources(tx.state, vm, revision);
   const draft = draftUpdate(tx, vm, restores === undefined ? { spec, rebuild: needsRebuild } : { spec, restores });
   if ('refusal' in draft) {
     const { refusal } = draft;
-    // Another member, or another VM, may have the address that the template requests.
-    const isFinal = (error: ErrorBody) =>
+    // A conflict about an address is permanent too: another member, or another VM, may have the address that the
+    // template requests.
+    const isPermanent = (error: ErrorBody) =>
       error.code === ERROR_CODES.refused || error.details?.['address'] !== undefined;
-    if (refusal.ok || !isFinal(refusal.error)) return refusal;
+    if (refusal.ok || !isPermanent(refusal.error)) return refusal;
     // This member can never have the revision. Treat it like a build that does not get ready.
     memberFailed(tx, { ...vm, memberOf: { ...vm.memberOf, template } }, refusal.error.message);
     return done();
@@ -148,13 +154,13 @@ function restartMember(tx: Transaction, set: VmSet, ordinal: number): Verdict {
 }
 
 /** The build with which this member was last ready at this revision. */
-function buildOf(vm: Vm, { number }: TemplateRevision): PastRevision | undefined {
+function lastReadyBuild(vm: Vm, { number }: TemplateRevision): PastRevision | undefined {
   return vm.revisions?.findLast((past) => past.template === number && past.outcome === 'ready');
 }
 
 /**
- * Shrinks the set's `span` once the excess members are gone. Marks the current revision as good if all members are
- * ready with it.
+ * Lowers the set's `span`, the bound of its members' numbers, once the excess members are gone. Marks the current
+ * revision as good if all members are ready with it.
  */
 function settle(tx: Transaction, set: VmSet): Verdict {
   const progress = setProgress(tx.state, set);
@@ -173,7 +179,7 @@ function settle(tx: Transaction, set: VmSet): Verdict {
 }
 
 /** Deletes the record of a deleted set once its last member is gone. */
-function forget(tx: Transaction, set: VmSet): Verdict {
+function deleteSetRecord(tx: Transaction, set: VmSet): Verdict {
   const { excess } = setProgress(tx.state, set);
   if (!set.deleting || excess.length > 0) return refused(set, 'it is not gone yet');
   tx.delete(set);

@@ -13,8 +13,9 @@ import { snapshotsOf } from './find.ts';
 import { snapshotProblem } from './request.ts';
 
 /**
- * `due`: the leader must ask for the snapshot. `sending`: the VM must keep running. `over`: the VM may stop, because the
- * target has the snapshot or cannot get one. The snapshot only saves time, so no failure of it stops the move.
+ * Returns the state of that snapshot. `due`: the leader must ask for it. `sending`: the VM must keep running. `over`:
+ * the VM may stop, because the target has the snapshot or cannot get one. The snapshot only saves time, so no failure
+ * of it stops the move.
  */
 export function moveSnapshotStep(state: ClusterState, vm: Vm): 'due' | 'sending' | 'over' {
   const move = moveOf(vm);
@@ -24,6 +25,7 @@ export function moveSnapshotStep(state: ClusterState, vm: Vm): 'due' | 'sending'
   const [first] = volumes;
   const canHold = volumes.every(({ pool }) => (poolAbilities(target, pool)?.snapshots ?? 'none') !== 'none');
   if (first === undefined || !canHold || snapshotProblem(state, { vm }) !== undefined) return 'over';
+  // A snapshot's `for` is the log index at which its move began.
   const snapshot = snapshotsOf(state, first, 'move').find((one) => one.for === move.index);
   if (snapshot === undefined) return 'due';
   const isStuck =

@@ -17,9 +17,10 @@ const id = snapshotIdSchema;
  * `stops`.
  */
 const restart = since(8, 'refuse', z.literal(true).optional());
+/** `as` names the snapshot. With `quiesce`, the guest is asked to freeze its file systems. */
 const snapshotOptions = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
 
-/** Commands about snapshots and replicas. */
+/** One schema for each command type. */
 export const SNAPSHOT_COMMANDS = [
   /** A user asks for a snapshot of one volume. `as` is its name. The result has its `id`. */
   z.strictObject({ type: z.literal('volumeSnapshot'), uid: volumeUidSchema, ...snapshotOptions }),
@@ -82,7 +83,10 @@ export const SNAPSHOT_COMMANDS = [
   z.strictObject({ type: z.literal('snapshotExpire'), id }),
   /** The leader updates the targets of a snapshot, and releases the holders that no longer need it. */
   z.strictObject({ type: z.literal('snapshotSpread'), id }),
-  /** The host has taken a snapshot. `used` has the MiB of data in each of its volumes. */
+  /**
+   * The host has taken a snapshot. `moment` says when, and how consistent the data is. `used` has the MiB of data in
+   * each of its volumes.
+   */
   z.strictObject({
     type: z.literal('snapshotTaken'),
     hostId,
@@ -112,6 +116,7 @@ export const SNAPSHOT_COMMANDS = [
     type: z.literal('snapshotFetched'),
     hostId,
     id,
+    /** The log index at which the host became a target, so that a late report is recognised. */
     since: z.int().min(1),
     problem: z.string().max(256).optional(),
     /** Set when the problem is a lack of disk space. */
@@ -123,6 +128,9 @@ export const SNAPSHOT_COMMANDS = [
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),
 ] as const;
 
-type Any = z.infer<(typeof SNAPSHOT_COMMANDS)[number]>;
+type AnySnapshotCommand = z.infer<(typeof SNAPSHOT_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type SnapshotCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type SnapshotCommand<T extends AnySnapshotCommand['type'] = AnySnapshotCommand['type']> = Extract<
+  AnySnapshotCommand,
+  { type: T }
+>;

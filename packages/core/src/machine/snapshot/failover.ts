@@ -11,7 +11,7 @@ import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import { FULL_HOSTS_MAX } from '../../model/volume/protection.ts';
@@ -28,19 +28,19 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { awaitsBoot } from '../vm/failover.ts';
 import { unknownVm } from '../vm/vm.ts';
-import { isStoppedOnSilentHost, notStoppedRefusal } from '../volume/quiet.ts';
+import { isStoppedOnUnreachableHost, notStoppedRefusal } from '../volume/quiet.ts';
 import { failureProblem, roomProblem } from '../volume/room.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 import { type Wait, waitForHost, wallAge } from './patience.ts';
 import { dataHostId, fullSinceMs, lossMs, newestReplica, type Replica } from './replicas.ts';
-import { keepReplaced, type Replacement, replacements, withReplaced } from './restore.ts';
+import { type Replacement, replacements, storeReplacedAndFetch, withReplaced } from './restore.ts';
 
 /** Why a host cannot hold replicas of a VM, as text to follow its name; undefined when it can. */
 export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): string | undefined {
   for (const { pool } of vmVolumes(vm)) {
-    const can = poolAbilities(host, pool)?.snapshots ?? 'none';
-    if (can === 'none') return `has no pool ${pool} that can hold snapshots`;
+    const snapshotAbility = poolAbilities(host, pool)?.snapshots ?? 'none';
+    if (snapshotAbility === 'none') return `has no pool ${pool} that can hold snapshots`;
     if (poolEngine(host, pool) !== undefined && inForce(state, 7)) return `mirrors its pool ${pool}`;
   }
   // A host that already gets the replicas has reserved the space.
@@ -50,9 +50,9 @@ export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): str
 /** Why the VM cannot continue on a host, as text to follow its name; undefined when it can. */
 function targetProblem(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Host): string | undefined {
   if (host.id === dataHostId(vm)) return 'is the host that it leaves';
-  const there = withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
-  const against = misfits(there, host, vm.assignment === null ? state.indexes : loadsWithout(state, vm));
-  if (against.length > 0) return against.map(describeMisfit).join(' and ');
+  const vmOnTarget = withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
+  const brokenRules = misfits(vmOnTarget, host, vm.assignment === null ? state.indexes : loadsWithout(state, vm));
+  if (brokenRules.length > 0) return brokenRules.map(describeMisfit).join(' and ');
   return failureProblem(host, vmVolumes(vm)) ?? replicaHostProblem(state, vm, host);
 }
 
@@ -62,7 +62,7 @@ function mayStillRunProblem(state: ClusterState, vm: Vm): string | undefined {
   if (vm.deleting) return 'it is being deleted';
   // A VM loses its host only when the lease has ended, the host has confirmed it, or a user has removed the host.
   if (assignment === null || notStoppedRefusal(state, vm, '') === undefined) return undefined;
-  if (inForce(state, 6) && isStoppedOnSilentHost(state, vm)) return undefined;
+  if (inForce(state, 6) && isStoppedOnUnreachableHost(state, vm)) return undefined;
   const host = state.host(assignment.hostId);
   if (host?.reachable === true) {
     return `its host ${host.name} is up. To move it without loss: \`n3xctl vm migrate ${name}\`. If its disk is lost, stop the VM first`;
@@ -103,8 +103,9 @@ export function chooseFailover(
   if (mayRun !== undefined) return refuse(mayRun);
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return refuse(differs);
-  const bound = vm.dataPlaces && vm.home && boundText(vm);
-  if (bound !== undefined) return refuse(`it ${bound}`);
+  // Data outside its volumes, which no replica has, may tie the VM to its host.
+  const boundReason = vm.dataPlaces && vm.home && hostBoundText(vm);
+  if (boundReason !== undefined) return refuse(`it ${boundReason}`);
   const overQuota = quotaProblem(state, vm);
   if (overQuota !== undefined) return refuse(overQuota);
   const holders = replica.hosts.map(({ name }) => name).join(', ');
@@ -115,16 +116,17 @@ export function chooseFailover(
   const from = state.host(dataHostId(vm));
   // A host that was shut down cleanly has all the data, and nothing has failed.
   const isPlanned = from?.shutdownIndex !== undefined;
-  const isThere = from?.reachable === true || isPlanned;
-  if (!acceptLoss && loss > 0 && (isThere || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
-    const waits = isPlanned ? `it waits for ${from.name}, which was shut down cleanly: ` : '';
-    const age = `${waits}its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
+  const isDataIntact = from?.reachable === true || isPlanned;
+  // Losing writes needs consent if the host still has them, or if the loss exceeds the VM's limit.
+  if (!acceptLoss && loss > 0 && (isDataIntact || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
+    const waitText = isPlanned ? `it waits for ${from.name}, which was shut down cleanly: ` : '';
+    const age = `${waitText}its newest replica, on ${holders}, is ${roughDuration(loss)} old`;
     return refuse(`${age}. To continue without the later writes: \`n3xctl vm failover ${vm.name} --accept-loss\``);
   }
   const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);
   const problems: string[] = [];
-  // Prefers standby hosts that already hold the VM's runner. There are none before format 6, so earlier formats keep
-  // their order.
+  // Prefer standby hosts that already hold the VM's runner. There are none before command format 6, so earlier formats
+  // keep their order.
   const readyFirst = (hosts: readonly Host[]): Host[] =>
     hosts.toSorted((a, b) => Number(isReadyOn(vm, b.id)) - Number(isReadyOn(vm, a.id)));
   for (const target of host === undefined ? [...readyFirst(replica.hosts), ...readyFirst(others)] : [host]) {
@@ -156,20 +158,22 @@ export function automaticFailover(
 
 /**
  * Hands the replicas ("rounds") that are newer than the Raft index `since` to the replaced volumes, and deletes those
- * that were never taken. They have data that the VM now lacks, so they are no longer its replicas.
+ * that were never taken. They have data that the VM now lacks, so they are no longer its replicas. A snapshot has a
+ * `part` for each volume, whose `line` says to which volume's history it belongs.
  */
 export function detachNewerRounds(tx: Transaction, since: number, replaced: readonly Replacement[]): void {
   for (const { next, oldLine } of replaced) {
     for (const round of snapshotsOf(tx.state, next, 'replica')) {
       if (snapshotIndex(round.id) <= since) continue;
       const parts = round.parts.map((part) => (part.line === next.line ? { ...part, line: oldLine } : part));
+      // A snapshot has a `moment` once it was taken.
       if (round.moment === undefined) tx.delete(round);
       else tx.put({ ...round, parts, targets: [] });
     }
   }
 }
 
-/** `vmUseReplica`. */
+/** Applies `vmUseReplica`: the VM gets new volumes from its newest replica, and is assigned to their host. */
 export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmUseReplica'>, entry: Entry): Verdict {
   const { name, acceptLoss } = command;
   const vm = tx.state.vm(name);
@@ -191,20 +195,21 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   detachNewerRounds(tx, snapshotIndex(snapshot.id), replaced);
   const status = withoutProcess(vm.status);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
-  const free = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
-  const lost = choice.lossMs > 0 &&
+  const unassigned = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
+  // `untilMs` is the time of the last write that may be lost. It stays between the snapshot and now.
+  const lostWrites = choice.lossMs > 0 &&
     inForce(tx.state, 8) && { untilMs: Math.min(snapshot.atMs + choice.lossMs, Math.max(snapshot.atMs, tx.atMs)) };
-  const kept = keepReplaced(tx, name, replaced, { by: 'failover', snapshot, ...lost });
+  const kept = storeReplacedAndFetch(tx, name, replaced, { by: 'failover', snapshot, ...lostWrites });
   const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(choice.lossMs)} old`;
-  const left = kept.length === 0 ? '' : `; its old volumes stay on ${from} as ${kept.join(', ')}`;
-  const message = `continues on ${host.name} from a replica that ${age}${left}`;
+  const keptText = kept.length === 0 ? '' : `; its old volumes stay on ${from} as ${kept.join(', ')}`;
+  const message = `continues on ${host.name} from a replica that ${age}${keptText}`;
   tx.event({ kind: 'vm', name }, 'ContinuesFromReplica', message, 'warning');
-  const assigned = assign(tx, entry.cluster, free, host, ', with its replica', { maker: 'replica' });
+  const assigned = assign(tx, entry.cluster, unassigned, host, ', with its replica', { maker: 'replica' });
   assert(assigned.ok, `${host.name} takes ${name}, since it was found to fit`);
   return done({ hostId: host.id, lossMs: choice.lossMs, kept: kept.join(',') });
 }
 
-/** `vmReplicate`. */
+/** Applies `vmReplicate`, which records the hosts that the leader has chosen for a VM's replicas. */
 export function applyVmReplicate(tx: Transaction, command: SnapshotCommand<'vmReplicate'>): Verdict {
   const { name, uid, problem } = command;
   const hostIds = [...new Set(command.hostIds)];
@@ -221,14 +226,16 @@ export function applyVmReplicate(tx: Transaction, command: SnapshotCommand<'vmRe
     return no(ERROR_CODES.conflict, `a host cannot hold the replicas of VM ${name} any more`, { name });
   }
   const isOff = hostIds.length === 0 && problem === undefined;
-  const filled = (before?.hostIds ?? []).filter((hostId) => fullSinceMs(tx.state, vm, hostId) !== undefined);
-  const full = [...(before?.full ?? []), ...filled.map((hostId) => ({ hostId, atMs: tx.atMs }))]
+  const nowFull = (before?.hostIds ?? []).filter((hostId) => fullSinceMs(tx.state, vm, hostId) !== undefined);
+  // `full` remembers the hosts that were replaced because their pool was full.
+  const full = [...(before?.full ?? []), ...nowFull.map((hostId) => ({ hostId, atMs: tx.atMs }))]
     .filter(({ hostId }) => !hostIds.includes(hostId))
     .slice(-FULL_HOSTS_MAX);
   const replication = { hostIds, ...(problem !== undefined && { problem }), ...(full.length > 0 && { full }) };
   tx.put(isOff ? rest : { ...rest, replication });
-  const to = hosts.length === 0 ? 'is not replicated' : `is replicated to ${hosts.map((one) => one.name).join(', ')}`;
-  if (problem === undefined) tx.event({ kind: 'vm', name }, isOff ? 'ReplicationEnded' : 'Replicating', to);
-  else tx.event({ kind: 'vm', name }, 'TooFewReplicas', `${to}: ${problem}`, 'warning');
+  const targetsText =
+    hosts.length === 0 ? 'is not replicated' : `is replicated to ${hosts.map((one) => one.name).join(', ')}`;
+  if (problem === undefined) tx.event({ kind: 'vm', name }, isOff ? 'ReplicationEnded' : 'Replicating', targetsText);
+  else tx.event({ kind: 'vm', name }, 'TooFewReplicas', `${targetsText}: ${problem}`, 'warning');
   return done();
 }

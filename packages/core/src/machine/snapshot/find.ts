@@ -1,5 +1,6 @@
 /**
- * Finds the snapshots of volumes, and the volumes of snapshots.
+ * Finds the snapshots of volumes, and the volumes of snapshots. A snapshot has one "part" for each of its volumes, and
+ * its "holders" are the hosts that have it.
  *
  * Snapshots belong to a "line": the history of a volume, which its replacement continues after a restore or a failover.
  * A "view" is a temporary point-in-time image that a running QEMU serves, and is not a copy of the data.
@@ -49,7 +50,10 @@ export function sourcesOf(state: ClusterState, snapshot: Snapshot): Host[] {
   return snapshot.holders.flatMap(({ hostId, missing }) => (missing === true ? [] : (state.host(hostId) ?? [])));
 }
 
-/** Why a volume that is being restored cannot get its snapshot; undefined while a host can supply it. */
+/**
+ * Why a volume that is being restored cannot get its snapshot; undefined while a host can supply it. `origin` is what
+ * the volume is filled from, and `place` is its host.
+ */
 export function originProblem(
   state: ClusterState,
   { origin, place }: Pick<VmVolume, 'origin' | 'place'>,
@@ -66,8 +70,8 @@ export function originProblem(
 
 /**
  * Finds a snapshot of the line that both hosts hold, so that only the difference needs sending. It picks the one
- * nearest to the Raft index `near`. A view counts too, but comes last if it is on the first host, the receiver, which
- * would then have to compare its whole volume.
+ * nearest to the Raft index `near`, other than the snapshot of that index itself. A view counts too, but comes last if
+ * it is on the first host, the receiver, which would then have to compare its whole volume.
  */
 export function commonBase(
   state: ClusterState,
@@ -78,8 +82,8 @@ export function commonBase(
   const distance = ({ id }: Snapshot): number => Math.abs(snapshotIndex(id) - near);
   // A failover has split the line. The old volume still shares the snapshot at which that happened.
   const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line));
-  const split = state.table('snapshot').get(stored?.replaced?.snapshot);
-  const [base] = [...snapshotsOf(state, { uid: line }), ...(split === undefined ? [] : [split])]
+  const splitSnapshot = state.table('snapshot').get(stored?.replaced?.snapshot);
+  const [base] = [...snapshotsOf(state, { uid: line }), ...(splitSnapshot === undefined ? [] : [splitSnapshot])]
     .filter(
       (snapshot) =>
         distance(snapshot) > 0 && hostIds.every((hostId) => holds(snapshot, hostId) || hasViewed(snapshot, hostId)),

@@ -3,7 +3,8 @@
  * checks them again, so a late decision never deletes the last replica.
  *
  * A "round" is one snapshot taken for replication. A snapshot's "holders" have it, and its "targets" still have to
- * fetch it.
+ * fetch it. It has a `moment` once it was taken. A "view" is a snapshot that a running QEMU served temporarily, without
+ * storing a copy.
  */
 import { moveOf } from '../../model/move/move.ts';
 import { retained } from '../../model/snapshot/retention.ts';
@@ -20,16 +21,19 @@ import { newestReplica, replicaPlan } from './replicas.ts';
 function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapshot | undefined)[] {
   if (vm !== undefined && vm.replication === undefined && replicaPlan(state, vm) === undefined) return [];
   const rounds = snapshotsOf(state, volume, 'replica');
-  const isOther = (hostId: number): boolean => hostId !== volume.place?.hostId;
-  const whole = rounds.find((round) => holdersOf(state, round).some(({ id }) => isOther(id)));
+  const isOtherHost = (hostId: number): boolean => hostId !== volume.place?.hostId;
+  const whole = rounds.find((round) => holdersOf(state, round).some(({ id }) => isOtherHost(id)));
   // A holder that has lost its disk or left the cluster may come back.
-  const hoped = rounds.find(({ holders }) => holders.some(({ hostId, isView }) => isOther(hostId) && isView !== true));
+  const hoped = rounds.find(({ holders }) =>
+    holders.some(({ hostId, isView }) => isOtherHost(hostId) && isView !== true),
+  );
   if (vm === undefined) return [whole, hoped];
   // The next round goes to each host as the difference to the last round it has.
   const bases = (vm.replication?.hostIds ?? []).map(
     (hostId) => rounds.find((round) => holds(round, hostId)) ?? rounds.find((round) => hasViewed(round, hostId)),
   );
-  // Keeps this round, because the next one inherits from it the time since which a target has been full.
+  // Keep the newest round that was taken if a target's pool is full, because the next round inherits `fullSinceMs` from
+  // it.
   const taken = rounds.find(({ moment }) => moment !== undefined);
   if (taken?.targets.some(({ fullSinceMs }) => fullSinceMs !== undefined) === true) bases.push(taken);
   return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];
@@ -47,6 +51,7 @@ function keptScheduled(state: ClusterState, { volume }: OwnedVolume): (Snapshot 
 /** Whether a snapshot must stay. */
 export function isNeeded(state: ClusterState, snapshot: Snapshot): boolean {
   const { id, purpose } = snapshot;
+  // `usersOf` lists the volumes that are being made from the snapshot, or that a failover has replaced with it.
   if (purpose === 'backup' || state.indexes.snapshots.usersOf(id).length > 0) return true;
   if (state.indexes.images.madeFrom(id) !== undefined) return true;
   return volumesOf(state, snapshot).some((owned) => {
@@ -116,6 +121,7 @@ export function withWantedHosts(state: ClusterState, snapshot: Snapshot, index: 
   }
   if (snapshot.moment === undefined) return snapshot;
   const wanted = wantedHosts(state, snapshot);
+  // A snapshot's record has space for 16 targets.
   const lacking = wanted.filter((hostId) => !holds(snapshot, hostId) && state.host(hostId) !== undefined).slice(0, 16);
   const targets = lacking.map((hostId) => snapshot.targets.find((one) => one.hostId === hostId));
   // Like the old copy of a moved volume, its snapshots stay on the old host until the new copy is known to work.
@@ -127,8 +133,8 @@ export function withWantedHosts(state: ClusterState, snapshot: Snapshot, index: 
     state.indexes.images.madeFrom(snapshot.id) === undefined &&
     state.indexes.snapshots.usersOf(snapshot.id).length === 0;
   const holders = mayRelease ? snapshot.holders.filter(({ hostId }) => wanted.includes(hostId)) : snapshot.holders;
-  const isSame = targets.length === snapshot.targets.length && !targets.includes(undefined);
-  if (isSame && holders.length === snapshot.holders.length) return snapshot;
+  const hasSameTargets = targets.length === snapshot.targets.length && !targets.includes(undefined);
+  if (hasSameTargets && holders.length === snapshot.holders.length) return snapshot;
   return { ...snapshot, holders, targets: lacking.map((hostId, at) => targets[at] ?? { hostId, since: index }) };
 }
 
@@ -141,10 +147,11 @@ export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
   for (const id of state.indexes.snapshots.onHost(hostId)) {
     const snapshot = state.table('snapshot').get(id);
     if (snapshot === undefined || !holds(snapshot, hostId) || !isNeeded(state, snapshot)) continue;
-    const isOnly = (hosts: readonly { id: number }[]): boolean => hosts.every((host) => host.id === hostId);
-    const isKept = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
-    if (isKept && isOnly(holdersOf(state, snapshot))) found.add(`snapshot ${snapshot.name} of ${snapshot.vm}`);
-    if (inForce(state, 6) && isOnly(holdersOf(state, snapshot))) {
+    const isOnlyThisHost = (hosts: readonly { id: number }[]): boolean => hosts.every((host) => host.id === hostId);
+    const isUserOrScheduled = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
+    if (isUserOrScheduled && isOnlyThisHost(holdersOf(state, snapshot)))
+      found.add(`snapshot ${snapshot.name} of ${snapshot.vm}`);
+    if (inForce(state, 6) && isOnlyThisHost(holdersOf(state, snapshot))) {
       for (const uid of state.indexes.snapshots.usersOf(id)) {
         const origin = volumeOf(state, uid)?.volume.origin;
         if (origin?.type === 'snapshot' && origin.snapshot === id) found.add(`the data for restoring volume ${uid}`);
@@ -152,7 +159,7 @@ export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
     }
     for (const { vm } of volumesOf(state, snapshot)) {
       const replica = vm?.replication === undefined ? undefined : newestReplica(state, vm);
-      if (replica?.snapshot.id === id && isOnly(replica.hosts)) found.add(`the replica of ${vm?.name}`);
+      if (replica?.snapshot.id === id && isOnlyThisHost(replica.hosts)) found.add(`the replica of ${vm?.name}`);
     }
   }
   return [...found];

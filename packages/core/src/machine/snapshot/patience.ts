@@ -16,7 +16,7 @@ export const LONG_WAIT_FACTOR = 5;
  * A host that is marked unreachable up to this many ms after an outage of the whole cluster counts as not having come
  * back from it.
  */
-const MISSING_MS = 30_000;
+const OUTAGE_RETURN_MS = 30_000;
 
 /** Why a VM waits. `lost`: its host may come back. `heard`: its host is slow, but alive. `outage`: the whole cluster was down. */
 export type WaitCause = 'lost' | 'heard' | 'outage';
@@ -28,7 +28,7 @@ export interface Wait {
 }
 
 /** Gives the time in ms since a reading of the wall clock. */
-export type AgeOf = (stampMs: number) => number;
+export type AgeOf = (atWallMs: number) => number;
 
 /**
  * Returns an {@link AgeOf} that uses only the wall clock. It takes the absolute difference, so that a clock that was
@@ -38,7 +38,9 @@ export function wallAge(wallMs: number): AgeOf {
   return (stampMs) => Math.abs(wallMs - stampMs);
 }
 
-/** Whether a user has given the host up. */
+/**
+ * Whether a user has given the host up: it is evacuated, leaves the cluster, or was left out of a recovery (`lost`).
+ */
 function isGivenUp({ drain, membership }: Host): boolean {
   return drain?.mode === 'evacuate' || membership === 'leaving' || membership === 'lost';
 }
@@ -52,16 +54,19 @@ export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | u
   const host = state.host(dataHostId(vm));
   if (host === undefined || isGivenUp(host) || vm.leaseEndedAtMs === undefined) return undefined;
   const usualMs = (settings?.replicaWaitSeconds ?? 0) * 1000;
-  const from = (atMs: number, factor: number, cause: WaitCause): Wait => ({
+  const waitFrom = (atMs: number, factor: number, cause: WaitCause): Wait => ({
     leftMs: factor * usualMs - ageOf(atMs),
     cause,
   });
   // The host may have stayed reachable after the lease ended, without being able to run the VM. The wait starts at the
   // later of the two events.
   const sinceMs = Math.max(vm.leaseEndedAtMs, host.reachableSinceMs);
-  const own = host.trouble === undefined ? from(sinceMs, 1, 'lost') : from(sinceMs, LONG_WAIT_FACTOR, 'heard');
-  const isLate = resumedAtMs !== undefined && host.reachableSinceMs <= resumedAtMs + MISSING_MS;
-  const afterOutage = isLate ? from(resumedAtMs, LONG_WAIT_FACTOR, 'outage') : own;
-  const longest = afterOutage.leftMs > own.leftMs ? afterOutage : own;
+  // `trouble` is set when the host counts as unreachable although its messages reach the leader.
+  const hostWait =
+    host.trouble === undefined ? waitFrom(sinceMs, 1, 'lost') : waitFrom(sinceMs, LONG_WAIT_FACTOR, 'heard');
+  // `resumedAtMs` is when the whole cluster last came back from an outage.
+  const isMissingSinceOutage = resumedAtMs !== undefined && host.reachableSinceMs <= resumedAtMs + OUTAGE_RETURN_MS;
+  const afterOutage = isMissingSinceOutage ? waitFrom(resumedAtMs, LONG_WAIT_FACTOR, 'outage') : hostWait;
+  const longest = afterOutage.leftMs > hostWait.leftMs ? afterOutage : hostWait;
   return longest.leftMs > 0 ? longest : undefined;
 }

@@ -22,7 +22,10 @@ export function dataHostId(vm: Vm): number | undefined {
   return volumes.every(({ created }) => created) ? volumes[0]?.place?.hostId : undefined;
 }
 
-/** The maximum time in seconds between two replicas of a VM with this limit of loss. */
+/**
+ * The maximum time in seconds between two replicas of a VM with this limit of loss: a third of it, but not less than
+ * the minimum interval.
+ */
 export function longestInterval(maxLossSeconds: number): number {
   return Math.max(INTERVAL_MIN_SECONDS, Math.floor(maxLossSeconds / 3));
 }
@@ -46,14 +49,17 @@ export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefine
 }
 
 /** Whether a snapshot has every volume of the VM. */
-export function covers({ parts }: Snapshot, vm: Vm): boolean {
+export function coversAllVolumes({ parts }: Snapshot, vm: Vm): boolean {
   return vmVolumes(vm).every((volume) => parts.some(({ line }) => line === lineOf(volume)));
 }
 
-/** The snapshots that were made to replicate this VM with all its volumes, newest first. They may still be on their way. */
+/**
+ * The snapshots that were made to replicate this VM with all its volumes, newest first. They may not have been taken or
+ * copied yet.
+ */
 export function replicaRounds(state: ClusterState, vm: Vm): Snapshot[] {
   const [first] = vmVolumes(vm);
-  return first === undefined ? [] : snapshotsOf(state, first, 'replica').filter((round) => covers(round, vm));
+  return first === undefined ? [] : snapshotsOf(state, first, 'replica').filter((round) => coversAllVolumes(round, vm));
 }
 
 /**
@@ -83,7 +89,7 @@ export function newestReplica(state: ClusterState, vm: Vm): Replica | undefined 
   return undefined;
 }
 
-/** Whether the VM has been stopped ever since the snapshot was requested. */
+/** Whether the VM has been stopped ever since the snapshot was requested. `of` is the VM's state at that request. */
 export function isUnchangedSince(vm: Vm, { of }: Snapshot): boolean {
   return of?.stopped === true && of.uid === vm.uid && of.generation === vm.generation;
 }

@@ -22,7 +22,7 @@ import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -47,8 +47,10 @@ export interface SnapshotSubject {
 
 export interface SnapshotRequest extends SnapshotSubject {
   readonly purpose: SnapshotPurpose;
+  /** For a move or a backup: the log index at which it began. */
   readonly for?: number;
   readonly name?: string | undefined;
+  /** Asks the guest to freeze its file systems. */
   readonly quiesce?: true | undefined;
 }
 
@@ -69,20 +71,22 @@ export function poolProblem(state: ClusterState, volume: VmVolume, runs: boolean
   return `pool ${volume.pool} is mirrored, and has no instant snapshots for replicas and schedules: schedule backups`;
 }
 
+/** Why the volume's host or pool cannot take a snapshot. While the guest runs, only an instant snapshot counts. */
 function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: boolean): string | undefined {
   const host = state.host(place?.hostId);
   if (host === undefined) return `its host ${place?.host} has left the cluster`;
-  const can = poolAbilities(host, pool);
+  const abilities = poolAbilities(host, pool);
   const where = `pool ${pool} of ${host.name}`;
   const failure = poolFailure(host, pool);
   if (failure !== undefined) return `${where} has failed: ${failure.message}`;
-  if (can === undefined) return `${where} has not reported its capabilities: check that it exists and is mounted`;
-  if (can.snapshots === 'none') return `${where} cannot take snapshots: ${can.note ?? `it is on ${can.backend}`}`;
-  if (can.snapshots === 'instant' || !runs) return undefined;
+  if (abilities === undefined) return `${where} has not reported its capabilities: check that it exists and is mounted`;
+  if (abilities.snapshots === 'none')
+    return `${where} cannot take snapshots: ${abilities.note ?? `it is on ${abilities.backend}`}`;
+  if (abilities.snapshots === 'instant' || !runs) return undefined;
   const problem = inForce(state, 6)
     ? 'has no instant snapshots for replicas and schedules: schedule backups'
     : 'cannot take snapshots of a running VM: stop the VM';
-  return `${where} is on ${can.backend}, which ${problem}, or use ${BETTER_POOL}`;
+  return `${where} is on ${abilities.backend}, which ${problem}, or use ${BETTER_POOL}`;
 }
 
 /**
@@ -91,14 +95,14 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
  */
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
-  const can = host && poolAbilities(host, volume.pool);
-  if (can?.snapshots !== 'copy' || !inForce(state, 6)) return abilityProblem(state, volume, true);
+  const abilities = host && poolAbilities(host, volume.pool);
+  if (abilities?.snapshots !== 'copy' || !inForce(state, 6)) return abilityProblem(state, volume, true);
   const failed = abilityProblem(state, volume, false);
   if (failed !== undefined) return failed;
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
   if (source.kind !== 'inline' || source.hypervisor === 'qemu' || volume.fsType === 'share') return undefined;
-  return `pool ${volume.pool} of ${host?.name} is on ${can.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
+  return `pool ${volume.pool} of ${host?.name} is on ${abilities.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
 }
 
 function copyProblem(state: ClusterState, running: Vm | undefined, volume: VmVolume): string | undefined {
@@ -176,10 +180,11 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
   // Only a user's snapshot is checked against the quota. A schedule has counted since it was set, and n3x deletes the
   // other kinds by itself.
   const snapshotMib = purpose === 'user' ? volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0) : 0;
-  const over = dataRefusal(state, owner, `no snapshot of ${what} can be taken`, { adds: { snapshotMib } });
-  if (over !== undefined) return over;
+  const overQuota = dataQuotaRefusal(state, owner, `no snapshot of ${what} can be taken`, { adds: { snapshotMib } });
+  if (overQuota !== undefined) return overQuota;
   // The new attempt replaces a failed one with the same name.
   for (const volume of volumes) for (const old of snapshotsOf(state, volume)) if (old.name === name) tx.delete(old);
+  // The snapshot records the state of its VM in `of`.
   const of = vm && { uid: vm.uid, generation: vm.generation, build: vm.revision?.generation ?? 1 };
   tx.put<Snapshot>({
     kind: 'snapshot',
@@ -217,7 +222,10 @@ export function applyVmSnapshot(tx: Transaction, { name, as, quiesce }: Snapshot
   return vm === undefined ? unknownVm(name) : requestSnapshot(tx, { vm, purpose: 'user', name: as, quiesce });
 }
 
-/** `snapshotDue`. */
+/**
+ * Applies `snapshotDue`, the leader's request for a replica, a scheduled snapshot or one for a move. Ignored if one
+ * with that purpose was requested after the index `after`.
+ */
 export function applySnapshotDue(tx: Transaction, { purpose, uid, after }: SnapshotCommand<'snapshotDue'>): Verdict {
   const found = volumeOf(tx.state, uid);
   if (found === undefined) return unchanged();
@@ -225,8 +233,8 @@ export function applySnapshotDue(tx: Transaction, { purpose, uid, after }: Snaps
   const [newest] = snapshotsOf(tx.state, volume, purpose);
   if (newest !== undefined && snapshotIndex(newest.id) > after) return unchanged();
   if (purpose === 'schedule') {
-    const isOn = volume.protection?.snapshotSeconds !== undefined;
-    return isOn ? requestSnapshot(tx, { vm, volumes: [volume], purpose }) : unchanged();
+    const hasSchedule = volume.protection?.snapshotSeconds !== undefined;
+    return hasSchedule ? requestSnapshot(tx, { vm, volumes: [volume], purpose }) : unchanged();
   }
   if (purpose === 'replica') return vm?.replication === undefined ? unchanged() : requestSnapshot(tx, { vm, purpose });
   const move = vm?.moving;

@@ -7,44 +7,57 @@ import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
-import { keepingRoom, setPower } from '../vm/vm.ts';
+import { setPower, withKeptReservation } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { restoreVolume, restoreWhole } from './restore.ts';
 
-type Restore = Omit<NonNullable<Vm['stoppedForRestore']>, 'epoch'>;
+/**
+ * The restore that waits for the stop. Without `volume` it restores the whole VM. `withBuild` also rolls back the VM's
+ * build.
+ */
+type PendingRestore = Omit<NonNullable<Vm['stoppedForRestore']>, 'epoch'>;
 
-function restore(tx: Transaction, { name }: Vm, { snapshot, volume, withBuild }: Restore, isTrial: boolean): Verdict {
+function restore(
+  tx: Transaction,
+  { name }: Vm,
+  { snapshot, volume, withBuild }: PendingRestore,
+  isDryRun: boolean,
+): Verdict {
   return volume === undefined
-    ? restoreWhole(tx, { type: 'vmRestore', name, snapshot, withBuild }, isTrial)
-    : restoreVolume(tx, { type: 'volumeRestore', uid: volume, snapshot }, isTrial);
+    ? restoreWhole(tx, { type: 'vmRestore', name, snapshot, withBuild }, isDryRun)
+    : restoreVolume(tx, { type: 'volumeRestore', uid: volume, snapshot }, isDryRun);
 }
 
 /**
  * Stops a running VM and records the restore to make afterwards. Returns undefined if the VM needs no stop. A dry run
  * comes first, so that no guest is stopped for a restore that would be refused.
  */
-function stopForRestore(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict | undefined {
+function stopForRestore(tx: Transaction, vm: Vm | undefined, pendingRestore: PendingRestore): Verdict | undefined {
   if (vm?.power !== 'running' || vm.assignment === null) return undefined;
-  const trial = restore(tx, vm, wanted, true);
-  if (!trial.ok) return trial;
+  const dryRun = restore(tx, vm, pendingRestore, true);
+  if (!dryRun.ok) return dryRun;
   const stopped = setPower(
     tx,
-    { ...keepingRoom(tx.state, vm), stoppedForRestore: { ...wanted, epoch: vm.assignment.epoch } },
+    // The VM keeps its vCPUs and memory reserved (its "room") while it is stopped.
+    { ...withKeptReservation(tx.state, vm), stoppedForRestore: { ...pendingRestore, epoch: vm.assignment.epoch } },
     'stopped',
   );
   return stopped.ok ? done({ stops: vm.name }) : stopped;
 }
 
-/** `vmRestore`. */
+/** Applies `vmRestore`. With `restart`, a running VM is stopped first, and restored later. */
 export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
   const { name, snapshot, withBuild, restart } = command;
   const vm = restart === true ? tx.state.vm(name) : undefined;
   return stopForRestore(tx, vm, { snapshot, ...(withBuild && { withBuild }) }) ?? restoreWhole(tx, command);
 }
 
-/** `volumeRestore`. */
+/**
+ * Applies `volumeRestore`. With `restart`, the volume's running VM is stopped first. A restore to a new volume (`as`)
+ * needs no stop.
+ */
 export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'volumeRestore'>): Verdict {
   const { uid, snapshot, as, restart } = command;
   const vm = restart === true && as === undefined ? volumeOf(tx.state, uid)?.vm : undefined;
@@ -61,10 +74,11 @@ function startAgain(tx: Transaction, name: string, failure: string | undefined):
   const started = vm.deleting || vm.power === 'running' ? unchanged() : setPower(tx, vm, 'running');
   if (started.ok) return;
   tx.event(aboutVm(name), 'StaysStopped', `does not start again: ${started.error.message}`, 'error');
+  // The VM is now stopped like any other, so drop the mark that kept its reservation for this start.
   if (vm.room === 'kept') tx.put(withRoom(vm));
 }
 
-/** `vmStoppedForRestore`. */
+/** Applies `vmStoppedForRestore`: the host has stopped the guest, so the VM is restored and started again. */
 export function applyVmStoppedForRestore(tx: Transaction, command: SnapshotCommand<'vmStoppedForRestore'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm?.uid !== command.uid || vm.assignment?.hostId !== command.hostId) return unchanged();

@@ -2,6 +2,9 @@
  * Restores volumes from snapshots. Nothing is overwritten: a new volume takes the place of the old one, and the old one
  * stays as a volume without a VM. The new volume continues the old one's "line", the identity under which a volume's
  * snapshots are kept.
+ *
+ * A snapshot has one "part" for each of its volumes. A volume has an `origin` while it is being filled from a snapshot,
+ * and its `place` is its host.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -10,8 +13,8 @@ import { isPending, type Snapshot, type SnapshotPart, snapshotIndex } from '../.
 import { type PastRevision, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import {
+  createdIndexOf,
   lineOf,
-  madeAt,
   type StoredVolume,
   usedMib,
   type VmVolume,
@@ -21,7 +24,7 @@ import {
 import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -29,13 +32,20 @@ import { differsOnlyInVolumes } from '../vm/rollback.ts';
 import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import { countsByData, failureProblem, freeMib, idleMib, moreRoomText, shortage } from '../volume/room.ts';
-import { type Filled, fitsThin } from '../volume/thin.ts';
+import {
+  countsByData,
+  detachedEmptyMib,
+  failureProblem,
+  freeMib,
+  moreRoomText,
+  spaceShortage,
+} from '../volume/room.ts';
+import { dataFits, type RestoredVolume } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
-import { ownVolume, volumeSpecs } from '../volume/volumes.ts';
+import { toVmVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { cloningRefusal, holdersOf, unknownSnapshot } from './find.ts';
-import { putSpread } from './snapshot.ts';
+import { putWithTargets } from './snapshot.ts';
 
 /**
  * A replaced volume gets a new line. This offset keeps that line's id apart from the uids of the new volumes in the
@@ -71,6 +81,7 @@ export function replacements(
   return volumes.flatMap((old, position) => {
     const part = partOf(snapshot, old);
     if (part === undefined) return [];
+    // Drop the fields that describe the old volume's image.
     const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, mirror: _r, ...kept } = old;
     const next: VmVolume = {
       ...withoutPoolMove(kept),
@@ -91,11 +102,11 @@ export function withReplaced(vm: Vm, replaced: readonly Replacement[]): Vm {
 }
 
 /**
- * Like {@link withReplaced}, for a stopped VM. It keeps `poweredGeneration`: the VM is not asked to start or stop, so
- * the host's last report about that stays valid.
+ * Like {@link withReplaced}, for a stopped VM. The third argument is the VM with any other changes of this entry. It
+ * keeps `poweredGeneration`: the VM is not asked to start or stop, so the host's last report about that stays valid.
  */
-export function withRestored(vm: Vm, replaced: readonly Replacement[], changed = vm): Vm {
-  const { poweredGeneration: _, ...next } = withReplaced(changed, replaced);
+export function withRestored(vm: Vm, replaced: readonly Replacement[], updatedVm = vm): Vm {
+  const { poweredGeneration: _, ...next } = withReplaced(updatedVm, replaced);
   const { poweredGeneration } = vm;
   return poweredGeneration === undefined ? next : { ...next, poweredGeneration };
 }
@@ -126,7 +137,7 @@ export function storeReplaced(
  * Like {@link storeReplaced}, for a replacement from a snapshot. It also makes the host of the new volumes fetch that
  * snapshot.
  */
-export function keepReplaced(
+export function storeReplacedAndFetch(
   tx: Transaction,
   vm: string,
   replaced: readonly Replacement[],
@@ -134,7 +145,7 @@ export function keepReplaced(
 ): string[] {
   const { snapshot } = by;
   const kept = storeReplaced(tx, vm, replaced, { ...by, snapshot: snapshot.id, afterMs: snapshot.atMs });
-  putSpread(tx, snapshot);
+  putWithTargets(tx, snapshot);
   return kept;
 }
 
@@ -171,49 +182,50 @@ function planInPlace(
     return refuse(snapshot, `the volume is on ${place?.host ?? 'no host'}, which is unreachable: ${wayOut}`);
   }
   // A volume that is still being restored is not kept.
-  const kept = volumes.filter(({ origin }) => origin === undefined);
-  const diskMib = kept.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
+  const keptVolumes = volumes.filter(({ origin }) => origin === undefined);
+  const diskMib = keptVolumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
   const failed = `snapshot ${snapshot.name} cannot be restored beside the current data`;
-  const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
-  if (over !== undefined) return over;
+  const overQuota = dataQuotaRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
+  if (overQuota !== undefined) return overQuota;
   const replaced = replacements(tx.index, snapshot, volumes, host);
   // Each new volume takes over the reserved space of the old one. No guest writes to a replaced volume, so only its
   // data counts.
-  const data = volumes.map((volume) => {
+  const extraSpace = volumes.map((volume) => {
     const stored = tx.state.table('volume').get(volume.uid);
-    const hasNoRoom = stored !== undefined && countsByData(tx.state, stored);
-    return { pool: volume.pool, sizeMib: hasNoRoom ? volume.sizeMib : usedMib(volume) };
+    const hasNoReservation = stored !== undefined && countsByData(tx.state, stored);
+    return { pool: volume.pool, sizeMib: hasNoReservation ? volume.sizeMib : usedMib(volume) };
   });
   // A pool that an earlier restore has overcommitted has no unreserved space, so there it is enough that the data fits.
-  const thin = volumes
+  const onOvercommittedPools = volumes
     .filter(({ pool }) => (freeMib(tx.state, host, pool) ?? 0) < 0)
     .map((volume) => ({ ...volume, dataMib: usedMib(volume) }));
   const problem =
-    roomBesideProblem(tx.state, host, inForce(tx.state, 6) ? data : volumes, thin) ??
+    restoreSpaceProblem(tx.state, host, inForce(tx.state, 6) ? extraSpace : volumes, onOvercommittedPools) ??
     peerProblem(tx.state, host, volumes, vm && withoutVolumes(vm, volumes));
   return problem === undefined ? replaced : refuse(snapshot, problem);
 }
 
 /**
  * Why a host lacks the additional disk space for a restore; undefined when it has enough. The empty parts of replaced
- * volumes count as free. A pool also has enough if the data of the volumes in `thin` fits. `keepsData` says that the
- * host keeps the current data too.
+ * volumes count as free. For the volumes in `thin`, it is enough that their data fits into the pool, and not their full
+ * size. `keepsData` says that the host keeps the current data too.
  */
-export function roomBesideProblem(
+export function restoreSpaceProblem(
   state: ClusterState,
   host: Host,
   needed: readonly Pick<VmVolume, 'pool' | 'sizeMib'>[],
-  thin: readonly Filled[],
+  thin: readonly RestoredVolume[],
   keepsData = true,
 ): string | undefined {
   const broken = failureProblem(host, needed);
   if (broken !== undefined) return `${host.name} ${broken}`;
   const spareMib = (pool: string): number =>
-    idleMib(state, host, pool, (one) => one.replaced !== undefined && !countsByData(state, one));
-  const lacking = needed.filter(({ pool }) => !fitsThin(state, host, pool, thin));
-  const full = shortage(state, host, lacking, inForce(state, 6) ? spareMib : undefined);
+    detachedEmptyMib(state, host, pool, (one) => one.replaced !== undefined && !countsByData(state, one));
+  const lacking = needed.filter(({ pool }) => !dataFits(state, host, pool, thin));
+  const lackOfSpace = spaceShortage(state, host, lacking, inForce(state, 6) ? spareMib : undefined);
   return (
-    full && `${keepsData ? 'the current data is kept beside it, and ' : ''}${host.name} ${full}. ${roomAdvice(host)}`
+    lackOfSpace &&
+    `${keepsData ? 'the current data is kept beside it, and ' : ''}${host.name} ${lackOfSpace}. ${roomAdvice(host)}`
   );
 }
 
@@ -227,8 +239,8 @@ function addRestoredEvent(
   snapshot: Snapshot,
   kept: string[],
 ) {
-  const before = kept.length === 0 ? '' : `; the previous data is kept as ${kept.join(', ')}`;
-  tx.event(about, 'Restored', `rolls back to snapshot ${snapshot.name}${before}`);
+  const keptText = kept.length === 0 ? '' : `; the previous data is kept as ${kept.join(', ')}`;
+  tx.event(about, 'Restored', `rolls back to snapshot ${snapshot.name}${keptText}`);
 }
 
 /** The volumes of a VM that go back to a snapshot. */
@@ -239,34 +251,43 @@ interface Restore {
   readonly isTrial: boolean;
 }
 
-/** Replaces volumes of a VM. `changed` is the VM with any other changes of this entry. */
-function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Restore, changed = vm): Verdict {
+/** Replaces volumes of a VM. The last argument is the VM with any other changes of this entry. */
+function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Restore, updatedVm = vm): Verdict {
   const replaced =
     notStoppedRefusal(tx.state, isTrial ? { ...vm, assignment: null } : vm, 'restored') ??
     cloningRefusal(tx.state, vm) ??
     planInPlace(tx, snapshot, volumes, vm);
   if (!Array.isArray(replaced)) return replaced;
   if (isTrial) return unchanged();
-  tx.put(withRestored(vm, replaced, changed));
-  const kept = keepReplaced(tx, vm.name, replaced, { by: 'restore', snapshot });
+  tx.put(withRestored(vm, replaced, updatedVm));
+  const kept = storeReplacedAndFetch(tx, vm.name, replaced, { by: 'restore', snapshot });
   addRestoredEvent(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
   return done({ uid: replaced[0]?.next.uid ?? '', kept: kept.join(',') });
 }
 
-/** Restores to a new volume without a VM, on the host of the old one if possible. */
-function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: string, near?: number): Verdict {
+/**
+ * Restores to a new volume without a VM, named `as`. It goes to the host `preferredHostId`, that of the old volume, if possible.
+ */
+function restoreAs(
+  tx: Transaction,
+  snapshot: Snapshot,
+  part: SnapshotPart,
+  as: string,
+  preferredHostId?: number,
+): Verdict {
   const failed = `snapshot ${snapshot.name} cannot be restored as ${as}`;
-  const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib: part.sizeMib } });
-  if (over !== undefined) return over;
-  const hosts = [tx.state.host(near), ...holdersOf(tx.state, snapshot)];
+  const overQuota = dataQuotaRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib: part.sizeMib } });
+  if (overQuota !== undefined) return overQuota;
+  const hosts = [tx.state.host(preferredHostId), ...holdersOf(tx.state, snapshot)];
   const usable = hosts.flatMap((one) => (one?.reachable === true ? [one] : []));
   const host = usable.find((one) => failureProblem(one, [part]) === undefined) ?? usable[0];
   const broken = host && failureProblem(host, [part]);
   if (broken !== undefined) return refuse(snapshot, `${host?.name} ${broken}`);
-  const full = host === undefined ? 'is unreachable' : shortage(tx.state, host, [part]);
-  if (host === undefined || full !== undefined) return refuse(snapshot, `${host?.name} ${full}. ${roomAdvice(host)}`);
-  const unpaired = peerProblem(tx.state, host, [part]);
-  if (unpaired !== undefined) return refuse(snapshot, unpaired);
+  const lackOfSpace = host === undefined ? 'is unreachable' : spaceShortage(tx.state, host, [part]);
+  if (host === undefined || lackOfSpace !== undefined)
+    return refuse(snapshot, `${host?.name} ${lackOfSpace}. ${roomAdvice(host)}`);
+  const missingPeer = peerProblem(tx.state, host, [part]);
+  if (missingPeer !== undefined) return refuse(snapshot, missingPeer);
   for (const other of tx.state.table('volume').all()) {
     if (other.name !== as || other.deleting === true || projectOf(other.formerVm) !== projectOf(snapshot.vm)) continue;
     return refuse(snapshot, `volume ${other.uid} has the name ${as}: choose another name`);
@@ -289,7 +310,7 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
     createdAtMs: tx.atMs,
     modifiedIndex: tx.index,
   });
-  putSpread(tx, snapshot);
+  putWithTargets(tx, snapshot);
   tx.event({ kind: 'volume', name: uid }, 'Restored', `${as} is made from snapshot ${snapshot.name} on ${host.name}`);
   return done({ uid, kept: '' });
 }
@@ -310,13 +331,13 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
   if (vm !== undefined) return restoreVm(tx, vm, { snapshot, volumes: [volume], isTrial });
   if (stored === undefined || stored.deleting === true) return refuse(snapshot, 'the volume is being deleted');
   if (stored.moving !== undefined) return refuse(snapshot, 'the volume is moving: try again when it has arrived');
-  const replaced = planInPlace(tx, snapshot, [ownVolume(stored, { name: stored.name, keep: false })]);
+  const replaced = planInPlace(tx, snapshot, [toVmVolume(stored, { name: stored.name, keep: false })]);
   if (!Array.isArray(replaced)) return replaced;
   const { formerVm, createdAtMs, standalone } = stored;
-  const same = { kind: 'volume', formerVm, createdAtMs, ...(standalone && { standalone }) } as const;
+  const inherited = { kind: 'volume', formerVm, createdAtMs, ...(standalone && { standalone }) } as const;
   tx.delete(stored);
-  for (const { next } of replaced) tx.put({ ...next, ...same, modifiedIndex: tx.index });
-  const kept = keepReplaced(tx, formerVm, replaced, { by: 'restore', snapshot });
+  for (const { next } of replaced) tx.put({ ...next, ...inherited, modifiedIndex: tx.index });
+  const kept = storeReplacedAndFetch(tx, formerVm, replaced, { by: 'restore', snapshot });
   const uid = replaced[0]?.next.uid ?? '';
   addRestoredEvent(tx, { kind: 'volume', name: uid }, snapshot, kept);
   return done({ uid, kept: kept.join(',') });
@@ -324,31 +345,35 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
 
 /**
  * Whether the VM got this volume after the snapshot was taken. The replacement of a volume in the snapshot does not
- * count.
+ * count. `past` is the build that the VM had at the snapshot.
  */
-function cameLater(volume: VmVolume, { id, parts }: Snapshot, past: PastRevision | undefined): boolean {
+function wasAddedAfter(volume: VmVolume, { id, parts }: Snapshot, past: PastRevision | undefined): boolean {
   if (parts.some(({ name }) => name === volume.name)) return false;
-  const wasAttached = past !== undefined && !volumeSpecs(past.spec).some(({ name }) => name === volume.name);
-  return (wasAttached && volume.declared === undefined) || madeAt(lineOf(volume)) > snapshotIndex(id);
+  const isNewInSpec = past !== undefined && !volumeSpecs(past.spec).some(({ name }) => name === volume.name);
+  return (isNewInSpec && volume.declared === undefined) || createdIndexOf(lineOf(volume)) > snapshotIndex(id);
 }
 
 /** The volumes that a restore of a whole VM replaces: all but those that the VM or its build did not have then. */
 function volumesToRestore(state: ClusterState, vm: Vm, snapshot: Snapshot): VmVolume[] {
+  // `of` is the state of the VM at the snapshot.
   const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
   const past = vm.revisions?.find(({ generation }) => generation === build);
   const places = past?.evaluated?.places;
-  const isAdded = (volume: VmVolume) => build !== undefined && inForce(state, 8) && cameLater(volume, snapshot, past);
-  const isNewer = ({ declared }: VmVolume) =>
+  const isAdded = (volume: VmVolume) =>
+    build !== undefined && inForce(state, 8) && wasAddedAfter(volume, snapshot, past);
+  // A volume is `declared` if the VM's own Nix code defines it. It is new if the old build had no data at its path or
+  // mount point.
+  const isNewInBuild = ({ declared }: VmVolume) =>
     declared !== undefined &&
     places?.every(({ path, mountPoint }) => path !== declared.path && (mountPoint ?? '') !== declared.mountPoint) ===
       true;
   return vmVolumes(vm).filter(
-    (volume) => partOf(snapshot, volume) !== undefined || !(isNewer(volume) || isAdded(volume)),
+    (volume) => partOf(snapshot, volume) !== undefined || !(isNewInBuild(volume) || isAdded(volume)),
   );
 }
 
 /** Whether a snapshot can restore a whole VM. */
-export function restoresWhole(state: ClusterState, snapshot: Snapshot, vm: Vm): boolean {
+export function canRestoreWholeVm(state: ClusterState, snapshot: Snapshot, vm: Vm): boolean {
   const volumes = volumesToRestore(state, vm, snapshot);
   return volumes.length > 0 && volumes.every((volume) => partOf(snapshot, volume) !== undefined);
 }
@@ -363,9 +388,11 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
   const restore = { snapshot, volumes, isTrial };
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
   if (lacking !== undefined || volumes.length === 0) {
-    const has = volumes.filter((one) => partOf(snapshot, one) !== undefined).map(({ name }) => `${vm.name}/${name}`);
-    const each = ` with \`n3xctl snapshot restore VM/VOLUME ${snapshot.name}\`. It has ${has.join(', ')}`;
-    const how = has.length > 0 ? each : '';
+    const includedNames = volumes
+      .filter((one) => partOf(snapshot, one) !== undefined)
+      .map(({ name }) => `${vm.name}/${name}`);
+    const commandText = ` with \`n3xctl snapshot restore VM/VOLUME ${snapshot.name}\`. It has ${includedNames.join(', ')}`;
+    const how = includedNames.length > 0 ? commandText : '';
     return refuse(
       snapshot,
       `it does not have volume ${lacking?.name ?? ''} of VM ${vm.name}: restore single volumes${how}`,
@@ -375,8 +402,9 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
   if (problem !== undefined) return refuse(snapshot, problem);
   const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
   const { generation = 1, restores } = vm.revision ?? {};
-  const hasBuild = build === generation || (build !== undefined && build === restores);
-  if (command.withBuild !== true || hasBuild) return restoreVm(tx, vm, restore);
+  // The VM has the snapshot's build if that is its current one, or if a rollback has restored it.
+  const hasThatBuild = build === generation || (build !== undefined && build === restores);
+  if (command.withBuild !== true || hasThatBuild) return restoreVm(tx, vm, restore);
   const past = vm.memberOf === undefined ? vm.revisions?.find((one) => one.generation === build) : undefined;
   if (past === undefined) {
     const wayOut =

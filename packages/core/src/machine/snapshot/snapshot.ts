@@ -16,11 +16,11 @@ import { canBeTaken, isNeeded, withWantedHosts } from './keeping.ts';
 
 const HOLDERS_MAX = 32;
 
-function about({ id }: Snapshot): { kind: 'snapshot'; name: string } {
+function aboutSnapshot({ id }: Snapshot): { kind: 'snapshot'; name: string } {
   return { kind: 'snapshot', name: id };
 }
 
-function title({ purpose, name, vm, parts }: Snapshot): string {
+function snapshotText({ purpose, name, vm, parts }: Snapshot): string {
   const what = `${parts.map((part) => part.name).join(', ')} of ${vm}`;
   return purpose === 'replica' ? `the replica of ${vm}` : `snapshot ${name} of ${what}`;
 }
@@ -36,7 +36,7 @@ function previousSnapshot(state: ClusterState, { id, purpose, parts }: Snapshot)
 }
 
 /** Stores a snapshot, and brings its targets and holders up to date. */
-export function putSpread(tx: Transaction, snapshot: Snapshot): void {
+export function putWithTargets(tx: Transaction, snapshot: Snapshot): void {
   const stored = tx.put(snapshot);
   const next = withWantedHosts(tx.state, stored, tx.index);
   if (next !== stored) tx.put(next);
@@ -47,7 +47,7 @@ function withHolder(snapshot: Snapshot, holder: Holder): Snapshot {
   return { ...snapshot, holders: [...others, holder].slice(-HOLDERS_MAX) };
 }
 
-/** `snapshotTaken`. */
+/** Applies `snapshotTaken`: the host becomes the first holder. `used` has the MiB of data in each volume. */
 export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'snapshotTaken'>): Verdict {
   const { hostId, id, moment, used, isView } = command;
   const snapshot = tx.state.table('snapshot').get(id);
@@ -55,19 +55,20 @@ export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'sn
   if (snapshot === undefined || host === undefined || snapshot.hostId !== hostId) return unchanged();
   // After a move or a failover, what this host has is no longer the data of the volume.
   if (!isPending(snapshot) || !canBeTaken(tx.state, snapshot)) return unchanged();
-  const before = previousSnapshot(tx.state, snapshot);
-  const targets = (before?.targets ?? []).map(({ copiedPercent: _, ...target }) => ({ ...target, since: tx.index }));
+  const previous = previousSnapshot(tx.state, snapshot);
+  // Inherit the targets of the previous snapshot, so that their problems are not reported again.
+  const targets = (previous?.targets ?? []).map(({ copiedPercent: _, ...target }) => ({ ...target, since: tx.index }));
   const parts = snapshot.parts.map((part) => {
     const mib = used?.find(({ uid }) => uid === part.uid)?.mib;
     return mib === undefined ? part : { ...part, usedMib: Math.min(mib, part.sizeMib) };
   });
-  putSpread(
+  putWithTargets(
     tx,
     withHolder({ ...snapshot, parts, moment, targets }, { hostId, host: host.name, ...(isView && { isView }) }),
   );
-  if (snapshot.purpose === 'user' || before?.failure !== undefined) {
+  if (snapshot.purpose === 'user' || previous?.failure !== undefined) {
     const note = moment.note === undefined ? '' : `; ${moment.note}`;
-    tx.event(about(snapshot), 'SnapshotTaken', `${host.name} has taken ${title(snapshot)}${note}`);
+    tx.event(aboutSnapshot(snapshot), 'SnapshotTaken', `${host.name} has taken ${snapshotText(snapshot)}${note}`);
   }
   return done();
 }
@@ -79,29 +80,34 @@ export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'s
   if (snapshot?.hostId !== hostId || !isPending(snapshot)) return unchanged();
   tx.put({ ...snapshot, failure });
   if (previousSnapshot(tx.state, snapshot)?.failure === undefined) {
-    const message = `${tx.state.host(hostId)?.name} cannot take ${title(snapshot)}: ${failure}`;
-    tx.event(about(snapshot), 'SnapshotFailed', message, 'warning');
+    const message = `${tx.state.host(hostId)?.name} cannot take ${snapshotText(snapshot)}: ${failure}`;
+    tx.event(aboutSnapshot(snapshot), 'SnapshotFailed', message, 'warning');
   }
   return done();
 }
 
-/** `snapshotFetched`. From this entry on, the copy counts as a replica. */
+/**
+ * Applies `snapshotFetched`. Without `problem`, the host has the whole snapshot, and from this entry on its copy counts
+ * as a replica. Otherwise it reports a failure, or with an empty `problem` only its progress.
+ */
 export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'snapshotFetched'>): Verdict {
   const { hostId, id, since, problem, isFull, percent } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const host = tx.state.host(hostId);
   const target = snapshot?.targets.find((one) => one.hostId === hostId);
-  // The host may have deleted its copy when it stopped being a target.
+  // `since` is the index at which the host became a target. Ignore a report from an earlier time as a target, because
+  // the host may have deleted that copy.
   if (snapshot === undefined || host === undefined || target?.since !== since) return unchanged();
   if (problem === undefined) {
-    putSpread(
+    putWithTargets(
       tx,
       withHolder(snapshot, { hostId, host: host.name, ...(percent !== undefined && { comparedPercent: percent }) }),
     );
     if (target.problem !== undefined)
-      tx.event(about(snapshot), 'SnapshotCopied', `${host.name} has ${title(snapshot)}`);
+      tx.event(aboutSnapshot(snapshot), 'SnapshotCopied', `${host.name} has ${snapshotText(snapshot)}`);
     return done();
   }
+  // The time at which the pool became full survives reports of progress. Another kind of problem clears it.
   const fullSinceMs =
     isFull === true ? (target.fullSinceMs ?? tx.atMs) : problem === '' ? target.fullSinceMs : undefined;
   const isSame = problem === (target.problem ?? '') && fullSinceMs === target.fullSinceMs;
@@ -115,8 +121,8 @@ export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'
   };
   tx.put({ ...snapshot, targets: snapshot.targets.map((one) => (one === target ? next : one)) });
   if (target.problem === undefined && (problem !== '' || !inForce(tx.state, 8))) {
-    const message = `${host.name} cannot copy ${title(snapshot)}, and keeps trying: ${problem}`;
-    tx.event(about(snapshot), 'SnapshotNotCopied', message, 'warning');
+    const message = `${host.name} cannot copy ${snapshotText(snapshot)}, and keeps trying: ${problem}`;
+    tx.event(aboutSnapshot(snapshot), 'SnapshotNotCopied', message, 'warning');
   }
   return done();
 }
@@ -127,25 +133,26 @@ export function holderRecord(state: ClusterState, { holders }: Snapshot, hostId:
   return holders.find((one) => one.hostId === hostId || (one.host === name && state.host(one.hostId) === undefined));
 }
 
-/** `snapshotSeen`. */
+/** Applies `snapshotSeen`, in which a holder reports that it has lost the snapshot, or found it again. */
 export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: SnapshotCommand<'snapshotSeen'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
   const holder = snapshot && holderRecord(tx.state, snapshot, hostId);
   if (snapshot !== undefined && holder?.isView === true) {
     // A view is a temporary image that QEMU serves. It always ends and never comes back, so its loss needs no warning.
     if (isThere || holder.missing === true) return unchanged();
-    putSpread(tx, withHolder(snapshot, { ...holder, missing: true }));
+    putWithTargets(tx, withHolder(snapshot, { ...holder, missing: true }));
     return done();
   }
   if (snapshot === undefined || holder === undefined || holds(snapshot, hostId) === isThere) return unchanged();
   const { host } = holder;
-  putSpread(tx, withHolder(snapshot, isThere ? { hostId, host } : { hostId, host, missing: true }));
-  if (isThere) tx.event(about(snapshot), 'SnapshotFound', `${host} has ${title(snapshot)} again`);
-  else tx.event(about(snapshot), 'SnapshotMissing', `${host} does not find ${title(snapshot)}`, 'warning');
+  putWithTargets(tx, withHolder(snapshot, isThere ? { hostId, host } : { hostId, host, missing: true }));
+  if (isThere) tx.event(aboutSnapshot(snapshot), 'SnapshotFound', `${host} has ${snapshotText(snapshot)} again`);
+  else
+    tx.event(aboutSnapshot(snapshot), 'SnapshotMissing', `${host} does not find ${snapshotText(snapshot)}`, 'warning');
   return done();
 }
 
-/** `snapshotSpread`. */
+/** Applies `snapshotSpread`, which brings the targets and holders up to date. */
 export function applySnapshotSpread(tx: Transaction, { id }: SnapshotCommand<'snapshotSpread'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
   const next = snapshot && withWantedHosts(tx.state, snapshot, tx.index);
@@ -187,7 +194,7 @@ export function applySnapshotDelete(tx: Transaction, { id }: SnapshotCommand<'sn
   if (problem !== undefined) {
     return no(ERROR_CODES.refused, `snapshot ${snapshot.name} cannot be deleted: ${problem}`, { id });
   }
-  tx.event(about(snapshot), 'SnapshotDeleted', `${title(snapshot)} is deleted`);
+  tx.event(aboutSnapshot(snapshot), 'SnapshotDeleted', `${snapshotText(snapshot)} is deleted`);
   tx.delete(snapshot);
   return done();
 }

@@ -9,14 +9,14 @@ import { type OwnedVolume, snapshotsOf } from './find.ts';
 import { poolProblem } from './request.ts';
 
 /** The snapshots of a volume that a user or its schedule took, the newest first. */
-export function keptSnapshots(state: ClusterState, volume: OwnedVolume['volume']): Snapshot[] {
+export function userAndScheduledSnapshots(state: ClusterState, volume: OwnedVolume['volume']): Snapshot[] {
   return snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
 }
 
 /** Why a volume gets no scheduled snapshots although it has a schedule; undefined when it gets them. */
 export function scheduleProblem(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
   if (volume.protection?.snapshotSeconds === undefined || !volume.created) return undefined;
-  const kept = keptSnapshots(state, volume);
+  const kept = userAndScheduledSnapshots(state, volume);
   if (kept.length >= SNAPSHOTS_MAX) return `it has ${SNAPSHOTS_MAX} snapshots, which is the limit: delete some`;
   const last = kept.find((one) => one.purpose === 'schedule' && !isPending(one));
   return poolProblem(state, volume, vm?.power === 'running') ?? last?.failure;

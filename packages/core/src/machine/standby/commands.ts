@@ -1,4 +1,4 @@
-/** Commands about the standby hosts of VMs. */
+/** Schemas of the log's commands that choose the standby hosts of VMs, and that carry the reports of those hosts. */
 import { z } from 'zod';
 import { STANDBY_MAX, standbyReportFields } from '../../model/standby/standby.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
@@ -15,7 +15,7 @@ const reportSchema = z.strictObject({ name: vmNameSchema, uid, ...standbyReportF
 /** One VM in the report of a standby host. */
 export type StandbyReport = z.infer<typeof reportSchema>;
 
-/** Commands about the standby hosts of VMs. */
+/** One schema for each command type. */
 export const STANDBY_COMMANDS = [
   /** The leader names the standby hosts of VMs. Hosts that were standby hosts before keep their reports. */
   z.strictObject({ type: z.literal('standbyChoose'), choices: z.array(choiceSchema).min(1).max(STANDBY_BATCH) }),

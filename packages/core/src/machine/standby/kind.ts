@@ -34,7 +34,7 @@ function storeChoice(tx: Transaction, { name, uid, hostIds }: StandbyChoice): bo
 }
 
 /** Whether every standby host has said that it cannot get the runner. */
-function isRefusedByAll(vm: Vm): boolean {
+function hasFailedOnAllStandbys(vm: Vm): boolean {
   const runner = wantedBuild(vm)?.runner;
   return vm.standbyHosts?.every((one) => problemWith(one, runner) !== undefined) === true;
 }
@@ -47,7 +47,7 @@ function storeReport(tx: Transaction, hostId: number, { name, uid, runner, probl
   const standbyHosts = vm.standbyHosts.map((one) => (one.hostId === hostId ? entry : one));
   if (same(standbyHosts, vm.standbyHosts)) return false;
   const next = tx.put({ ...vm, standbyHosts });
-  if (isRefusedByAll(next) && !isRefusedByAll(vm))
+  if (hasFailedOnAllStandbys(next) && !hasFailedOnAllStandbys(vm))
     warnNoStandby(tx, vm, `${tx.state.host(hostId)?.name} ${problem?.message}`);
   return true;
 }
@@ -65,7 +65,7 @@ function applyStandbyReport(tx: Transaction, { hostId, reports }: StandbyCommand
   return changed ? done() : unchanged();
 }
 
-/** Standby hosts. They are a field of their VM. */
+/** Registers the commands about standby hosts. They have no records of their own, but are a field of their VM. */
 export const STANDBY = kind({
   commands: STANDBY_COMMANDS,
   rules: {

@@ -1,10 +1,10 @@
-/** Which VMs need standby hosts, and which of those are ready. */
+/** Decides which VMs need standby hosts, and which of those hosts are ready. */
 
 import type { Host } from '../../model/host/host.ts';
 import { holdsRunner } from '../../model/standby/standby.ts';
 import { isFenced, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
-import { mayLoseData } from '../../model/volume/vm-data.ts';
+import { needsNoHostData } from '../../model/volume/vm-data.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Whether the VM should run, and could continue elsewhere if its host were lost: automatically or by hand. */
@@ -13,7 +13,9 @@ export function needsStandby(vm: Vm): boolean {
   if (vm.replication !== undefined) return true;
   const volumes = vmVolumes(vm);
   if (volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined)) return true;
-  return isFenced(vm.spec) && (mayLoseData(vm) || (vm.home === undefined && volumes.length === 0));
+  // Otherwise it must be fenced, and have no data to lose. `home` is a host that may hold data of the VM outside its
+  // volumes.
+  return isFenced(vm.spec) && (needsNoHostData(vm) || (vm.home === undefined && volumes.length === 0));
 }
 
 /** Whether a host has reported that it holds the runner that the VM should run. */

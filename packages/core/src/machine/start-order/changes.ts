@@ -1,4 +1,7 @@
-/** What new specs and renames do to the start order. */
+/**
+ * Checks and updates the start order when a VM gets a new spec or name. A VM starts after its "predecessors", which its
+ * spec lists in `after`, and before its "successors".
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { cycleText, predecessorNames } from '../../model/start-order/start-order.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
@@ -29,16 +32,16 @@ export function startOrderRefusal(
   return no(ERROR_CODES.refused, message, { name, missing });
 }
 
-/** The single VMs that start after `vm`, with its new name in their specs. Sorted by name. */
+/** Returns the VMs outside sets that start after `vm`, with its new name `to` in their specs. Sorted by name. */
 export function renamedSuccessors(state: ClusterState, vm: Vm, to: string): Vm[] {
-  const follow = (name: string) => (name === localName(vm.name) ? localName(to) : name);
+  const renamed = (name: string) => (name === localName(vm.name) ? localName(to) : name);
   return successorsOf(state, vm)
     .filter(({ memberOf }) => memberOf === undefined)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map((one) => ({
       ...one,
       generation: one.generation + 1,
-      spec: { ...one.spec, after: [...new Set(one.spec.after?.map(follow))].sort() },
+      spec: { ...one.spec, after: [...new Set(one.spec.after?.map(renamed))].sort() },
     }));
 }
 

@@ -24,8 +24,8 @@ export function vmOrSet(state: ClusterState, name: string): Vm | VmSet | undefin
 /** The VM itself, or the VMs of the set. */
 export function vmsOf(state: ClusterState, one: Vm | VmSet): Vm[] {
   if (one.kind === 'vm') return [one];
-  const places = Array.from({ length: one.span }, (_, ordinal) => state.vm(memberName(one.name, ordinal)));
-  return places.filter((vm) => isMember(one, vm));
+  const candidates = Array.from({ length: one.span }, (_, ordinal) => state.vm(memberName(one.name, ordinal)));
+  return candidates.filter((vm) => isMember(one, vm));
 }
 
 /** The predecessors of a VM. For a set, those of its template and of its VMs, which differ during an update. */
@@ -43,8 +43,9 @@ export function predecessorsOf(state: ClusterState, name: string): string[] {
  */
 export function cycleOf(state: ClusterState, name: string, predecessors: readonly string[]): string[] | undefined {
   const set = state.vm(name)?.memberOf?.set;
-  const isOwn = (one: string) => one === name || one === set || state.vm(one)?.memberOf?.set === name;
-  return chainTo(predecessors, isOwn, (one) => predecessorsOf(state, one));
+  // A VM also waits for itself through its set, and a set through one of its members.
+  const isSelf = (one: string) => one === name || one === set || state.vm(one)?.memberOf?.set === name;
+  return chainTo(predecessors, isSelf, (one) => predecessorsOf(state, one));
 }
 
 /** The VMs that start after this one or its set, in no particular order. */
@@ -56,29 +57,32 @@ export function successorsOf(state: ClusterState, { name, memberOf }: Vm): Vm[] 
   return [...names].flatMap((one) => state.vm(one) ?? []);
 }
 
-/** The longest time in seconds that the stop of a VM waits: its successors may shut down one after another. 0 if it has none. */
+/**
+ * The longest time in seconds that the stop of a VM waits: its successors may shut down one after another. This is the
+ * longest chain of their stop timeouts, plus {@link ANNOUNCEMENT_SECONDS}. 0 if it has none.
+ */
 export function stopWaitSeconds(state: ClusterState, vm: Vm): number {
   const { successors } = state.indexes;
   // The walk goes by names, so that it visits the successors of a set once, and not for each of its VMs.
-  const longest = new Map<string, number>();
-  const open: (readonly [string, number])[] = [];
-  const reach = ({ name, memberOf }: Vm, seconds: number): void => {
+  const longestWaitByName = new Map<string, number>();
+  const queue: (readonly [string, number])[] = [];
+  const enqueue = ({ name, memberOf }: Vm, seconds: number): void => {
     for (const one of memberOf === undefined ? [name] : [name, memberOf.set]) {
-      if (!successors.has(one) || seconds <= (longest.get(one) ?? 0)) continue;
-      longest.set(one, seconds);
-      open.push([one, seconds]);
+      if (!successors.has(one) || seconds <= (longestWaitByName.get(one) ?? 0)) continue;
+      longestWaitByName.set(one, seconds);
+      queue.push([one, seconds]);
     }
   };
   let maxSeconds = 0;
-  reach(vm, ANNOUNCEMENT_SECONDS);
-  for (const [from, before] of open) {
+  enqueue(vm, ANNOUNCEMENT_SECONDS);
+  for (const [from, secondsSoFar] of queue) {
     for (const name of successors.get(from) ?? []) {
       const next = state.vm(name);
       if (next === undefined) continue;
-      const seconds = before + next.spec.stopTimeoutSeconds;
+      const seconds = secondsSoFar + next.spec.stopTimeoutSeconds;
       if (seconds >= STOP_WAIT_MAX_SECONDS) return STOP_WAIT_MAX_SECONDS;
       maxSeconds = Math.max(maxSeconds, seconds);
-      reach(next, seconds);
+      enqueue(next, seconds);
     }
   }
   return maxSeconds;

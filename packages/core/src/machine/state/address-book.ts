@@ -23,7 +23,7 @@ export interface SubnetPlan {
    * Sorted, no overlaps.
    */
   readonly barred: readonly AddressRange[];
-  /** `barred` plus addresses that are only given out by request: name servers. */
+  /** `barred` plus addresses that are only given out by request: the name servers in the spec's `dns`. */
   readonly skipped: readonly AddressRange[];
 }
 
@@ -39,25 +39,25 @@ function mergeRanges(ranges: readonly AddressRange[]): AddressRange[] {
   return result;
 }
 
-/** The addresses of one IP version in a spec; undefined when it has none. */
+/** The plan of one IP version of a network's spec; undefined when it has no such subnet. */
 export function subnetPlan(
   spec: NetworkSpec,
   family: Family,
   hosts: readonly Omit<HostAddress, 'id'>[] = [],
 ): SubnetPlan | undefined {
-  const asked = spec[family];
-  const subnet = asked === undefined ? undefined : parseSubnet(asked.subnet);
-  if (asked === undefined || subnet === undefined) return undefined;
+  const subnetSpec = spec[family];
+  const subnet = subnetSpec === undefined ? undefined : parseSubnet(subnetSpec.subnet);
+  if (subnetSpec === undefined || subnet === undefined) return undefined;
   const ends = [subnet.first, subnet.last].map((value) => only({ family, value }));
-  const singleRanges = (texts: readonly string[]) =>
+  const toSingleAddressRanges = (texts: readonly string[]) =>
     texts.flatMap((text) => {
       const address = parseAddress(text);
       return address?.family === family ? [only(address)] : [];
     });
-  const excluded = (asked.exclude ?? []).flatMap((text) => parseRange(text) ?? []);
-  const servers = singleRanges(spec.dns ?? []).filter((server) => contains(subnet, server));
-  const others = [asked.gateway, ...hosts.map((host) => host[family])].flatMap((text) => text ?? []);
-  const barred = [...ends, ...excluded, ...singleRanges(others)];
+  const excluded = (subnetSpec.exclude ?? []).flatMap((text) => parseRange(text) ?? []);
+  const servers = toSingleAddressRanges(spec.dns ?? []).filter((server) => contains(subnet, server));
+  const others = [subnetSpec.gateway, ...hosts.map((host) => host[family])].flatMap((text) => text ?? []);
+  const barred = [...ends, ...excluded, ...toSingleAddressRanges(others)];
   return { subnet, barred: mergeRanges(barred), skipped: mergeRanges([...barred, ...servers]) };
 }
 
@@ -82,6 +82,7 @@ class ReleaseQueue {
    * No released address has a lower sequence number. Iteration advances it past gaps, so each gap is skipped only once.
    */
   #head = Number.POSITIVE_INFINITY;
+  /** No released address has a higher sequence number. */
   #tail = 0;
 
   put(released: ReleasedAddress): void {
@@ -154,7 +155,7 @@ export class AddressBook {
     if (queue?.size === 0) this.#queues.delete(key);
   }
 
-  /** The subnet of a network. */
+  /** The plan of a network's subnet; undefined when it has none of this IP version. */
   plan(network: string, family: Family): SubnetPlan | undefined {
     return this.#plans.get(network)?.plans[family];
   }
@@ -174,7 +175,7 @@ export class AddressBook {
     return FAMILIES.reduce((sum, family) => sum + (this.#queues.get(queueKey(network, family))?.size ?? 0), 0);
   }
 
-  /** All released addresses in key order. `networks` are the names of all networks. */
+  /** All released addresses in the order of their keys in the store. `networks` are the names of all networks. */
   *inKeyOrder(networks: Iterable<string>): Generator<ReleasedAddress> {
     // In a key, a slash follows the network's name. A dash sorts before a slash, so names alone would sort differently.
     for (const network of [...networks].sort((a, b) => (`${a}/` < `${b}/` ? -1 : 1))) {

@@ -1,4 +1,4 @@
-/** The hash of a state, computed in small slices while the state goes on changing. */
+/** Computes the hash of a state in small slices, while the state goes on changing. */
 import { type RecordObject, recordKey } from './record-codec.ts';
 import { HashSum, hashWithoutWording } from './record-hash.ts';
 import type { ClusterState } from './state.ts';
@@ -13,7 +13,7 @@ const OBJECT_HASHES = new WeakMap<RecordObject, number>();
 export class GradualHash {
   readonly #objects: readonly RecordObject[];
   readonly #sum = new HashSum();
-  #done = 0;
+  #slicesDone = 0;
 
   constructor(state: ClusterState) {
     this.#objects = [...state.objects()];
@@ -22,14 +22,15 @@ export class GradualHash {
   /** Hashes the given number of further slices. Returns the hash once all are done. */
   advance(slices: number): string | undefined {
     const objects = this.#objects;
-    for (const end = Math.min(SLICES, this.#done + slices); this.#done < end; this.#done++) {
-      // Each slice has its share of every kind, so all take about the same time.
-      for (let at = this.#done; at < objects.length; at += SLICES) {
+    for (const end = Math.min(SLICES, this.#slicesDone + slices); this.#slicesDone < end; this.#slicesDone++) {
+      // A slice takes every {@link SLICES}th object. It thus has its share of every kind, so all take about the same
+      // time.
+      for (let at = this.#slicesDone; at < objects.length; at += SLICES) {
         const object = objects[at];
         if (object !== undefined) this.#sum.add(OBJECT_HASHES.get(object) ?? hashAndCache(object));
       }
     }
-    return this.#done < SLICES ? undefined : this.#sum.digest();
+    return this.#slicesDone < SLICES ? undefined : this.#sum.digest();
   }
 }
 

@@ -10,7 +10,7 @@ import { Ring } from './ring.ts';
  */
 export interface StateLimits {
   readonly events: number;
-  /** Results by request id. */
+  /** Number of results of requests that are kept, so that a repeated request gets the same answer. */
   readonly requests: number;
 }
 

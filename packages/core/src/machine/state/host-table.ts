@@ -1,9 +1,9 @@
-/** Looks up hosts by id, by name and by peer id. */
+/** Looks up hosts by id, by name and by peer id, which identifies a host in connections between hosts. */
 import type { Host } from '../../model/host/host.ts';
 import { same } from './difference.ts';
 
 /** Whether two records of a host agree in all fields that affect connections to it. */
-function isSameMember(a: Host, b: Host): boolean {
+function hasSameConnectionFields(a: Host, b: Host): boolean {
   if (a.peerId !== b.peerId || a.membership !== b.membership || a.removed !== b.removed) return false;
   return (
     a.settings.role === b.settings.role &&
@@ -16,9 +16,11 @@ export class HostTable {
   readonly #byId = new Map<number, Host>();
   readonly #idByName = new Map<string, number>();
   readonly #idByPeer = new Map<string, number>();
+  /** Ids of the hosts that are being removed. */
   readonly #removed = new Set<number>();
-  /** Ids of the hosts that are unreachable, and of those with a restart lease. */
+  /** Ids of the hosts that are unreachable. */
   readonly unreachable = new Set<number>();
+  /** Ids of the hosts whose n3xd is restarting. */
   readonly restarting = new Set<number>();
   #version = 0;
   /** Like {@link version}, but only for changes that concern connections. */
@@ -66,7 +68,8 @@ export class HostTable {
     if (host.restarting !== undefined) this.restarting.add(host.id);
     // While any host is being removed, every change counts: the reachability of the others decides when a removed voter
     // can be cut off.
-    if (before === undefined || this.#removed.size > 0 || !isSameMember(before, host)) this.membersVersion += 1;
+    if (before === undefined || this.#removed.size > 0 || !hasSameConnectionFields(before, host))
+      this.membersVersion += 1;
     return before;
   }
 

@@ -31,13 +31,13 @@ export class ImageIndexes {
     return this.#users.get(image) ?? [];
   }
 
-  /** The first name among the images that are being made from a snapshot. */
+  /** The name of an image that is being made from a snapshot, the first in alphabetical order. */
   madeFrom(snapshot: string): string | undefined {
     const names = this.#madeFrom.get(snapshot);
     return names && [...names].sort()[0];
   }
 
-  /** Adds or removes an image. */
+  /** Adds an image to the indexes, or removes it if `by` is -1. */
   countImage(image: Image | undefined, by: 1 | -1): void {
     if (image?.origin !== undefined) updateIndex(this.#madeFrom, image.origin.snapshot, image.name, by);
     for (const { hostId, pool } of image?.copies ?? []) {
@@ -47,7 +47,7 @@ export class ImageIndexes {
     }
   }
 
-  /** Adds or removes a VM. */
+  /** Adds a VM to the indexes, or removes it if `by` is -1. */
   countVm(vm: Vm, by: 1 | -1): void {
     for (const { ref } of neededImages(vm)) updateIndex(this.#users, imageNameFor(vm.name, ref), vm.name, by);
   }

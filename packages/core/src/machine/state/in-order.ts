@@ -5,7 +5,7 @@
 import { sortKeys } from './key-order.ts';
 
 /** Whether a value is an object or a list. */
-export function hasParts(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isObjectOrList(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null;
 }
 
@@ -18,17 +18,17 @@ export function copyOf<T extends object>(value: T): { -readonly [Key in keyof T]
  * Use this in a for-in loop to read the loop's key from another object. With brackets, the V8 of Node 24 can compile and
  * discard the function over and over.
  */
-function partOf(value: Readonly<Record<string, unknown>> | undefined, key: string): unknown {
+function readKey(value: Readonly<Record<string, unknown>> | undefined, key: string): unknown {
   return value?.[key];
 }
 
-function orderedList(list: readonly unknown[], before: unknown): readonly unknown[] {
-  const past: readonly unknown[] = Array.isArray(before) ? before : [];
+function canonicalList(list: readonly unknown[], before: unknown): readonly unknown[] {
+  const beforeList: readonly unknown[] = Array.isArray(before) ? before : [];
   let copy: unknown[] | undefined;
   for (let at = 0; at < list.length; at++) {
     const entry = list[at];
-    if (!hasParts(entry)) continue;
-    const ordered = canonical(entry, past[at]);
+    if (!isObjectOrList(entry)) continue;
+    const ordered = canonical(entry, beforeList[at]);
     if (ordered === entry) continue;
     copy ??= [...list];
     copy[at] = ordered;
@@ -42,19 +42,19 @@ function orderedList(list: readonly unknown[], before: unknown): readonly unknow
  */
 function canonical(value: Readonly<Record<string, unknown>>, before: unknown): object {
   if (value === before) return value;
-  if (Array.isArray(value)) return orderedList(value, before);
-  const past = hasParts(before) ? before : undefined;
-  let last = '';
+  if (Array.isArray(value)) return canonicalList(value, before);
+  const beforeObject = isObjectOrList(before) ? before : undefined;
+  let previousKey = '';
   // Plain values inherit no enumerable keys, and a for-in loop needs no list of keys.
   for (const key in value) {
-    if (key < last || value[key] === undefined) return reordered(value, past);
-    last = key;
+    if (key < previousKey || value[key] === undefined) return reordered(value, beforeObject);
+    previousKey = key;
   }
   let copy: Record<string, unknown> | undefined;
   for (const key in value) {
     const part = value[key];
-    if (!hasParts(part)) continue;
-    const ordered = canonical(part, partOf(past, key));
+    if (!isObjectOrList(part)) continue;
+    const ordered = canonical(part, readKey(beforeObject, key));
     if (ordered === part) continue;
     copy ??= copyOf(value);
     copy[key] = ordered;
@@ -62,16 +62,17 @@ function canonical(value: Readonly<Record<string, unknown>>, before: unknown): o
   return copy ?? value;
 }
 
+/** Returns a canonical copy of an object whose own keys are unsorted, or that has undefined fields. */
 function reordered(
   value: Readonly<Record<string, unknown>>,
-  past: Readonly<Record<string, unknown>> | undefined,
+  beforeObject: Readonly<Record<string, unknown>> | undefined,
 ): object {
   const keys = Object.keys(value);
   sortKeys(keys);
   const copy: Record<string, unknown> = {};
   for (const key of keys) {
     const part = value[key];
-    if (part !== undefined) copy[key] = hasParts(part) ? canonical(part, past?.[key]) : part;
+    if (part !== undefined) copy[key] = isObjectOrList(part) ? canonical(part, beforeObject?.[key]) : part;
   }
   return copy;
 }

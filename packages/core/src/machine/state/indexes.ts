@@ -1,11 +1,12 @@
 /**
- * Indexes over the VMs for the scheduler and `apply`: VMs and resource usage by host, used ports and allocations, and
- * pending VMs. They are updated with every change and never stored, since they can be derived from the VMs.
+ * Indexes over the VMs for the scheduler and `apply`: VMs and resource usage by host, used ports and allocations,
+ * pending VMs, and the space in pools. They are updated with every change and never stored, since they can be derived
+ * from the state. A method with `by` adds its object to the indexes for 1, and removes it for -1.
  */
 
 import type { Device } from '../../model/device/device.ts';
 import type { Image } from '../../model/image/image.ts';
-import { displacedBy, moveTargetId } from '../../model/move/move.ts';
+import { moveTargetId, preemptedBy } from '../../model/move/move.ts';
 import { ownedAddresses } from '../../model/network/allocated-texts.ts';
 import type { LabelPair } from '../../model/placement/placement.ts';
 import { isAtRest } from '../../model/placement/reservation.ts';
@@ -29,6 +30,7 @@ interface HostIndex {
   /** VMs that are moving here and are still on other hosts. */
   readonly incoming: Set<string>;
   readonly load: Occupancy;
+  /** Number of its VMs that need its lease. */
   leased: number;
 }
 
@@ -36,7 +38,7 @@ const EMPTY_HOST = new Occupancy('host');
 const EMPTY_ZONE = new Occupancy('zone');
 const EMPTY_SET: ReadonlySet<string> = new Set();
 
-/** The number that all allocations of a VM are derived from. */
+/** The VM's slot: the number that all its allocations are derived from. */
 export function vmSlot(vm: Vm): number {
   return vm.allocation.cid - CID_BASE;
 }
@@ -60,10 +62,11 @@ export class VmIndexes implements Loads {
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();
   readonly #zones = new Map<string, Occupancy>();
+  /** Label counts that the occupancies of all hosts share. */
   readonly #hostLabels = new LabelCounts();
-  readonly #everywhere = new Occupancy('zone');
+  readonly #wholeCluster = new Occupancy('zone');
   /** For each VM that others are preempted for: the number of preempted VMs by host. */
-  readonly #makingRoom = new Map<string, Map<number, number>>();
+  readonly #preemptedFor = new Map<string, Map<number, number>>();
   /** Number of assigned VMs by priority. */
   readonly #priorities = new Map<number, number>();
   readonly #projects = new ProjectUses();
@@ -75,7 +78,9 @@ export class VmIndexes implements Loads {
   readonly #unstarted = new Set<string>();
   readonly #protected = new Set<string>();
   readonly #withVolumes = new Set<string>();
+  /** Names of VMs by their slot. */
   readonly #slots = new Map<number, string>();
+  /** Number of uses by host port. */
   readonly #portUsers = new Map<number, number>();
   readonly #addressUsers = new Map<string, string>();
   /** Number of interfaces by network. */
@@ -83,10 +88,10 @@ export class VmIndexes implements Loads {
   /** Names of VMs by the uid of their volumes. */
   readonly #volumeOwners = new Map<string, string>();
   /** MiB by host and pool, for existing volumes with or without a VM and for volumes on their way there. */
-  readonly #stored = new Map<number, Map<string, number>>();
+  readonly #storedMib = new Map<number, Map<string, number>>();
 
   /** By host: uids of volumes whose old copy it still has after a move. */
-  readonly #formers = new Map<number, Set<string>>();
+  readonly #oldCopies = new Map<number, Set<string>>();
 
   /** By host: names of the VMs that it is a standby host of. */
   readonly #standby = new Map<number, Set<string>>();
@@ -108,7 +113,7 @@ export class VmIndexes implements Loads {
     }
   }
 
-  /** Names of the VMs whose sources the leader must look up, in no particular order. */
+  /** Names of the VMs whose flake sources the leader must resolve to fixed versions, in no particular order. */
   get lookups(): ReadonlySet<string> {
     return this.#lookups;
   }
@@ -134,7 +139,10 @@ export class VmIndexes implements Loads {
     return this.#idle;
   }
 
-  /** Names of VMs without a host that have volumes or a home, in no particular order. */
+  /**
+   * Names of VMs without a host that have volumes, or a `home`: a host with other data of theirs. In no particular
+   * order.
+   */
   get unassignedWithData(): ReadonlySet<string> {
     return this.#unassignedWithData;
   }
@@ -206,7 +214,7 @@ export class VmIndexes implements Loads {
 
   /** Number of assigned VMs with a label. */
   placed(pair: LabelPair): number {
-    return this.#everywhere.count(pair);
+    return this.#wholeCluster.count(pair);
   }
 
   /** Name of the VM that a volume belongs to. */
@@ -219,12 +227,12 @@ export class VmIndexes implements Loads {
    * their way there.
    */
   stored(hostId: number, pool: string): number {
-    return (this.#stored.get(hostId)?.get(pool) ?? 0) - this.unused.emptyMib(hostId, pool);
+    return (this.#storedMib.get(hostId)?.get(pool) ?? 0) - this.unused.emptyMib(hostId, pool);
   }
 
   /** Uids of volumes whose old copy a host still has after a move, in no particular order. */
-  formerOn(hostId: number): ReadonlySet<string> {
-    return this.#formers.get(hostId) ?? EMPTY_SET;
+  oldCopiesOn(hostId: number): ReadonlySet<string> {
+    return this.#oldCopies.get(hostId) ?? EMPTY_SET;
   }
 
   /** Call this when a volume without a VM was replaced. Same rules as {@link replace}. */
@@ -256,6 +264,10 @@ export class VmIndexes implements Loads {
     if (moving !== undefined) this.#addStoredMib(moving.targetId, pool, by * sizeMib);
   }
 
+  /**
+   * Counts an existing volume's size in every pool that holds it: its own, the one that it moves to, that of its
+   * mirror's peer, and that of its old copy (`former`).
+   */
   #countVolume(volume: VmVolume | StoredVolume, by: 1 | -1): void {
     const { uid, created, place, former, pool, sizeMib } = volume;
     if (!created || place === undefined) return;
@@ -266,20 +278,20 @@ export class VmIndexes implements Loads {
     if (volume.mirror?.peer !== undefined) this.#addStoredMib(volume.mirror.peer.hostId, pool, by * sizeMib);
     if (former === undefined) return;
     this.#addStoredMib(former.hostId, pool, by * sizeMib);
-    const uids = this.#formers.get(former.hostId) ?? new Set<string>();
+    const uids = this.#oldCopies.get(former.hostId) ?? new Set<string>();
     if (by === 1) uids.add(uid);
     else uids.delete(uid);
-    if (uids.size === 0) this.#formers.delete(former.hostId);
-    else this.#formers.set(former.hostId, uids);
+    if (uids.size === 0) this.#oldCopies.delete(former.hostId);
+    else this.#oldCopies.set(former.hostId, uids);
   }
 
   #addStoredMib(hostId: number, pool: string, mib: number): void {
-    const pools = this.#stored.get(hostId) ?? new Map<string, number>();
+    const pools = this.#storedMib.get(hostId) ?? new Map<string, number>();
     const next = (pools.get(pool) ?? 0) + mib;
     if (next === 0) pools.delete(pool);
     else pools.set(pool, next);
-    if (pools.size === 0) this.#stored.delete(hostId);
-    else this.#stored.set(hostId, pools);
+    if (pools.size === 0) this.#storedMib.delete(hostId);
+    else this.#storedMib.set(hostId, pools);
   }
 
   /**
@@ -293,11 +305,11 @@ export class VmIndexes implements Loads {
   }
 
   /** Hosts on which VMs are being preempted for this VM. */
-  roomMadeOn(name: string): number[] {
-    return [...(this.#makingRoom.get(name)?.keys() ?? [])];
+  preemptingOn(name: string): number[] {
+    return [...(this.#preemptedFor.get(name)?.keys() ?? [])];
   }
 
-  /** Resource usage of a project. The result is a snapshot, not live. */
+  /** Resource usage of a project. The result does not reflect later changes. */
   projectUse(project: string): ProjectUse {
     return this.#projects.of(project);
   }
@@ -435,7 +447,7 @@ export class VmIndexes implements Loads {
     }
   }
 
-  /** Adds a VM to its host, with its resource usage. */
+  /** Adds a VM to the indexes that depend on its state and its host, with its resource usage. */
   #add(vm: Vm): void {
     this.images.countVm(vm, 1);
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
@@ -446,10 +458,11 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.add(vm.name);
+    // A VM that has released its reservation is idle if it may stay without one. Otherwise it waits to get it back.
     if (vm.room === 'released') (isAtRest(vm) && !vm.spec.reserve ? this.#idle : this.#awaitingRoom).add(vm.name);
     if (isLeased(vm)) this.#host(hostId).leased++;
     this.#take(hostId, vm);
-    this.#everywhere.add(vm);
+    this.#wholeCluster.add(vm);
     this.#countPriority(vm, 1);
     if (vm.moving === undefined) return;
     this.#moving.add(vm.name);
@@ -459,8 +472,8 @@ export class VmIndexes implements Loads {
       this.#take(targetId, vm);
       this.#reserveDisk(vm, targetId, 1);
     }
-    const madeFor = displacedBy(vm);
-    if (madeFor !== undefined) this.#countPreempted(madeFor, hostId, 1);
+    const preemptor = preemptedBy(vm);
+    if (preemptor !== undefined) this.#countPreempted(preemptor, hostId, 1);
   }
 
   #host(hostId: number): HostIndex {
@@ -493,12 +506,12 @@ export class VmIndexes implements Loads {
   }
 
   #countPreempted(name: string, hostId: number, by: 1 | -1): void {
-    const hosts = this.#makingRoom.get(name) ?? new Map<number, number>();
+    const hosts = this.#preemptedFor.get(name) ?? new Map<number, number>();
     const count = (hosts.get(hostId) ?? 0) + by;
     if (count === 0) hosts.delete(hostId);
     else hosts.set(hostId, count);
-    if (hosts.size === 0) this.#makingRoom.delete(name);
-    else this.#makingRoom.set(name, hosts);
+    if (hosts.size === 0) this.#preemptedFor.delete(name);
+    else this.#preemptedFor.set(name, hosts);
   }
 
   #remove(vm: Vm): void {
@@ -514,7 +527,7 @@ export class VmIndexes implements Loads {
     if (vm.room === 'released') for (const names of [this.#idle, this.#awaitingRoom]) names.delete(vm.name);
     if (isLeased(vm)) this.#host(hostId).leased--;
     this.#give(hostId, vm);
-    this.#everywhere.remove(vm);
+    this.#wholeCluster.remove(vm);
     this.#countPriority(vm, -1);
     if (vm.moving === undefined) return;
     this.#moving.delete(vm.name);
@@ -524,7 +537,7 @@ export class VmIndexes implements Loads {
       this.#give(targetId, vm);
       this.#reserveDisk(vm, targetId, -1);
     }
-    const madeFor = displacedBy(vm);
-    if (madeFor !== undefined) this.#countPreempted(madeFor, hostId, -1);
+    const preemptor = preemptedBy(vm);
+    if (preemptor !== undefined) this.#countPreempted(preemptor, hostId, -1);
   }
 }

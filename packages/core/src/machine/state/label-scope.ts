@@ -1,6 +1,6 @@
 /**
- * Affinity, anti-affinity and limits only see labels of VMs in the same project. Two projects that both use `app=web`
- * do not affect each other.
+ * Scopes labels to their project. Affinity, anti-affinity and limits only see labels of VMs in the same project, so two
+ * projects that both use `app=web` do not affect each other.
  */
 
 import type { Labels } from '../../model/names.ts';
@@ -20,15 +20,15 @@ export function inProject({ name }: Pick<Vm, 'name'>, pair: LabelPair): LabelPai
 }
 
 /** A cache of one entry, because most labels are asked for several times in a row. */
-let last: { readonly labels: Labels; readonly project: string; readonly pairs: readonly LabelPair[] } | undefined;
+let cached: { readonly labels: Labels; readonly project: string; readonly pairs: readonly LabelPair[] } | undefined;
 
 /** The labels of a VM as they are counted. */
 export function pairsInProject({ name, spec }: Labelled): readonly LabelPair[] {
   const project = projectOf(name);
   if (project === DEFAULT_PROJECT) return labelPairs(spec.labels);
-  if (last?.labels !== spec.labels || last.project !== project) {
+  if (cached?.labels !== spec.labels || cached.project !== project) {
     const pairs = labelPairs(spec.labels).map((pair) => `${project}:${pair}`);
-    last = { labels: spec.labels, project, pairs };
+    cached = { labels: spec.labels, project, pairs };
   }
-  return last.pairs;
+  return cached.pairs;
 }

@@ -5,15 +5,15 @@ import type { ClusterState } from './state.ts';
 export function memo<Value, Key = void>(
   compute: (state: ClusterState, key: Key) => Value,
 ): (state: ClusterState, key: Key) => Value {
-  const known = new WeakMap<ClusterState, { version: number; answers: Map<Key, { value: Value }> }>();
+  const cacheByState = new WeakMap<ClusterState, { version: number; answers: Map<Key, { value: Value }> }>();
   return (state, key) => {
-    let own = known.get(state);
-    if (own?.version !== state.version) {
-      own = { version: state.version, answers: new Map() };
-      known.set(state, own);
+    let cache = cacheByState.get(state);
+    if (cache?.version !== state.version) {
+      cache = { version: state.version, answers: new Map() };
+      cacheByState.set(state, cache);
     }
-    const answer = own.answers.get(key) ?? { value: compute(state, key) };
-    own.answers.set(key, answer);
+    const answer = cache.answers.get(key) ?? { value: compute(state, key) };
+    cache.answers.set(key, answer);
     return answer.value;
   };
 }

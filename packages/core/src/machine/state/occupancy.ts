@@ -1,6 +1,7 @@
 /**
- * Resource usage of a place (a host, a zone or the whole cluster), and the placement rules of the VMs there. Labels are
- * counted by project; see `label-scope.ts`.
+ * Sums up the resource usage of a place (a host, a zone or the whole cluster), and the placement rules of the VMs
+ * there: anti-affinities, and limits on the number of VMs with a label. Labels are counted by project; see
+ * `label-scope.ts`.
  */
 
 import type { Device } from '../../model/device/device.ts';
@@ -45,16 +46,17 @@ function addCount(counts: Counts | undefined, key: string, by: number): Counts {
 }
 
 /** Where an {@link Occupancy} counts labels: in its own table, or in one shared by many places. */
-export interface LabelShare {
+export interface SharedLabelCounts {
   readonly counts: LabelCounts;
   readonly place: PlaceKey;
 }
 
 /**
- * Total usage by the VMs of one place. With a base, it holds only the differences from it, so that trying out a change
- * costs no more than the change itself. The base must not change meanwhile.
+ * Total usage by the VMs of one place. It can be layered on another `Occupancy`, its base. It then stores only the
+ * differences, so that trying out a change costs no more than the change itself. The base must not change meanwhile.
  */
 export class Occupancy implements Resources {
+  /** Whether the place is a host or a zone. */
   readonly #per: Domain;
   readonly #base: Occupancy | undefined;
   #vcpu = 0;
@@ -65,19 +67,20 @@ export class Occupancy implements Resources {
    * Number of VMs here that have an anti-affinity, and number that have limits, both including the base. Most callers
    * need only these counts.
    */
-  #keepingApart = 0;
-  #limiting = 0;
+  #antiAffinityVms = 0;
+  #limitingVms = 0;
   /** MiB by pool of volumes that have not been created yet. */
   #disk: Counts | undefined;
-  /** Null means that the VM that uses the port in the base has left. */
+  /** The VM that uses each host port or device. Null means that the VM that uses it in the base has left. */
   #ports: Map<PortKey, string | null> | undefined;
   readonly #labels: LabelCounts;
   readonly #place: PlaceKey;
+  /** Number of VMs with an anti-affinity, by label. */
   #apart: Counts | undefined;
-  /** How many VMs set each limit. */
+  /** By label and maximum: how many VMs set that limit. */
   #limits: Map<LabelPair, Map<number, number>> | undefined;
 
-  constructor(per: Domain, base?: Occupancy, labels?: LabelShare) {
+  constructor(per: Domain, base?: Occupancy, labels?: SharedLabelCounts) {
     this.#per = per;
     this.#base = base;
     this.#labels = labels?.counts ?? new LabelCounts();
@@ -87,8 +90,8 @@ export class Occupancy implements Resources {
     this.#memoryMib = base.memoryMib;
     this.#stoppedVcpu = base.#stoppedVcpu;
     this.#stoppedMib = base.#stoppedMib;
-    this.#keepingApart = base.#keepingApart;
-    this.#limiting = base.#limiting;
+    this.#antiAffinityVms = base.#antiAffinityVms;
+    this.#limitingVms = base.#limitingVms;
   }
 
   get vcpu(): number {
@@ -134,12 +137,12 @@ export class Occupancy implements Resources {
 
   /** Whether any VM has an anti-affinity. A cheap check that saves asking for each label on most hosts. */
   get keepsApart(): boolean {
-    return this.#keepingApart > 0;
+    return this.#antiAffinityVms > 0;
   }
 
   /** Whether any VM sets a limit. */
   get hasLimits(): boolean {
-    return this.#limiting > 0;
+    return this.#limitingVms > 0;
   }
 
   /** Number of VMs with an anti-affinity to this label. */
@@ -154,8 +157,8 @@ export class Occupancy implements Resources {
     for (const max of this.#limits?.get(pair)?.keys() ?? []) {
       if (max < least && this.#limitCount(pair, max) > 0) least = max;
     }
-    for (let below = this.#base; below !== undefined; below = below.#base) {
-      for (const max of below.#limits?.get(pair)?.keys() ?? []) {
+    for (let layer = this.#base; layer !== undefined; layer = layer.#base) {
+      for (const max of layer.#limits?.get(pair)?.keys() ?? []) {
         if (max < least && this.#limitCount(pair, max) > 0) least = max;
       }
     }
@@ -200,7 +203,8 @@ export class Occupancy implements Resources {
       this.#stoppedVcpu += by * vcpu;
       this.#stoppedMib += by * memoryMib;
     }
-    // An existing volume uses space with or without its VM, so it is counted by place instead.
+    // Only volumes that do not exist yet count here. An existing one uses space with or without its VM, so
+    // `Loads.stored` counts it.
     if (this.#per === 'host') {
       for (const { created, pool, sizeMib } of vmVolumes(vm)) {
         if (!created) this.#disk = addCount(this.#disk, pool, by * sizeMib);
@@ -208,21 +212,21 @@ export class Occupancy implements Resources {
     }
     for (const pair of pairsInProject(vm)) this.#labels.add(pair, this.#place, by);
     if (this.#per === 'host' && spec.placement.apart !== undefined) {
-      this.#keepingApart += by;
+      this.#antiAffinityVms += by;
       for (const pair of spec.placement.apart) this.#apart = addCount(this.#apart, inProject(vm, pair), by);
     }
     if (spec.placement.limits === undefined) return;
-    this.#limiting += by;
+    this.#limitingVms += by;
     this.#limits ??= new Map();
     for (const { label: plain, per, max } of spec.placement.limits) {
       if (per !== this.#per) continue;
       const label = inProject(vm, plain);
-      const asked = this.#limits.get(label) ?? new Map<number, number>();
-      const next = (asked.get(max) ?? 0) + by;
-      if (next === 0) asked.delete(max);
-      else asked.set(max, next);
-      if (asked.size === 0) this.#limits.delete(label);
-      else this.#limits.set(label, asked);
+      const countByMax = this.#limits.get(label) ?? new Map<number, number>();
+      const next = (countByMax.get(max) ?? 0) + by;
+      if (next === 0) countByMax.delete(max);
+      else countByMax.set(max, next);
+      if (countByMax.size === 0) this.#limits.delete(label);
+      else this.#limits.set(label, countByMax);
     }
   }
 
@@ -262,21 +266,21 @@ export interface Loads {
   readonly devices: ReadonlyMap<string, Device>;
 }
 
-/** Resource usage without this VM, on both its current host (`at`) and the target of its move (`held`). */
+/** Resource usage without this VM, on both its current host (`current`) and the target of its move (`moveTarget`). */
 export function withoutVm(
   loads: Loads,
   vm: Vm,
-  at: { readonly hostId: number; readonly zone: string },
-  held?: { readonly hostId: number; readonly zone: string },
+  current: { readonly hostId: number; readonly zone: string },
+  moveTarget?: { readonly hostId: number; readonly zone: string },
 ): Loads {
-  const there = withoutVms(loads, at.hostId, at.zone, [vm]);
-  if (held === undefined) return there;
-  const nowhere = withoutVms(there, held.hostId, held.zone, [vm]);
+  const withoutCurrent = withoutVms(loads, current.hostId, current.zone, [vm]);
+  if (moveTarget === undefined) return withoutCurrent;
+  const withoutBoth = withoutVms(withoutCurrent, moveTarget.hostId, moveTarget.zone, [vm]);
   return {
-    of: (id) => nowhere.of(id),
-    zone: (name) => nowhere.zone(name),
-    stored: (id, pool) => loads.stored(id, pool) - (id === held.hostId ? comingMib(vm, id, pool) : 0),
-    placed: (pair) => there.placed(pair),
+    of: (id) => withoutBoth.of(id),
+    zone: (name) => withoutBoth.zone(name),
+    stored: (id, pool) => loads.stored(id, pool) - (id === moveTarget.hostId ? incomingMib(vm, id, pool) : 0),
+    placed: (pair) => withoutCurrent.placed(pair),
     snapshots: loads.snapshots,
     images: loads.images,
     unused: loads.unused,
@@ -285,7 +289,7 @@ export function withoutVm(
 }
 
 /** MiB reserved in a pool for the volumes of a VM that is moving to a host. */
-function comingMib(vm: Vm, hostId: number, pool: string): number {
+function incomingMib(vm: Vm, hostId: number, pool: string): number {
   let mib = 0;
   for (const volume of vmVolumes(vm)) if (volume.pool === pool && isElsewhere(volume, hostId)) mib += volume.sizeMib;
   return mib;
@@ -303,7 +307,7 @@ export function withVms(loads: Loads, hostId: number, zone: string, vms: readonl
     of: (id) => (id === hostId ? host : loads.of(id)),
     zone: (name) => (name === zone ? inZone : loads.zone(name)),
     stored: (id, pool) => {
-      const coming = id === hostId ? vms.reduce((sum, vm) => sum + comingMib(vm, id, pool), 0) : 0;
+      const coming = id === hostId ? vms.reduce((sum, vm) => sum + incomingMib(vm, id, pool), 0) : 0;
       return loads.stored(id, pool) + coming;
     },
     snapshots: loads.snapshots,

@@ -3,7 +3,7 @@
  */
 
 import type { Image } from '../../model/image/image.ts';
-import { displacedBy } from '../../model/move/move.ts';
+import { preemptedBy } from '../../model/move/move.ts';
 import {
   type Amounts,
   NO_AMOUNTS,
@@ -32,7 +32,7 @@ export const NO_USE: ProjectUse = { used: NO_AMOUNTS, standing: NO_AMOUNTS, deta
 
 /** Whether a VM has a host and is not about to lose it. */
 export function keepsHost(vm: Vm): boolean {
-  return vm.assignment !== null && !vm.deleting && displacedBy(vm) === undefined;
+  return vm.assignment !== null && !vm.deleting && preemptedBy(vm) === undefined;
 }
 
 /** Returns `amounts` plus `use`, or minus it if `by` is -1. */
@@ -74,12 +74,15 @@ export class ProjectUses {
   /** By project and line. A line identifies a volume across restores and failovers. */
   readonly #schedules = new Map<string, Schedule>();
 
-  /** Resource usage of a project. The result is a snapshot, not live. */
+  /** Resource usage of a project. The result does not reflect later changes. */
   of(project: string): ProjectUse {
     return this.#uses.get(project) ?? NO_USE;
   }
 
-  /** MiB of the scheduled snapshots that a line of volumes has in a project. */
+  /**
+   * MiB of the existing scheduled snapshots of a volume in a project. `line` identifies the volume across restores and
+   * failovers.
+   */
   scheduled(project: string, line: string): number {
     return this.#schedules.get(`${project}/${line}`)?.taken ?? 0;
   }
@@ -95,8 +98,8 @@ export class ProjectUses {
     const project = projectOf(vm.name);
     const use = quotaUse(vm);
     const { used, standing, detachedMib } = this.of(project);
-    const next = keepsHost(vm) ? plus(standing, use, by) : standing;
-    this.#set(project, { used: plus(used, use, by), standing: next, detachedMib });
+    const nextStanding = keepsHost(vm) ? plus(standing, use, by) : standing;
+    this.#set(project, { used: plus(used, use, by), standing: nextStanding, detachedMib });
     for (const volume of vmVolumes(vm)) this.#countSchedule(project, volume, by);
   }
 
@@ -131,11 +134,11 @@ export class ProjectUses {
     if (mib > 0) this.#addToSchedule(project, lineOf(volume), { planned: by * mib, taken: 0 });
   }
 
-  #addToSchedule(project: string, line: string, more: Schedule): void {
+  #addToSchedule(project: string, line: string, delta: Schedule): void {
     const key = `${project}/${line}`;
     const before = this.#schedules.get(key) ?? NO_SCHEDULE;
-    const planned = before.planned + more.planned;
-    const taken = before.taken + more.taken;
+    const planned = before.planned + delta.planned;
+    const taken = before.taken + delta.taken;
     if (planned === 0 && taken === 0) this.#schedules.delete(key);
     else this.#schedules.set(key, { planned, taken });
     this.#addSnapshots(project, Math.max(planned, taken) - Math.max(before.planned, before.taken));

@@ -9,7 +9,7 @@ import { ERROR_CODES, N3xError } from '../../base/errors.ts';
 import { type ReleasedAddress, releasedAddressSchema } from '../../model/network/network.ts';
 import { type ClusterObject, nameOf, OBJECT_SCHEMAS } from '../../model/object.ts';
 import type { CommandResult } from '../command-result.ts';
-import { hasParts, inOrder } from './in-order.ts';
+import { inOrder, isObjectOrList } from './in-order.ts';
 import { addressKey, CLUSTER_KEY, eventKey, hostKey, requestKey } from './record.ts';
 
 // `msgpackr/pack` is the build without the native string reader. `useRecords: false` makes it write plain maps.
@@ -27,7 +27,7 @@ export interface RequestRecord {
   readonly kind: 'request';
   readonly requestId: string;
   readonly result: CommandResult;
-  /** Identifies the user's command, to detect another one under the same id. */
+  /** A hash of the user's command, to detect another command under the same id. */
   readonly digest?: number;
 }
 
@@ -36,7 +36,7 @@ export type RecordObject = ClusterObject | ReleasedAddress | RequestRecord;
 
 /** Encodes a plain value: objects, arrays, strings, numbers, booleans and null. Equal values have equal bytes. */
 export function encodeValue(value: unknown): Uint8Array {
-  return bytesOf(hasParts(value) ? inOrder(value) : value);
+  return encodeOwned(isObjectOrList(value) ? inOrder(value) : value);
 }
 
 /**
@@ -47,7 +47,8 @@ export function encodeShared(value: unknown): Uint8Array {
   return packr.pack(value);
 }
 
-function bytesOf(value: unknown): Uint8Array {
+/** Like {@link encodeShared}, but the bytes have a buffer of their own. */
+function encodeOwned(value: unknown): Uint8Array {
   return new Uint8Array(encodeShared(value));
 }
 
@@ -61,7 +62,7 @@ export type ObjectRecordChange = readonly [key: string, object: RecordObject | n
 
 /** Encodes a record. Expects an object of the state, which is already in canonical form. */
 export function encodeRecord(object: RecordObject): Uint8Array {
-  return bytesOf(object);
+  return encodeOwned(object);
 }
 
 const errorBodySchema = z.strictObject({
@@ -88,7 +89,7 @@ const requestSchema = z.strictObject({
 const recordSchema = z.discriminatedUnion('kind', [releasedAddressSchema, requestSchema, ...OBJECT_SCHEMAS]);
 
 /** The parsed value with a narrower type: an absent field is really absent, not undefined. */
-function checked(parsed: z.infer<typeof recordSchema>): RecordObject {
+function asRecordObject(parsed: z.infer<typeof recordSchema>): RecordObject {
   return parsed as RecordObject;
 }
 
@@ -113,7 +114,7 @@ export function decodeRecord(key: string, bytes: Uint8Array): RecordObject {
   if (parsed.data.kind !== kind) {
     throw new N3xError(ERROR_CODES.corrupt, `record ${key} contains an object of kind ${parsed.data.kind}`);
   }
-  return checked(parsed.data);
+  return asRecordObject(parsed.data);
 }
 
 /** The key of an object's record: its kind and its name, or numbers where records must sort in another order. */

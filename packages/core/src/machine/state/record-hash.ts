@@ -1,6 +1,7 @@
 /**
- * A hash over a set of records that can be updated record by record: the sum of the records' own hashes, lane by lane.
- * It finds divergence between hosts. It offers no protection against forged records.
+ * A hash over a set of records that can be updated record by record: the sum of the records' own hashes. Each hash has
+ * two halves ("lanes"), which are summed separately. It finds divergence between hosts. It offers no protection against
+ * forged records.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -10,10 +11,10 @@ import { type Fields, WORDING, WORDING_INSIDE } from './wording.ts';
 
 /** Prefix of each value, so that values of different types have different hashes. */
 const TAG = { text: 1, whole: 2, fraction: 3, true: 4, false: 5, null: 6, list: 7, object: 8, end: 9 } as const;
-/** All tags are below this. Numbers from here on encode a length. */
-const TAGS = 16;
+/** All tags are below this, so `tag + length * TAGS` fits a tag and a length into one word. */
+const TAG_LIMIT = 16;
 
-const PRIME = 0x01000193;
+const FNV_PRIME = 0x01000193;
 
 /** The fields whose text is left out of the hash. If undefined, everything is hashed, at every depth. */
 type Skipped = Fields | undefined;
@@ -58,19 +59,20 @@ class ValueHash {
   }
 
   text(given: string, skipped?: Skipped): void {
-    // Each decoding of a long text drops one leading byte order mark, so their number depends on a host's restarts.
+    // Each decoding of a long text drops one leading byte order mark, so their number depends on how often a host has
+    // restarted. The state hash therefore ignores them.
     const text = skipped !== undefined && given[0] === '\uFEFF' ? given.replace(/^\uFEFF+/, '') : given;
     const { length } = text;
     // V8 has so many kinds of strings that it would look this method up for each character.
     const { charCodeAt } = String.prototype;
     let high = this.#high;
     let low = this.#low;
-    let word = TAG.text + length * TAGS;
+    let word = TAG.text + length * TAG_LIMIT;
     // The steps of `#word`, for the length and then for each pair of characters.
     for (let at = 0; ; at += 2) {
-      high = Math.imul(high ^ word, PRIME);
+      high = Math.imul(high ^ word, FNV_PRIME);
       high ^= high >>> 13;
-      low = Math.imul(low ^ word, PRIME);
+      low = Math.imul(low ^ word, FNV_PRIME);
       low ^= low >>> 15;
       if (at >= length) break;
       word = charCodeAt.call(text, at) | (at + 1 < length ? charCodeAt.call(text, at + 1) << 16 : 0);
@@ -91,7 +93,7 @@ class ValueHash {
   }
 
   #list(list: readonly unknown[], skipped: Skipped): void {
-    this.#word(TAG.list + list.length * TAGS);
+    this.#word(TAG.list + list.length * TAG_LIMIT);
     for (const entry of list) this.value(entry, skipped);
   }
 
@@ -105,6 +107,8 @@ class ValueHash {
       const value = fields[key];
       if (value === undefined) continue;
       this.text(key);
+      // A skipped field is hashed as an empty text. `WORDING_INSIDE` gives some nested objects their own set of skipped
+      // fields.
       if (typeof value !== 'string') this.value(value, skipped && (WORDING_INSIDE.get(key) ?? skipped));
       else this.text(skipped?.has(key) ? '' : value, skipped);
     }
@@ -112,8 +116,8 @@ class ValueHash {
   }
 
   #word(word: number): void {
-    const high = Math.imul(this.#high ^ word, PRIME);
-    const low = Math.imul(this.#low ^ word, PRIME);
+    const high = Math.imul(this.#high ^ word, FNV_PRIME);
+    const low = Math.imul(this.#low ^ word, FNV_PRIME);
     this.#high = high ^ (high >>> 13);
     this.#low = low ^ (low >>> 15);
   }
@@ -144,6 +148,7 @@ export class HashSum {
   #low = 0;
   #digest: string | undefined;
 
+  /** Adds a record's hash to the sum, or takes it out if `sign` is -1. */
   add(hash: number, sign: 1 | -1 = 1): void {
     this.#digest = undefined;
     const high = Math.floor(hash / 0x1_0000_0000);

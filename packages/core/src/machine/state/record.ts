@@ -1,5 +1,5 @@
 /**
- * The durable form of the applied state: records by key. Keys are ASCII and sort by kind, then by name:
+ * Defines the keys under which the state's records are stored. Keys are ASCII and sort by kind, then by name. Examples:
  * `address/<network>/<sequence>`, `cluster`, `event/<index>.<ordinal>`, `host/<id>`, `lock/<name>`, `network/<name>`,
  * `project/<name>`, `request/<index>`, `token/<id>`, `vm/<name>`, `vmset/<name>`, `volume/<uid>`.
  */

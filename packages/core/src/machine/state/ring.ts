@@ -32,14 +32,14 @@ export class Ring<T> {
     return this.#slots[(this.#head + position) % this.#slots.length];
   }
 
-  /** First position where `before` is false. Values must be sorted so that it is true for the first ones. */
-  firstNot(before: (value: T) => boolean): number {
+  /** First position where `isBefore` is false. Values must be sorted so that it is true for the first ones. */
+  firstNot(isBefore: (value: T) => boolean): number {
     let low = 0;
     let high = this.#slots.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const value = this.at(middle);
-      if (value !== undefined && before(value)) low = middle + 1;
+      if (value !== undefined && isBefore(value)) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -4,8 +4,15 @@
  */
 import { isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
 
-function mayHoldUp(one: RolloutHost): boolean {
-  return isTaken(one) || one.step === 'returned' || one.step === 'failed' || one.ill === true || one.vms !== undefined;
+/** Whether the host is out of service, has failed or rolled back, is unhealthy (`ill`), or has VMs to wait for. */
+function mayHoldUp(record: RolloutHost): boolean {
+  return (
+    isTaken(record) ||
+    record.step === 'returned' ||
+    record.step === 'failed' ||
+    record.ill === true ||
+    record.vms !== undefined
+  );
 }
 
 /** The records of one rollout's hosts. */
@@ -35,11 +42,11 @@ export class RolloutHosts {
     return [...this.#holdingUp].sort((a, b) => a.hostId - b.hostId);
   }
 
-  put(one: RolloutHost): void {
-    this.#unindex(one.hostId);
-    this.#byId.set(one.hostId, one);
-    this.#counts[one.step] = this.count(one.step) + 1;
-    if (mayHoldUp(one)) this.#holdingUp.add(one);
+  put(record: RolloutHost): void {
+    this.#unindex(record.hostId);
+    this.#byId.set(record.hostId, record);
+    this.#counts[record.step] = this.count(record.step) + 1;
+    if (mayHoldUp(record)) this.#holdingUp.add(record);
   }
 
   delete(hostId: number): void {

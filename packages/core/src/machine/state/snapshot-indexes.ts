@@ -51,10 +51,10 @@ export class SnapshotIndexes {
   readonly #users = new Counted<string>();
   readonly #restoring = new Counted<number>();
   readonly #changingPool = new Counted<number>();
-  /** MiB of data in the snapshots that stay with their volumes: by line, by host and line, and by host and pool. */
-  readonly #lineMib = new Sums();
-  readonly #heldMib = new Sums();
-  readonly #poolMib = new Sums();
+  /** MiB of data in the manual and scheduled snapshots, which stay with their volumes. */
+  readonly #mibByLine = new Sums();
+  readonly #mibByHostAndLine = new Sums();
+  readonly #mibByHostAndPool = new Sums();
 
   /** Ids of the snapshots of a line, newest first. */
   ofLine(line: string): string[] {
@@ -88,7 +88,7 @@ export class SnapshotIndexes {
 
   /** MiB of data in the manual and scheduled snapshots that a pool holds or fetches, as if none shared any blocks. */
   keptMib(hostId: number, pool: string): number {
-    return this.#poolMib.of(`${hostId}/${pool}`);
+    return this.#mibByHostAndPool.of(`${hostId}/${pool}`);
   }
 
   /**
@@ -96,10 +96,10 @@ export class SnapshotIndexes {
    * there.
    */
   followingMib(line: string, hostId: number): number {
-    return this.#lineMib.of(line) - this.#heldMib.of(`${hostId}/${line}`);
+    return this.#mibByLine.of(line) - this.#mibByHostAndLine.of(`${hostId}/${line}`);
   }
 
-  /** Adds or removes a snapshot. */
+  /** Adds a snapshot to the indexes, or removes it if `by` is -1. */
   countSnapshot(snapshot: Snapshot | undefined, by: 1 | -1): void {
     if (snapshot === undefined) return;
     const { id, purpose, parts, holders, targets } = snapshot;
@@ -108,10 +108,10 @@ export class SnapshotIndexes {
     if (purpose !== 'user' && purpose !== 'schedule') return;
     const hostIds = new Set([...holders, ...targets].map(({ hostId }) => hostId));
     for (const { line, pool, usedMib = 0 } of parts) {
-      this.#lineMib.add(line, by * usedMib);
+      this.#mibByLine.add(line, by * usedMib);
       for (const hostId of hostIds) {
-        this.#heldMib.add(`${hostId}/${line}`, by * usedMib);
-        this.#poolMib.add(`${hostId}/${pool}`, by * usedMib);
+        this.#mibByHostAndLine.add(`${hostId}/${line}`, by * usedMib);
+        this.#mibByHostAndPool.add(`${hostId}/${pool}`, by * usedMib);
       }
     }
   }

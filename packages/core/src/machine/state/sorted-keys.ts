@@ -15,8 +15,8 @@ export class SortedKeys {
     let high = this.#keys.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const at = this.#keys[middle];
-      if (at !== undefined && at < key) low = middle + 1;
+      const middleKey = this.#keys[middle];
+      if (middleKey !== undefined && middleKey < key) low = middle + 1;
       else high = middle;
     }
     return low;

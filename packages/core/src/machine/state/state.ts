@@ -123,7 +123,10 @@ export class ClusterState {
     return this.#tables.hosts.membersVersion;
   }
 
-  /** Ids of the hosts that are unreachable, or that have a restart lease, in no particular order. The set reflects later changes. */
+  /**
+   * Ids of the hosts that are unreachable, or whose n3xd is restarting, in no particular order. The set reflects later
+   * changes.
+   */
   hostIds(which: 'unreachable' | 'restarting'): ReadonlySet<number> {
     return this.#tables.hosts[which];
   }

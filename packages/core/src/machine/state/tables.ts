@@ -17,7 +17,10 @@ import { KeyedObjects } from './keyed-objects.ts';
 import type { RecordObject } from './record-codec.ts';
 import { RolloutHosts } from './rollout-hosts.ts';
 
-/** Kinds whose objects are found by name. The cluster is a single object, and hosts are found by id. */
+/**
+ * Kinds whose objects are found by name. A "subject" is any record other than a released address, an event or a
+ * request's result. Of the subjects, the cluster is a single object, and hosts are found by id.
+ */
 export type NamedKind = Exclude<SubjectKind, 'cluster' | 'host'>;
 /** A read-only table of the objects of one kind. */
 export type Table<K extends NamedKind> = Pick<KeyedObjects<Subjects[K]>, 'get' | 'all' | 'size' | 'version'>;
@@ -30,7 +33,7 @@ function namedTable<K extends NamedKind>(kind: K): [K, KeyedObjects<Subjects[K]>
 
 const isNamed = (kind: SubjectKind): kind is NamedKind => kind !== 'cluster' && kind !== 'host';
 
-/** Every kind of record, in key order. */
+/** Every kind of record, in key order. The slash that follows the kind in a key affects that order. */
 const RECORD_KINDS = (['address', 'event', 'request', ...SUBJECT_KINDS] as const).toSorted((a, b) =>
   `${a}/` < `${b}/` ? -1 : 1,
 );
@@ -163,15 +166,15 @@ export class StateTables {
 
   /** Removes an object. The cluster record is never removed, and history is only dropped by age. */
   delete(object: RecordObject): void {
-    const isLasting = object.kind === 'cluster' || object.kind === 'event' || object.kind === 'request';
-    assert(!isLasting, `a record of kind ${object.kind} is never deleted`);
+    const isPermanent = object.kind === 'cluster' || object.kind === 'event' || object.kind === 'request';
+    assert(!isPermanent, `a record of kind ${object.kind} is never deleted`);
     switch (object.kind) {
       case 'address':
         this.addresses.deleteReleased(object);
         return;
       case 'host':
         this.hosts.delete(object);
-        this.#moveHost(object.id, '');
+        this.#setHostZone(object.id, '');
         return;
       case 'network':
         this.#named.network.delete(object);
@@ -212,14 +215,15 @@ export class StateTables {
   #putHost(host: Host): void {
     const before = this.hosts.put(host);
     const zone = hostZone(host);
-    if (before === undefined || hostZone(before) !== zone) this.#moveHost(host.id, zone);
+    if (before === undefined || hostZone(before) !== zone) this.#setHostZone(host.id, zone);
   }
 
-  #moveHost(id: number, zone: string): void {
+  #setHostZone(id: number, zone: string): void {
     this.indexes.moveHost(id, zone, [...this.vmsOnHost(id), ...this.vmsMovingTo(id)]);
   }
 }
 
+/** Adds an object to the table of its kind. The type parameter lets the compiler match the two. */
 function putNamed<K extends NamedKind>(tables: NamedTables, kind: K, object: Subjects[K]): void {
   tables[kind].put(object);
 }

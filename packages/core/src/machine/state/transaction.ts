@@ -26,7 +26,10 @@ export function clip(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, max - 3)}...`;
 }
 
-/** Changes that can still be rolled back. */
+/**
+ * Changes that can still be rolled back: the undo log of {@link Transaction.allOrNothing}, and the events that it holds
+ * back.
+ */
 interface Attempt {
   readonly steps: { readonly before: RecordObject | undefined; readonly after?: RecordObject }[];
   readonly events: ClusterEvent[];
@@ -38,7 +41,7 @@ export class Transaction {
   readonly index: number;
   /** Wall clock of the request, for display and token expiry. */
   readonly atMs: number;
-  /** The requester. Undefined when a host acts on its own. */
+  /** The requester, with the host that took the request and its permit. Undefined when a host acts on its own. */
   readonly by: Stamp | undefined;
   /** How many volume numbers the new VMs of this entry have used. */
   newVolumes = 0;
@@ -48,7 +51,7 @@ export class Transaction {
   readonly #objects = new Map<string, ObjectChange>();
   /** The changed records that watchers are not told about, in the order of their changes. */
   #unwatched: ObjectRecordChange[] = [];
-  #events = 0;
+  #eventCount = 0;
   #attempt: Attempt | undefined;
 
   constructor(state: ClusterState, index: number, atMs: number, by?: Stamp) {
@@ -89,14 +92,14 @@ export class Transaction {
   }
 
   /**
-   * Records a change for the store and for watchers. `before` stays the object from before the entry's first change to
-   * it.
+   * Records a change for the store and for watchers. The first argument gives the key, and `object` is null for a
+   * deletion. The recorded `before` stays the object from before the entry's first change to it.
    */
-  #note(of: ClusterObject, name: string, object: ClusterObject | null, replaced?: Subject): void {
-    const key = recordKey(of);
+  #note(changed: ClusterObject, name: string, object: ClusterObject | null, replaced?: Subject): void {
+    const key = recordKey(changed);
     const earlier = this.#objects.get(key);
     const before = (earlier === undefined ? replaced : earlier.before) ?? null;
-    this.#objects.set(key, { index: this.index, kind: of.kind, name, object, before });
+    this.#objects.set(key, { index: this.index, kind: changed.kind, name, object, before });
   }
 
   /**
@@ -104,7 +107,7 @@ export class Transaction {
    * enclosing attempt. Its events reach the state only when the outermost attempt succeeds.
    */
   allOrNothing<Result extends { readonly ok: boolean }>(work: () => Result): Result {
-    const changes = this.#objects.size + this.#unwatched.length + this.#events;
+    const changes = this.#objects.size + this.#unwatched.length + this.#eventCount;
     assert(changes === 0, 'an attempt is the first work of its entry');
     const outer = this.#attempt;
     const attempt: Attempt = { steps: [], events: [] };
@@ -113,6 +116,7 @@ export class Transaction {
     this.#attempt = outer;
     if (result.ok) {
       if (outer === undefined) for (const event of attempt.events) this.#storeEvent(event);
+      // The enclosing attempt has no changes of its own yet, so it takes over these.
       else Object.assign(outer, attempt);
       return result;
     }
@@ -122,7 +126,7 @@ export class Transaction {
     }
     this.#unwatched = [];
     this.#objects.clear();
-    this.#events = 0;
+    this.#eventCount = 0;
     return result;
   }
 
@@ -168,12 +172,12 @@ export class Transaction {
       index: this.index,
       kind: 'event',
       message: clip(message, 1024),
-      ordinal: this.#events,
+      ordinal: this.#eventCount,
       reason: clip(reason, 64),
       severity,
       ...(this.by === undefined ? {} : { by: { principal: this.by.principal, host: this.by.host } }),
     });
-    this.#events += 1;
+    this.#eventCount += 1;
     if (this.#attempt === undefined) this.#storeEvent(event);
     else this.#attempt.events.push(event);
   }
@@ -191,9 +195,10 @@ export class Transaction {
   /** Stores the result of a request. The keys of the record and of its result must already be in canonical order. */
   request(request: RequestRecord): void {
     const { result } = request;
-    const kept = result.ok && result.values === undefined ? request : inOrder(request);
-    const evicted = this.state.put(kept);
-    this.#unwatched.push([recordKey(kept), kept]);
+    // Only `values` and errors can have nested keys that are out of order.
+    const canonicalRequest = result.ok && result.values === undefined ? request : inOrder(request);
+    const evicted = this.state.put(canonicalRequest);
+    this.#unwatched.push([recordKey(canonicalRequest), canonicalRequest]);
     if (evicted !== undefined) this.#unwatched.push([recordKey(evicted), null]);
   }
 

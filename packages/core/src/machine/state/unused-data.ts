@@ -33,7 +33,10 @@ export class UnusedData {
     this.#countsData = format >= 8;
   }
 
-  /** Adds or removes a volume that exists. */
+  /**
+   * Adds a volume that exists to the index, or removes it if `by` is -1. Its `place` is where it is, and `former` is
+   * where its old copy is after a move.
+   */
   count(volume: VmVolume | StoredVolume, by: 1 | -1): void {
     const { place, former } = volume;
     if (former !== undefined) this.#set(former.hostId, volume, 'oldCopy', by);

@@ -13,12 +13,12 @@ export const WORDING: Fields = new Set(['message', 'failure', 'whyCold', 'overQu
 const NONE: Fields = new Set();
 const ALL: Fields = { has: () => true };
 
-/** Inside each of these fields, the given set of names counts as wording instead. */
+/** Inside each of these fields, the given set of names counts as wording instead of {@link WORDING}. */
 export const WORDING_INSIDE: ReadonlyMap<string, Fields> = new Map<string, Fields>([
   // The result of a request.
   ['result', new Set(['message', 'reason', 'notes'])],
   ['details', ALL],
-  // Users choose the keys.
+  // Users choose the keys in these, so a key such as `message` is no wording there.
   ['annotations', NONE],
   ['labels', NONE],
   ['ownLabels', NONE],

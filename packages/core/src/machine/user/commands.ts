@@ -1,4 +1,7 @@
-/** Commands about users, keys and policies. */
+/**
+ * Schemas of the log's commands about users, API keys and policies. A key is an invitation, a login, or a machine key
+ * for a program. Only the hash of its secret enters the log.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { grantSchema } from '../../model/user/role.ts';
@@ -13,10 +16,10 @@ import { hostId } from '../command-fields.ts';
 
 const name = userNameSchema;
 const secretHash = secretHashSchema;
-/** Counts from the time in the proposal. */
+/** The lifetime of a key. It counts from the time in the proposal. */
 const ttlSeconds = z.int().min(1);
 
-/** Commands about users, keys and policies. */
+/** One schema for each command type. */
 export const USER_COMMANDS = [
   z.strictObject({ type: z.literal('userCreate'), name }),
   /** Creates the user if necessary, adds the grant, and stores an invitation. */
@@ -30,16 +33,19 @@ export const USER_COMMANDS = [
   z.strictObject({ type: z.literal('keyCreate'), name: nameSchema, grant: grantSchema, secretHash, ttlSeconds }),
   /** Stores an invitation for the user of the requesting login. */
   z.strictObject({ type: z.literal('keyInvite'), secretHash, ttlSeconds }),
-  /** Uses up an invitation. It can be repeated with the same hash. */
+  /** Uses up an invitation, and creates a login. It can be repeated with the same hash. */
   z.strictObject({ type: z.literal('keyLogin'), invitation: keyIdSchema, secretHash, device: deviceSchema.optional() }),
   z.strictObject({ type: z.literal('keyRevoke'), id: keyIdSchema }),
   /** A host has accepted the key. This renews a login. */
   z.strictObject({ type: z.literal('keyUsed'), id: keyIdSchema, hostId }),
-  /** The proposing host has validated the text. */
+  /** Stores a policy. The proposing host has validated the text, with the Cedar version `language`. */
   z.strictObject({ type: z.literal('policySet'), name: nameSchema, text: policyTextSchema, language: z.int() }),
   z.strictObject({ type: z.literal('policyDelete'), name: nameSchema }),
 ] as const;
 
-type Any = z.infer<(typeof USER_COMMANDS)[number]>;
+type AnyUserCommand = z.infer<(typeof USER_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type UserCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type UserCommand<T extends AnyUserCommand['type'] = AnyUserCommand['type']> = Extract<
+  AnyUserCommand,
+  { type: T }
+>;

@@ -7,11 +7,16 @@ import { no, notFound, type Verdict } from '../verdict.ts';
 
 /** Refuses if the requester lacks one of these grants. Nobody may give or take away more rights than they have. */
 export function escalationRefusal({ state, by }: Transaction, grants: readonly Grant[]): Verdict | undefined {
+  // A request without `checkedAt` came through the socket or from a host, and needs no permission.
   if (by?.checkedAt === undefined) return undefined;
-  const ofUser = state.table('user').get(by.user)?.grants;
-  const ofKey = state.table('key').get(by.key)?.grant;
-  const limits = [...(ofUser === undefined ? [] : [ofUser]), ...(ofKey === undefined ? [] : [[ofKey]])];
-  const missing = grants.find((grant) => limits.length === 0 || limits.some((held) => !covers(held, grant)));
+  const userGrants = state.table('user').get(by.user)?.grants;
+  const keyGrant = state.table('key').get(by.key)?.grant;
+  // The user and the key must each cover a grant. A requester with neither has no rights.
+  const grantSets = [
+    ...(userGrants === undefined ? [] : [userGrants]),
+    ...(keyGrant === undefined ? [] : [[keyGrant]]),
+  ];
+  const missing = grants.find((grant) => grantSets.length === 0 || grantSets.some((held) => !covers(held, grant)));
   if (missing === undefined) return undefined;
   const message = `${by.principal} does not have the role ${grantText(missing)}, and so cannot give or take it: ask an admin`;
   return no(ERROR_CODES.forbidden, message, { ...missing });

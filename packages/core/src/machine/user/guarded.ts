@@ -2,11 +2,11 @@
 import type { ClusterState } from '../state/state.ts';
 
 /** A cluster with an object of one of these kinds has something to protect. */
-const GUARDING = ['user', 'key', 'secret'] as const;
+const PROTECTED_KINDS = ['user', 'key', 'secret'] as const;
 
 /** Whether the cluster has something to protect. */
 export function isGuarded(state: ClusterState): boolean {
-  return GUARDING.some((kind) => state.table(kind).size > 0);
+  return PROTECTED_KINDS.some((kind) => state.table(kind).size > 0);
 }
 
 /**

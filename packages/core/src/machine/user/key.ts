@@ -1,4 +1,7 @@
-/** Keys: invitations, logins, and keys of machines. */
+/**
+ * Applies the commands about API keys. A key is an invitation, a login, or a machine key for a program. Its `hostIds`
+ * are the hosts that have seen it, in case one of them turns out to be compromised.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { SOCKET_PRINCIPAL } from '../../model/user/actor.ts';
 import { grantText } from '../../model/user/role.ts';
@@ -20,7 +23,7 @@ import type { UserCommand } from './commands.ts';
 import { cannotGive } from './grants.ts';
 
 /** Time in ms for which an expired key stays in the list, so that people can see why a job has stopped. */
-const KEPT_MS = 30 * DAY_MS;
+const EXPIRED_KEPT_MS = 30 * DAY_MS;
 
 /** The machine key with this name, or with this `PROJECT.NAME`. The cost grows with the number of keys. */
 export function machineKey(state: ClusterState, name: string): Key | undefined {
@@ -31,19 +34,19 @@ export function machineKey(state: ClusterState, name: string): Key | undefined {
 }
 
 function isLongExpired(tx: Transaction, key: Key): boolean {
-  return key.expiresAtMs + KEPT_MS < tx.atMs;
+  return key.expiresAtMs + EXPIRED_KEPT_MS < tx.atMs;
 }
 
 /** Why a key cannot be added; undefined when it can. */
-export function cannotAddKey(tx: Transaction, secretHash: string, user: string | undefined): Verdict | undefined {
+export function addKeyRefusal(tx: Transaction, secretHash: string, user: string | undefined): Verdict | undefined {
   const keys = tx.state.table('key');
   if (keys.get(keyIdOf(secretHash)) !== undefined) {
     return no(ERROR_CODES.conflict, 'a key with this secret exists already: use a new secret');
   }
-  const kept = [...keys.all()].filter((key) => !isLongExpired(tx, key));
+  const remaining = [...keys.all()].filter((key) => !isLongExpired(tx, key));
   const wayOut = 'revoke one with `n3xctl key revoke`';
-  if (kept.length >= KEYS_MAX) return no(ERROR_CODES.refused, `the cluster has ${KEYS_MAX} keys: ${wayOut}`);
-  if (user === undefined || kept.filter((key) => key.user === user).length < USER_KEYS_MAX) return undefined;
+  if (remaining.length >= KEYS_MAX) return no(ERROR_CODES.refused, `the cluster has ${KEYS_MAX} keys: ${wayOut}`);
+  if (user === undefined || remaining.filter((key) => key.user === user).length < USER_KEYS_MAX) return undefined;
   return no(ERROR_CODES.refused, `user ${user} has ${USER_KEYS_MAX} keys, which is the limit: ${wayOut}`);
 }
 
@@ -69,7 +72,7 @@ export function addKey(
   });
 }
 
-function nameTaken(tx: Transaction, name: string, { user, grant }: Key): Verdict {
+function nameTakenRefusal(tx: Transaction, name: string, { user, grant }: Key): Verdict {
   const where = grant?.project !== undefined ? ` in project ${grant.project}` : '';
   const message =
     tx.by?.user !== undefined && tx.by.user !== user
@@ -91,16 +94,17 @@ export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'
       'a machine key cannot create keys, because they could outlive it: log in as a user',
     );
   }
-  const refusal = cannotGive(tx, grant) ?? cannotAddKey(tx, secretHash, user);
+  const refusal = cannotGive(tx, grant) ?? addKeyRefusal(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
-  const full = inForce(tx.state, 6) ? fullKeyName(command) : name;
-  const former = machineKey(tx.state, full);
-  if (former !== undefined && former.expiresAtMs > tx.atMs) return nameTaken(tx, name, former);
-  const unique = former?.name ?? (machineKey(tx.state, name) === undefined ? name : full);
+  const fullName = inForce(tx.state, 6) ? fullKeyName(command) : name;
+  const former = machineKey(tx.state, fullName);
+  if (former !== undefined && former.expiresAtMs > tx.atMs) return nameTakenRefusal(tx, name, former);
+  // Reuse the name of the expired key. Otherwise take the short name if it is free.
+  const storedName = former?.name ?? (machineKey(tx.state, name) === undefined ? name : fullName);
   if (former !== undefined) tx.delete(former);
   const owner = user === undefined ? {} : { user };
-  const { id } = addKey(tx, { type: 'machine', name: unique, grant, secretHash, ...owner }, ttlSeconds * 1000);
-  tx.event({ kind: 'key', name: id }, 'Created', `${unique}, as ${grantText(grant)}`);
+  const { id } = addKey(tx, { type: 'machine', name: storedName, grant, secretHash, ...owner }, ttlSeconds * 1000);
+  tx.event({ kind: 'key', name: id }, 'Created', `${storedName}, as ${grantText(grant)}`);
   return done();
 }
 
@@ -117,7 +121,7 @@ export function applyKeyInvite(tx: Transaction, { secretHash, ttlSeconds }: User
     );
   }
   const { user, id: madeWith, hostIds } = login;
-  const refusal = cannotAddKey(tx, secretHash, user);
+  const refusal = addKeyRefusal(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
   // The invitation inherits the login's `hostIds`, because each host that has seen the login could have sent this
   // request.
@@ -126,7 +130,9 @@ export function applyKeyInvite(tx: Transaction, { secretHash, ttlSeconds }: User
   return done();
 }
 
-/** `keyLogin`. */
+/**
+ * Applies `keyLogin`: uses up an invitation, and creates a login. The invitation's `usedFor` is the id of that login.
+ */
 export function applyKeyLogin(tx: Transaction, command: UserCommand<'keyLogin'>): Verdict {
   const { secretHash, device } = command;
   const invitation = tx.state.table('key').get(command.invitation);
@@ -139,7 +145,7 @@ export function applyKeyLogin(tx: Transaction, command: UserCommand<'keyLogin'>)
     const message = `the invitation was used already, for key ${usedFor}: ask for a new one. If that was not you, have the key revoked`;
     return no(ERROR_CODES.tokenUsed, message, { key: usedFor });
   }
-  const refusal = cannotAddKey(tx, secretHash, user);
+  const refusal = addKeyRefusal(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
   const id = keyIdOf(secretHash);
   tx.put({ ...invitation, usedFor: id, usedAtMs: tx.atMs });
@@ -149,7 +155,10 @@ export function applyKeyLogin(tx: Transaction, command: UserCommand<'keyLogin'>)
   return done();
 }
 
-/** Deletes a key, and the invitations that it may have made. */
+/**
+ * Deletes a key, and the invitations that it may have made. An invitation's `madeWith` is the id of the key that made
+ * it, and its `maker` is the user or principal.
+ */
 export function revokeKey(tx: Transaction, key: Key, why: string): void {
   const keys = tx.state.table('key');
   if (keys.get(key.id) === undefined) return;
@@ -170,7 +179,7 @@ export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>
   return done();
 }
 
-/** `keyUsed`. An expired login stays expired. */
+/** Applies `keyUsed`: records that a host has seen the key, and renews a login. An expired key stays expired. */
 export function applyKeyUsed(tx: Transaction, { id, hostId }: UserCommand<'keyUsed'>): Verdict {
   const key = tx.state.table('key').get(id);
   if (key === undefined || key.expiresAtMs <= tx.atMs) return unchanged();

@@ -10,17 +10,19 @@ import type { ClusterState } from '../state/state.ts';
  * Matches a comment or a string literal. The first group is set if the literal is the id of an entity that is not named
  * after a VM.
  */
-const TOKEN = /\/\/[^\r\n]*|(\b(?:User|Key|Role|Action|Project|Host|Network)::)?"((?:[^"\\]|\\.)*)"/gs;
+const COMMENT_OR_LITERAL = /\/\/[^\r\n]*|(\b(?:User|Key|Role|Action|Project|Host|Network)::)?"((?:[^"\\]|\\.)*)"/gs;
 
 /**
  * Returns the string literals of a policy, with hexadecimal and Unicode escapes decoded. Other escapes stand for
  * characters that no name contains.
  */
 function stringLiteralsOf(policy: string): string[] {
-  const decoded = (_: string, short?: string, long?: string): string =>
+  const decodeEscape = (_: string, short?: string, long?: string): string =>
     String.fromCharCode(Number.parseInt(short ?? long?.replaceAll('_', '') ?? '', 16));
-  return [...policy.matchAll(TOKEN)].flatMap(([, other, text]) =>
-    other !== undefined || text === undefined ? [] : text.replace(/\\x([\da-f]{2})|\\u\{([\da-f_]+)\}/gi, decoded),
+  return [...policy.matchAll(COMMENT_OR_LITERAL)].flatMap(([, entityType, text]) =>
+    entityType !== undefined || text === undefined
+      ? []
+      : text.replace(/\\x([\da-f]{2})|\\u\{([\da-f_]+)\}/gi, decodeEscape),
   );
 }
 
@@ -29,11 +31,11 @@ function stringLiteralsOf(policy: string): string[] {
  * end, sorted. A star stands for any characters.
  */
 function positionsAfter(pattern: string, text: string): number[] {
-  const withSkips = (at: number): number[] => (pattern[at] === '*' ? [at, at + 1] : [at]);
-  let positions = withSkips(0);
+  const withStarSkipped = (at: number): number[] => (pattern[at] === '*' ? [at, at + 1] : [at]);
+  let positions = withStarSkipped(0);
   for (const letter of text) {
     const next = positions.flatMap((at) => (pattern[at] === '*' ? at : pattern[at] === letter ? at + 1 : []));
-    positions = [...new Set(next.flatMap(withSkips))];
+    positions = [...new Set(next.flatMap(withStarSkipped))];
   }
   return positions.sort((a, b) => a - b);
 }
@@ -43,13 +45,15 @@ export function tellsApart(policy: string, from: string, to: string, volumes: re
   return stringLiteralsOf(policy).some((text) => {
     const pattern = text.replace(/\*+/g, '*');
     const matches = (name: string): boolean => positionsAfter(pattern, name).includes(pattern.length);
+    // Any name that starts with `VM.` is treated alike if the pattern is at the same positions after both prefixes.
     if (positionsAfter(pattern, `${from}.`).join() !== positionsAfter(pattern, `${to}.`).join()) return true;
+    // The VM's own name and the names `VM-VOLUME` must match alike too.
     return ['', ...volumes.map((volume) => `-${volume}`)].some((end) => matches(from + end) !== matches(to + end));
   });
 }
 
 /** Returns the names of the policies that may decide differently about a VM or its data once it is renamed to `to`. */
-export function policiesNaming(state: ClusterState, from: string, to: string): string[] {
+export function policiesAffectedByRename(state: ClusterState, from: string, to: string): string[] {
   const detached = [...state.table('volume').all()].filter(({ formerVm }) => formerVm === from);
   const volumes = [...(state.vm(from)?.volumes ?? []), ...detached].map(({ name }) => name);
   return [...state.table('policy').all()].flatMap(({ name, text }) =>

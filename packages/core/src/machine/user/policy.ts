@@ -1,4 +1,4 @@
-/** Policies. The state machine stores their text and never parses it. */
+/** Applies the commands that set and delete Cedar policies. The state machine stores their text and never parses it. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { POLICIES_MAX, type Policy } from '../../model/user/user.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -6,14 +6,15 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
 import { accessChanged } from './grants.ts';
 
-/** The version of the Cedar language that is assumed for hosts that report none. */
+/** The version of the Cedar language that is assumed for hosts that report none. 405 means 4.5. */
 const FIRST_LANGUAGE = 405;
 
 /** `policySet`. Refused until all hosts support the policy's version of Cedar. */
 export function applyPolicySet(tx: Transaction, { name, text, language }: UserCommand<'policySet'>): Verdict {
   const policies = tx.state.table('policy');
-  const known = policies.get(name);
-  if (known?.text === text) return unchanged();
+  const existing = policies.get(name);
+  if (existing?.text === text) return unchanged();
+  // A host whose membership is `lost` was left out when the cluster was recovered or restored.
   const hosts = [...tx.state.hosts()]
     .filter(({ facts, membership }) => membership !== 'lost' && (facts?.policyLanguage ?? FIRST_LANGUAGE) < language)
     .map((host) => host.name)
@@ -22,13 +23,13 @@ export function applyPolicySet(tx: Transaction, { name, text, language }: UserCo
     const message = `policy ${name} was validated with a newer Cedar than some hosts have: install this n3x version on ${hosts.join(', ')} first`;
     return no(ERROR_CODES.version, message, { hosts });
   }
-  if (known === undefined && policies.size >= POLICIES_MAX) {
+  if (existing === undefined && policies.size >= POLICIES_MAX) {
     return no(ERROR_CODES.refused, `the cluster has ${POLICIES_MAX} policies, which is its limit: delete one first`);
   }
-  const createdAtMs = known?.createdAtMs ?? tx.atMs;
+  const createdAtMs = existing?.createdAtMs ?? tx.atMs;
   tx.put<Policy>({ kind: 'policy', name, text, language, createdAtMs, modifiedIndex: tx.index });
   accessChanged(tx);
-  tx.event({ kind: 'policy', name }, known === undefined ? 'Created' : 'Changed', 'in force');
+  tx.event({ kind: 'policy', name }, existing === undefined ? 'Created' : 'Changed', 'in force');
   return done();
 }
 

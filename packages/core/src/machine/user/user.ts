@@ -1,4 +1,4 @@
-/** Users and their grants. */
+/** Applies the commands that create, invite, disable and delete users, and that give and revoke their grants. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { covers, type Grant, grantText } from '../../model/user/role.ts';
 import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user/user.ts';
@@ -6,13 +6,13 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
 import { cannotGive, escalationRefusal } from './grants.ts';
-import { addKey, cannotAddKey } from './key.ts';
+import { addKey, addKeyRefusal } from './key.ts';
 
 function unknownUser(name: string): Verdict {
   return notFound('user', name, `\`n3xctl user invite ${name}\` creates the user`);
 }
 
-function isSame(a: Grant, b: Grant): boolean {
+function isSameGrant(a: Grant, b: Grant): boolean {
   return a.role === b.role && a.project === b.project;
 }
 
@@ -20,7 +20,10 @@ function isAdmin({ disabled, grants }: User): boolean {
   return !disabled && covers(grants, { role: 'admin' });
 }
 
-/** Refuses to remove the last admin, unless the request comes from the socket. Nobody else could undo that. */
+/**
+ * Refuses to remove the last admin, because nobody else could undo that. A request from the socket, which has no
+ * `checkedAt`, may do it.
+ */
 function lastAdminRefusal(tx: Transaction, user: User): Verdict | undefined {
   if (tx.by?.checkedAt === undefined || !isAdmin(user)) return undefined;
   for (const other of tx.state.table('user').all()) if (other.name !== user.name && isAdmin(other)) return undefined;
@@ -35,11 +38,11 @@ function tooManyUsers({ state }: Transaction): Verdict | undefined {
 
 function tooManyGrants(user: User | undefined, grant: Grant): Verdict | undefined {
   if (user === undefined || user.grants.length < GRANTS_MAX) return undefined;
-  if (user.grants.some((one) => isSame(one, grant))) return undefined;
+  if (user.grants.some((one) => isSameGrant(one, grant))) return undefined;
   return no(ERROR_CODES.refused, `user ${user.name} has ${GRANTS_MAX} grants, which is the limit: revoke one first`);
 }
 
-function create(tx: Transaction, name: string): User {
+function createUser(tx: Transaction, name: string): User {
   tx.event({ kind: 'user', name }, 'Created', 'created');
   return tx.put<User>({
     kind: 'user',
@@ -52,7 +55,7 @@ function create(tx: Transaction, name: string): User {
 }
 
 function addGrant(tx: Transaction, user: User, grant: Grant): Verdict {
-  if (user.grants.some((one) => isSame(one, grant))) return unchanged();
+  if (user.grants.some((one) => isSameGrant(one, grant))) return unchanged();
   tx.put({ ...user, grants: [...user.grants, grant] });
   tx.event({ kind: 'user', name: user.name }, 'Granted', grantText(grant));
   return done();
@@ -69,30 +72,30 @@ export function applyUserCreate(tx: Transaction, { name }: UserCommand<'userCrea
   if (tx.state.table('user').get(name) !== undefined) return unchanged();
   const refusal = tooManyUsers(tx);
   if (refusal !== undefined) return refusal;
-  create(tx, name);
+  createUser(tx, name);
   return done();
 }
 
 /** `userInvite`. An invitation gives all rights of the user, so the requester must have them too. */
 export function applyUserInvite(tx: Transaction, command: UserCommand<'userInvite'>): Verdict {
   const { name, grant, secretHash, ttlSeconds } = command;
-  const known = tx.state.table('user').get(name);
-  if (known?.disabled === true) {
+  const existing = tx.state.table('user').get(name);
+  if (existing?.disabled === true) {
     return no(ERROR_CODES.refused, `user ${name} is disabled: run \`n3xctl user enable ${name}\` first`, { name });
   }
   const refusal =
-    (known === undefined ? tooManyUsers(tx) : escalationRefusal(tx, known.grants)) ??
-    (grant === undefined ? undefined : (cannotGive(tx, grant) ?? tooManyGrants(known, grant))) ??
-    cannotAddKey(tx, secretHash, name);
+    (existing === undefined ? tooManyUsers(tx) : escalationRefusal(tx, existing.grants)) ??
+    (grant === undefined ? undefined : (cannotGive(tx, grant) ?? tooManyGrants(existing, grant))) ??
+    addKeyRefusal(tx, secretHash, name);
   if (refusal !== undefined) return refusal;
-  const user = known ?? create(tx, name);
+  const user = existing ?? createUser(tx, name);
   if (grant !== undefined) addGrant(tx, user, grant);
   addKey(tx, { type: 'invitation', secretHash, user: name }, ttlSeconds * 1000);
   tx.event({ kind: 'user', name }, 'Invited', `with invitation ${keyIdOf(secretHash)}`);
   return done();
 }
 
-/** `userSet`. */
+/** Applies `userSet`, which disables or enables a user. */
 export function applyUserSet(tx: Transaction, { name, disabled }: UserCommand<'userSet'>): Verdict {
   const user = tx.state.table('user').get(name);
   if (user === undefined) return unknownUser(name);
@@ -132,13 +135,14 @@ export function applyUserRevoke(tx: Transaction, { name, grant }: UserCommand<'u
   if (user === undefined) return unknownUser(name);
   const refusal = escalationRefusal(tx, [grant]) ?? (grant.role === 'admin' ? lastAdminRefusal(tx, user) : undefined);
   if (refusal !== undefined) return refusal;
-  const grants = user.grants.filter((one) => !isSame(one, grant));
+  const grants = user.grants.filter((one) => !isSameGrant(one, grant));
   if (grants.length === user.grants.length) {
-    const meant = grants.find(
+    // The user lacks exactly this grant. Look for one that includes it, or for the same role in a project.
+    const relatedGrant = grants.find(
       (one) => covers([one], grant) || (grant.project === undefined && one.role === grant.role),
     );
-    if (meant === undefined) return cannotGive(tx, grant) ?? unchanged();
-    const message = `user ${name} is not ${grantText(grant)}, but ${grantText(meant)}: revoke that grant instead`;
+    if (relatedGrant === undefined) return cannotGive(tx, grant) ?? unchanged();
+    const message = `user ${name} is not ${grantText(grant)}, but ${grantText(relatedGrant)}: revoke that grant instead`;
     return no(ERROR_CODES.conflict, message, { name });
   }
   tx.put({ ...user, grants });

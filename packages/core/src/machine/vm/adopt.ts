@@ -10,13 +10,13 @@ import { UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
 import { declaredVolumes } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
-import { takeAddresses } from '../network/address-allocation.ts';
+import { applyAddressDraft } from '../network/address-allocation.ts';
 import { decision, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { releaseDeclared } from '../volume/transfer.ts';
-import { settleVolumes } from '../volume/volumes.ts';
+import { placeVolumes } from '../volume/volumes.ts';
 import type { VmCommand } from './commands.ts';
 import { draftVm, keepingVolumes } from './vm.ts';
 
@@ -25,27 +25,33 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   const { name, hostId } = command;
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), '`n3xctl host list` shows those that do');
-  const there = tx.state.vm(name);
-  // A repeated request, because the host has not taken the VM over yet.
-  if (there !== undefined && there.adoptedAt === there.assignment?.epoch && there.assignment?.hostId === hostId) {
-    if (!there.deleting) return unchanged({ hostId, epoch: there.assignment.epoch });
+  const existing = tx.state.vm(name);
+  // This is a repeated request: the VM was adopted on this host, and has had no other assignment since.
+  if (
+    existing !== undefined &&
+    existing.adoptedAt === existing.assignment?.epoch &&
+    existing.assignment?.hostId === hostId
+  ) {
+    if (!existing.deleting) return unchanged({ hostId, epoch: existing.assignment.epoch });
   }
-  if (there !== undefined) {
+  if (existing !== undefined) {
     const message = `a VM ${name} exists already: the one on ${host.name} cannot be adopted under the same name. It keeps running unchanged`;
     return no(ERROR_CODES.conflict, message, { name, host: host.name });
   }
   const draft = draftVm(tx.state, cluster, command, tx);
   if (draft.type === 'refused') return draft.verdict;
+  // The draft type `there` means that the VM already exists with this spec.
   if (draft.type === 'there') return unchanged();
   // Ignores the misfit `taken`: the existing microVM of the same name is the one to adopt.
-  const against = misfits(draft.vm, host, tx.state.indexes).filter(({ rule }) => rule !== 'taken');
-  const refusal = unfit(draft.vm, host, against, 'It keeps running there, unmanaged');
+  const brokenRules = misfits(draft.vm, host, tx.state.indexes).filter(({ rule }) => rule !== 'taken');
+  const refusal = unfit(draft.vm, host, brokenRules, 'It keeps running there, unmanaged');
   if (refusal !== undefined) return refusal;
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
-  takeAddresses(tx, draft.addresses);
+  applyAddressDraft(tx, draft.addresses);
   const message = `was on ${host.name} before; its host takes it over`;
   for (const volume of draft.taken) tx.delete(volume);
-  const settled = settleVolumes(tx, { ...draft.vm, ...(draft.vm.dataPlaces && { dataPlaces: [UNKNOWN_PLACE] }) }, host);
+  // n3x does not know where an adopted guest keeps its data.
+  const settled = placeVolumes(tx, { ...draft.vm, ...(draft.vm.dataPlaces && { dataPlaces: [UNKNOWN_PLACE] }) }, host);
   const recorded = decision(tx, { maker: 'adoption' }, { hostId });
   const vm = { ...settled, assignment: { hostId, epoch: tx.index }, adoptedAt: tx.index, decision: recorded };
   const phase = command.power === 'running' ? 'starting' : 'stopped';
@@ -55,9 +61,9 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
 }
 
 /**
- * `vmRelease`. The host removes the marks of n3x and leaves everything else as it is. Then the record is deleted. For a
- * VM with declared volumes, the command only starts the transfer that the result's `transfer` names, and must be
- * repeated once that has ended.
+ * Applies `vmRelease`, which hands a VM back to its host. The host removes the marks of n3x and leaves everything else
+ * as it is. Then the record is deleted. For a VM with declared volumes (those that its own Nix code defines), the
+ * command only starts the transfer that the result's `transfer` names, and must be repeated once that has ended.
  */
 export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>): Verdict {
   const { name, ifModifiedIndex } = command;
@@ -67,8 +73,8 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
     if (vm.releasing === true) return unchanged();
     return no(ERROR_CODES.conflict, `VM ${name} is being deleted: it cannot be handed back any more`, { name });
   }
-  const late = overtaken('VM', vm, ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   if (isArriving(vm) || vm.moving !== undefined) {
     const message = `VM ${name} is moving to another host: hand it back once it is there`;
     return no(ERROR_CODES.refused, message, { name });

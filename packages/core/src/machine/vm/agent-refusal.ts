@@ -5,8 +5,8 @@ import type { Vm } from '../../model/vm/vm.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /**
- * Refuses an `agent` probe for a guest that has no guest agent. In the first hardware revision, a generated guest has
- * one only if it has mounted volumes, or if a module adds one.
+ * Refuses an `agent` probe for a guest that has no guest agent. In the first revision of the virtual hardware
+ * (`--hardware`), a generated guest has one only if it has mounted volumes, or if a module adds one.
  */
 export function agentRefusal(vm: Pick<Vm, 'name' | 'spec' | 'hardware'>): Verdict | undefined {
   const { source, readiness, health } = vm.spec;

@@ -1,7 +1,7 @@
 /**
  * Allocates what must not collide between VMs on any host: vsock CID, MACs, interface names and host ports. All but the
- * ports are derived from one number, the slot. It is the VM's ordinal modulo 2^24; slots of existing VMs are skipped,
- * so that this still works after sixteen million VMs.
+ * ports are derived from one number, the slot. It is the VM's ordinal, a counter of the cluster, modulo 2^24. Slots of
+ * existing VMs are skipped, so that this still works after sixteen million VMs.
  */
 
 import type { InterfacePairs } from '../../model/network/interface-pairs.ts';
@@ -36,6 +36,10 @@ function mac(slot: number, position: number): string {
   return OWN_MAC_PREFIX + bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
 }
 
+/**
+ * The first automatic port that is neither in use nor `reserved`. The search begins at the offset `start`, and wraps
+ * around.
+ */
 function freePort(state: ClusterState, start: number, reserved: ReadonlySet<number>): number | undefined {
   const [first, last] = AUTO_PORTS;
   const count = last - first + 1;
@@ -53,18 +57,18 @@ function hostPortsFor(
   state: ClusterState,
   slot: number,
   forwards: readonly Forward[],
-  kept: (forward: Forward) => number | undefined = () => undefined,
+  previousPort: (forward: Forward) => number | undefined = () => undefined,
 ): { readonly ports: number[] } | { readonly message: string } {
-  const mine = new Set(forwards.flatMap((forward) => forward.hostPort ?? kept(forward) ?? []));
+  const ownPorts = new Set(forwards.flatMap((forward) => forward.hostPort ?? previousPort(forward) ?? []));
   const ports: number[] = [];
   for (const forward of forwards) {
-    const port = forward.hostPort ?? kept(forward) ?? freePort(state, slot, mine);
+    const port = forward.hostPort ?? previousPort(forward) ?? freePort(state, slot, ownPorts);
     if (port === undefined) {
       return {
         message: `every host port from ${AUTO_PORTS[0]} to ${AUTO_PORTS[1]} is allocated: name a host port for guest port ${forward.guestPort}, or delete VMs that forward ports`,
       };
     }
-    mine.add(port);
+    ownPorts.add(port);
     ports.push(port);
   }
   return { ports };
@@ -74,7 +78,7 @@ function hostPortsFor(
  * Returns the VM's host ports, with each automatic port that is in `used` replaced by a free one. Undefined when no
  * port is free.
  */
-export function otherPorts(
+export function replaceUsedPorts(
   state: ClusterState,
   { spec, allocation }: Pick<Vm, 'spec' | 'allocation'>,
   used: ReadonlySet<number>,
@@ -101,8 +105,8 @@ function interfacesAndForwards({ source }: VmSpec): { interfaces: readonly Inter
  * Returns the name of an interface on the host. Taps that n3x connects to a network get a different prefix, so that the
  * host's network managers can be told to ignore them.
  */
-function interfaceName(state: ClusterState, slot: number, one: Interface, position: number): string {
-  const network = one.type === 'tap' && one.network !== undefined && state.table('network').get(one.network);
+function interfaceName(state: ClusterState, slot: number, nic: Interface, position: number): string {
+  const network = nic.type === 'tap' && nic.network !== undefined && state.table('network').get(nic.network);
   const isLinked = network !== false && network?.spec.link !== undefined;
   return `${isLinked ? 'n3-t' : 'n3x'}${slot.toString(36)}x${position}`;
 }
@@ -117,15 +121,15 @@ function macsFor(
   interfaces: readonly Interface[],
   kept: readonly (string | undefined)[],
 ): string[] {
-  const own = (position: number) => mac(slot ^ (state.cluster?.macMask ?? 0), position);
+  const derivedMac = (position: number) => mac(slot ^ (state.cluster?.macMask ?? 0), position);
   const taken = new Set(kept);
   return interfaces.map((one, position) => {
     const known = one.mac ?? kept[position];
     if (known !== undefined) return known;
     let number = position;
-    while (taken.has(own(number))) number = (number + 1) % INTERFACES_MAX;
-    taken.add(own(number));
-    return own(number);
+    while (taken.has(derivedMac(number))) number = (number + 1) % INTERFACES_MAX;
+    taken.add(derivedMac(number));
+    return derivedMac(number);
   });
 }
 
@@ -144,7 +148,10 @@ function allocationOf(
   };
 }
 
-/** The allocation of a VM after its spec has changed, without its addresses. As much as possible stays the same. */
+/**
+ * The allocation of a VM after its spec has changed, without its addresses. As much as possible stays the same. `pairs`
+ * gives the old position of each interface.
+ */
 export function reallocate(
   state: ClusterState,
   vm: Vm,
@@ -154,18 +161,19 @@ export function reallocate(
   const slot = vmSlot(vm);
   const { interfaces, forwards } = interfacesAndForwards(spec);
   const before = interfacesAndForwards(vm.spec).forwards;
-  const left = before.map((forward, at) => ({ forward, port: vm.allocation.hostPorts[at] }));
+  const unmatched = before.map((forward, at) => ({ forward, port: vm.allocation.hostPorts[at] }));
   const kept = new Map<Forward, number>();
+  // A forward keeps the automatic host port of an old forward with the same protocol and guest port.
   for (const forward of forwards) {
-    const at = left.findIndex(
+    const at = unmatched.findIndex(
       ({ forward: { protocol, guestPort, hostPort } }) =>
         hostPort === undefined && protocol === forward.protocol && guestPort === forward.guestPort,
     );
-    const port = at < 0 ? undefined : left.splice(at, 1)[0]?.port;
+    const port = at < 0 ? undefined : unmatched.splice(at, 1)[0]?.port;
     if (port !== undefined) kept.set(forward, port);
   }
-  const given = hostPortsFor(state, slot, forwards, (forward) => kept.get(forward));
-  if ('message' in given) return { ok: false, message: given.message };
+  const assignedPorts = hostPortsFor(state, slot, forwards, (forward) => kept.get(forward));
+  if ('message' in assignedPorts) return { ok: false, message: assignedPorts.message };
   const { machineId } = vm.allocation;
   const old = interfacesAndForwards(vm.spec).interfaces;
   // A MAC that the user chose is not kept: it lasts only as long as the spec names it.
@@ -173,7 +181,7 @@ export function reallocate(
     from === undefined || (old[from]?.mac ?? interfaces[at]?.mac) !== undefined ? undefined : vm.allocation.macs[from],
   );
   const allocation = {
-    ...allocationOf(state, slot, interfaces, given.ports, keptMacs),
+    ...allocationOf(state, slot, interfaces, assignedPorts.ports, keptMacs),
     ...(machineId === undefined ? {} : { machineId }),
   };
   return { ok: true, allocation };
@@ -188,7 +196,11 @@ export function allocate(state: ClusterState, nextVmOrdinal: number, spec: VmSpe
   while (indexes.slotTaken(ordinal % SLOT_COUNT)) ordinal += 1;
   const slot = ordinal % SLOT_COUNT;
   const { interfaces, forwards } = interfacesAndForwards(spec);
-  const given = hostPortsFor(state, slot, forwards);
-  if ('message' in given) return { ok: false, message: given.message };
-  return { ok: true, nextVmOrdinal: ordinal + 1, allocation: allocationOf(state, slot, interfaces, given.ports) };
+  const assignedPorts = hostPortsFor(state, slot, forwards);
+  if ('message' in assignedPorts) return { ok: false, message: assignedPorts.message };
+  return {
+    ok: true,
+    nextVmOrdinal: ordinal + 1,
+    allocation: allocationOf(state, slot, interfaces, assignedPorts.ports),
+  };
 }

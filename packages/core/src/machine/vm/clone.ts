@@ -11,11 +11,11 @@ import { type Snapshot, snapshotId, snapshotIndex } from '../../model/snapshot/s
 import { clonedSpec, guestNotes } from '../../model/vm/clone-spec.ts';
 import { hardwareOf } from '../../model/vm/hardware-revision.ts';
 import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
-import { ownPins } from '../../model/vm/vm-pins.ts';
+import { pinsToKeep } from '../../model/vm/vm-pins.ts';
 import { dataPlacesText } from '../../model/volume/data-place-text.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
-import { DEFAULT_POOL, lineOf, madeAt, type VmVolume } from '../../model/volume/volume.ts';
+import { createdIndexOf, DEFAULT_POOL, lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -26,41 +26,42 @@ import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { unknownSnapshot } from '../snapshot/find.ts';
 import { requestSnapshot, snapshotProblem } from '../snapshot/request.ts';
 import { partOf, sourceProblem } from '../snapshot/restore.ts';
-import { putSpread } from '../snapshot/snapshot.ts';
+import { putWithTargets } from '../snapshot/snapshot.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';
 import type { VmCommand } from './commands.ts';
-import { type NamedDraft, sourceFor } from './new-name.ts';
+import { findSourceVm, type NamedDraft } from './new-name.ts';
 import { applyVmCreate, draftVm } from './vm.ts';
 
 type Clone = VmCommand<'vmClone'>;
 
 /** The data that a clone gets. */
-interface Data {
+interface CloneData {
   /** The id of the snapshot. Absent if the source has no data. */
   readonly snapshot?: string;
   /** Volumes of the source. `part` is the uid that the volume has in the snapshot. */
   readonly volumes: readonly (VmVolume & { readonly part: string })[];
+  /** Describes the volumes that the clone does not get. */
   readonly leftOut: readonly string[];
 }
 
 /** A clone that `apply` would create. Without `host`, the scheduler places it. */
 interface CloneDraft extends NamedDraft {
   readonly source: Vm;
-  readonly data: Data;
+  readonly data: CloneData;
   readonly host: Host | undefined;
 }
 
 /** Returns the data for a clone of the VM as it is now, or why no snapshot of it can be taken. */
-function presentData(state: ClusterState, vm: Vm, index: number): Data | string {
+function currentData(state: ClusterState, vm: Vm, index: number): CloneData | string {
   const volumes = vmVolumes(vm).map((volume) => ({ ...volume, part: volume.uid }));
   if (!volumes.some(({ created }) => created) && vm.foundVolumes === undefined) return { volumes, leftOut: [] };
   return snapshotProblem(state, { vm, purpose: 'clone' }) ?? { snapshot: snapshotId(index), volumes, leftOut: [] };
 }
 
 /** Returns the data for a clone from an existing snapshot, or why that snapshot cannot be used. */
-function earlierData(state: ClusterState, vm: Vm, snapshot: Snapshot): Data | string {
+function snapshotData(state: ClusterState, vm: Vm, snapshot: Snapshot): CloneData | string {
   const { id, name, parts } = snapshot;
   const volumes = vmVolumes(vm).flatMap((volume) => {
     const part = partOf(snapshot, volume);
@@ -70,7 +71,7 @@ function earlierData(state: ClusterState, vm: Vm, snapshot: Snapshot): Data | st
   const problem = sourceProblem(state, snapshot, vm.name);
   if (problem !== undefined) return `snapshot ${name} cannot be used, because ${problem}`;
   const lacking = vmVolumes(vm).filter((volume) => partOf(snapshot, volume) === undefined);
-  const older = lacking.find((volume) => madeAt(lineOf(volume)) < snapshotIndex(id));
+  const older = lacking.find((volume) => createdIndexOf(lineOf(volume)) < snapshotIndex(id));
   if (older !== undefined)
     return `snapshot ${name} lacks its volume ${older.name}: use a snapshot of all its volumes, or detach that one first`;
   const detached = parts.filter(({ uid }) => !volumes.some(({ part }) => part === uid));
@@ -97,22 +98,27 @@ function copyProblem(state: ClusterState, host: Host, volumes: readonly VmVolume
  * Returns the first host that fits the clone, or why none does. The host with the data comes first, because there
  * nothing has to cross the network.
  */
-function hostFor(state: ClusterState, vm: Vm, { snapshot, volumes }: Data, asked: Host | undefined): Host | string {
-  const isNear = ({ id }: Host): number => Number(id === volumes[0]?.place?.hostId);
-  const hosts = asked ? [asked] : [...state.hosts()].sort((a, b) => isNear(b) - isNear(a) || a.id - b.id);
+function hostFor(
+  state: ClusterState,
+  vm: Vm,
+  { snapshot, volumes }: CloneData,
+  asked: Host | undefined,
+): Host | string {
+  const dataRank = ({ id }: Host): number => Number(id === volumes[0]?.place?.hostId);
+  const hosts = asked ? [asked] : [...state.hosts()].sort((a, b) => dataRank(b) - dataRank(a) || a.id - b.id);
   const problems: string[] = [];
   for (const host of hosts) {
     const [misfit] = misfits(vm, host, state.indexes);
-    const unable = snapshot === undefined ? undefined : copyProblem(state, host, volumes);
+    const cannotCopy = snapshot === undefined ? undefined : copyProblem(state, host, volumes);
     if (misfit !== undefined) problems.push(`${host.name} ${explainMisfit(misfit)}: ${remedy(misfit, host.name)}`);
-    else if (unable === undefined) return host;
-    else problems.push(unable);
+    else if (cannotCopy === undefined) return host;
+    else problems.push(cannotCopy);
   }
   return problems.slice(0, 3).join('; ');
 }
 
 /** Describes the settings and data that a VM has outside its spec, which a clone does not get. */
-function extrasOf(state: ClusterState, vm: Vm): string[] {
+function uncopiedExtras(state: ClusterState, vm: Vm): string[] {
   const rules = (vm.allocation.addresses ?? []).flatMap(
     ({ network }) => state.table('network').get(network)?.spec.rules ?? [],
   );
@@ -130,12 +136,12 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
 }
 
 /**
- * Returns the fields that a clone inherits because the copied data depends on them: the same system, and the same kind
- * of machine.
+ * Returns the fields that a clone inherits because the copied data depends on them: the same system, with the same
+ * locked versions of its sources (`pins`), and the same kind of machine.
  */
-function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
+function inheritedFields(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
   const { name, stateVersion, identity: { machineType } = {} } = source;
-  const pins = ownPins(source) ?? [];
+  const pins = pinsToKeep(source) ?? [];
   return {
     clonedFrom: { name, ...(pins.length > 0 && { pins: [...pins] }) },
     ...(stateVersion && { stateVersion }),
@@ -144,7 +150,8 @@ function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identi
   };
 }
 
-function createCommand({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot, volumes }: Data, source: Vm) {
+/** The `vmCreate` command for the clone. `declared` lists the volumes that the source's own Nix code defines. */
+function createCommand({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot, volumes }: CloneData, source: Vm) {
   const declared = declarationsOf(source).flatMap((one) => {
     const found = volumes.find((volume) => volume.name === one.name);
     return found ? { ...one, sizeMib: found.sizeMib } : [];
@@ -169,7 +176,7 @@ function draftClone(
   at: { readonly index: number; readonly atMs: number },
 ): CloneDraft | Verdict {
   const { name, to } = command;
-  const source = sourceFor(state, name, to);
+  const source = findSourceVm(state, name, to);
   if ('ok' in source) return source;
   const refuse = (why: string): Verdict => no(ERROR_CODES.refused, `VM ${name} cannot be cloned: ${why}`, { name });
   if (source.spec.source.kind === 'flake') {
@@ -177,6 +184,7 @@ function draftClone(
       `your flake sets its MACs and disks. Add a guest there, and run \`n3xctl vm create ${to} --flake REF\``,
     );
   }
+  // Find writable data of the source's Nix code at an absolute path, which the clone would share.
   const sharedPlace = source.dataPlaces?.find(
     ({ type, path, fullPath, readOnly }) =>
       !readOnly && (fullPath !== undefined || (type === 'image' && path.startsWith('/'))),
@@ -187,34 +195,39 @@ function draftClone(
     );
   const snapshot = state.table('snapshot').get(command.snapshot);
   if (command.snapshot !== undefined && snapshot === undefined) return unknownSnapshot(command.snapshot);
-  const asked = state.hostByName(command.host);
-  if (command.host !== undefined && asked === undefined) {
+  const requestedHost = state.hostByName(command.host);
+  if (command.host !== undefined && requestedHost === undefined) {
     return notFound('host', command.host, '`n3xctl host list` shows all hosts');
   }
-  const data = snapshot === undefined ? presentData(state, source, at.index) : earlierData(state, source, snapshot);
+  const data = snapshot === undefined ? currentData(state, source, at.index) : snapshotData(state, source, snapshot);
   if (typeof data === 'string') return refuse(data);
   // A volume may have grown beyond its spec.
   const volumes = source.spec.source.volumes.flatMap((one) => {
     const found = data.volumes.find((volume) => volume.name === one.name);
-    const hasPool = found?.pool !== DEFAULT_POOL || one.pool !== undefined;
-    return found ? { ...one, sizeMib: found.sizeMib, ...(hasPool && { pool: found.pool }) } : [];
+    const mustNamePool = found?.pool !== DEFAULT_POOL || one.pool !== undefined;
+    return found ? { ...one, sizeMib: found.sizeMib, ...(mustNamePool && { pool: found.pool }) } : [];
   });
-  const placement = { ...source.spec.placement, ...(source.spec.placement.host && asked && { host: asked.name }) };
+  // A source that is pinned to a host gives a clone that is pinned to the requested host, if there is one.
+  const placement = {
+    ...source.spec.placement,
+    ...(source.spec.placement.host && requestedHost && { host: requestedHost.name }),
+  };
   const { spec, leftOut } = clonedSpec(
     { ...source.spec, placement, source: { ...source.spec.source, volumes } },
     command.interfaces,
   );
   // The ports and probes of the source may need its interfaces.
-  const [unfit] = (command.interfaces && vmSpecSchema.safeParse(spec).error?.issues) ?? [];
-  if (unfit !== undefined) return refuse(`${unfit.message}: choose other interfaces`);
+  const [specIssue] = (command.interfaces && vmSpecSchema.safeParse(spec).error?.issues) ?? [];
+  if (specIssue !== undefined) return refuse(`${specIssue.message}: choose other interfaces`);
   const draft = draftVm(state, cluster, createCommand(command, spec, data, source), at);
   if (draft.type === 'refused') return draft.verdict;
-  const vm = { ...draft.vm, ...inherited(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
-  const host = data.snapshot === undefined && asked === undefined ? undefined : hostFor(state, vm, data, asked);
+  const vm = { ...draft.vm, ...inheritedFields(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
+  const host =
+    data.snapshot === undefined && requestedHost === undefined ? undefined : hostFor(state, vm, data, requestedHost);
   if (typeof host === 'string') return refuse(host);
-  const lacks = [...leftOut, ...data.leftOut, ...extrasOf(state, source)];
+  const omissions = [...leftOut, ...data.leftOut, ...uncopiedExtras(state, source)];
   const notes = [
-    ...(lacks.length === 0 ? [] : [`left out: ${lacks.join('; ')}`]),
+    ...(omissions.length === 0 ? [] : [`left out: ${omissions.join('; ')}`]),
     ...(data.snapshot === undefined
       ? [`${name} has no data on volumes, so no file is copied`]
       : guestNotes(name, spec.source)),
@@ -229,7 +242,7 @@ function draftClone(
  * Returns the clone with volumes that will be restored from the snapshot. Each starts its own history, so it has none
  * of the source's snapshots.
  */
-function awaitingData(vm: Vm, snapshot: string, data: Data): Vm {
+function withSnapshotOrigin(vm: Vm, snapshot: string, data: CloneData): Vm {
   const volumes = vmVolumes(vm).map((volume, at): VmVolume => {
     const { part = '', madeAs } = data.volumes[at] ?? {};
     return { ...volume, created: true, origin: { type: 'snapshot', snapshot, uid: part }, ...(madeAs && { madeAs }) };
@@ -250,14 +263,15 @@ export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Ver
     const vm = tx.put(draft.vm);
     const assigned = host && assign(tx, state.cluster ?? entry.cluster, vm, host, ' as a clone', { maker: 'user' });
     if (assigned?.ok === false) return assigned;
+    // The user has named no snapshot, but the source has data, so take one now.
     if (data.snapshot !== command.snapshot) {
       const requested = requestSnapshot(tx, { vm: source, purpose: 'clone', quiesce });
       if (!requested.ok) return requested;
     }
     const snapshot = state.table('snapshot').get(data.snapshot);
     if (snapshot !== undefined) {
-      tx.put(awaitingData(state.vm(to) ?? vm, snapshot.id, data));
-      putSpread(tx, snapshot);
+      tx.put(withSnapshotOrigin(state.vm(to) ?? vm, snapshot.id, data));
+      putWithTargets(tx, snapshot);
     }
     tx.event(aboutVm(name), 'Cloned', `is cloned as ${to}`);
     tx.event(aboutVm(to), 'Cloned', [`is a clone of ${name}`, ...notes].join('; '));

@@ -8,6 +8,7 @@ import { hasConfirmedStop } from '../volume/quiet.ts';
 /** Whether the VM has no process, and its host will not start one because of any entry so far. */
 export function isOff(vm: Vm): boolean {
   if (vm.status.pid !== undefined) return false;
+  // A VM whose `room` is `released` has given up its vCPUs and memory, and cannot start before it gets them back.
   if (vm.room === 'released' || isHalted(vm)) return true;
   return vm.power === 'stopped' && (vm.assignment === null || hasConfirmedStop(vm));
 }
@@ -39,7 +40,7 @@ export function withoutColdBuild(vm: Vm): Vm {
  * Sets the cold mark on `after`, which is `before` with a new build. If the VM is not off, its host may be making the
  * previous build, so the resources for that stay reserved.
  */
-export function withNextBuild(before: Vm, after: Vm): Vm {
+export function withColdMarkAfterUpdate(before: Vm, after: Vm): Vm {
   if (isOff(before)) return withColdBuild(after);
   if (before.revision?.isCold === undefined || after.revision === undefined || !isUnbuilt(after)) return after;
   return { ...after, revision: { ...after.revision, isCold: true } };

@@ -1,4 +1,7 @@
-/** Commands about VMs. */
+/**
+ * Schemas of the log's commands about VMs: the requests of users, the reports of hosts, and the leader's failover.
+ * `since(N, ...)` marks a field that exists from command format N on.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
@@ -13,7 +16,7 @@ const PORTS_IN_USE_MAX = 256;
 /** Kills the guest without a shutdown. */
 const force = since(7, 'refuse', z.literal(true).optional());
 
-/** A host's verdict on a new build: whether its guest became ready, or has failed to. */
+/** A host's verdict on a new build, called the "gate": whether its guest became ready, or has failed to. */
 const gateSchema = z.strictObject({
   /** Generation of the revision. The verdict is void if the VM has another revision by now. */
   generation: z.int().min(1),
@@ -32,11 +35,11 @@ const vmReportSchema = z.strictObject({
 /** One VM in a host's report. */
 export type VmReport = z.infer<typeof vmReportSchema>;
 
-/** Commands about VMs. */
+/** One schema for each command type. */
 export const VM_COMMANDS = [
   /** Changes nothing if the VM exists with the same spec. A different spec is a conflict that names the fields. */
   z.strictObject({ type: z.literal('vmCreate'), name: vmNameSchema, uid, spec: vmSpecSchema, power: powerSchema }),
-  /** With `ifModifiedIndex` the change is conditional. */
+  /** Starts or stops a VM. With `ifModifiedIndex`, it is refused if the VM has changed since that index. */
   z.strictObject({
     type: z.literal('vmSetPower'),
     name: vmNameSchema,
@@ -85,7 +88,10 @@ export const VM_COMMANDS = [
     isOn: z.boolean(),
     ifModifiedIndex: z.int().optional(),
   }),
-  /** Creates the VM `to`, with this `uid`, from the VM `name`. The result has `notes`, one per line. */
+  /**
+   * Creates the VM `to`, with this `uid`, from the VM `name`. The data comes from `snapshot`, or from a new snapshot,
+   * for which `quiesce` freezes the guest's file systems. The result has `notes`, one per line.
+   */
   z.strictObject({
     type: z.literal('vmClone'),
     name: vmNameSchema,
@@ -131,7 +137,7 @@ export const VM_COMMANDS = [
     hostId,
     epoch,
     term: z.int().min(1),
-    /** The grace that the leader has waited for. Absent: any grace counts. */
+    /** The grace period (`--host-loss-grace`) that the leader has waited for. If absent, it is not checked. */
     graceSeconds: since(6, 'omit', z.int().min(0).optional()),
   }),
   /** A host reports the state of its VMs. */
@@ -146,7 +152,10 @@ export const VM_COMMANDS = [
     /** The move that it was removed for. An earlier move may have been cancelled, and the VM started again since. */
     moveIndex: z.int().optional(),
   }),
-  /** The host confirms its part of the change to the VM's fencing, the `fenceChange` with this index. */
+  /**
+   * The host confirms one step of turning failover on or off: the VM's `fenceChange` with this index. See
+   * `machine/pending/fence.ts`.
+   */
   z.strictObject({ type: z.literal('vmFenceConfirmed'), hostId, name: vmNameSchema, uid, index: z.int().min(1) }),
   /** Other programs on the host use these ports. If the cluster chose them for the VM, it chooses others. */
   z.strictObject({
@@ -159,6 +168,6 @@ export const VM_COMMANDS = [
   }),
 ] as const;
 
-type Any = z.infer<(typeof VM_COMMANDS)[number]>;
+type AnyVmCommand = z.infer<(typeof VM_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type VmCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type VmCommand<T extends AnyVmCommand['type'] = AnyVmCommand['type']> = Extract<AnyVmCommand, { type: T }>;

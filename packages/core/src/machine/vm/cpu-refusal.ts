@@ -19,6 +19,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
+/** Why this kind of guest cannot choose a CPU at all. */
 function guestProblem({ source, placement }: VmSpec): string | undefined {
   if (source.kind === 'flake') return '--cpu cannot change your own flake: set microvm.cpu there instead';
   if (source.hypervisor !== 'qemu')
@@ -26,6 +27,7 @@ function guestProblem({ source, placement }: VmSpec): string | undefined {
   return placement.system === 'aarch64-linux' ? '--cpu is for guests of x86_64: use --cpu default' : undefined;
 }
 
+/** Why the parsed `--cpu` is invalid. `on` and `off` are its `+FLAG` and `-FLAG` parts. */
 function syntaxProblem({ model, on, off, settings, malformed }: CpuChoice): string | undefined {
   if (!/^\w[\w.-]*$/.test(model)) return '--cpu begins with a model, as in host,-vmx';
   if (malformed.length > 0) {
@@ -44,22 +46,26 @@ function syntaxProblem({ model, on, off, settings, malformed }: CpuChoice): stri
 function unknownNameProblem(what: string, names: readonly string[], known: readonly string[]): string | undefined {
   const name = names.find((one) => !known.includes(one));
   if (name === undefined) return undefined;
-  const near = nearest(name, known);
-  const wayOut = near === undefined ? '`n3xctl host show HOST` lists what a host offers' : `did you mean ${near}?`;
+  const suggestion = nearest(name, known);
+  const wayOut =
+    suggestion === undefined ? '`n3xctl host show HOST` lists what a host offers' : `did you mean ${suggestion}?`;
   return `no host has a CPU ${what} ${name}: ${wayOut}`;
 }
 
 /** Reports a CPU model or flag that neither n3x nor any host knows. A host may report names that are newer than n3x. */
 function nameProblem({ model, on, off }: CpuChoice, hosts: readonly Host[]): string | undefined {
-  const sets = (field: 'allModels' | 'features') => [...new Set(hosts.map(({ facts }) => facts?.processor?.[field]))];
-  const models = sets('allModels').flatMap((packed) => [...CPU_MODELS.unpack(packed)]);
-  const flags = sets('features').flatMap((packed) => [...CPU_FEATURES.unpack(packed)]);
+  const packedSets = (field: 'allModels' | 'features') => [
+    ...new Set(hosts.map(({ facts }) => facts?.processor?.[field])),
+  ];
+  const models = packedSets('allModels').flatMap((packed) => [...CPU_MODELS.unpack(packed)]);
+  const flags = packedSets('features').flatMap((packed) => [...CPU_FEATURES.unpack(packed)]);
   return (
     unknownNameProblem('model', [model], [HOST_MODEL, ...CPU_LEVELS.keys(), ...CPU_MODELS.names, ...models]) ??
     unknownNameProblem('flag', [...on, ...off], [...CPU_FEATURES.names, ...ENLIGHTENMENTS.names, ...CET, ...flags])
   );
 }
 
+/** Why no host can offer the CPU. The message describes one host, if possible one that has reported its features. */
 function hostProblem(cpu: string, hosts: readonly Host[]): string | undefined {
   if (hosts.some(({ facts }) => cpuProblem(facts?.processor, cpu) === undefined)) return undefined;
   const host = hosts.find(({ facts }) => facts?.processor?.features !== undefined) ?? hosts[0];

@@ -7,7 +7,7 @@ import type { Host } from '../../model/host/host.ts';
 import { buildGeneration, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { type DataPlace, isOnDisk, isSamePlace, PLACES_MAX, UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
 import { dataPlacesText } from '../../model/volume/data-place-text.ts';
-import { countedPlaces, hasOwnCode, placeTypeOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
+import { hasOwnCode, placesFromDiskCount, placeTypeOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
 import type { DeclaredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
@@ -18,7 +18,7 @@ import type { Transaction } from '../state/transaction.ts';
 export const PLACES_SINCE = 8;
 
 /** The places of a new VM before its first build: those of the volumes that it begins with. */
-export function firstPlaces(
+export function initialPlaces(
   state: ClusterState,
   spec: VmSpec,
   volumes: readonly DeclaredVolume[],
@@ -31,6 +31,7 @@ export function firstPlaces(
 export function withHomeOn(vm: Vm, host: Host | undefined): Vm {
   if (vm.dataPlaces === undefined || host === undefined) return vm;
   const { home: _, ...rest } = vm;
+  // `unsavedPlaces` are those whose data no volume holds.
   return unsavedPlaces(vm).length === 0 ? rest : { ...rest, home: { hostId: host.id, host: host.name } };
 }
 
@@ -54,11 +55,13 @@ export function withoutHome(vm: Vm): Vm {
  */
 function reportedPlaces(vm: Vm): readonly DataPlace[] {
   const { evaluated, pid, built } = vm.status;
+  // Nothing is reported yet: the VM has no evaluation and no process, and was not adopted.
   if ((evaluated ?? pid ?? vm.adoptedAt) === undefined) return vm.dataPlaces ?? [];
   if (evaluated?.places !== undefined) return evaluated.places;
-  // Until the new build is installed, the count of disks belongs to another spec.
+  // Without a list of places, they are estimated from the count of disks. Until the new build is installed, that count
+  // belongs to another spec.
   const isOutdated = vm.revision?.state === 'pending' && built !== undefined && built.generation < buildGeneration(vm);
-  return (isOutdated ? vm.dataPlaces : undefined) ?? countedPlaces(vm);
+  return (isOutdated ? vm.dataPlaces : undefined) ?? placesFromDiskCount(vm);
 }
 
 /**
@@ -68,11 +71,12 @@ function reportedPlaces(vm: Vm): readonly DataPlace[] {
 export function withReportedPlaces(state: ClusterState, vm: Vm): Vm {
   const { dataPlaces: before, revision } = vm;
   if (before === undefined) return vm;
-  const now = reportedPlaces(vm);
-  const isSettled = (revision?.state ?? 'ready') === 'ready' && !now.some(({ type }) => type === 'unknown');
-  const earlier = isSettled ? [] : before.filter((old) => !now.some((one) => isSamePlace(one, old)));
-  const all = [...now, ...earlier];
-  return withHome(state, { ...vm, dataPlaces: all.length > 2 * PLACES_MAX ? [...now, UNKNOWN_PLACE] : all });
+  const reported = reportedPlaces(vm);
+  const isSettled = (revision?.state ?? 'ready') === 'ready' && !reported.some(({ type }) => type === 'unknown');
+  const earlier = isSettled ? [] : before.filter((old) => !reported.some((one) => isSamePlace(one, old)));
+  const all = [...reported, ...earlier];
+  // If there are too many, one unknown place stands in for the earlier ones.
+  return withHome(state, { ...vm, dataPlaces: all.length > 2 * PLACES_MAX ? [...reported, UNKNOWN_PLACE] : all });
 }
 
 /** Adds a warning event about data on the host that the guest's new build no longer uses. */

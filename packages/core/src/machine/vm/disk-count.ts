@@ -5,7 +5,7 @@
 import { buildGeneration, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 
 /** Whether the user's own Nix code may have given the VM disks that n3x does not manage. */
-export function mayExceedVolumes(vm: Vm): boolean {
+export function mayHaveUnmanagedDisks(vm: Vm): boolean {
   const { spec, status, revision, adoptedAt } = vm;
   if (spec.source.kind === 'inline' && spec.source.modules.length === 0) return false;
   // A host starts no build before the log knows its evaluation.
@@ -18,8 +18,9 @@ export function mayExceedVolumes(vm: Vm): boolean {
 export function disksBeyondVolumes(vm: Vm): number {
   const { spec, status, revision, revisions } = vm;
   if (spec.source.kind === 'inline' && spec.source.modules.length === 0) return 0;
-  // Until a new build exists, the count includes the volumes of the build before.
-  const isOld = revision?.state === 'pending' && status.built?.generation !== buildGeneration(vm);
-  const { source } = (isOld && revisions?.findLast(({ outcome }) => outcome === 'ready')?.spec) || spec;
+  // Until a new build exists, the count of disks is that of the last ready build, so subtract the volumes of that
+  // build's spec.
+  const isCountOutdated = revision?.state === 'pending' && status.built?.generation !== buildGeneration(vm);
+  const { source } = (isCountOutdated && revisions?.findLast(({ outcome }) => outcome === 'ready')?.spec) || spec;
   return Math.max(0, (status.evaluated?.disks ?? 0) - (source.kind === 'inline' ? source.volumes.length : 0));
 }

@@ -8,6 +8,7 @@ import { NO_ROOM } from '../../model/placement/reservation.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 
+/** Why a host holds the longer lease for a restart, as text to follow its name. */
 const RESTART_CAUSE_TEXT: Readonly<Record<RestartCause | 'restart', string>> = {
   restart: 'is restarting n3xd',
   shutdown: 'is shutting down',
@@ -28,7 +29,9 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
     const message = `${who} ${RESTART_CAUSE_TEXT[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
     return { ...vm.status, phase: 'lost', reason: 'HostRestarting', message, sinceMs: restarting.sinceMs };
   }
-  const how =
+  // The most specific reason first. `trouble` is set when a host counts as unreachable although its messages reach the
+  // leader.
+  const lossText =
     host?.membership === 'lost'
       ? `was lost when the cluster was recovered: join it again, or remove it with \`n3xctl host remove ${host.name}\``
       : host?.trouble !== undefined
@@ -42,7 +45,7 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
     ...vm.status,
     phase: 'lost',
     reason: 'HostLost',
-    message: host?.guestsOff === true ? `${who} ${how}` : `${who} ${how}; last seen ${vm.status.phase}`,
+    message: host?.guestsOff === true ? `${who} ${lossText}` : `${who} ${lossText}; last seen ${vm.status.phase}`,
     sinceMs: host === undefined ? vm.status.sinceMs : Math.max(host.reachableSinceMs, vm.status.sinceMs),
   };
 }
@@ -56,7 +59,8 @@ function correctedStatus(vm: Vm): VmStatus {
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return { ...status, reason: VOLUMES_DIFFER, message: differs.slice(0, 1024) };
   if (overQuota !== undefined) return { ...status, reason: 'QuotaExceeded', message: overQuota };
-  // Hosts cannot report this phase.
+  // The VM has released its vCPUs and memory, and waits to get them back. That is the phase `pending`, which hosts
+  // cannot report.
   if (status.reason === NO_ROOM && vm.room === 'released') return { ...status, phase: 'pending' };
   // A stopped VM that was taken off a lost host gets no further report, so this reason would outlast the loss.
   if (status.phase === 'stopped' && status.reason === 'HostLost') return { ...status, reason: '', message: '' };
@@ -68,6 +72,7 @@ function correctedStatus(vm: Vm): VmStatus {
  * VM would otherwise look healthy.
  */
 function withDroppedDevices({ name, spec, status, revision, revisions, memberOf }: Vm): VmStatus {
+  // If the current build is a rollback, the newest past build is the one that it replaced.
   const failed = revision?.restores === undefined ? undefined : revisions?.at(-1);
   if (failed?.outcome !== 'failed' || status.phase !== 'running' || status.reason !== '') return status;
   const dropped = usedDevices(failed.spec).filter((one) => !usedDevices(spec).includes(one));

@@ -33,7 +33,9 @@ function waitText(state: ClusterState, vm: Vm, from: string): string {
   return `it waits for ${from} before it loses writes. \`n3xctl vm show ${vm.name}\` counts down, and \`n3xctl vm failover ${vm.name}\` ends the wait`;
 }
 
-/** Takes a VM off a host where it no longer runs. */
+/**
+ * Takes a VM off the host named `from`, where it no longer runs. `isPlanned` says that the host was shut down cleanly.
+ */
 function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): void {
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
@@ -47,9 +49,10 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
   }
   const rest = withoutMove(vm);
   const status = withoutProcess(vm.status);
-  const waits = vm.power === 'running';
+  const shouldRun = vm.power === 'running';
   const why = isPlanned ? `${from} was shut down` : `its lease on ${from} has run out`;
-  const message = `${why}${waits ? `: ${waitText(tx.state, vm, from)}` : ''}`;
+  const message = `${why}${shouldRun ? `: ${waitText(tx.state, vm, from)}` : ''}`;
+  // `takenFrom` records the old assignment, so that a frozen process can resume if the VM returns to that host.
   const former = freezes(tx.state, vm) ? takenFrom(vm) : undefined;
   const taken: Pick<Vm, 'takenFrom' | 'leaseEndedAtMs'> = former === undefined ? {} : { takenFrom: former };
   if (inForce(tx.state, 8)) {
@@ -59,14 +62,14 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
   }
   tx.putVmStatus(
     { ...unsettleVolumes(rest), assignment: null, ...taken },
-    { ...status, phase: waits ? 'pending' : 'stopped', reason: 'HostLost', message },
+    { ...status, phase: shouldRun ? 'pending' : 'stopped', reason: 'HostLost', message },
   );
   tx.event(about, 'FailedOver', message, isPlanned ? 'info' : 'warning');
 }
 
 /**
- * Whether a VM stays assigned to a host that was shut down cleanly, and waits for it to boot, because its newest data
- * is there.
+ * Whether a VM stays assigned to a host that was shut down cleanly (`guestsOff`), and waits for it to boot, because its
+ * newest data is there.
  */
 export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: Host): boolean {
   if (membership === 'leaving' || membership === 'lost') return false;
@@ -75,7 +78,7 @@ export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: 
   return !vm.deleting && vm.moving === undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
 }
 
-/** `vmFailover` in an entry of `term`. */
+/** Applies `vmFailover`, which takes a VM off a host whose lease has expired. `term` is the Raft term of the entry. */
 export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'>, { term }: Entry): Verdict {
   const { name, uid, hostId, epoch } = command;
   const vm = tx.state.vm(name);

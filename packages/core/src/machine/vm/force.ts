@@ -4,6 +4,10 @@ import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 
+/**
+ * Stores the VM, with the generation and restart count of this request in `forced`. That tells its host to kill the
+ * process.
+ */
 function putForced(tx: Transaction, vm: Vm): void {
   tx.put<Vm>({ ...vm, forced: { generation: vm.generation, restarts: vm.restarts } });
 }

@@ -9,7 +9,10 @@ import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Seconds that the leader waits after the lease of `host` before it takes the VM off. */
+/**
+ * Seconds that the leader waits after the host's lease has ended, before it takes the VM off. It does not wait if the
+ * host's guests are known to be off.
+ */
 export function graceSecondsOf(
   state: ClusterState,
   vm: Vm,

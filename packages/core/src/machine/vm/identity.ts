@@ -1,4 +1,4 @@
-/** The identity with which an image-based VM begins. */
+/** Decides whether a new image-based VM is marked as a clone in its `identity`. */
 import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
@@ -8,7 +8,7 @@ import type { ClusterState } from '../state/state.ts';
  * Marks a new cloud-init VM as a clone if its first disk comes from an image or an existing volume, because that disk
  * may have booted as another machine.
  */
-export function firstIdentity(state: ClusterState, { source }: VmSpec): Pick<Vm, 'identity'> | undefined {
+export function initialIdentity(state: ClusterState, { source }: VmSpec): Pick<Vm, 'identity'> | undefined {
   if (source.kind !== 'inline' || source.boot?.cloudInit !== true || !inForce(state, 7)) return undefined;
   const disk = source.volumes.find((one) => !isMachineVolume(one));
   return (disk?.image ?? disk?.from) === undefined ? undefined : { identity: { isClone: true } };

@@ -1,5 +1,6 @@
 /**
- * Refuses changes to the parts of a spec that an update cannot change: how the VM boots, its volumes and its failover.
+ * Refuses changes to the parts of a spec that an update cannot change: how the VM boots, its volumes, its failover, and
+ * some changes of its networks. A volume's `from` names an existing volume that the VM takes over.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -9,7 +10,7 @@ import {
   commandsText,
   copiedSetAdvice,
   largerSetAdvice,
-  otherSetAdvice,
+  replaceSetAdvice,
   whileStoppedText,
 } from '../../model/vm/ways-around.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
@@ -32,15 +33,15 @@ export function inPlaceRefusal(
 ): Verdict | undefined {
   const isSet = state.table('vmset').get(vm.name) !== undefined;
   // For a set, replaces the advice, because the volumes of its VMs cannot be changed one by one.
-  const ofDisks = (problem: string | undefined) =>
+  const withSetAdvice = (problem: string | undefined) =>
     isSet && problem !== undefined
       ? `the disks of the set ${vm.name} cannot change: ${setAdvice(vm.name, vm.spec, spec, '...')}`
       : problem;
   const problem =
-    ofDisks(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
+    withSetAdvice(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
     failoverProblem(vm, spec, isSet) ??
     networkProblem(state, vm, spec) ??
-    ofDisks(volumeFieldProblem(state, vm, spec, isRollback));
+    withSetAdvice(volumeFieldProblem(state, vm, spec, isRollback));
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
 }
 
@@ -61,7 +62,7 @@ function setAdvice(set: string, before: VmSpec, spec: VmSpec, flags: string): st
   const sizes = pairs
     .filter(({ old, next }) => next.sizeMib > old.sizeMib)
     .map(({ next }) => [next.name, formatSizeMib(next.sizeMib)] as const);
-  return sizes.length > 0 ? largerSetAdvice(set, sizes) : otherSetAdvice(set, flags);
+  return sizes.length > 0 ? largerSetAdvice(set, sizes) : replaceSetAdvice(set, flags);
 }
 
 function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | undefined {
@@ -76,15 +77,20 @@ function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | u
 function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
   const { name, spec: before } = vm;
   // A spec may catch up with a volume that has moved, and an earlier spec may still have its earlier pool.
-  const isThere = ({ name: own, pool = DEFAULT_POOL }: Volume) =>
+  const matchesActualVolume = ({ name: own, pool = DEFAULT_POOL }: Volume) =>
     vm.volumes?.some((one) => one.name === own && (isRollback || one.pool === pool));
-  const settled = inForce(state, 8) ? volumeSpecs(spec).flatMap((one) => (isThere(one) ? one.name : [])) : [];
+  const poolIgnoredFor = inForce(state, 8)
+    ? volumeSpecs(spec).flatMap((one) => (matchesActualVolume(one) ? one.name : []))
+    : [];
   const disks = (of: VmSpec) =>
-    volumeSpecs(of).map((one) => `${one.name} ${settled.includes(one.name) ? '' : (one.pool ?? '')} ${one.from ?? ''}`);
+    volumeSpecs(of).map(
+      (one) => `${one.name} ${poolIgnoredFor.includes(one.name) ? '' : (one.pool ?? '')} ${one.from ?? ''}`,
+    );
   if (same(disks(before), disks(spec))) return undefined;
-  const named = isRollback || state.vm(name) === undefined ? undefined : listChangeProblem(vm, volumeSpecs(spec));
+  const detailedProblem =
+    isRollback || state.vm(name) === undefined ? undefined : listChangeProblem(vm, volumeSpecs(spec));
   return (
-    named ??
+    detailedProblem ??
     `the volumes of ${name} cannot change through its spec, so that a missing line never drops a volume: use \`n3xctl volume attach|detach|create\``
   );
 }
@@ -98,24 +104,25 @@ function listChangeProblem({ name, spec, volumes = [] }: Existing, next: readonl
   if (added !== undefined)
     return `an update does not add volume ${added.name} to ${name}: run ${commandsText(addingCommand(name, added))}`;
   for (const { name: own, uid, pool, created } of volumes) {
-    const asked = next.find((one) => one.name === own);
-    if (asked === undefined) {
+    const nextVolume = next.find((one) => one.name === own);
+    if (nextVolume === undefined) {
       const lines = whileStoppedText(name, `volume detach ${uid}`);
       return `an update does not remove volume ${own} from ${name}: run ${lines}. The volume keeps its data`;
     }
+    // `from` names a third volume: neither the present one, nor the one that the old spec names.
     if (
-      asked.from !== undefined &&
-      ![uid, volumeSpecs(spec).find((one) => one.name === own)?.from].includes(asked.from)
+      nextVolume.from !== undefined &&
+      ![uid, volumeSpecs(spec).find((one) => one.name === own)?.from].includes(nextVolume.from)
     ) {
-      const lines = whileStoppedText(name, `volume detach ${uid}`, addingCommand(name, asked));
-      return `an update does not replace volume ${own} of ${name} by ${asked.from}: run ${lines}. Both keep their data`;
+      const lines = whileStoppedText(name, `volume detach ${uid}`, addingCommand(name, nextVolume));
+      return `an update does not replace volume ${own} of ${name} by ${nextVolume.from}: run ${lines}. Both keep their data`;
     }
-    const wanted = asked.pool ?? DEFAULT_POOL;
-    const named = volumeSpecs(spec).find((one) => one.name === own)?.pool ?? DEFAULT_POOL;
-    if (wanted === pool || wanted === named || asked.from !== undefined) continue;
+    const newPool = nextVolume.pool ?? DEFAULT_POOL;
+    const oldSpecPool = volumeSpecs(spec).find((one) => one.name === own)?.pool ?? DEFAULT_POOL;
+    if (newPool === pool || newPool === oldSpecPool || nextVolume.from !== undefined) continue;
     const lines = commandsText(
       ...(created ? [] : [`vm start ${name} --wait`]),
-      `volume move ${uid} --pool ${wanted} --wait`,
+      `volume move ${uid} --pool ${newPool} --wait`,
     );
     return `an update does not move volume ${own} of ${name} out of the pool ${pool}: run ${lines}`;
   }
@@ -132,8 +139,9 @@ function addingCommand(
   const fs = fsType === 'ext4' || image !== undefined ? undefined : fsType;
   const fields = { name, size: formatSizeMib(sizeMib), mount: mountPoint, fs, pool, image, bus };
   const given = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const long = [...given.map((pair) => pair.join('=')), ...(keep ? ['keep'] : [])].join();
-  return `volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? long : given.map(([, value]) => value).join(':')}`;
+  const longForm = [...given.map((pair) => pair.join('=')), ...(keep ? ['keep'] : [])].join();
+  // Use the short form `NAME:SIZE:MOUNT` unless a field needs `key=value`.
+  return `volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? longForm : given.map(([, value]) => value).join(':')}`;
 }
 
 function failoverProblem(
@@ -142,11 +150,15 @@ function failoverProblem(
   isSet: boolean,
 ): string | undefined {
   if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
-  const now = vmFailover(before);
+  const currentFailover = vmFailover(before);
   const wayOut = isSet ? setAdvice(name, before, spec, `--failover ${vmFailover(spec)}`) : 'upgrade all hosts';
-  return `${name} was started under failover ${now}, which cannot change while it has a host: use --failover ${now}, or ${wayOut}`;
+  return `${name} was started under failover ${currentFailover}, which cannot change while it has a host: use --failover ${currentFailover}, or ${wayOut}`;
 }
 
+/**
+ * Checks a change of the networks whose addresses n3x assigns. They must exist, and such a change needs command format
+ * 7.
+ */
 function networkProblem(state: ClusterState, vm: Existing, spec: VmSpec): string | undefined {
   const { name, spec: before } = vm;
   if (same(assignedAddresses(state, before), assignedAddresses(state, spec))) return undefined;

@@ -1,4 +1,7 @@
-/** Invariants of VMs and of the indexes over them, recounted from the objects. */
+/**
+ * Invariants of VMs and of the indexes over them, recounted from the objects. Each check appends its violations to
+ * `found`.
+ */
 
 import { type Host, hostCapacity, hostZone } from '../../model/host/host.ts';
 import { moveOf, moveTargetId } from '../../model/move/move.ts';
@@ -7,7 +10,7 @@ import { assignedAt } from '../../model/vm/frozen.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { checkVmAddresses } from '../network/invariants.ts';
 import { Owners } from '../owners.ts';
-import { checkNeighbours } from '../placement/invariants.ts';
+import { checkVmPlacement } from '../placement/invariants.ts';
 import { checkSetStep } from '../set/invariants.ts';
 import { vmSlot, waitsForHost } from '../state/indexes.ts';
 import { Occupancy, vmPorts } from '../state/occupancy.ts';
@@ -145,36 +148,37 @@ function checkUsage(state: ClusterState, all: readonly Vm[], found: string[]): v
       counted.add(vm);
       zone.add(vm);
     }
-    const right = counted.summary();
+    const expected = counted.summary();
     const indexed = state.load(host.id).summary();
-    if (right !== indexed) found.push(`${host.name}: usage is ${right}, but the index has ${indexed}`);
+    if (expected !== indexed) found.push(`${host.name}: usage is ${expected}, but the index has ${indexed}`);
     const names = new Set(state.indexes.onHost(host.id));
     if (names.size !== vms.length || vms.some((vm) => !names.has(vm.name)))
       found.push(`${host.name}: the index of its VMs is wrong`);
-    const held = state.indexes.incoming(host.id);
-    if (held.size !== incoming.length || incoming.some((vm) => !held.has(vm.name))) {
+    const indexedIncoming = state.indexes.incoming(host.id);
+    if (indexedIncoming.size !== incoming.length || incoming.some((vm) => !indexedIncoming.has(vm.name))) {
       found.push(`${host.name}: the index of VMs that move to it is wrong`);
     }
   }
   for (const [name, zone] of zones) {
-    const right = zone.summary();
+    const expected = zone.summary();
     const indexed = state.indexes.zone(name).summary();
-    if (right !== indexed) found.push(`zone ${name}: usage is ${right}, but the index has ${indexed}`);
+    if (expected !== indexed) found.push(`zone ${name}: usage is ${expected}, but the index has ${indexed}`);
   }
 }
 
 function checkIndexes(state: ClusterState, found: string[]): void {
   const vms = [...state.vms()];
-  let before = '';
+  let previousName = '';
   for (const vm of vms) {
-    if (vm.name <= before) found.push(`${vm.name} is listed after ${before}`);
-    before = vm.name;
+    if (vm.name <= previousName) found.push(`${vm.name} is listed after ${previousName}`);
+    previousName = vm.name;
     checkIndexEntries(state, vm, found);
   }
   checkIndexSizes(state, vms, found);
   checkUsage(state, vms, found);
 }
 
+/** Checks the allocations, the assignments and the indexes of all VMs. */
 export function checkVms(state: ClusterState, found: string[]): void {
   checkAllocations(state, found);
   checkAssignments(state, found);
@@ -185,10 +189,10 @@ export function checkVms(state: ClusterState, found: string[]): void {
 function checkReservedRoom(state: ClusterState, vm: Vm, targetId: number, found: string[]): void {
   const counted = new Occupancy('host');
   for (const other of [...state.vmsOnHost(targetId), ...state.vmsMovingTo(targetId)]) counted.add(other);
-  const right = counted.summary();
+  const expected = counted.summary();
   const indexed = state.load(targetId).summary();
-  if (right !== indexed)
-    found.push(`${vm.name} moves to host ${targetId}: usage there is ${right}, but the index has ${indexed}`);
+  if (expected !== indexed)
+    found.push(`${vm.name} moves to host ${targetId}: usage there is ${expected}, but the index has ${indexed}`);
 }
 
 /** Checks a move that has just begun, except for whether the VM fits on its target. */
@@ -199,18 +203,18 @@ function checkMove(state: ClusterState, vm: Vm, found: string[]): void {
   const cause = moveOf(vm)?.cause;
   if (source === undefined || (cause !== 'drain' && cause !== 'evacuate')) return;
   let leaving = 0;
-  let earlier = 0;
+  let fromOtherEntries = 0;
   for (const other of state.vmsOnHost(source.id)) {
     const move = moveOf(other);
     if (move?.cause !== 'drain' && move?.cause !== 'evacuate') continue;
     leaving += 1;
-    if (move.index !== moveOf(vm)?.index) earlier += 1;
+    if (move.index !== moveOf(vm)?.index) fromOtherEntries += 1;
   }
   const { drain } = source;
   if (drain === undefined) found.push(`${vm.name} is drained off ${source.name}, which is not being drained`);
   // A repeated drain with a lower limit starts with the moves already under way. VMs that can only move together start
   // at the same index, and a group larger than the limit moves alone.
-  else if (leaving > drain.parallel && (earlier > 0 || leaving === 1))
+  else if (leaving > drain.parallel && (fromOtherEntries > 0 || leaving === 1))
     found.push(`${leaving} VMs leave ${source.name}, but only ${drain.parallel} may`);
 }
 
@@ -227,11 +231,16 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     if (before?.kind === 'vm') checkReservation(state, before, object, found);
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
-    // A parked VM is assigned to a host only so that it can move away from there, so that host is not checked.
+    // A "parked" VM had no host, and is assigned to one only so that it can move away from there. That host is not
+    // checked.
     const isAssigned = assignedAt(object) === index && move?.wasParked === undefined;
+    // The host to check: the one that this entry has assigned, or the target of a move that it has begun. No host has
+    // the id 0.
     const host = state.host(isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0);
-    const former = before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
-    if (host !== undefined) checkArrival(state, object, host, isAssigned, found, former?.takenFrom?.load);
+    // The VM returns after a failover if it gets the epoch that was taken from it.
+    const beforeReturn =
+      before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
+    if (host !== undefined) checkArrival(state, object, host, isAssigned, found, beforeReturn?.takenFrom?.load);
   }
 }
 
@@ -269,14 +278,14 @@ function checkArrival(
     memoryMib: Math.max(memoryMib, formerLoad?.memoryMib ?? 0),
   };
   const load = state.load(host.id);
-  const holds = vm.room !== 'released';
-  if (holds && load.vcpu > capacity.vcpu)
+  const hasReservation = vm.room !== 'released';
+  if (hasReservation && load.vcpu > capacity.vcpu)
     found.push(`${vm.name}: ${host.name} has ${capacity.vcpu} vcpu but uses ${load.vcpu}`);
-  if (holds && load.memoryMib > capacity.memoryMib) {
+  if (hasReservation && load.memoryMib > capacity.memoryMib) {
     found.push(`${vm.name}: ${host.name} has ${capacity.memoryMib} MiB but uses ${load.memoryMib}`);
   }
   if (isAssigned) {
-    checkNeighbours(state, vm, host, found);
+    checkVmPlacement(state, vm, host, found);
     checkAssignedVolumes(state, vm, host, found);
   }
   if (host.cordonedSinceMs !== undefined && formerLoad === undefined)

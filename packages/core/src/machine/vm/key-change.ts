@@ -7,7 +7,7 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Returns the `keyChange` for a VM that gets `spec` with its next generation. Empty if its ssh keys stay the same. */
-export function keyChangeTo(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'keyChange'> {
+export function keyChangeFor(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'keyChange'> {
   if (!inForce(state, 7) || bootOf(spec.source) === undefined || haveSameKeys(vm.spec, spec)) return {};
   const former = [...(vm.keyChange?.removed ?? []), ...keysOf(vm.spec)];
   const removed = keysWithout(former, keysOf(spec)).slice(-REMOVED_KEYS_MAX);

@@ -14,8 +14,8 @@ export function takenMacs(state: ClusterState, name: string, spec: VmSpec): { ma
   if (wanted.length === 0) return [];
   return [...state.vms()].flatMap((other) => {
     if (other.name === name) return [];
-    const has = [...other.allocation.macs, ...(other.status.evaluated?.taps ?? []).map(({ mac }) => mac)];
-    return wanted.filter((mac) => has.includes(mac)).map((mac) => ({ mac, vm: other.name }));
+    const otherMacs = [...other.allocation.macs, ...(other.status.evaluated?.taps ?? []).map(({ mac }) => mac)];
+    return wanted.filter((mac) => otherMacs.includes(mac)).map((mac) => ({ mac, vm: other.name }));
   });
 }
 
@@ -48,8 +48,9 @@ function changesMac(state: ClusterState, before: VmSpec, after: VmSpec): boolean
       return network !== undefined && from !== undefined && old[from]?.mac !== mac;
     });
   }
-  const onNetworks = (all: typeof old) => all.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
-  return onNetworks(old).join() !== onNetworks(next).join();
+  const positionsAndMacs = (all: typeof old) =>
+    all.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
+  return positionsAndMacs(old).join() !== positionsAndMacs(next).join();
 }
 
 /**
@@ -67,7 +68,7 @@ export function macChangeRefusal(
 }
 
 /** Refuses a MAC in the template of a set. */
-export function setMacRefusal(name: string, template: VmSpec): Verdict | undefined {
+export function templateMacRefusal(name: string, template: VmSpec): Verdict | undefined {
   const [mac] = chosenMacs(template.source);
   if (mac === undefined) return undefined;
   return no(ERROR_CODES.invalid, `the VMs of the set ${name} cannot share the MAC ${mac}: leave it out`, { name });

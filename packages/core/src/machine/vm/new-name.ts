@@ -16,7 +16,7 @@ export interface NamedDraft {
 }
 
 /** Returns the VM `name`, or a refusal if `to` cannot be its new name or the name of its clone. */
-export function sourceFor(state: ClusterState, name: string, to: string): Vm | Verdict {
+export function findSourceVm(state: ClusterState, name: string, to: string): Vm | Verdict {
   const vm = state.vm(name);
   if (vm === undefined) return unknownVm(name);
   if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });

@@ -4,7 +4,7 @@ import type { Host } from '../../model/host/host.ts';
 import { hostCapacity } from '../../model/host/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmResources } from '../../model/vm/vm.ts';
-import { isHostBound, mayLoseData } from '../../model/volume/vm-data.ts';
+import { isHostBound, needsNoHostData } from '../../model/volume/vm-data.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { lastReady } from './revisions.ts';
@@ -13,19 +13,20 @@ import { lastReady } from './revisions.ts';
  * Describes the resources that a host lacks when a VM on it grows from `before` to `after`; undefined when it has
  * enough.
  */
-export function lackOfRoom(state: ClusterState, host: Host, before: Vm, after: Vm): string | undefined {
+export function growthShortageText(state: ClusterState, host: Host, before: Vm, after: Vm): string | undefined {
   // A released VM reserves nothing now, and is checked with its new size when it needs its reservation again.
   if (after.room === 'released') return undefined;
   const had = vmResources(before);
   const needs = vmResources(after);
   const capacity = hostCapacity(host);
   const load = state.load(host.id);
-  const vcpu = capacity.vcpu - load.vcpu + had.vcpu;
-  const memoryMib = capacity.memoryMib - load.memoryMib + had.memoryMib;
+  const availableVcpu = capacity.vcpu - load.vcpu + had.vcpu;
+  const availableMib = capacity.memoryMib - load.memoryMib + had.memoryMib;
   const lacks: string[] = [];
-  if (needs.vcpu > had.vcpu && needs.vcpu > vcpu) lacks.push(`${needs.vcpu} vcpu, but ${host.name} has only ${vcpu}`);
-  if (needs.memoryMib > had.memoryMib && needs.memoryMib > memoryMib) {
-    const free = memoryMib <= 0 ? 'none' : formatSizeMib(memoryMib);
+  if (needs.vcpu > had.vcpu && needs.vcpu > availableVcpu)
+    lacks.push(`${needs.vcpu} vcpu, but ${host.name} has only ${availableVcpu}`);
+  if (needs.memoryMib > had.memoryMib && needs.memoryMib > availableMib) {
+    const free = availableMib <= 0 ? 'none' : formatSizeMib(availableMib);
     lacks.push(`${formatSizeMib(needs.memoryMib)} of memory, but ${host.name} has ${free}`);
   }
   return lacks.length === 0 ? undefined : `its build needs ${lacks.join('; ')}`;
@@ -37,27 +38,27 @@ export function isUnstarted({ status }: Vm): boolean {
 }
 
 /** Whether the VM is being updated and can return to its previous build. */
-export function canGoBack({ revision, revisions }: Vm): boolean {
+export function canRollBack({ revision, revisions }: Vm): boolean {
   return revision?.state === 'pending' && revision.restores === undefined && lastReady(revisions ?? []) !== undefined;
 }
 
 /**
- * Stores `next`, which needs more than its host has. The host removes what it has built, and the VM waits for a host
- * with enough capacity. A VM that is running or has data on the host stays there.
+ * Stores `next`, which needs more than its host has. `lack` describes what is missing. The host removes what it has
+ * built, and the VM waits for a host with enough capacity. A VM that is running or has data on the host stays there.
  */
 export function storeOutgrown(tx: Transaction, next: Vm, host: Host, lack: string): Vm {
   const about = { kind: 'vm', name: next.name } as const;
   // `dataPlaces` still describes the earlier builds, with which a stopped VM may have run and written data.
   const hadData = next.dataPlaces !== undefined && isHostBound(next);
-  const isNew = isUnstarted(next) && next.status.startedAgain === undefined && !hadData;
-  if (!isNew && (next.status.pid !== undefined || !mayLoseData(next))) {
+  const hasNeverRun = isUnstarted(next) && next.status.startedAgain === undefined && !hadData;
+  if (!hasNeverRun && (next.status.pid !== undefined || !needsNoHostData(next))) {
     tx.event(about, 'Overcommitted', `stays on ${host.name}, although ${lack}`, 'warning');
     return tx.put(next);
   }
   const { home, ...rest } = next;
   const message = `${lack}: it moves to a host with enough room`;
   tx.event(about, 'Outgrown', message, 'warning');
-  // A VM that never ran on the host has no data there.
-  const left = isNew || home === undefined ? rest : next;
-  return tx.putVmStatus({ ...left, moving: { cause: 'outgrown' } }, { ...next.status, reason: 'Outgrown', message });
+  // `home` is the host with data of the VM outside its volumes. A VM that never ran on the host has no data there.
+  const leaving = hasNeverRun || home === undefined ? rest : next;
+  return tx.putVmStatus({ ...leaving, moving: { cause: 'outgrown' } }, { ...next.status, reason: 'Outgrown', message });
 }

@@ -2,12 +2,13 @@
 
 import type { Transaction } from '../state/transaction.ts';
 import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
-import { otherPorts } from './allocation.ts';
+import { replaceUsedPorts } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 
 /**
- * `vmPortsInUse`. The VM gets other ports, and a new build that forwards them. No user asked for this, so its revision
- * stays the same. Ignored if the VM is running by now, or is moving to another host.
+ * Applies `vmPortsInUse`. The VM gets other ports, and a new build that forwards them: `portsGeneration` marks older
+ * builds as outdated. No user asked for this, so its revision stays the same. Ignored if the VM is running by now, or
+ * is moving to another host.
  */
 export function applyVmPortsInUse(tx: Transaction, command: VmCommand<'vmPortsInUse'>): Verdict {
   const { hostId, name, uid, epoch } = command;
@@ -18,7 +19,7 @@ export function applyVmPortsInUse(tx: Transaction, command: VmCommand<'vmPortsIn
   if (vm.deleting || vm.moving !== undefined || vm.power !== 'running' || vm.status.pid !== undefined)
     return unchanged();
   const before = vm.allocation.hostPorts;
-  const hostPorts = otherPorts(tx.state, vm, new Set(command.ports));
+  const hostPorts = replaceUsedPorts(tx.state, vm, new Set(command.ports));
   if (hostPorts === undefined) return unchanged();
   const changes = hostPorts.flatMap((port, at) => (port === before[at] ? [] : [`${before[at]} becomes ${port}`]));
   if (changes.length === 0) return unchanged();

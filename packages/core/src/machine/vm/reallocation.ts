@@ -21,12 +21,16 @@ export function interfacesOf({ source }: VmSpec): readonly PairedInterface[] {
   return source.kind === 'inline' ? source.interfaces : (source.networks ?? []);
 }
 
-/** Whether earlier builds have MACs or addresses that their specs would not get again, so that a rollback must build anew. */
+/**
+ * Whether earlier builds have MACs or addresses that their specs would not get again, so that a rollback must build
+ * anew. `pairs` gives the old position of each interface.
+ */
 function outdatesBuilds(before: Vm, after: Vm, pairs: InterfacePairs): boolean {
   const assigned = ({ allocation }: Vm) => (allocation.addresses ?? []).filter(({ bridge }) => bridge === undefined);
   if (pairs.some((from, at) => from !== undefined && from !== at) || !same(assigned(before), assigned(after)))
     return true;
-  // After an interface has shifted, the MAC of a position depends on the interfaces beside it.
+  // `portsGeneration` is set once the cluster has changed the VM's ports, addresses or MACs, as when an interface has
+  // shifted. The MAC of a position may then depend on the interfaces beside it.
   return before.portsGeneration !== undefined && !same(before.allocation.macs, after.allocation.macs);
 }
 
@@ -34,11 +38,11 @@ function outdatesBuilds(before: Vm, after: Vm, pairs: InterfacePairs): boolean {
 function withOldAllocation(before: Vm, revisions: Vm['revisions']): Pick<Vm, 'revisions'> {
   const { macs, addresses } = before.allocation;
   const allocation = { macs, ...(addresses && { addresses }) };
-  const hadIt = (past: PastRevision) =>
+  const usedOldAllocation = (past: PastRevision) =>
     past.allocation === undefined && same(interfacesOf(past.spec), interfacesOf(before.spec));
   return revisions === undefined
     ? {}
-    : { revisions: revisions.map((past) => (hadIt(past) ? { ...past, allocation } : past)) };
+    : { revisions: revisions.map((past) => (usedOldAllocation(past) ? { ...past, allocation } : past)) };
 }
 
 /**
@@ -58,9 +62,9 @@ export function withNewAllocation(
   const pairs = (inForce(state, 7) ? pairInterfaces : pairByPosition)(interfacesOf(before.spec), interfacesOf(spec));
   const allocated = reallocate(state, before, spec, pairs);
   if (!allocated.ok) return refusal(allocated.message);
-  const given = redraftAddresses(state, before, spec, pairs, restores?.allocation?.addresses);
-  if (!given.ok) return { refusal: given.refusal };
-  const { draft, former } = given;
+  const redrafted = redraftAddresses(state, before, spec, pairs, restores?.allocation?.addresses);
+  if (!redrafted.ok) return { refusal: redrafted.refusal };
+  const { draft, former } = redrafted;
   if (former.length > FORMER_ADDRESSES_MAX)
     return refusal(`its guest may still use too many earlier addresses: run \`n3xctl vm stop ${name} --wait\` first`);
   const vm: Vm = {
@@ -72,11 +76,12 @@ export function withNewAllocation(
     },
     ...(former.length > 0 && { formerAddresses: [...former] }),
   };
-  const outdated = inForce(state, 7) &&
+  // Builds from before `portsGeneration` have an outdated allocation.
+  const outdatedBuildFields = inForce(state, 7) &&
     outdatesBuilds(before, vm, pairs) && {
       portsGeneration: generation,
       ...withOldAllocation(before, changed.revisions),
     };
   const seen = before.seenAddresses?.map((one) => ({ ...one, position: pairs.indexOf(one.position) }));
-  return { vm: withSeen({ ...vm, ...outdated }, seen), addresses: draft };
+  return { vm: withSeen({ ...vm, ...outdatedBuildFields }, seen), addresses: draft };
 }

@@ -6,7 +6,7 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isArriving } from '../../model/move/live.ts';
-import { displacedBy } from '../../model/move/move.ts';
+import { preemptedBy } from '../../model/move/move.ts';
 import type { Network } from '../../model/network/network.ts';
 import { type GuestSelector, ruleText } from '../../model/network/network-rule.ts';
 import { isPending } from '../../model/snapshot/snapshot.ts';
@@ -24,37 +24,41 @@ import { renameCycle, renamedSuccessors, setsAfter } from '../start-order/change
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { policiesNaming } from '../user/policy-names.ts';
-import { done, no, overtaken, type Verdict } from '../verdict.ts';
+import { policiesAffectedByRename } from '../user/policy-names.ts';
+import { done, no, staleRequestRefusal, type Verdict } from '../verdict.ts';
 import type { VmCommand } from './commands.ts';
-import { mayExceedVolumes } from './disk-count.ts';
-import { type NamedDraft, sourceFor } from './new-name.ts';
+import { mayHaveUnmanagedDisks } from './disk-count.ts';
+import { findSourceVm, type NamedDraft } from './new-name.ts';
 
 type Rename = VmCommand<'vmRename'>;
 
-/** Why the VM cannot give up its directory on the host, which is named after it; undefined when it can. */
+/**
+ * Why the VM cannot give up its directory on the host, which is named after it; undefined when it can. A "place" is a
+ * disk image, share or device in which the guest's own Nix code keeps data.
+ */
 function directoryProblem(vm: Vm): string | undefined {
   const places = vm.spec.disposable === true ? [] : (vm.dataPlaces ?? []);
-  const fixed = places.find(({ fullPath }) => fullPath !== undefined);
-  if (fixed !== undefined)
-    return `its configuration names ${fixed.fullPath}. Write ${fixed.path} there instead, and rebuild it`;
-  const left = unsavedPlaces(vm).find(
+  const absolutePlace = places.find(({ fullPath }) => fullPath !== undefined);
+  if (absolutePlace !== undefined)
+    return `its configuration names ${absolutePlace.fullPath}. Write ${absolutePlace.path} there instead, and rebuild it`;
+  const placeInDirectory = unsavedPlaces(vm).find(
     (one) => places.includes(one) && (isInVmDirectory(one) || one.type === 'unknown'),
   );
-  if (left === undefined) return undefined;
-  const isStuck = left.type !== 'unknown' && volumeObstacle(left, places) !== undefined;
-  const wayOut = isStuck ? 'move that out of the directory first' : placeAdvice(vm, left);
-  return `it keeps data in its directory, in ${dataPlaceText(left)}: ${wayOut}`;
+  if (placeInDirectory === undefined) return undefined;
+  const cannotBecomeVolume =
+    placeInDirectory.type !== 'unknown' && volumeObstacle(placeInDirectory, places) !== undefined;
+  const wayOut = cannotBecomeVolume ? 'move that out of the directory first' : placeAdvice(vm, placeInDirectory);
+  return `it keeps data in its directory, in ${dataPlaceText(placeInDirectory)}: ${wayOut}`;
 }
 
 /** Why the VM cannot get another name, however long the user waits. */
-function lastingProblem(vm: Vm): string | undefined {
+function permanentProblem(vm: Vm): string | undefined {
   const { name, memberOf, spec } = vm;
   if (memberOf !== undefined)
     return `the set ${memberOf.set} names its VMs. \`n3xctl vm clone\` makes a single VM from it`;
   if (vm.protected === true) return `it is protected. First run \`n3xctl vm unprotect ${name}\``;
   if (vm.dataPlaces !== undefined) return directoryProblem(vm);
-  if (spec.disposable === true || !mayExceedVolumes(vm)) return undefined;
+  if (spec.disposable === true || !mayHaveUnmanagedDisks(vm)) return undefined;
   if ((vm.revision?.state ?? 'ready') !== 'ready')
     return 'n3x does not know the disks of its new build yet. Let it boot first';
   return spec.source.kind === 'flake'
@@ -69,15 +73,18 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   if (host?.reachable === false) return `its host ${host.name} is unreachable. Bring it back first`;
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (host?.facts?.others?.vms.includes(to)) return `${host.name} has a foreign microVM ${to}. Choose another name`;
-  const preempts = [...state.indexes.moving].some((other) => displacedBy(state.vm(other) ?? {}) === name);
+  const preempts = [...state.indexes.moving].some((other) => preemptedBy(state.vm(other) ?? {}) === name);
   if (vm.moving !== undefined || isArriving(vm) || preempts)
     return 'it is on its way to a host. Try again when it has arrived';
   // The rename changes their specs, which would end a live migration.
   const moving = renamedSuccessors(state, vm, to).find((one) => one.moving !== undefined);
   if (moving !== undefined)
     return `${moving.name} starts after it, and is on its way to a host. Try again when it has arrived`;
-  const held = [...state.table('device').all()].find(({ formerClaims }) => formerClaims.some((one) => one.uid === uid));
-  if (held !== undefined) return `it is still giving the device ${held.name} back. Try again when that is done`;
+  const unreleasedDevice = [...state.table('device').all()].find(({ formerClaims }) =>
+    formerClaims.some((one) => one.uid === uid),
+  );
+  if (unreleasedDevice !== undefined)
+    return `it is still giving the device ${unreleasedDevice.name} back. Try again when that is done`;
   const job = activeJobs(state).find((one) => one.vm === name || one.creates?.uid === uid);
   if (job !== undefined)
     return `job ${job.name} works on it. Wait for that, or run \`n3xctl backup cancel ${job.name}\``;
@@ -107,7 +114,7 @@ function manualChangeNotes(state: ClusterState, vm: Vm, to: string): string[] {
   const changed = [vm, ...renamedNetworks(state, vm, to), ...renamedSuccessors(state, vm, to)];
   const collections = changed.flatMap(({ collection }) => collection?.name ?? []);
   return [
-    ...policiesNaming(state, vm.name, to).map(
+    ...policiesAffectedByRename(state, vm.name, to).map(
       (policy) => `policy ${policy} treats ${vm.name} and ${to} differently, so an admin must check it`,
     ),
     ...setsAfter(state, vm.name).map(
@@ -120,16 +127,17 @@ function manualChangeNotes(state: ClusterState, vm: Vm, to: string): string[] {
 /** Computes the effect of `vmRename` without applying it. */
 function draftRename(state: ClusterState, command: Rename): (NamedDraft & { readonly before: Vm }) | Verdict {
   const { name, to, force } = command;
-  const before = sourceFor(state, name, to);
+  const before = findSourceVm(state, name, to);
   if ('ok' in before) return before;
-  const late = overtaken('VM', before, command.ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = staleRequestRefusal('VM', before, command.ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const refuse = (why: string, details = {}): Verdict =>
     no(ERROR_CODES.refused, `VM ${name} cannot be renamed: ${why}`, { name, ...details });
-  const problem = lastingProblem(before) ?? busyProblem(state, before, to) ?? renameCycle(state, before, to);
+  const problem = permanentProblem(before) ?? busyProblem(state, before, to) ?? renameCycle(state, before, to);
   if (problem !== undefined) return refuse(problem);
-  const texts = manualChangeNotes(state, before, to);
-  if (texts.length > 0 && force !== true) return refuse(`${texts.join('; ')}. Then add --force`, { needsForce: true });
+  const manualNotes = manualChangeNotes(state, before, to);
+  if (manualNotes.length > 0 && force !== true)
+    return refuse(`${manualNotes.join('; ')}. Then add --force`, { needsForce: true });
   // Without these fields, the host builds the VM again and ends any frozen process.
   const { adoptedAt: _adopted, takenFrom: _taken, ...rest } = before;
   const generation = before.generation + 1;
@@ -148,7 +156,7 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
     source.kind === 'flake' && 'the guest keeps the host name that its flake gives it',
     bootOf(source)?.cloudInit === false && 'the guest keeps its host name, because it has no cloud-init',
   ].filter((one) => typeof one === 'string');
-  return { before, vm, notes: [...notes, ...texts] };
+  return { before, vm, notes: [...notes, ...manualNotes] };
 }
 
 /** `vmRename`. Backups follow by the VM's uid, and names in DNS are derived from the state. */
@@ -164,13 +172,14 @@ export function applyVmRename(tx: Transaction, command: Rename): Verdict {
   for (const network of renamedNetworks(state, before, to)) tx.put(network);
   const stored = [...state.table('volume').all()].filter(({ formerVm }) => formerVm === name);
   for (const volume of stored) if (volume.standalone !== true) tx.put({ ...volume, formerVm: to });
+  // A standalone volume never had a VM. Its `formerVm` is its own name, so it and its snapshots keep that.
   const unrelated = stored.filter(({ standalone }) => standalone).flatMap((volume) => snapshotsOf(state, volume));
   for (const snapshot of [...state.table('snapshot').all()]) {
     if (snapshot.vm === name && !unrelated.includes(snapshot)) tx.put({ ...snapshot, vm: to });
   }
-  for (const part of [...state.table('rollouthost').all()]) {
-    if (!part.vms?.some(({ uid }) => uid === vm.uid)) continue;
-    tx.put({ ...part, vms: part.vms.map((one) => (one.uid === vm.uid ? { ...one, name: to } : one)) });
+  for (const rolloutHost of [...state.table('rollouthost').all()]) {
+    if (!rolloutHost.vms?.some(({ uid }) => uid === vm.uid)) continue;
+    tx.put({ ...rolloutHost, vms: rolloutHost.vms.map((one) => (one.uid === vm.uid ? { ...one, name: to } : one)) });
   }
   tx.event(aboutVm(name), 'Renamed', `was renamed to ${to}`);
   tx.event(aboutVm(to), 'Renamed', `was renamed from ${name}`);

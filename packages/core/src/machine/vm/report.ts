@@ -1,4 +1,8 @@
-/** Applies the reports of hosts about their VMs. */
+/**
+ * Applies the reports of hosts about their VMs: a new status, the verdict on a new build (a report's `gate`), or a
+ * finished removal. `inForce(state, n)` tells whether the cluster has reached command format `n`. Until then the older
+ * rule applies.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../model/event.ts';
@@ -7,7 +11,7 @@ import { skippedText } from '../../model/start-order/start-order.ts';
 import { LEASE_LOST } from '../../model/vm/health.ts';
 import { killedText, STOPPED_HARD } from '../../model/vm/killed-text.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm/vm.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -15,7 +19,7 @@ import { finishMove } from '../move/move.ts';
 import { giveUp } from '../move/moving.ts';
 import { withStartSeen } from '../move/starts.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
-import { growthExcesses, heldText } from '../project/quota.ts';
+import { builtOverQuotaText, growthExcesses } from '../project/quota.ts';
 import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
@@ -27,7 +31,7 @@ import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
-import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
+import { canRollBack, growthShortageText, storeOutgrown } from './outgrown.ts';
 import { hasComposedMessage } from './own-words.ts';
 import { applyTrialResult } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
@@ -53,20 +57,20 @@ function hasLostLease(tx: Transaction, { status: before }: Vm, { reason }: VmSta
 }
 
 /** Warns once for each process about slower I/O that its host has fallen back to. */
-function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
+function recordIoFallbacks(tx: Transaction, vm: Vm, { io }: VmStatus): void {
   for (const fallback of io?.fallbacks ?? []) {
     if (!vm.status.io?.fallbacks.includes(fallback)) tx.event(aboutVm(vm.name), 'SlowerIo', fallback, 'warning');
   }
 }
 
-/** Adds an event, once per process, if the VM started although some of its predecessors were not ready. */
-function startOrderEvent(tx: Transaction, { name, status: before }: Vm, { skipped, pid }: VmStatus): void {
+/** Adds an event, once per process, if the VM started although some VMs that it should start after were not ready. */
+function recordSkippedStartOrder(tx: Transaction, { name, status: before }: Vm, { skipped, pid }: VmStatus): void {
   if (skipped === undefined || (before.skipped !== undefined && before.pid === pid)) return;
   const severity = skipped.some(({ why }) => why === 'late' || why === 'failing') ? 'warning' : 'info';
   tx.event(aboutVm(name), 'StartedOutOfOrder', skippedText(skipped), severity);
 }
 
-function phaseEvent(tx: Transaction, vm: Vm): void {
+function recordPhaseEvent(tx: Transaction, vm: Vm): void {
   const { phase, reason, message } = vm.status;
   const severity = reason === LEASE_LOST && inForce(tx.state, 3) ? 'warning' : (SEVERITY[phase] ?? 'info');
   tx.event(
@@ -81,7 +85,7 @@ function phaseEvent(tx: Transaction, vm: Vm): void {
  * Records the outcome of a build; false when it is known already. If a build fails on one VM of a set, the set stops
  * its update.
  */
-function judgeBuild(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['gate']>): boolean {
+function recordBuildOutcome(tx: Transaction, vm: Vm, gate: NonNullable<VmReport['gate']>): boolean {
   const outcome = applyTrialResult(tx, vm, gate);
   if (outcome === undefined) return false;
   if (outcome !== 'ready') memberFailed(tx, vm, gate.message);
@@ -95,18 +99,18 @@ function isCurrent({ uid, assignment }: Vm, hostId: number, report: VmReport): b
 
 /** The status to store: the reported one, with the parts that a report does not replace. */
 function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport): VmStatus {
-  const isOld = report.status.observedGeneration < vm.generation;
+  const isForOldSpec = report.status.observedGeneration < vm.generation;
   const recorded = asRecorded(tx.state, vm, hostId, report.status);
-  const { sinceMs, evaluated, ...rest } = isOld ? withoutOldDiskCount(tx.state, vm, recorded) : recorded;
+  const { sinceMs, evaluated, ...rest } = isForOldSpec ? withoutOldDiskCount(tx.state, vm, recorded) : recorded;
   const isNewPhase = report.status.phase !== vm.status.phase;
   // A report without evaluated resources does not erase the known ones.
-  const known = evaluated ?? vm.status.evaluated;
+  const knownResources = evaluated ?? vm.status.evaluated;
   const status = {
     ...rest,
     sinceMs: isNewPhase ? sinceMs : vm.status.sinceMs,
-    ...(known === undefined ? {} : { evaluated: known }),
+    ...(knownResources === undefined ? {} : { evaluated: knownResources }),
   };
-  // While the VM is leaving, its status keeps showing why.
+  // While the VM is leaving its host, its status keeps showing why.
   if (isLeaving(vm) && !vm.deleting) {
     status.reason = vm.status.reason;
     status.message = vm.status.message;
@@ -117,21 +121,23 @@ function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport)
 /** Returns the VM with a new status, and with the other fields that follow from it. */
 function withStatus(vm: Vm, status: VmStatus): Vm {
   const { stateVersion, machineType } = status.built ?? {};
-  const kept = {
+  const fromBuild = {
     ...(stateVersion && { stateVersion }),
     ...(machineType && { identity: { ...vm.identity, machineType } }),
   };
-  const isNewRun = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
-  const seen = isLeaving(vm) ? vm : withStartSeen(vm, status);
-  const base = isNewRun && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(seen) : seen;
-  return withoutColdBuild(withoutUsedLookup({ ...base, status, ...kept }));
+  const isNewProcess = status.pid !== vm.status.pid && vm.status.observedGeneration === vm.generation;
+  const afterStart = isLeaving(vm) ? vm : withStartSeen(vm, status);
+  // `formerGraceSeconds` is an earlier, longer host-loss grace period, which only the previous process may still have.
+  const base = isNewProcess && vm.formerGraceSeconds !== undefined ? withoutFormerGrace(afterStart) : afterStart;
+  // Drops the markers that last only until the host has reported the new build.
+  return withoutColdBuild(withoutUsedLookup({ ...base, status, ...fromBuild }));
 }
 
 /**
  * Warns when a VM loses a runner that n3x did not build. That happens when it gets a new directory, as in a failover or
  * a rename.
  */
-function revertedRunnerEvent(tx: Transaction, vm: Vm, status: VmStatus): void {
+function warnOfRevertedRunner(tx: Transaction, vm: Vm, status: VmStatus): void {
   const { foreignRunner, currentRunner } = vm.status;
   if (foreignRunner === undefined || status.foreignRunner !== undefined || vm.deleting) return;
   if (currentRunner !== undefined && status.currentRunner !== undefined) return;
@@ -140,25 +146,28 @@ function revertedRunnerEvent(tx: Transaction, vm: Vm, status: VmStatus): void {
 }
 
 /** Records the events for the change of `vm` to `status`. `stored` is the VM after that change. */
-function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): void {
+function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): void {
   if (status.killed !== undefined && !same(status.killed, vm.status.killed)) {
     tx.event(aboutVm(vm.name), STOPPED_HARD, killedText(vm, status.killed), 'warning');
   }
   if (status.rebootCause !== undefined && status.rebootCause.generation !== vm.status.rebootCause?.generation)
     tx.event(aboutVm(vm.name), 'RebootNeeded', `reboots for its new build, because ${status.rebootCause.message}`);
-  revertedRunnerEvent(tx, vm, status);
-  fallbackEvents(tx, vm, status);
-  startOrderEvent(tx, vm, status);
-  // Giving up deserves an event, even if the VM had already failed before.
+  warnOfRevertedRunner(tx, vm, status);
+  recordIoFallbacks(tx, vm, status);
+  recordSkippedStartOrder(tx, vm, status);
+  // A halt means that the host has given up on the VM. That deserves an event, even if the VM had already failed
+  // before.
   const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
-  // A guest that hangs is often unhealthy before its watchdog expires.
+  // A guest that hangs is often unhealthy before its watchdog expires, so the phase alone would not show the change.
   const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
-  if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, stored);
+  if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status))
+    recordPhaseEvent(tx, stored);
 }
 
 /**
- * Whether the VM has this status already. From command format 7 on, a status whose message `apply` has composed does
- * not count as repeated, because that message might match on some hosts only.
+ * Whether the VM has this status already. Some messages are worded by the state machine and not by the reporting host,
+ * so they can differ between hosts. From command format 7 on, such a status does not count as repeated, unless the VM
+ * is leaving and keeps its message anyway.
  */
 function isRepeated(tx: Transaction, vm: Vm, status: VmStatus): boolean {
   const keepsMessage = isLeaving(vm) && !vm.deleting;
@@ -171,21 +180,30 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   if (vm === undefined || !isCurrent(vm, hostId, report) || NOT_REPORTED.has(report.status.phase)) return false;
   const gate = vm.deleting ? undefined : report.gate;
   const status = mergedStatus(tx, vm, hostId, report);
-  if (isRepeated(tx, vm, status)) return gate !== undefined && judgeBuild(tx, vm, gate);
-  const grown = enforceQuota(tx, vm, withStatus(vm, status));
+  if (isRepeated(tx, vm, status)) return gate !== undefined && recordBuildOutcome(tx, vm, gate);
+  const updated = enforceQuota(tx, vm, withStatus(vm, status));
+  // A build can need more than the spec said. The host's capacity is checked only if the VM is to stay there.
   const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
-  const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
-  // Fails the update instead, because the previous build still fits and keeps running.
-  if (lack !== undefined && canGoBack(vm))
-    return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
-  const stored = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
-  statusEvents(tx, vm, status, stored);
-  if (gate !== undefined) judgeBuild(tx, stored, gate);
+  const shortage = host === undefined ? undefined : growthShortageText(tx.state, host, vm, updated);
+  // The new build does not fit its host. Fail the update, because the previous build still fits and keeps running.
+  if (shortage !== undefined && canRollBack(vm))
+    return recordBuildOutcome(tx, vm, {
+      generation: vm.revision?.generation ?? 1,
+      outcome: 'failed',
+      message: shortage,
+    });
+  const stored =
+    host === undefined || shortage === undefined ? tx.put(updated) : storeOutgrown(tx, updated, host, shortage);
+  recordStatusEvents(tx, vm, status, stored);
+  if (gate !== undefined) recordBuildOutcome(tx, stored, gate);
   return true;
 }
 
-/** Updates a VM's `dataPlaces` and `home` after a report, and abandons a move if new data binds the VM to its host. */
-function settlePlaces(tx: Transaction, name: string): void {
+/**
+ * Updates a VM's `dataPlaces` (where its own Nix code keeps data) and `home` (the host that may hold data outside its
+ * volumes) after a report. Abandons a move if new data binds the VM to its host.
+ */
+function updateDataPlaces(tx: Transaction, name: string): void {
   const reported = tx.state.vm(name);
   // A VM that leaves does not start its new build here.
   if (reported?.dataPlaces === undefined || reported.deleting || isLeaving(reported)) return;
@@ -193,11 +211,11 @@ function settlePlaces(tx: Transaction, name: string): void {
   const next = withReportedPlaces(tx.state, vm);
   if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
   warnDroppedPlaces(tx, vm, next);
-  const listed = tx.put(next);
+  const saved = tx.put(next);
   // The move was planned without these places.
-  const bound = moveOf(listed) && boundText(listed);
-  if (bound !== undefined) giveUp(tx, listed, `it ${bound}`);
-  declareNewPlaces(tx, vm, tx.state.vm(name) ?? listed);
+  const whyBound = moveOf(saved) && hostBoundText(saved);
+  if (whyBound !== undefined) giveUp(tx, saved, `it ${whyBound}`);
+  declareNewPlaces(tx, vm, tx.state.vm(name) ?? saved);
 }
 
 /**
@@ -209,28 +227,28 @@ function enforceQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   const { overQuota: before, ...free } = next;
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;
-  const overQuota = clip(heldText(tx.state, vm.name, found), 256);
+  const overQuota = clip(builtOverQuotaText(tx.state, vm.name, found), 256);
   if (inForce(tx.state, 7) || overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
   if (vm.power === 'stopped') return { ...free, overQuota };
   const generation = vm.generation + 1;
   return { ...free, overQuota, power: 'stopped', generation, poweredGeneration: generation };
 }
 
-/** `vmReport`. */
+/** Applies `vmReport`: a host's reports about several of its VMs. */
 export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): Verdict {
   const { hostId } = command;
   if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
   let changed = false;
   for (const report of command.reports) {
     if (!applyReport(tx, hostId, report)) continue;
-    settlePlaces(tx, report.name);
+    updateDataPlaces(tx, report.name);
     settleFormerAddresses(tx, report.name);
     changed = true;
   }
   return changed ? done() : unchanged();
 }
 
-/** `vmRemoved`. */
+/** Applies `vmRemoved`: a host has removed a VM that is being deleted or that moves to another host. */
 export function applyVmRemoved(tx: Transaction, command: VmCommand<'vmRemoved'>, { cluster }: Entry): Verdict {
   const { name, uid, hostId, epoch } = command;
   const vm = tx.state.vm(name);

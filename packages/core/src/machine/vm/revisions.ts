@@ -5,10 +5,10 @@ import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources }
 import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { withNextBuild } from './cold-build.ts';
+import { withColdMarkAfterUpdate } from './cold-build.ts';
 import { PLACES_SINCE } from './data-places.ts';
 import { formerGrace } from './grace.ts';
-import { keyChangeTo } from './key-change.ts';
+import { keyChangeFor } from './key-change.ts';
 import { haveOtherVolumes, rolledBackSpec } from './rollback.ts';
 import { needsBuild, needsRestart } from './spec-changes.ts';
 import { agentOf } from './vouching.ts';
@@ -20,16 +20,20 @@ function firstWasReady({ phase, currentRunner }: Vm['status']): boolean {
 }
 
 /** Inputs of the build that a VM should run now; absent until its host has reported them. */
-function builtOf(vm: Vm): Pick<PastRevision, 'built'> {
+function builtFieldOf(vm: Vm): Pick<PastRevision, 'built'> {
   const { revision, status } = vm;
   const built = status.built?.generation === buildGeneration(vm) ? status.built : revision?.built;
   return built === undefined ? {} : { built };
 }
 
-/** Returns the history record for the current build, when another build replaces it. */
-export function asPast(vm: Vm, failure?: string): PastRevision {
+/**
+ * Returns the history record for the current build, when another build replaces it. `failure` says why the build
+ * failed, if it did.
+ */
+export function toPastRevision(vm: Vm, failure?: string): PastRevision {
   const { revision, status } = vm;
   const template = vm.memberOf === undefined ? {} : { template: vm.memberOf.template };
+  // The first build has no revision record, so its facts come from the status.
   if (revision === undefined) {
     const ready = failure === undefined && firstWasReady(status);
     const runner = status.bootedRunner ?? status.currentRunner;
@@ -42,7 +46,7 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
       ...(failure === undefined ? {} : { message: failure }),
       ...(ready && runner !== undefined ? { runner, ...agentOf(status) } : {}),
       ...(ready && status.evaluated !== undefined ? { evaluated: status.evaluated } : {}),
-      ...builtOf(vm),
+      ...builtFieldOf(vm),
     };
   }
   const { generation, atMs, state, rebuilds, restores, runner, evaluated } = revision;
@@ -57,7 +61,7 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
     ...(restores === undefined ? {} : { restores }),
     ...(runner === undefined ? {} : { runner, ...agentOf(revision) }),
     ...(evaluated === undefined ? {} : { evaluated }),
-    ...builtOf(vm),
+    ...builtFieldOf(vm),
     ...(message === undefined ? {} : { message }),
   };
 }
@@ -78,7 +82,7 @@ export function lastReady(past: readonly PastRevision[]): PastRevision | undefin
   return past.findLast(({ outcome }) => outcome === 'ready');
 }
 
-/** A requested change of a VM. */
+/** A requested change of a VM: its new spec, and how to build it. */
 export interface NextBuild {
   readonly spec: VmSpec;
   /** Whether to build again although the source is the same. */
@@ -107,9 +111,9 @@ export function withSurvivingFields({ state }: Transaction, vm: Vm, next: NextBu
  * Returns the systemd units that had failed with the last build that was ready. A status lists none before command
  * format 8.
  */
-function knownFailures({ revision, status }: Vm): { failedUnitsBefore?: string[] } {
-  const isProven = revision === undefined || revision.state === 'ready';
-  const failedUnitsBefore = isProven ? status.failedUnits : revision.failedUnitsBefore;
+function failedUnitsField({ revision, status }: Vm): { failedUnitsBefore?: string[] } {
+  const wasReady = revision === undefined || revision.state === 'ready';
+  const failedUnitsBefore = wasReady ? status.failedUnits : revision.failedUnitsBefore;
   return failedUnitsBefore === undefined ? {} : { failedUnitsBefore };
 }
 
@@ -119,16 +123,17 @@ function knownFailures({ revision, status }: Vm): { failedUnitsBefore?: string[]
  */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const { spec, rebuild, restores, failure } = next;
-  const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeTo(tx.state, before, spec) };
+  const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeFor(tx.state, before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
+  // A rebuild raises the count of rebuilds, and a rollback takes the count of the revision that it restores.
   const rebuilds =
     restores === undefined ? (vm.revision?.rebuilds ?? 0) + (rebuild === true ? 1 : 0) : restores.rebuilds;
-  // If the volumes have changed since, the old runner has the wrong disks. The host builds a new one from the same
-  // sources.
-  const isRebuilt = restores !== undefined && haveOtherVolumes(restores.spec, spec);
-  const runner = isRebuilt ? undefined : restores?.runner;
-  const evaluated = isRebuilt ? undefined : restores?.evaluated;
+  // If the volumes have changed since the restored revision, its runner has the wrong disks. The host builds a new one
+  // from the same sources.
+  const needsNewRunner = restores !== undefined && haveOtherVolumes(restores.spec, spec);
+  const runner = needsNewRunner ? undefined : restores?.runner;
+  const evaluated = needsNewRunner ? undefined : restores?.evaluated;
   const built = restores?.built;
   const changed: Vm = {
     ...vm,
@@ -136,7 +141,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     spec,
     generation,
     poweredGeneration: generation,
-    ...(isRebuilt && { volumesGeneration: generation }),
+    ...(needsNewRunner && { volumesGeneration: generation }),
     ...(hasOwnCode(spec) && inForce(tx.state, PLACES_SINCE) && { dataPlaces: vm.dataPlaces ?? [] }),
     restarts: vm.restarts + (needsRestart(vm.spec, spec) ? 1 : 0),
     revision: {
@@ -149,11 +154,13 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
       ...(runner === undefined ? {} : { runner, ...agentOf(restores) }),
       ...(evaluated === undefined ? {} : { evaluated }),
       ...(built === undefined ? {} : { built }),
-      ...knownFailures(vm),
-      // Without a host, no process of the old build can be running.
+      ...failedUnitsField(vm),
+      // `held` keeps the resources of the old build reserved while its process may run. Without a host, none can be
+      // running.
       ...(vm.assignment === null ? {} : { held: vmResources(vm) }),
     },
-    revisions: appendRevision(vm.revisions ?? [], asPast(vm, failure)),
+    revisions: appendRevision(vm.revisions ?? [], toPastRevision(vm, failure)),
   };
-  return inForce(tx.state, 8) ? withNextBuild(before, changed) : changed;
+  // From command format 8 on, marks the revision as cold if the VM is off: it is not built yet, and has no process.
+  return inForce(tx.state, 8) ? withColdMarkAfterUpdate(before, changed) : changed;
 }

@@ -33,11 +33,15 @@ export function haveOtherVolumes(earlier: VmSpec, present: VmSpec): boolean {
 function withPresentVolumes(earlier: VmSpec, present: VmSpec): VmSpec {
   const { source } = earlier;
   if (source.kind !== 'inline' || present.source.kind !== 'inline') return earlier;
-  const all = present.source.volumes;
-  const volumes = all.map((now) => {
-    const then = source.volumes.find((one) => identityOf(one) === identityOf(now));
-    const isTaken = all.some((one) => one !== now && one.mountPoint && one.mountPoint === then?.mountPoint);
-    return then === undefined || isTaken ? now : { ...then, sizeMib: now.sizeMib };
+  const presentVolumes = present.source.volumes;
+  const volumes = presentVolumes.map((presentVolume) => {
+    const earlierVolume = source.volumes.find((one) => identityOf(one) === identityOf(presentVolume));
+    const isMountPointTaken = presentVolumes.some(
+      (one) => one !== presentVolume && one.mountPoint && one.mountPoint === earlierVolume?.mountPoint,
+    );
+    return earlierVolume === undefined || isMountPointTaken
+      ? presentVolume
+      : { ...earlierVolume, sizeMib: presentVolume.sizeMib };
   });
   return { ...earlier, source: { ...source, volumes } };
 }
@@ -52,14 +56,14 @@ export function differsOnlyInVolumes(state: ClusterState, { spec, revision }: Vm
 }
 
 /**
- * Returns the spec of a single VM after a rollback. A build that {@link differsOnlyInVolumes} keeps its earlier list of
- * volumes, so that the rollback is refused with a message that names the volume commands.
+ * Returns the spec of a VM outside a set after a rollback. A build that {@link differsOnlyInVolumes} keeps its earlier
+ * list of volumes, so that the rollback is refused with a message that names the volume commands.
  */
 export function rolledBackSpec(state: ClusterState, vm: Vm, past: PastRevision): VmSpec {
   if (!inForce(state, 7)) return past.spec;
   const spec = withKeptFields(past.spec, vm.spec);
-  const needsVolumes = haveOtherVolumes(spec, vm.spec) && !differsOnlyInVolumes(state, vm, past);
-  return needsVolumes ? withPresentVolumes(spec, vm.spec) : spec;
+  const keepsPresentVolumes = haveOtherVolumes(spec, vm.spec) && !differsOnlyInVolumes(state, vm, past);
+  return keepsPresentVolumes ? withPresentVolumes(spec, vm.spec) : spec;
 }
 
 /** The past builds from which a rollback chooses, if the user names none. */

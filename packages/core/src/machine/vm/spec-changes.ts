@@ -1,4 +1,13 @@
-/** The fields in which two specs differ, and how each new value reaches a running guest. */
+/**
+ * Lists the fields in which two specs differ, and how each new value reaches a running guest:
+ *
+ * - `immediate`: without a build or a restart.
+ * - `build`: by a new build, and a restart if the runner differs.
+ * - `system`: likewise, but the guest may be able to switch to its new NixOS system in place.
+ * - `start`: by a new build and a restart, even if the runner is the same.
+ *
+ * {@link Change} has the other kinds.
+ */
 
 import { firstFew } from '../../base/first-few.ts';
 import { fieldWord } from '../../model/pending/pending.ts';
@@ -8,7 +17,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import { same } from '../state/difference.ts';
 
 /** Maximum number of fields that the cause of a restart names. */
-const CAUSES_NAMED = 4;
+const MAX_NAMED_CAUSES = 4;
 
 interface SpecChange {
   readonly path: readonly string[];
@@ -26,8 +35,9 @@ export function changedFields(before: VmSpec, after: VmSpec): string[] {
   return [...new Set(specChanges(before, after).map(({ path }) => path.join('.')))];
 }
 
-function fieldsWith(changes: readonly Change[], before: VmSpec, after: VmSpec): string[] {
-  const found = specChanges(before, after).filter(({ change }) => changes.includes(change));
+/** The changed fields whose kind of change is one of these. */
+function fieldsWith(kinds: readonly Change[], before: VmSpec, after: VmSpec): string[] {
+  const found = specChanges(before, after).filter(({ change }) => kinds.includes(change));
   return [...new Set(found.map(({ path }) => path.join('.')))];
 }
 
@@ -43,7 +53,7 @@ export function rebootCauses(before: VmSpec, after: VmSpec): string[] {
 
 /** Names the first few of these fields for a message, in the words of their CLI flags. */
 export function causesText(paths: readonly string[]): string {
-  return firstFew(paths.map(fieldWord), CAUSES_NAMED);
+  return firstFew(paths.map(fieldWord), MAX_NAMED_CAUSES);
 }
 
 /** Whether a change of the spec needs a new build. */

@@ -1,4 +1,7 @@
-/** Divides an update into the part that takes effect now, and the part that stays pending. */
+/**
+ * Divides an update of a VM into the part that takes effect now, and the part that stays pending: until the next start
+ * or, for newly enabled failover, until the host confirms its fencing watchdog.
+ */
 
 import { switchObstacle } from '../../model/follow/switching.ts';
 import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
@@ -13,7 +16,11 @@ import { buildCauses, changedFields, rebootCauses } from './spec-changes.ts';
 /** The command format from which changes can be pending. */
 export const PENDING_SINCE = 8;
 
-/** A requested update. Its spec is complete, so a pending change that it lacks is dropped. */
+/**
+ * A requested update. Its spec is complete, so a pending change that it lacks is dropped. With `when: 'nextStart'`,
+ * changes that need a restart wait. With `'now'`, nothing waits for a start. Without `when`, pending changes keep
+ * waiting, unless this update restarts the guest.
+ */
 export type UpdateRequest = Pick<VmCommand<'vmUpdate'>, 'spec' | 'rebuild' | 'when'>;
 
 /** The two parts of an update. */
@@ -24,10 +31,11 @@ export interface Split {
 }
 
 /** The fields that must match the build, and so wait for the next start together with it. */
-const SUIT_BUILD = VM_FIELDS.filter(({ suitsBuild }) => suitsBuild).map(({ path }) => path.join('.'));
+const BUILD_BOUND_FIELDS = VM_FIELDS.filter(({ suitsBuild }) => suitsBuild).map(({ path }) => path.join('.'));
 
 /** Whether the VM's host may have a process for it. */
-export function mayRun(state: ClusterState, vm: Vm): boolean {
+export function mayBeRunning(state: ClusterState, vm: Vm): boolean {
+  // The empty string is wording for the refusal's message, which is not used here.
   return vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
 }
 
@@ -39,11 +47,14 @@ function canWait({ power, assignment, takenFrom, pending }: Vm): boolean {
   return power === 'running' && (assignment ?? takenFrom ?? pending) !== undefined;
 }
 
-/** Whether the change from `wanted` restarts the guest, as far as the specs tell. */
+/**
+ * Whether the change from `wanted` restarts the guest, as far as the specs tell. `causes` are the newly changed fields
+ * that need a build.
+ */
 function restarts(wanted: VmSpec, { spec, rebuild }: UpdateRequest, causes: readonly string[]): boolean {
   if (causes.length === 0 && !rebuild) return false;
-  const switches = spec.switch === true && switchObstacle(spec) === undefined;
-  return !switches || rebootCauses(wanted, spec).some((field) => causes.includes(field));
+  const switchesInPlace = spec.switch === true && switchObstacle(spec) === undefined;
+  return !switchesInPlace || rebootCauses(wanted, spec).some((field) => causes.includes(field));
 }
 
 /** The fields that wait for the next start. */
@@ -52,16 +63,20 @@ function waitingFields(vm: Vm, asked: UpdateRequest): string[] {
   const waits = when === 'nextStart' && canWait(vm);
   if (when === 'now' || (!waits && vm.pending === undefined)) return [];
   const causes = buildCauses(vm.spec, spec);
+  // The current spec with the changes that are already pending.
   const wanted = wantedSpec(vm);
-  const fresh = changedFields(wanted, spec);
-  const freshCauses = causes.filter((field) => fresh.includes(field));
+  const newlyChanged = changedFields(wanted, spec);
+  const freshCauses = causes.filter((field) => newlyChanged.includes(field));
   // If this update restarts the guest anyway, that restart is the next start, so nothing waits.
   if (!waits && restarts(wanted, asked, freshCauses)) return [];
+  // A new change waits if the request defers it and it needs a build or must match one. A change that was already
+  // pending keeps waiting, except a failover setting, which does not wait for a start.
   const waiting = changedFields(vm.spec, spec).filter((field) =>
-    fresh.includes(field)
-      ? waits && (causes.includes(field) || SUIT_BUILD.includes(field))
+    newlyChanged.includes(field)
+      ? waits && (causes.includes(field) || BUILD_BOUND_FIELDS.includes(field))
       : !FENCE_FIELDS.includes(field),
   );
+  // Nothing waits unless at least one of these fields needs a build.
   return waiting.some((field) => causes.includes(field)) ? waiting : [];
 }
 
@@ -70,9 +85,9 @@ function waitingFields(vm: Vm, asked: UpdateRequest): string[] {
  * confirmed the fencing watchdog.
  */
 function withoutNewFence(state: ClusterState, vm: Vm, spec: VmSpec): VmSpec {
-  if (!isFenced(spec) || isFenced(vm.spec) || !inForce(state, PENDING_SINCE) || !mayRun(state, vm)) return spec;
+  if (!isFenced(spec) || isFenced(vm.spec) || !inForce(state, PENDING_SINCE) || !mayBeRunning(state, vm)) return spec;
   const unfenced = withFieldsOf(vm.spec, FENCE_FIELDS, spec);
-  // Other settings may have changed the default.
+  // Without an explicit `failover`, the other changed settings may turn it on by default.
   return isFenced(unfenced) ? { ...unfenced, failover: 'off' } : unfenced;
 }
 

@@ -1,4 +1,7 @@
-/** Updates and rollbacks of existing VMs. */
+/**
+ * Applies updates and rollbacks of existing VMs, and the hosts' verdicts on the new builds. A failed build is rolled
+ * back to the last one that was ready.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { usedDevices } from '../../model/device/device-uses.ts';
@@ -10,7 +13,7 @@ import { isLeaving, withoutMove } from '../../model/move/move.ts';
 import { wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import {
-  failoverWord,
+  failoverFlagValue,
   isFenced,
   type PastRevision,
   reservedResources,
@@ -19,13 +22,13 @@ import {
   vmResources,
   vmSpecSchema,
 } from '../../model/vm/vm.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { type AddressDraft, takeAddresses } from '../network/address-allocation.ts';
+import { type AddressDraft, applyAddressDraft } from '../network/address-allocation.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
@@ -35,7 +38,7 @@ import { same } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { volumesDifferRefusal } from '../volume/differing.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import type { VmCommand, VmReport } from './commands.ts';
@@ -46,7 +49,14 @@ import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { rollbackChoices } from './rollback.ts';
 import { causesText, changedFields, needsBuild } from './spec-changes.ts';
-import { mayRun, PENDING_SINCE, type Split, splitUpdate, type UpdateRequest, withPending } from './split-update.ts';
+import {
+  mayBeRunning,
+  PENDING_SINCE,
+  type Split,
+  splitUpdate,
+  type UpdateRequest,
+  withPending,
+} from './split-update.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
 
@@ -68,30 +78,32 @@ function fitRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undef
   const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
-  const reserves = after.spec.reserve === true && before.spec.reserve === undefined;
-  const had = reserves ? reservedResources(before) : vmResources(before);
-  const needs = vmResources(after);
-  const newRules = !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
-  const against = misfits(reserves ? withRoom(after) : after, host, loads).filter(({ rule }) => {
+  const startsReserving = after.spec.reserve === true && before.spec.reserve === undefined;
+  const resourcesBefore = startsReserving ? reservedResources(before) : vmResources(before);
+  const resourcesAfter = vmResources(after);
+  const placementChanged =
+    !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
+  // Keeps the misfits that this change can have caused. `claim` means that another VM is using the device.
+  const newMisfits = misfits(startsReserving ? withRoom(after) : after, host, loads).filter(({ rule }) => {
     if (ARRIVAL_RULES.has(rule) || (rule === 'restarting' && inForce(state, 7))) return false;
-    if (rule === 'vcpu') return needs.vcpu > had.vcpu;
-    if (rule === 'memory') return needs.memoryMib > had.memoryMib;
+    if (rule === 'vcpu') return resourcesAfter.vcpu > resourcesBefore.vcpu;
+    if (rule === 'memory') return resourcesAfter.memoryMib > resourcesBefore.memoryMib;
     if (rule === 'network' && !misfits(before, host, loads).some((one) => one.rule === rule)) return true;
     if (rule === 'qemu') return needsBuild(before.spec, after.spec);
     if (rule === 'device' || rule === 'claim') return !same(usedDevices(before.spec), usedDevices(after.spec));
-    return rule === 'hostPort' || newRules;
+    return rule === 'hostPort' || placementChanged;
   });
-  if (against.length === 0) return undefined;
-  const ofDevice = against.find((one) => one.rule === 'device' || one.rule === 'claim');
-  if (ofDevice !== undefined) return deviceMisfitRefusal(state, after, host.name, ofDevice);
-  const reasons = against.map(explainMisfit).join(' and ');
-  const remedies = against.map((one) => remedy(one, host.name)).join(' and ');
-  const isPinned = against.some(({ rule }) => rule === 'pinned');
+  if (newMisfits.length === 0) return undefined;
+  const deviceMisfit = newMisfits.find((one) => one.rule === 'device' || one.rule === 'claim');
+  if (deviceMisfit !== undefined) return deviceMisfitRefusal(state, after, host.name, deviceMisfit);
+  const reasons = newMisfits.map(explainMisfit).join(' and ');
+  const remedies = newMisfits.map((one) => remedy(one, host.name)).join(' and ');
+  const isPinned = newMisfits.some(({ rule }) => rule === 'pinned');
   const wayOut = isPinned ? `Move it first, with \`n3xctl vm migrate ${after.name}\`` : `To fit, ${remedies}`;
   return no(ERROR_CODES.refused, `VM ${after.name} would no longer fit its host: ${host.name} ${reasons}. ${wayOut}`, {
     name: after.name,
     host: host.name,
-    rules: against.map(({ rule }) => rule),
+    rules: newMisfits.map(({ rule }) => rule),
   });
 }
 
@@ -100,16 +112,16 @@ function fitRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undef
  * command format 8, a process keeps the rule that it was started under, so the host must have confirmed that no process
  * runs.
  */
-function leaseRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: NextBuild): Verdict | undefined {
+function fencingChangeRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: NextBuild): Verdict | undefined {
   const { name, assignment } = vm;
   if (assignment === null || isFenced(vm.spec) === isFenced(spec)) return undefined;
   const host = state.host(assignment.hostId);
   const isSafe = isFenceConfirmed === true || (!isFenced(spec) && inForce(state, PENDING_SINCE));
-  if (!isSafe && mayRun(state, vm)) {
+  if (!isSafe && mayBeRunning(state, vm)) {
     const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
     return refused(
       vm,
-      `${name} was started under failover ${failoverWord(vm.spec)}, which cannot change while it may run: ${wayOut}`,
+      `${name} was started under failover ${failoverFlagValue(vm.spec)}, which cannot change while it may run: ${wayOut}`,
     );
   }
   if (!isFenced(spec) || host?.facts?.fence?.works === true) return undefined;
@@ -123,10 +135,12 @@ function leaseRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: N
  * Refuses a new `--max-loss` for a VM with data that is bound to its host, because no replica would contain that data.
  */
 function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
-  const begins = spec.maxLossSeconds !== undefined && vm.spec.maxLossSeconds === undefined;
-  const bound =
-    begins && vm.dataPlaces !== undefined && vm.status.evaluated !== undefined ? boundText({ ...vm, spec }) : undefined;
-  return bound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${bound}`);
+  const addsMaxLoss = spec.maxLossSeconds !== undefined && vm.spec.maxLossSeconds === undefined;
+  const whyBound =
+    addsMaxLoss && vm.dataPlaces !== undefined && vm.status.evaluated !== undefined
+      ? hostBoundText({ ...vm, spec })
+      : undefined;
+  return whyBound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${whyBound}`);
 }
 
 /** Whether a move or a transfer blocks all updates of a VM until it ends. */
@@ -134,7 +148,7 @@ export function isBusy(vm: Vm): boolean {
   return vm.moving !== undefined || isArriving(vm) || vm.volumeTransfer !== undefined;
 }
 
-/** The result of drafting an update. */
+/** The VM and its addresses as an update would leave them, or the refusal of that update. */
 export type UpdateDraft = { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict };
 
 /** Computes an update without applying it. */
@@ -152,38 +166,44 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     const message = `the data of VM ${vm.name} is being transferred: wait until that is done`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
-  // Before format 5, the failover of a VM with a host never changes.
-  const mayChange = inForce(tx.state, 5);
+  // Before command format 5, the failover setting of a VM with a host never changes.
+  const mayChangeFailover = inForce(tx.state, 5);
   const refusal =
     specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
     cpuRefusal(tx.state, vm.name, next.spec, vm.spec) ??
     agentRefusal({ ...vm, spec: next.spec }) ??
-    // Rollbacks and sets change specs too. They get this refusal here, so that they do not retry.
+    // Rollbacks and sets change specs too. Checking the VM's protection here refuses them as well, so that they do not
+    // retry.
     protectedSpecRefusal(vm, next.spec) ??
     maxLossRefusal(vm, next.spec) ??
-    inPlaceRefusal(tx.state, mayChange ? { ...vm, assignment: null } : vm, next.spec, next.restores !== undefined) ??
+    inPlaceRefusal(
+      tx.state,
+      mayChangeFailover ? { ...vm, assignment: null } : vm,
+      next.spec,
+      next.restores !== undefined,
+    ) ??
     (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
-    (mayChange ? leaseRefusal(tx.state, vm, next) : undefined);
+    (mayChangeFailover ? fencingChangeRefusal(tx.state, vm, next) : undefined);
   if (refusal !== undefined) return { refusal };
   // A rollback must work without its images, and a set has checked the images and the start order of its members.
-  const isAsked = next.restores === undefined && vm.memberOf === undefined;
-  const images = isAsked ? newUses(neededImages(vm), neededImages({ ...vm, spec: next.spec })) : [];
-  const disorder = isAsked ? startOrderRefusal(tx.state, vm.name, next.spec, vm.spec) : undefined;
-  const unusable = disorder ?? imageRefusal(tx.state, vm.name, images);
-  if (unusable !== undefined) return { refusal: unusable };
+  const isDirectUpdate = next.restores === undefined && vm.memberOf === undefined;
+  const images = isDirectUpdate ? newUses(neededImages(vm), neededImages({ ...vm, spec: next.spec })) : [];
+  const orderRefusal = isDirectUpdate ? startOrderRefusal(tx.state, vm.name, next.spec, vm.spec) : undefined;
+  const dependencyRefusal = orderRefusal ?? imageRefusal(tx.state, vm.name, images);
+  if (dependencyRefusal !== undefined) return { refusal: dependencyRefusal };
   const changed = withSpec(tx, vm, next);
   const restarts = changed.revision !== vm.revision && vm.power === 'running';
-  const differs = restarts ? volumesDifferRefusal(vm, 'restarted for this change') : undefined;
-  if (differs !== undefined) return { refusal: differs };
+  const volumesRefusal = restarts ? volumesDifferRefusal(vm, 'restarted for this change') : undefined;
+  if (volumesRefusal !== undefined) return { refusal: volumesRefusal };
   const draft = withNewAllocation(tx.state, vm, changed, next.restores);
   if ('refusal' in draft) return draft;
-  const against = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? fitRefusal(tx.state, vm, draft.vm);
-  return against === undefined ? draft : { refusal: against };
+  const capacityRefusal = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? fitRefusal(tx.state, vm, draft.vm);
+  return capacityRefusal === undefined ? draft : { refusal: capacityRefusal };
 }
 
 /** Stores a drafted update, with its changes to networks. */
 export function putUpdate(tx: Transaction, { vm, addresses }: Extract<UpdateDraft, { vm: Vm }>): void {
-  takeAddresses(tx, addresses);
+  applyAddressDraft(tx, addresses);
   tx.put(vm);
   settleFormerAddresses(tx, vm.name);
 }
@@ -206,6 +226,10 @@ function memberRefusal(vm: Vm): Verdict | undefined {
   );
 }
 
+/**
+ * Finds the VM to update. Refuses if it has changed since the index or generation that the request names, or if it
+ * belongs to a set.
+ */
 function findTarget(
   tx: Transaction,
   command: { name: string; ifModifiedIndex?: number | undefined; ifGeneration?: number | undefined },
@@ -213,8 +237,8 @@ function findTarget(
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return { refusal: unknownVm(command.name) };
   const { ifModifiedIndex, ifGeneration } = command;
-  const late = overtaken('VM', vm, ifModifiedIndex);
-  if (late !== undefined) return { refusal: late };
+  const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
+  if (conflict !== undefined) return { refusal: conflict };
   if (ifGeneration !== undefined && ifGeneration !== vm.generation) {
     const message = `VM ${vm.name} has changed: it is at generation ${vm.generation}, the request was made for ${ifGeneration}. Read it again`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name, generation: vm.generation, ifGeneration }) };
@@ -223,18 +247,18 @@ function findTarget(
   return refusal === undefined ? { vm } : { refusal };
 }
 
-/** `vmUpdate`. */
+/** Applies `vmUpdate`, which may change the power state as well as the spec. */
 export function applyVmUpdate(tx: Transaction, command: VmCommand<'vmUpdate'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const { power = vm.power } = command;
-  return power === vm.power ? changeSpec(tx, vm, command) : changeBoth(tx, vm, command, power);
+  return power === vm.power ? changeSpec(tx, vm, command) : changeSpecAndPower(tx, vm, command, power);
 }
 
 /** Changes both the spec and the power state, or neither if one is refused. */
-function changeBoth(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, power: Vm['power']): Verdict {
-  // This is the only start that could be refused after the spec has changed, so it is refused first.
+function changeSpecAndPower(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, power: Vm['power']): Verdict {
+  // Only the start of a VM that is over its quota could be refused after the spec has changed, so it is refused first.
   if (vm.overQuota !== undefined && power === 'running' && (command.rebuild || !same(vm.spec, command.spec))) {
     return refused(vm, `VM ${vm.name} was stopped for exceeding a quota: change its spec first, and then start it`);
   }
@@ -257,7 +281,8 @@ function pendingRefusal(
   if (now === spec) return undefined;
   if (!vmSpecSchema.safeParse(now).success)
     return refused(vm, `this needs the pending changes of VM ${vm.name}: add --at-next-start, or restart it first`);
-  // A pending change that has become impossible must not block other updates.
+  // Skips the check if this request leaves the pending values as they were. A pending change that has become impossible
+  // must not block other updates.
   if (same(withFieldsOf(wantedSpec(vm), changedFields(now, spec), spec), spec)) return undefined;
   const draft = draftUpdate(tx, vm, { spec, isFenceConfirmed: true });
   return 'refusal' in draft ? draft.refusal : undefined;
@@ -269,13 +294,16 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: UpdateRequest): Verdi
   const split = splitUpdate(tx.state, vm, asked);
   const { now, pending } = split;
   const next = withPending(vm, pending);
-  const isSame = same(vm.spec, now);
-  if (!rebuild && !vm.deleting && isSame && same(wantedSpec(vm), wantedSpec(next)))
+  const isSpecUnchanged = same(vm.spec, now);
+  if (!rebuild && !vm.deleting && isSpecUnchanged && same(wantedSpec(vm), wantedSpec(next)))
     return unchanged({ generation: vm.generation });
-  const waiting = pending ? `has pending changes of ${causesText(pending.fields)}` : 'its pending changes were dropped';
-  const what = isSame ? waiting : 'its spec was changed';
-  const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
+  const pendingText = pending
+    ? `has pending changes of ${causesText(pending.fields)}`
+    : 'its pending changes were dropped';
+  const changeText = isSpecUnchanged ? pendingText : 'its spec was changed';
+  const event = { reason: 'UpdateRequested', message: isSpecUnchanged && rebuild ? 'to be rebuilt' : changeText };
   const verdict = pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
+  // The rest adds a hint to a refusal, if the update would have applied the pending changes without being asked to.
   if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;
   // Adds no hint about pending changes if they are not the cause of the refusal.
   if (vm.deleting || isBusy(vm) || changedFields(vm.spec, now).every((field) => !vm.pending?.fields.includes(field)))
@@ -310,7 +338,7 @@ function rollbackTarget(state: ClusterState, vm: Vm, to: number | undefined): Pa
   );
 }
 
-/** `vmRollback`. */
+/** Applies `vmRollback`: returns the VM to an earlier build. */
 export function applyVmRollback(tx: Transaction, command: VmCommand<'vmRollback'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -321,23 +349,28 @@ export function applyVmRollback(tx: Transaction, command: VmCommand<'vmRollback'
   return update(tx, vm, { spec: back.spec, restores: back }, { reason: 'RollbackRequested', message });
 }
 
-/** How a new build turned out. `back`: the VM returned to an earlier one. */
-export type TrialOutcome = 'ready' | 'back' | 'failed';
+/** How a new build turned out. `back`: it failed, and the VM was rolled back to an earlier one. */
+export type BuildOutcome = 'ready' | 'back' | 'failed';
 
-/** Applies a host's verdict on a new build; undefined when it is no longer relevant. */
+/**
+ * Applies a host's verdict (`gate`) on a new build: whether its guest became ready. Returns undefined when the verdict
+ * is no longer relevant.
+ */
 export function applyTrialResult(
   tx: Transaction,
   vm: Vm,
   gate: NonNullable<VmReport['gate']>,
-): TrialOutcome | undefined {
+): BuildOutcome | undefined {
   const { revision } = vm;
   if (revision === undefined || revision.generation !== gate.generation || revision.state === 'ready') return undefined;
   if (gate.outcome === 'ready') {
     const { held: _held, message: _message, agentId: _agentId, ...rest } = revision;
     const { currentRunner, evaluated, switching } = vm.status;
     const active = activeRunner(vm.status);
-    // A rollback must not return to a runner without the new volumes.
+    // A `live` revision only added volumes to the running process, whose runner lacks them. Record the newly built
+    // runner, so that a rollback does not return to one without those volumes.
     const runner = revision.live === undefined ? active : currentRunner;
+    // A guest that switched in place can be ready and yet report a problem.
     const caveat = switching === true && gate.message !== '' ? gate.message : undefined;
     tx.put({
       ...vm,
@@ -362,25 +395,27 @@ export function applyTrialResult(
 }
 
 /**
- * Whether a member must not roll back to `back`. With `onFailure` set to `keep`, its set forbids that once a later
- * build may have run.
+ * Whether a member of a set must not roll back to `back`. With `onFailure` set to `keep`, its set forbids that once a
+ * later build may have run.
  */
-function mustKeep(state: ClusterState, { memberOf, status }: Vm, back: PastRevision): boolean {
+function setForbidsRollback(state: ClusterState, { memberOf, status }: Vm, back: PastRevision): boolean {
   if (memberOf === undefined || state.table('vmset').get(memberOf.set)?.onFailure !== 'keep') return false;
   return back.runner === undefined || status.currentRunner !== back.runner;
 }
 
 /** Handles a failed build: returns to the last build that was ready, if there is one and it still fits. */
-function handleFailedBuild(tx: Transaction, vm: Vm, why: string): TrialOutcome {
+function handleFailedBuild(tx: Transaction, vm: Vm, why: string): BuildOutcome {
   const { revision } = vm;
   if (revision === undefined) return 'failed';
   // If a restored build fails too, there is nothing better to return to.
   const back = revision.restores === undefined ? lastReady(vm.revisions ?? []) : undefined;
   // A move in preparation is cancelled, because it was for the failed build.
-  const here = isLeaving(vm) ? vm : withoutMove(vm);
-  const keeps = back !== undefined && mustKeep(tx.state, vm, back);
+  const stayingVm = isLeaving(vm) ? vm : withoutMove(vm);
+  const keeps = back !== undefined && setForbidsRollback(tx.state, vm, back);
   const draft =
-    back === undefined || keeps ? undefined : draftUpdate(tx, here, { spec: back.spec, restores: back, failure: why });
+    back === undefined || keeps
+      ? undefined
+      : draftUpdate(tx, stayingVm, { spec: back.spec, restores: back, failure: why });
   if (back !== undefined && draft !== undefined && 'vm' in draft) {
     const { template } = back;
     const { memberOf } = vm;
@@ -394,8 +429,8 @@ function handleFailedBuild(tx: Transaction, vm: Vm, why: string): TrialOutcome {
   tx.put({ ...vm, revision: { ...rest, state: 'failed', message: why } });
   const refusal =
     draft !== undefined && 'refusal' in draft && !draft.refusal.ok ? `: ${draft.refusal.error.message}` : '';
-  const then = keeps ? 'It keeps that build, as its set asks' : `There is nothing to roll back to${refusal}`;
-  const message = `the build of generation ${revision.generation} failed: ${why}. ${then}`;
+  const consequence = keeps ? 'It keeps that build, as its set asks' : `There is nothing to roll back to${refusal}`;
+  const message = `the build of generation ${revision.generation} failed: ${why}. ${consequence}`;
   tx.event(aboutVm(vm.name), 'UpdateFailed', message, 'error');
   return 'failed';
 }

@@ -17,50 +17,50 @@ import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
-import { type AddressDraft, draftAddresses, takeAddresses } from '../network/address-allocation.ts';
+import { type AddressDraft, applyAddressDraft, draftAddresses } from '../network/address-allocation.ts';
 import { releaseAddresses } from '../network/address-release.ts';
-import { bridgedRefusal } from '../network/bridged.ts';
+import { bridgedInterfaceRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal, holderOf } from '../network/cluster-ports.ts';
 import { startRefusal } from '../placement/start-room.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
-import { missingSecret } from '../secret/uses.ts';
+import { missingSecretRefusal } from '../secret/uses.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { startOrderRefusal } from '../start-order/changes.ts';
 import { type Difference, differences, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { volumesDifferRefusal } from '../volume/differing.ts';
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
-import { firstPlaces, PLACES_SINCE } from './data-places.ts';
+import { initialPlaces, PLACES_SINCE } from './data-places.ts';
 import { forceRestart, forceStop } from './force.ts';
-import { firstIdentity } from './identity.ts';
+import { initialIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
 
 /** Maximum number of differences named in a message. */
-const SHOWN_DIFFERENCES = 6;
+const MAX_DIFFERENCES_IN_MESSAGE = 6;
 /** Maximum number of differences listed in the details. */
-const KEPT_DIFFERENCES = 64;
+const MAX_DIFFERENCES_IN_DETAILS = 64;
 /** Longest text of a differing value in the details. */
-const KEPT_TEXT = 256;
+const MAX_VALUE_LENGTH = 256;
 
 function clipValue(value: unknown): unknown {
-  if (typeof value === 'string') return clip(value, KEPT_TEXT);
+  if (typeof value === 'string') return clip(value, MAX_VALUE_LENGTH);
   const text = JSON.stringify(value);
-  return text.length <= KEPT_TEXT ? value : clip(text, KEPT_TEXT);
+  return text.length <= MAX_VALUE_LENGTH ? value : clip(text, MAX_VALUE_LENGTH);
 }
 
 function specConflict(vm: Vm, found: readonly Difference[]): Verdict {
   const named = found
-    .slice(0, SHOWN_DIFFERENCES)
+    .slice(0, MAX_DIFFERENCES_IN_MESSAGE)
     .map((entry) => `${entry.path} is ${shown(entry.old)}, asked for ${shown(entry.new)}`);
-  if (found.length > SHOWN_DIFFERENCES) named.push(`${found.length - SHOWN_DIFFERENCES} more`);
+  if (found.length > MAX_DIFFERENCES_IN_MESSAGE) named.push(`${found.length - MAX_DIFFERENCES_IN_MESSAGE} more`);
   const wayOut = `Change it with \`n3xctl vm update ${vm.name}\``;
   return no(
     ERROR_CODES.conflict,
@@ -68,7 +68,7 @@ function specConflict(vm: Vm, found: readonly Difference[]): Verdict {
     {
       name: vm.name,
       fields: found
-        .slice(0, KEPT_DIFFERENCES)
+        .slice(0, MAX_DIFFERENCES_IN_DETAILS)
         .map((entry) => ({ path: entry.path, old: clipValue(entry.old), new: clipValue(entry.new) })),
     },
   );
@@ -96,34 +96,38 @@ export function bootRefusal(name: string, spec: VmSpec): Verdict | undefined {
 /** Why the current state does not allow this spec; undefined when it does. The VM may be a member of `set`. */
 export function specRefusal(state: ClusterState, name: string, spec: VmSpec, set?: string): Verdict | undefined {
   if (emulationProblem(spec) !== undefined) return bootRefusal(name, spec);
-  const unreachable = bridgedRefusal(state, name, spec) ?? clusterPortRefusal(state, holderOf(name, set), spec);
-  if (unreachable !== undefined) return unreachable;
+  const networkRefusal =
+    bridgedInterfaceRefusal(state, name, spec) ?? clusterPortRefusal(state, holderOf(name, set), spec);
+  if (networkRefusal !== undefined) return networkRefusal;
   const { host } = spec.placement;
   if (host !== undefined && state.hostByName(host) === undefined) {
     const names = [...state.hosts()].map((entry) => entry.name);
-    const some = names.length > 8 ? [...names.slice(0, 8), `${names.length - 8} more`] : names;
+    const shownNames = names.length > 8 ? [...names.slice(0, 8), `${names.length - 8} more`] : names;
     return no(
       ERROR_CODES.notFound,
-      `host ${host}, on which VM ${name} is to run, does not exist: the cluster has ${some.join(', ')}`,
+      `host ${host}, on which VM ${name} is to run, does not exist: the cluster has ${shownNames.join(', ')}`,
       { kind: 'host', name: host },
     );
   }
   const message = maxLossProblem(name, spec, spec.source.kind === 'inline' || inForce(state, PLACES_SINCE));
   if (message !== undefined) return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
-  const missing = missingSecret(state, name, spec) ?? deviceRefusal(state, name, spec);
+  const missing = missingSecretRefusal(state, name, spec) ?? deviceRefusal(state, name, spec);
   if (missing !== undefined || spec.source.kind !== 'inline') return missing;
-  const twice = forwardProblem(name, spec);
-  if (twice !== undefined)
-    return no(ERROR_CODES.invalid, twice.message, { issues: [{ path: 'source.forwards', message: twice.issue }] });
+  const forwardConflict = forwardProblem(name, spec);
+  if (forwardConflict !== undefined)
+    return no(ERROR_CODES.invalid, forwardConflict.message, {
+      issues: [{ path: 'source.forwards', message: forwardConflict.issue }],
+    });
   return bootRefusal(name, spec) ?? macRefusal(state, name, spec);
 }
 
-/** The result of drafting a new VM. */
+/** What creating a VM would result in, computed without changing the state. */
 export type VmDraft =
   /** A new VM. */
   | {
       readonly type: 'new';
       readonly vm: Vm;
+      /** The cluster's counter for allocations, after this VM has got its own. */
       readonly nextVmOrdinal: number;
       readonly addresses: AddressDraft;
       /** Volumes without a VM that it takes over. */
@@ -137,15 +141,18 @@ export type VmDraft =
 interface Origin {
   /** Its volumes get their data from a backup, and so need no image. */
   readonly isRestored?: true;
-  /** It is a copy of another VM, whose predecessors may be gone. */
+  /** It is a copy of another VM. The VMs that it should start after may be gone. */
   readonly isClone?: true;
   /** It becomes a member of this set. */
   readonly set?: string;
-  /** The declared volumes of its backup or its original. */
+  /** The volumes that the Nix code of its backup or its original declares. */
   readonly declared?: readonly DeclaredVolume[] | undefined;
 }
 
-/** Computes the effect of `vmCreate` without applying it. `at` sets the index and wall clock of the new VM. */
+/**
+ * Computes the effect of `vmCreate` without applying it. `at` gives the index and wall clock of the new VM, and the
+ * number of volumes that the same log entry has created already.
+ */
 export function draftVm(
   state: ClusterState,
   cluster: Cluster,
@@ -169,12 +176,12 @@ export function draftVm(
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
   // Skips some checks for these: a restore must bring the data back on any hardware, and a set has checked its
   // template.
-  const accepted = command.isRestored || command.set !== undefined ? spec : undefined;
+  const trustedSpec = command.isRestored || command.set !== undefined ? spec : undefined;
   const refusal =
     specRefusal(state, name, spec, command.set) ??
-    cpuRefusal(state, name, spec, accepted) ??
-    (accepted === undefined ? agentRefusal({ name, spec, hardware: NEWEST_HARDWARE }) : undefined) ??
-    (accepted === undefined && !command.isClone ? startOrderRefusal(state, name, spec) : undefined) ??
+    cpuRefusal(state, name, spec, trustedSpec) ??
+    (trustedSpec === undefined ? agentRefusal({ name, spec, hardware: NEWEST_HARDWARE }) : undefined) ??
+    (trustedSpec === undefined && !command.isClone ? startOrderRefusal(state, name, spec) : undefined) ??
     imageRefusal(state, name, images);
   if (refusal !== undefined) return { type: 'refused', verdict: refusal };
   const drafted = draftVolumes(state, name, spec, at.index, at.newVolumes, declared);
@@ -184,23 +191,23 @@ export function draftVm(
     const message = `VM ${name} cannot be created: ${allocated.message}`;
     return { type: 'refused', verdict: no(ERROR_CODES.refused, message, { name }) };
   }
-  const given = draftAddresses(state, name, spec);
-  if (!given.ok) return { type: 'refused', verdict: given.refusal };
-  const { addresses } = given.draft;
+  const addressDraft = draftAddresses(state, name, spec);
+  if (!addressDraft.ok) return { type: 'refused', verdict: addressDraft.refusal };
+  const { addresses } = addressDraft.draft;
   const allocation = {
     ...allocated.allocation,
     ...(addresses.length === 0 ? {} : { addresses: [...addresses] }),
     ...(inForce(state, 3) ? { machineId: machineIdOf(command.uid) } : {}),
   };
   // A restored VM keeps its reservation even if it is stopped, so that the restore picks a host that can run it.
-  const holdsNothing =
+  const reservesNothing =
     power === 'stopped' && !command.isRestored && cluster.settings.reserveStopped === false && !spec.reserve;
   const vm: Vm = {
-    // In the order of the stored form, which saves a copy.
+    // The keys are in the order of the stored form, which saves a copy.
     allocation,
     assignment: null,
     createdAtMs: at.atMs,
-    ...firstPlaces(state, spec, declared),
+    ...initialPlaces(state, spec, declared),
     deleting: false,
     generation: 1,
     ...(spec.source.kind === 'inline' &&
@@ -210,7 +217,7 @@ export function draftVm(
     name,
     power,
     restarts: 0,
-    ...(holdsNothing && { room: 'released' as const }),
+    ...(reservesNothing && { room: 'released' as const }),
     spec,
     status: {
       message: power === 'running' ? 'waits for a host' : '',
@@ -222,12 +229,12 @@ export function draftVm(
     },
     uid: command.uid,
     ...(drafted.volumes.length === 0 ? {} : { volumes: drafted.volumes }),
-    ...firstIdentity(state, spec),
+    ...initialIdentity(state, spec),
   };
   const overQuota = quotaRefusal(state, undefined, vm, 'be created', drafted.taken);
   if (overQuota !== undefined) return { type: 'refused', verdict: overQuota };
   const { nextVmOrdinal } = allocated;
-  return { type: 'new', vm, nextVmOrdinal, addresses: given.draft, taken: drafted.taken };
+  return { type: 'new', vm, nextVmOrdinal, addresses: addressDraft.draft, taken: drafted.taken };
 }
 
 /** `vmCreate`. */
@@ -237,7 +244,7 @@ export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & 
   if (draft.type === 'refused') return draft.verdict;
   if (draft.type === 'there') return unchanged();
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
-  takeAddresses(tx, draft.addresses);
+  applyAddressDraft(tx, draft.addresses);
   for (const volume of draft.taken) tx.delete(volume);
   tx.put(draft.vm);
   tx.newVolumes += vmVolumes(draft.vm).length;
@@ -252,16 +259,18 @@ function findTarget(
 ): { vm: Vm } | { refusal: Verdict } {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return { refusal: unknownVm(command.name) };
-  const refusal = overtaken('VM', vm, command.ifModifiedIndex);
+  const refusal = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
   return refusal === undefined ? { vm } : { refusal };
 }
 
-/** `vmSetPower`. */
+/** Applies `vmSetPower`: starts or stops a VM. With `force`, a stop kills it. */
 export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
+  // A VM that is stopped or halted must first pass the checks for a start.
   if (command.power === 'running') return (isAtRest(vm) && startRefusal(tx.state, vm)) || setPower(tx, vm, 'running');
+  // `releasing`: n3x is handing the VM back to its host as it is.
   const mayKill = vm.assignment !== null && vm.releasing !== true;
   return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, 'stopped');
 }
@@ -275,24 +284,27 @@ export function applyDeclaredPower(tx: Transaction, command: VmCommand<'vmSetPow
   return found !== undefined && 'vm' in found ? setPower(tx, found.vm, 'running') : applyVmSetPower(tx, command);
 }
 
-/** Marks a VM that will be stopped only for some work, so that it keeps its vCPUs and memory reserved meanwhile. */
-export function keepingRoom(state: ClusterState, vm: Vm): Vm {
+/**
+ * Marks a VM that n3x will stop only temporarily, to work on it, so that its vCPUs and memory stay reserved meanwhile.
+ */
+export function withKeptReservation(state: ClusterState, vm: Vm): Vm {
   return vm.assignment === null || vm.room !== undefined || keepsRoom(state.cluster, vm) ? vm : { ...vm, room: 'kept' };
 }
 
 /** Starts a VM, or stops it until a user starts it again. */
 export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   if (vm.deleting) return beingDeleted(vm);
-  // A halted VM already has the power state `running`. Starting it again is still a change.
+  // A halted VM, which its host has stopped retrying, still has the power state `running`. Starting it again is a
+  // change.
   if (vm.power === power && !isHalted(vm)) return unchanged();
   // A VM that was stopped for exceeding a quota counts with its full size once it is started.
   const { overQuota, ...free } = vm;
   const starts = power === 'running';
-  const held = starts && overQuota !== undefined;
-  const refusal = held ? quotaRefusal(tx.state, vm, free, 'be started') : undefined;
+  const leavesQuotaStop = starts && overQuota !== undefined;
+  const refusal = leavesQuotaStop ? quotaRefusal(tx.state, vm, free, 'be started') : undefined;
   if (refusal !== undefined) return refusal;
   const generation = vm.generation + 1;
-  const next: Vm = { ...(held ? free : vm), power, generation, poweredGeneration: generation };
+  const next: Vm = { ...(leavesQuotaStop ? free : vm), power, generation, poweredGeneration: generation };
   if (vm.assignment === null) {
     // The VM has no host that would report on it, so the cluster writes its status.
     tx.putVmStatus(next, {
@@ -342,10 +354,10 @@ export function keepsVolumes(vm: Vm): boolean {
 /** `vmDelete`. */
 export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): Verdict {
   const vm = tx.state.vm(command.name);
-  const isKept = command.keepVolumes === true;
+  const shouldKeepVolumes = command.keepVolumes === true;
   // Deleting twice is fine, whatever index the second request names. It may still ask to keep the volumes.
   if (vm?.deleting === true) {
-    if (!isKept || keepsVolumes(vm)) return unchanged();
+    if (!shouldKeepVolumes || keepsVolumes(vm)) return unchanged();
     tx.put(keepingVolumes(vm));
     return done();
   }
@@ -353,7 +365,7 @@ export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): 
   if ('refusal' in found) return found.refusal;
   const cloning = cloningRefusal(tx.state, found.vm);
   if (cloning !== undefined) return cloning;
-  const next = isKept ? keepingVolumes(found.vm) : found.vm;
+  const next = shouldKeepVolumes ? keepingVolumes(found.vm) : found.vm;
   if (next.assignment === null) {
     removeVm(tx, next);
     tx.event(aboutVm(next.name), 'Deleted', 'deleted');
@@ -376,7 +388,10 @@ export function removeVm(tx: Transaction, vm: Vm): void {
   releaseVolumes(tx, vm);
 }
 
-/** The newest hardware revision that all hosts know, from command format 7 on. */
+/**
+ * The newest revision of the virtual hardware that all hosts know: 2 in command format 7, and the latest from format 8
+ * on.
+ */
 function newestHardware(state: ClusterState): number {
   return inForce(state, 8) ? NEWEST_HARDWARE : 2;
 }

@@ -8,14 +8,17 @@ import { clusterPins } from '../../model/cluster/sources.ts';
 import type { KnownBuild, Pin } from '../../model/vm/built.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import { buildGeneration } from '../../model/vm/vm.ts';
-import { ownPins } from '../../model/vm/vm-pins.ts';
+import { pinsToKeep } from '../../model/vm/vm-pins.ts';
 import { revisionOfMember, SOURCES_SINCE } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
 
-/** A runner, a build or a pin. */
+/**
+ * Something that a host has reported: a runner, a build, or a pin (a flake reference with the revision it resolved to).
+ */
 interface Reported {
+  /** The confined host that reported it. Absent if a trusted host did. */
   readonly agentId?: number | undefined;
 }
 
@@ -30,8 +33,8 @@ export function agentOf(from: Reported | undefined): Reported {
 }
 
 /**
- * Whether two pins name the same source. A host may report a pin without its revision or without its store path, so
- * either can decide.
+ * Whether two pins name the same source. A host may report a pin without its revision (`locked`) or without its store
+ * path (`stored`). So this compares the store paths if both pins have one, and otherwise the revisions.
  */
 function isSameSource(known: Pin, { role, ref, stored, locked }: Pin): boolean {
   if (known.role !== role || known.ref !== ref) return false;
@@ -47,15 +50,16 @@ function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: Know
   // it. Keep that record: under the reporting host's id, this host would trust another agent's runner.
   if (built.agentId !== undefined) return vm.status.built;
   const builds = [vm.status.built, vm.revision?.built].flatMap((one) => one ?? []);
-  const vouched = [vm.lookup, ...builds, vm.clonedFrom, revisionOfMember(state, vm)?.revision]
+  const trustedPins = [vm.lookup, ...builds, vm.clonedFrom, revisionOfMember(state, vm)?.revision]
     .flatMap((one) => one?.pins ?? [])
-    .concat(ownPins(vm) ?? [], clusterPins(state.cluster?.sources))
+    .concat(pinsToKeep(vm) ?? [], clusterPins(state.cluster?.sources))
     .filter((pin) => pin.agentId === undefined);
-  const pins = built.pins.map((pin) => vouched.find((one) => isSameSource(one, pin)) ?? { ...pin, agentId });
-  const known = builds.find((one) => one.agentId === undefined && one.runner === built.runner);
-  if (known === undefined || pins.some((pin) => pin.agentId !== undefined)) return { ...built, pins, agentId };
+  const pins = built.pins.map((pin) => trustedPins.find((one) => isSameSource(one, pin)) ?? { ...pin, agentId });
+  const trustedBuild = builds.find((one) => one.agentId === undefined && one.runner === built.runner);
+  if (trustedBuild === undefined || pins.some((pin) => pin.agentId !== undefined)) return { ...built, pins, agentId };
+  // Trusted hosts have reported the runner and every pin. The runner's template is taken from the trusted build too.
   const { template: _, ...rest } = built;
-  return { ...rest, pins, ...(known.template && { template: known.template }) };
+  return { ...rest, pins, ...(trustedBuild.template && { template: trustedBuild.template }) };
 }
 
 /**

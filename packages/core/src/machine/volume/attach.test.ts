@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { VmPhase, VmSpecInput } from '../../model/vm/vm.ts';
-import { renamed, type VmVolume } from '../../model/volume/volume.ts';
+import { renamedVolume, type VmVolume } from '../../model/volume/volume.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
@@ -469,11 +469,11 @@ t.test('a volume keeps the name that its file system bears', (t) => {
     created: true,
     writer: 0,
   };
-  const b = renamed(volume, 'b');
+  const b = renamedVolume(volume, 'b');
   t.match(b, { name: 'b', madeAs: 'a' });
-  t.match(renamed(b, 'c'), { name: 'c', madeAs: 'a' });
-  t.same(renamed(b, 'a'), volume);
-  t.same(renamed(volume, 'a'), volume);
+  t.match(renamedVolume(b, 'c'), { name: 'c', madeAs: 'a' });
+  t.same(renamedVolume(b, 'a'), volume);
+  t.same(renamedVolume(volume, 'a'), volume);
   t.end();
 });
 

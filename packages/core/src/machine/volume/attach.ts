@@ -3,7 +3,8 @@
  * that leaving out a line can never drop a volume. The VM must be known to be stopped, except for a new volume.
  *
  * A "place" in `dataPlaces` is a disk image or share that the guest's own Nix code declares, and a "declared" volume
- * holds the data of such a place. A volume's `place` field is something else: its host.
+ * holds the data of such a place. A volume's `place` field is something else: its host. A `StoredVolume` is a detached
+ * volume, which has a record of its own.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -36,28 +37,28 @@ import { differences, shown } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import { withSpec } from '../vm/revisions.ts';
 import { bootRefusal, unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { declarationOf, fileSystemOf } from './declared.ts';
 import { volumesDifferRefusal } from './differing.ts';
-import { keptRunning, liveRunner, startingRefusal } from './live.ts';
+import { liveRunner, startingRefusal, withProcessKept } from './live.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 import {
   detachOrDelete,
   freshVolume,
-  ownVolume,
   placeText,
-  takeRefusal,
+  takeOverRefusal,
+  toVmVolume,
   volumeSpecs,
   withoutOldDiskCount,
   withVolumes,
 } from './volumes.ts';
 
-/** The VM after this entry, or the reason why it cannot change. */
+/** The VM as a command would leave it, or the reason why it cannot change. */
 type Draft = { readonly vm: Vm } | { readonly refusal: Verdict };
 
 function refused(vm: Vm, message: string): Verdict {
@@ -80,12 +81,13 @@ function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | u
   if (spec.source.kind === 'flake') {
     return refused(vm, `VM ${name} is made from a flake of yours, which declares its disks: change them there`);
   }
+  // A running VM that can get the new volume without a stop does not have to be stopped.
   if (added && liveRunner(state, vm, added) !== undefined) return volumesDifferRefusal(vm, 'given a volume');
   return (added && startingRefusal(state, vm, added)) ?? notStoppedRefusal(state, vm, 'changed');
 }
 
 /** Why a VM cannot have another volume with this name and mount point. */
-function listRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountPoint'>): Verdict | undefined {
+function extraVolumeRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountPoint'>): Verdict | undefined {
   const all = volumeSpecs(vm.spec);
   if (vmVolumes(vm).some((one) => one.name === name)) {
     return refused(vm, `VM ${vm.name} has a volume ${name} already: give this one another name`);
@@ -105,7 +107,7 @@ function listRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountP
 /**
  * Returns the VM with a new list of volumes in which only declared ones differ. Its spec and its build stay the same.
  */
-function withDeclared({ state }: Transaction, vm: Vm, volumes: VmVolume[]): Vm {
+function withDeclaredVolumes({ state }: Transaction, vm: Vm, volumes: VmVolume[]): Vm {
   return withHome(state, withVolumes({ ...vm, generation: vm.generation + 1 }, volumes));
 }
 
@@ -113,14 +115,15 @@ function withDeclared({ state }: Transaction, vm: Vm, volumes: VmVolume[]): Vm {
  * Returns the VM with a new list of volumes: `asked` in its spec, and `volumes` as their records. A stopped VM stays
  * stopped.
  */
-export function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volumes: VmVolume[]): Vm {
+export function withVolumeList(tx: Transaction, vm: Vm, specs: readonly Volume[], volumes: VmVolume[]): Vm {
   const { source } = vm.spec;
-  if (source.kind !== 'inline') return vm.dataPlaces === undefined ? vm : withDeclared(tx, vm, volumes);
-  const spec: VmSpec = { ...vm.spec, source: { ...source, volumes: [...asked] } };
+  if (source.kind !== 'inline') return vm.dataPlaces === undefined ? vm : withDeclaredVolumes(tx, vm, volumes);
+  const spec: VmSpec = { ...vm.spec, source: { ...source, volumes: [...specs] } };
   const listed = withVolumes(withSpec(tx, vm, { spec }), volumes);
   const next = { ...listed, status: withoutOldDiskCount(tx.state, listed, listed.status) };
   if (vm.power === 'running') return next;
-  // This is no request to start or stop the VM, so the host's last report about that stays valid.
+  // The new spec has advanced `poweredGeneration`, so put the old value back. This is no request to start or stop the
+  // VM, so the host's last report about its power state stays valid.
   const { poweredGeneration: _, ...rest } = next;
   return vm.poweredGeneration === undefined ? rest : { ...next, poweredGeneration: vm.poweredGeneration };
 }
@@ -130,18 +133,23 @@ function fitRefusal(state: ClusterState, before: Vm, after: Vm, volume: string, 
   const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
-  const had = vmResources(before);
-  const needs = vmResources(after);
-  const against = misfits(after, host, loads).filter(({ rule }) => {
+  const resourcesBefore = vmResources(before);
+  const resourcesAfter = vmResources(after);
+  // A new assignment must meet every rule. Otherwise only the rules about storage count, and vCPUs or memory if they
+  // grow.
+  const blocking = misfits(after, host, loads).filter(({ rule }) => {
     if (anew || rule === 'data' || rule === 'pool' || rule === 'disk' || rule === 'snapshots') return true;
-    return (rule === 'vcpu' && needs.vcpu > had.vcpu) || (rule === 'memory' && needs.memoryMib > had.memoryMib);
+    return (
+      (rule === 'vcpu' && resourcesAfter.vcpu > resourcesBefore.vcpu) ||
+      (rule === 'memory' && resourcesAfter.memoryMib > resourcesBefore.memoryMib)
+    );
   });
-  if (against.length === 0) return undefined;
-  const reasons = against.map(describeMisfit).join(' and ');
+  if (blocking.length === 0) return undefined;
+  const reasons = blocking.map(describeMisfit).join(' and ');
   return no(
     ERROR_CODES.refused,
     `VM ${after.name} cannot have volume ${volume} on ${host.name}, where the volume is: that host ${reasons}`,
-    { name: after.name, host: host.name, rules: against.map(({ rule }) => rule) },
+    { name: after.name, host: host.name, rules: blocking.map(({ rule }) => rule) },
   );
 }
 
@@ -155,20 +163,20 @@ function hostMismatchRefusal(state: ClusterState, vm: Vm, { uid, place }: Stored
     );
   }
   const { name, assignment, spec } = vm;
-  const move = `\`n3xctl vm migrate ${name} --to ${place.host}\``;
+  const migrateCommand = `\`n3xctl vm migrate ${name} --to ${place.host}\``;
   if (assignment !== null) {
     if (assignment.hostId === place.hostId) return undefined;
     const at = state.host(assignment.hostId)?.name ?? `host ${assignment.hostId}`;
     return refused(
       vm,
-      `volume ${uid} is on ${place.host}, and VM ${name} on ${at}: move the VM there first, ${move}, or the volume here, \`n3xctl volume move ${uid} --to ${at}\``,
+      `volume ${uid} is on ${place.host}, and VM ${name} on ${at}: move the VM there first, ${migrateCommand}, or the volume here, \`n3xctl volume move ${uid} --to ${at}\``,
     );
   }
   const other = vmVolumes(vm).find((one) => one.created && one.place?.hostId !== place.hostId);
   if (other !== undefined) {
     return refused(
       vm,
-      `volume ${uid} is on ${place.host}, and volume ${other.name} of VM ${name} ${placeText(other)}: all volumes of a VM must be on one host. Once the VM has a host, move it with ${move}`,
+      `volume ${uid} is on ${place.host}, and volume ${other.name} of VM ${name} ${placeText(other)}: all volumes of a VM must be on one host. Once the VM has a host, move it with ${migrateCommand}`,
     );
   }
   const { host } = spec.placement;
@@ -183,8 +191,8 @@ function hostMismatchRefusal(state: ClusterState, vm: Vm, { uid, place }: Stored
 function findTarget(tx: Transaction, name: string, ifModifiedIndex: number | undefined): Draft {
   const vm = tx.state.vm(name);
   if (vm === undefined) return { refusal: unknownVm(name) };
-  const late = overtaken('VM', vm, ifModifiedIndex);
-  return late === undefined ? { vm } : { refusal: late };
+  const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
+  return conflict === undefined ? { vm } : { refusal: conflict };
 }
 
 /** Stores the changed VM. A pending VM gets a fresh status, because it may fit on other hosts now. */
@@ -198,18 +206,21 @@ function addVolumeEvents(tx: Transaction, vm: Vm, volume: VmVolume, reason: stri
   tx.event({ kind: 'volume', name: volume.uid }, reason, what);
 }
 
-/** The answer when the volume already belongs to this VM: unchanged, or refused if it is attached in another way. */
+/**
+ * Returns the answer if the volume already belongs to this VM: unchanged, or refused if it has another name or mount
+ * point. Undefined if it does not belong to the VM.
+ */
 function alreadyAttached(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Verdict | undefined {
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
-  const own = vmVolumes(vm)[position];
-  const asked = own?.declared ? { ...own.declared, name: own.name } : volumeSpecs(vm.spec)[position];
-  if (asked === undefined) return undefined;
-  const { as = asked.name, mountPoint = asked.mountPoint } = command;
-  if (as === asked.name && mountPoint === asked.mountPoint) return unchanged();
-  const where = asked.mountPoint === undefined ? 'not mounted' : `mounted at ${asked.mountPoint}`;
+  const attached = vmVolumes(vm)[position];
+  const current = attached?.declared ? { ...attached.declared, name: attached.name } : volumeSpecs(vm.spec)[position];
+  if (current === undefined) return undefined;
+  const { as = current.name, mountPoint = current.mountPoint } = command;
+  if (as === current.name && mountPoint === current.mountPoint) return unchanged();
+  const where = current.mountPoint === undefined ? 'not mounted' : `mounted at ${current.mountPoint}`;
   return refused(
     vm,
-    `volume ${uid} is ${asked.name} of VM ${vm.name} already, ${where}: detach it before you attach it with other settings`,
+    `volume ${uid} is ${current.name} of VM ${vm.name} already, ${where}: detach it before you attach it with other settings`,
   );
 }
 
@@ -221,20 +232,34 @@ export function positionOfNew(spec: VmSpec, { name }: Pick<Volume, 'name'>): num
   return name === ROOT_VOLUME && bootOf(spec.source) !== undefined ? 0 : volumeSpecs(spec).length;
 }
 
-/** The VM with its new volume, or the reason why it cannot have it. */
-function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume, taken: StoredVolume[] = []): Draft {
-  const at = positionOfNew(vm.spec, asked);
-  const listed = withList(tx, vm, volumeSpecs(vm.spec).toSpliced(at, 0, asked), vmVolumes(vm).toSpliced(at, 0, volume));
-  return draftPlaced(tx, vm, listed, volume, taken);
+/**
+ * The VM with its new volume, or the reason why it cannot have it. `taken` are the detached volumes that it takes over.
+ */
+function draftAttached(
+  tx: Transaction,
+  vm: Vm,
+  volume: VmVolume,
+  volumeSpec: Volume,
+  taken: StoredVolume[] = [],
+): Draft {
+  const at = positionOfNew(vm.spec, volumeSpec);
+  const listed = withVolumeList(
+    tx,
+    vm,
+    volumeSpecs(vm.spec).toSpliced(at, 0, volumeSpec),
+    vmVolumes(vm).toSpliced(at, 0, volume),
+  );
+  return draftOnHost(tx, vm, listed, volume, taken);
 }
 
 /**
  * Checks `listed`, which is `vm` with its new volume. If the volume was last written at a later epoch, the VM is
  * assigned to its host again with a new epoch.
  */
-function draftPlaced(tx: Transaction, vm: Vm, listed: Vm, volume: VmVolume, taken: StoredVolume[]): Draft {
+function draftOnHost(tx: Transaction, vm: Vm, listed: Vm, volume: VmVolume, taken: StoredVolume[]): Draft {
   const { assignment } = vm;
-  // The host stamps the volume with the epoch of the assignment, and a stamp must never be older than the previous one.
+  // When a VM writes to a volume, its host stores the epoch of the assignment next to the data. That epoch must never
+  // be older than the previous one, `writer`.
   const anew = assignment !== null && volume.writer > assignment.epoch;
   const next: Vm = anew
     ? {
@@ -250,13 +275,14 @@ function draftPlaced(tx: Transaction, vm: Vm, listed: Vm, volume: VmVolume, take
   return refusal === undefined ? { vm: next } : { refusal };
 }
 
-/** Why a volume cannot take the place of `old` in a member, whose spec and build stay the same. */
+/** Why a volume cannot replace `old` in a member of a set, whose spec and build stay the same. */
 function exchangeRefusal(vm: Vm, old: VmVolume, volume: VmVolume, { mountPoint }: Volume): Verdict | undefined {
   const wanted = volumeSpecs(vm.spec).find(({ name }) => name === old.name);
   const differing = [
     volume.sizeMib < (wanted?.sizeMib ?? 0) && 'size',
     volume.fsType !== old.fsType && 'file system',
     volume.pool !== old.pool && 'pool',
+    // `madeAs` is the name in the file system's label, if the volume was renamed since. Image-based VMs are exempt.
     volume.madeAs !== old.madeAs && bootOf(vm.spec.source) === undefined && 'file system label',
     mountPoint !== undefined && mountPoint !== wanted?.mountPoint && 'mount point',
   ].filter(Boolean);
@@ -265,9 +291,9 @@ function exchangeRefusal(vm: Vm, old: VmVolume, volume: VmVolume, { mountPoint }
   return refused(vm, `${problem}: attach it to a single VM, and copy the data`);
 }
 
-/** Gives a member of a set an existing volume in the place of `old`, which is kept. */
-function exchange(tx: Transaction, vm: Vm, old: VmVolume, stored: StoredVolume, asked: Volume): Verdict {
-  const volume = { ...(old.protection && { protection: old.protection }), ...ownVolume(stored, asked) };
+/** Gives a member of a set an existing volume instead of `old`, which is kept as a detached volume. */
+function replaceMemberVolume(tx: Transaction, vm: Vm, old: VmVolume, stored: StoredVolume, asked: Volume): Verdict {
+  const volume = { ...(old.protection && { protection: old.protection }), ...toVmVolume(stored, asked) };
   const others = vmVolumes(vm).filter((one) => one !== old);
   const refusal =
     exchangeRefusal(vm, old, volume, asked) ??
@@ -280,14 +306,17 @@ function exchange(tx: Transaction, vm: Vm, old: VmVolume, stored: StoredVolume, 
   return putExchanged(tx, vm, { ...vm, volumes, generation: vm.generation + 1 }, { stored, volume, old });
 }
 
-/** Stores `next`, in which `stored` has become `volume`, in the place of `old`. */
+/**
+ * Checks and stores `next`: the VM after the detached volume `stored` has become its `volume`. `old`, the volume that
+ * this replaces, is detached.
+ */
 function putExchanged(
   tx: Transaction,
   vm: Vm,
   next: Vm,
   { stored, volume, old }: { stored: StoredVolume; volume: VmVolume; old: VmVolume | undefined },
 ): Verdict {
-  const draft = draftPlaced(tx, vm, next, volume, [stored]);
+  const draft = draftOnHost(tx, vm, next, volume, [stored]);
   if ('refusal' in draft) return draft.refusal;
   tx.delete(stored);
   // The VM's record must drop its old volume before that is stored as a detached one.
@@ -331,7 +360,7 @@ function formerPlace(
 }
 
 /** Returns advice for a volume that matches no place in the guest's own configuration. */
-function placesText(vm: Vm): string {
+function placeAdviceText(vm: Vm): string {
   const { name, dataPlaces = [] } = vm;
   const usable = dataPlaces.filter((place) => volumeObstacle(place, dataPlaces) === undefined);
   const mountPoints = usable.flatMap(({ mountPoint }) => mountPoint ?? []);
@@ -352,28 +381,32 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
       others.map((one) => one.name),
     );
   const refusal =
-    takeRefusal(
+    takeOverRefusal(
       state,
       vm.name,
       { name, sizeMib: stored.sizeMib, fsType: old?.fsType ?? fileSystemOf(place) },
       stored.uid,
     ) ??
-    (others.length < VOLUMES_MAX ? undefined : listRefusal(vm, { name })) ??
+    // `extraVolumeRefusal` is called only for its message about the maximum number of volumes.
+    (others.length < VOLUMES_MAX ? undefined : extraVolumeRefusal(vm, { name })) ??
     notStoppedRefusal(state, vm, 'changed') ??
     cloningRefusal(state, vm) ??
     disposableRefusal(vm, stored.uid) ??
     hostMismatchRefusal(state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
   const settings = old?.protection && { protection: old.protection };
-  const volume = { ...settings, ...ownVolume(stored, { name }), declared: declarationOf(place) };
+  const volume = { ...settings, ...toVmVolume(stored, { name }), declared: declarationOf(place) };
   const { dataPlaces = [] } = vm;
   const listed = dataPlaces.some(({ path }) => path === place.path)
     ? vm
     : { ...vm, dataPlaces: [...dataPlaces, place] };
-  return putExchanged(tx, vm, withDeclared(tx, listed, [...others, volume]), { stored, volume, old });
+  return putExchanged(tx, vm, withDeclaredVolumes(tx, listed, [...others, volume]), { stored, volume, old });
 }
 
-/** `volumeAttach`. */
+/**
+ * Applies `volumeAttach`. The detached volume serves a place of the guest's configuration, replaces a volume of a set's
+ * member, or becomes a further disk in the spec.
+ */
 export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volumeAttach'>): Verdict {
   const { uid } = command;
   const vm = tx.state.vm(command.name);
@@ -391,34 +424,38 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
       formerPlace(found.vm, stored, command.mountPoint));
   if (stored !== undefined && place !== undefined) return attachToPlace(tx, found.vm, stored, place);
   if (fsType === 'share') {
-    const wayOut = stored === undefined ? 'detach it first' : placesText(found.vm);
+    const wayOut = stored === undefined ? 'detach it first' : placeAdviceText(found.vm);
     return refused(found.vm, `volume ${uid} holds a share, and cannot be the disk of a guest: ${wayOut}`);
   }
   if (stored !== undefined && found.vm.spec.source.kind === 'flake' && found.vm.dataPlaces !== undefined)
-    return refused(found.vm, `only its flake can give VM ${found.vm.name} a further disk: ${placesText(found.vm)}`);
-  // After a restore, the spec still names the replaced volume. A spec that names it twice could not be read again.
-  const isNamed = volumeSpecs(found.vm.spec).some(({ from }) => from === uid) && inForce(tx.state, 7);
+    return refused(
+      found.vm,
+      `only its flake can give VM ${found.vm.name} a further disk: ${placeAdviceText(found.vm)}`,
+    );
+  // After a restore, the spec still names the replaced volume in `from`. A spec with the same `from` twice is invalid,
+  // so the new entry then leaves it out.
+  const isAlreadyInSpec = volumeSpecs(found.vm.spec).some(({ from }) => from === uid) && inForce(tx.state, 7);
   const asked: Volume = {
     name: command.as ?? known?.name ?? uid,
     sizeMib,
     fsType,
-    ...(isNamed ? {} : { from: uid }),
+    ...(isAlreadyInSpec ? {} : { from: uid }),
     ...(command.mountPoint === undefined ? {} : { mountPoint: command.mountPoint }),
     ...(pool === DEFAULT_POOL ? {} : { pool }),
   };
-  const impossible = takeRefusal(tx.state, found.vm.name, asked, uid);
-  if (impossible !== undefined || stored === undefined) {
-    return impossible ?? unknownVolume(uid);
+  const takeoverRefusal = takeOverRefusal(tx.state, found.vm.name, asked, uid);
+  if (takeoverRefusal !== undefined || stored === undefined) {
+    return takeoverRefusal ?? unknownVolume(uid);
   }
   const old = found.vm.memberOf && vmVolumes(found.vm).find(({ name }) => name === asked.name);
-  if (old !== undefined && inForce(tx.state, 7)) return exchange(tx, found.vm, old, stored, asked);
+  if (old !== undefined && inForce(tx.state, 7)) return replaceMemberVolume(tx, found.vm, old, stored, asked);
   const refusal =
     changeRefusal(tx.state, found.vm) ??
-    listRefusal(found.vm, asked) ??
+    extraVolumeRefusal(found.vm, asked) ??
     disposableRefusal(found.vm, uid) ??
     hostMismatchRefusal(tx.state, found.vm, stored);
   if (refusal !== undefined) return refusal;
-  const volume = ownVolume(stored, asked);
+  const volume = toVmVolume(stored, asked);
   const draft = draftAttached(tx, found.vm, volume, asked, [stored]);
   if ('refusal' in draft) return draft.refusal;
   tx.delete(stored);
@@ -444,17 +481,17 @@ function disposableRefusal(vm: Vm, uid: string): Verdict | undefined {
 export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volumeCreate'>): Verdict {
   const asked: Volume = command.volume;
   const vm = tx.state.vm(command.name);
-  const same = vm === undefined ? undefined : volumeSpecs(vm.spec).find(({ name }) => name === asked.name);
-  if (vm !== undefined && same !== undefined && !vm.deleting) {
-    const { from: _, ...there } = same;
+  const existing = vm === undefined ? undefined : volumeSpecs(vm.spec).find(({ name }) => name === asked.name);
+  if (vm !== undefined && existing !== undefined && !vm.deleting) {
+    const { from: _, ...there } = existing;
     const found = differences(there, asked);
     if (found.length === 0) return unchanged();
-    const how = found
+    const differenceText = found
       .map(({ path, old, new: next }) => `${path} is ${shown(old)}, asked for ${shown(next)}`)
       .join('; ');
     return no(
       ERROR_CODES.conflict,
-      `VM ${vm.name} has a volume ${asked.name} already: ${how}. Give this one another name`,
+      `VM ${vm.name} has a volume ${asked.name} already: ${differenceText}. Give this one another name`,
       {
         name: vm.name,
         volume: asked.name,
@@ -464,7 +501,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   const found = findTarget(tx, command.name, command.ifModifiedIndex);
   if ('refusal' in found) return found.refusal;
   const runner = liveRunner(tx.state, found.vm, asked);
-  const refusal = changeRefusal(tx.state, found.vm, asked) ?? listRefusal(found.vm, asked);
+  const refusal = changeRefusal(tx.state, found.vm, asked) ?? extraVolumeRefusal(found.vm, asked);
   if (refusal !== undefined) return refusal;
   const { assignment } = found.vm;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId);
@@ -476,7 +513,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   const unusable = imageRefusal(tx.state, draft.vm.name, images);
   if (unusable !== undefined) return unusable;
   tx.newVolumes += 1;
-  put(tx, runner === undefined ? draft.vm : keptRunning(found.vm, draft.vm, runner, volume.uid));
+  put(tx, runner === undefined ? draft.vm : withProcessKept(found.vm, draft.vm, runner, volume.uid));
   addVolumeEvents(tx, draft.vm, volume, 'VolumeAdded', `VM ${draft.vm.name} gets a new volume ${volume.name}`);
   return done({ generation: draft.vm.generation });
 }
@@ -503,8 +540,8 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (owned === undefined) return unknownVolume(uid);
   if (owned.vm === undefined) return unchanged();
   const { vm } = owned;
-  const late = overtaken('VM', vm, command.ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const isDeclared = owned.volume.declared !== undefined;
   const busy = isDeclared ? notStoppedRefusal(tx.state, vm, 'changed') : changeRefusal(tx.state, vm);
   const refusal = busy ?? cloningRefusal(tx.state, vm);
@@ -516,11 +553,15 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   const volumes = without(vmVolumes(vm));
   const next =
     volume.declared === undefined
-      ? withList(tx, vm, without(volumeSpecs(vm.spec)), volumes)
-      : withDeclared(tx, { ...vm, detachedPaths: [...new Set(vm.detachedPaths).add(volume.declared.path)] }, volumes);
-  const against =
+      ? withVolumeList(tx, vm, without(volumeSpecs(vm.spec)), volumes)
+      : withDeclaredVolumes(
+          tx,
+          { ...vm, detachedPaths: [...new Set(vm.detachedPaths).add(volume.declared.path)] },
+          volumes,
+        );
+  const lossRefusal =
     bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId), vm, next);
-  if (against !== undefined) return against;
+  if (lossRefusal !== undefined) return lossRefusal;
   put(tx, next);
   detachOrDelete(tx, next, volume, true);
   const fate = volume.created

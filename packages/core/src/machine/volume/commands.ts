@@ -1,4 +1,8 @@
-/** Commands about volumes. */
+/**
+ * Schemas of the log commands about volumes. `name` is usually the name of the VM. A "stamp" is the epoch that a host
+ * stores next to a volume's data when a VM writes to it. A command with `ifModifiedIndex` is refused if the VM has
+ * changed since that index.
+ */
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
@@ -14,7 +18,6 @@ import { epoch, hostId, uid } from '../command-fields.ts';
 const counter = z.uint32();
 const problem = z.string().max(256).optional();
 
-/** Commands about volumes. */
 export const VOLUME_COMMANDS = [
   /**
    * The host has created volumes for a VM that is assigned to it at this epoch. It may start the VM only after this.
@@ -40,7 +43,9 @@ export const VOLUME_COMMANDS = [
           uid: volumeUidSchema,
           epoch: z.int().min(0),
           usedBytes: z.int().min(0),
+          /** Set while the file system of a share has little space or few inodes left. */
           isNearlyFull: since(8, 'omit', z.literal(true).optional()),
+          /** Set while the host finds no image of the volume. */
           missing: since(7, 'omit', z.literal(true).optional()),
         }),
       )
@@ -48,22 +53,28 @@ export const VOLUME_COMMANDS = [
       .max(256),
   }),
   /**
-   * A host has the files of a VM without a host. It was removed from the cluster and has joined again with the same
-   * name.
+   * A host reports that it has the files of a VM that is assigned to no host. The host was removed from the cluster,
+   * and has joined again with the same name.
    */
   z.strictObject({ type: z.literal('vmDataFound'), hostId, name: vmNameSchema, uid }),
-  /** A host has built or started a VM for entries that a recovery has lost. The counters are those on its disk. */
+  /**
+   * A host has built or started a VM for log entries that a recovery of the cluster has lost. The generations and
+   * `restarts` are the values on its disk.
+   */
   z.strictObject({
     type: z.literal('vmChangesLost'),
     hostId,
     name: vmNameSchema,
     uid,
-    /** The generation that the host has compared with. */
+    /**
+     * The VM's generation that the host has compared its disk with. The command is ignored if the VM has another by
+     * now.
+     */
     ifGeneration: z.int(),
     builtGeneration: counter,
     startedGeneration: counter,
     restarts: counter,
-    /** Set if they differ from the VM's record. */
+    /** The volumes that the guest has used. Set only if they differ from the VM's record. */
     volumes: foundVolumeListSchema.optional(),
   }),
   /**
@@ -103,7 +114,9 @@ export const VOLUME_COMMANDS = [
     volume: volumeSchema.omit({ from: true }),
     ifModifiedIndex: z.int().optional(),
   }),
-  /** Creates an empty volume without a VM. `name` has its project. The result has its `uid`. */
+  /**
+   * Creates an empty volume without a VM. `name` is the volume's name, including its project. The result has its `uid`.
+   */
   z.strictObject({
     type: z.literal('volumeCreateDetached'),
     name: vmNameSchema,
@@ -132,6 +145,7 @@ export const VOLUME_COMMANDS = [
     type: z.literal('volumeMoveCopied'),
     hostId,
     uid: volumeUidSchema,
+    /** Raft index at which the move began. */
     index: z.int(),
     /** The epoch stamped next to the copy. */
     epoch: z.int().min(0),
@@ -147,6 +161,7 @@ export const VOLUME_COMMANDS = [
     type: z.literal('volumePoolCopy'),
     hostId,
     uid: volumeUidSchema,
+    /** Raft index at which this copy began. */
     index: z.int(),
     news: z.enum(['progress', 'whole', 'failed', 'unswitched']),
     copiedBytes: z.int().min(0).optional(),
@@ -191,6 +206,9 @@ export const VOLUME_COMMANDS = [
   z.strictObject({ type: z.literal('volumeGrown'), hostId, uid: volumeUidSchema, sizeMib: volumeSizeSchema, problem }),
 ] as const;
 
-type Any = z.infer<(typeof VOLUME_COMMANDS)[number]>;
+type AnyVolumeCommand = z.infer<(typeof VOLUME_COMMANDS)[number]>;
 /** Any of these commands, or the one with the given type. */
-export type VolumeCommand<T extends Any['type'] = Any['type']> = Extract<Any, { type: T }>;
+export type VolumeCommand<T extends AnyVolumeCommand['type'] = AnyVolumeCommand['type']> = Extract<
+  AnyVolumeCommand,
+  { type: T }
+>;

@@ -25,14 +25,14 @@ import { withHome } from '../vm/data-places.ts';
 import { freeMib, moreRoomText, roomProblem } from './room.ts';
 
 /** A share declares no size. Its volume gets this many MiB, or twice its content, if the pool can spare that. */
-const SHARE_MIB = 10_240;
+const DEFAULT_SHARE_MIB = 10_240;
 /**
  * A share's volume has at least `factor` times its content plus `mib`, which leaves space for the file system's own
  * data.
  */
 const SHARE_MARGIN = { factor: 1.25, mib: 256 };
 /** Beyond its minimum size, a share takes at most this fraction of its pool's free space. */
-const POOL_PART = 1 / 8;
+const MAX_POOL_FRACTION = 1 / 8;
 
 /** A place that is to become a volume. `mib` is the size of an image, or the content of a share. */
 export interface SizedPlace {
@@ -46,8 +46,8 @@ export function minShareMib(contentMib: number): number {
 }
 
 function defaultShareMib(contentMib: number, poolFreeMib: number): number {
-  const wanted = Math.max(SHARE_MIB, 2 * contentMib);
-  return Math.min(wanted, minShareMib(contentMib) + Math.max(0, Math.floor(poolFreeMib * POOL_PART)));
+  const wanted = Math.max(DEFAULT_SHARE_MIB, 2 * contentMib);
+  return Math.min(wanted, minShareMib(contentMib) + Math.max(0, Math.floor(poolFreeMib * MAX_POOL_FRACTION)));
 }
 
 /** What a volume records about its place. */
@@ -60,7 +60,10 @@ export function fileSystemOf({ type, fsType }: DataPlace): VmVolume['fsType'] {
   return type === 'share' ? 'share' : (diskFileSystemSchema.safeParse(fsType).data ?? 'none');
 }
 
-/** New volumes for these places on `host`. Changes nothing but the count of the entry's new volumes. */
+/**
+ * Returns new volumes for these places on `host`, without storing them. It only advances `tx.newVolumes`, which numbers
+ * the volumes that one log entry creates.
+ */
 export function draftDeclared(
   tx: Transaction,
   vm: Vm,
@@ -102,40 +105,43 @@ export function declaredProblem(
   if (volumes.length > VOLUMES_MAX) return `a VM can have at most ${VOLUMES_MAX} volumes: name fewer paths`;
   const mirrored = added.find(({ pool }) => poolEngine(host, pool) !== undefined);
   if (mirrored !== undefined) return `the pool ${mirrored.pool} is mirrored: choose another --pool`;
-  const full = roomProblem(state, host, added);
+  const spaceProblem = roomProblem(state, host, added);
+  // A pool without a figure for its free space does not exist on this host, so advice on making room would not help.
   if (added.some(({ pool }) => freeMib(state, host, pool) === undefined))
-    return `${host.name} ${full}: choose another --pool`;
-  if (full !== undefined) return `${host.name} ${full}: choose another --pool, ${moreRoomText(host)}`;
-  const over = quotaRefusal(state, vm, { ...vm, volumes }, 'get them');
-  return over?.ok === false ? over.error.message : undefined;
+    return `${host.name} ${spaceProblem}: choose another --pool`;
+  if (spaceProblem !== undefined) return `${host.name} ${spaceProblem}: choose another --pool, ${moreRoomText(host)}`;
+  const overQuota = quotaRefusal(state, vm, { ...vm, volumes }, 'get them');
+  return overQuota?.ok === false ? overQuota.error.message : undefined;
 }
 
 /** Whether a place can get an empty volume automatically, because that is just what the runner would have created. */
 function isCreatable(place: DataPlace, all: readonly DataPlace[]): boolean {
+  // `isOccupied`: the host already had something at this path.
   if (place.isOccupied === true || volumeObstacle(place, all) !== undefined) return false;
   return place.type === 'share' || (place.sizeMib !== undefined && fileSystemOf(place) !== 'none');
 }
 
 /**
- * Gives the stored `vm` volumes for the places that `before` did not have. Its guest has not run with them yet. Where that
- * is not possible, the guest keeps its data in the VM's directory, as under microvm.nix.
+ * Gives `vm`, which is already in the state, volumes for the places that `before` did not have. Its guest has not run
+ * with those places yet. Where that is not possible, the guest keeps its data in the VM's directory, as under
+ * microvm.nix.
  */
 export function declareNewPlaces(tx: Transaction, before: Vm, vm: Vm): Vm {
   const known = before.dataPlaces;
   const host = tx.state.host(vm.assignment?.hostId);
   if (known === undefined || host === undefined || known.some(({ type }) => type === 'unknown')) return vm;
-  const fresh = bindingPlaces(vm).filter(
+  const newPlaces = bindingPlaces(vm).filter(
     (place) => !known.some((old) => isSamePlace(old, place)) && isCreatable(place, placesOf(vm)),
   );
-  if (fresh.length === 0 || tx.newVolumes + fresh.length > NEW_VOLUMES_MAX) return vm;
-  const sized = fresh.map((place) => ({ place, mib: place.sizeMib ?? 0 }));
+  if (newPlaces.length === 0 || tx.newVolumes + newPlaces.length > NEW_VOLUMES_MAX) return vm;
+  const sized = newPlaces.map((place) => ({ place, mib: place.sizeMib ?? 0 }));
   const added = draftDeclared(tx, vm, host, sized);
   const problem = declaredProblem(tx.state, vm, host, added);
   if (problem !== undefined) {
-    const message = `keeps ${dataPlacesText(fresh)} outside of volumes, until you run \`n3xctl volume adopt ${vm.name}\`. Reason: ${problem}`;
+    const message = `keeps ${dataPlacesText(newPlaces)} outside of volumes, until you run \`n3xctl volume adopt ${vm.name}\`. Reason: ${problem}`;
     tx.event(aboutVm(vm.name), 'DataUnmanaged', message, 'warning');
     return vm;
   }
-  tx.event(aboutVm(vm.name), 'VolumeAdded', `gets volumes for ${dataPlacesText(fresh)}`);
+  tx.event(aboutVm(vm.name), 'VolumeAdded', `gets volumes for ${dataPlacesText(newPlaces)}`);
   return tx.put(withHome(tx.state, { ...vm, volumes: [...vmVolumes(vm), ...added] }));
 }

@@ -1,4 +1,8 @@
-/** Refusals for the time in which a guest was found to have used volumes other than those in its VM's record. */
+/**
+ * After a recovery of the cluster has lost log entries, a host may find that a guest has used volumes other than those
+ * in its VM's record (`foundVolumes`). This file refuses operations on that VM and on those volumes until a user has
+ * resolved the difference.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
@@ -6,14 +10,14 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /**
- * Refuses an operation on a VM whose volumes differ from its record. `deed` is the participle for the message, such as
+ * Refuses an operation on a VM whose volumes differ from its record. `participle` is the participle for the message, such as
  * `restarted`.
  */
-export function volumesDifferRefusal(vm: Vm, deed: string): Verdict | undefined {
+export function volumesDifferRefusal(vm: Vm, participle: string): Verdict | undefined {
   const { name } = vm;
   const problem = volumesDifferProblem(vm);
   if (problem === undefined) return undefined;
-  return no(ERROR_CODES.refused, `VM ${name} cannot be ${deed}, because ${problem}`, { name });
+  return no(ERROR_CODES.refused, `VM ${name} cannot be ${participle}, because ${problem}`, { name });
 }
 
 /** Why a volume on this host is not free: the guest of a VM other than `except` was found with it. */
@@ -24,9 +28,9 @@ export function foundInUseProblem(
   except?: string,
 ): string | undefined {
   if (state.cluster?.recoveries === undefined) return undefined;
-  const [user] = [...state.vmsOnHost(hostId)]
+  const [vmName] = [...state.vmsOnHost(hostId)]
     .filter(({ name, foundVolumes }) => name !== except && foundVolumes?.volumes.some((one) => one.uid === uid))
     .map(({ name }) => name)
     .sort();
-  return user && `the guest of VM ${user} has used volume ${uid}: see \`n3xctl vm show ${user}\``;
+  return vmName && `the guest of VM ${vmName} has used volume ${uid}: see \`n3xctl vm show ${vmName}\``;
 }

@@ -12,10 +12,10 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import type { GuestVolume } from '../../model/volume/found-volumes.ts';
 import { foundVolumesText, VOLUMES_DIFFER } from '../../model/volume/found-volumes-text.ts';
 import {
+  createdIndexOf,
   DEFAULT_POOL,
   lineOf,
-  madeAt,
-  renamed,
+  renamedVolume,
   type StoredVolume,
   type VmVolume,
   withoutPoolMove,
@@ -31,14 +31,14 @@ import { oldLineAt, type Replacement, storeReplaced } from '../snapshot/restore.
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { isConfined } from '../user/guarded.ts';
-import { done, no, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { bootRefusal, unknownVm } from '../vm/vm.ts';
-import { withList } from './attach.ts';
+import { withVolumeList } from './attach.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { failureProblem } from './room.ts';
 import { ownerOf, volumeOf } from './volume-of.ts';
-import { detachOrDelete, ownVolume, volumeSpecs } from './volumes.ts';
+import { detachOrDelete, toVmVolume, volumeSpecs } from './volumes.ts';
 
 /**
  * Whether a host's report of lost changes to this VM is accepted. A confined agent must not block the VMs of other
@@ -49,11 +49,15 @@ export function mayReportLostChanges(state: ClusterState, vm: Vm, hostId: number
   return vm.spec.source.kind === 'inline' && (vm.assignment?.hostId === hostId || !isConfined(state, hostId));
 }
 
-/** Whether these could be the volumes of a VM. A uid from the future would collide with a later volume. */
+/**
+ * Whether these could be the volumes of a VM: no uid or name occurs twice, and each was created before the current log
+ * index. A uid from the future would collide with a later volume.
+ */
 function isPlausible(state: ClusterState, volumes: readonly GuestVolume[]): boolean {
   return volumes.every(
     (one) =>
-      madeAt(one.uid) < state.index && volumes.find(({ uid, name }) => uid === one.uid || name === one.name) === one,
+      createdIndexOf(one.uid) < state.index &&
+      volumes.find(({ uid, name }) => uid === one.uid || name === one.name) === one,
   );
 }
 
@@ -61,7 +65,7 @@ function isPlausible(state: ClusterState, volumes: readonly GuestVolume[]): bool
  * Cancels the move and the backup jobs that began with the recorded volumes. The host itself fails their pending
  * snapshots.
  */
-function cancelWork(tx: Transaction, vm: Vm): void {
+function cancelMoveAndBackups(tx: Transaction, vm: Vm): void {
   const { name, uid } = vm;
   const reason = 'its guest has used volumes that differ from the recorded ones';
   const move = moveOf(vm);
@@ -71,7 +75,10 @@ function cancelWork(tx: Transaction, vm: Vm): void {
   }
 }
 
-/** `vmChangesLost`. The VM's counters catch up with its host, so that later changes count as new there. */
+/**
+ * Applies `vmChangesLost`. The VM's generation and restart count catch up with its host, so that later changes count as
+ * new there.
+ */
 export function applyVmChangesLost(tx: Transaction, command: VolumeCommand<'vmChangesLost'>): Verdict {
   const { hostId, name, volumes } = command;
   const vm = tx.state.vm(name);
@@ -91,11 +98,14 @@ export function applyVmChangesLost(tx: Transaction, command: VolumeCommand<'vmCh
   });
   if (foundVolumes === undefined) return done();
   tx.event(aboutVm(name), VOLUMES_DIFFER, foundVolumesText(next, foundVolumes), 'error');
-  cancelWork(tx, next);
+  cancelMoveAndBackups(tx, next);
   return done();
 }
 
-/** Returns a record for a volume that only its host knows. The host's next report supplies its `writer`. */
+/**
+ * Returns a record for a volume that only its host knows. The host's next report supplies `writer`, the epoch of the
+ * last write.
+ */
 function newRecord({ index }: Transaction, vm: Vm, found: GuestVolume, host: Host): VmVolume {
   const madeAs = vmVolumes(vm).find(({ name }) => name === found.name)?.madeAs;
   const place = { hostId: host.id, host: host.name, since: index };
@@ -106,7 +116,7 @@ function newRecord({ index }: Transaction, vm: Vm, found: GuestVolume, host: Hos
  * Returns the `replaced` field for a volume that the VM does not keep. It uses the VM's creation time, because nobody
  * knows when the two volumes diverged.
  */
-function replacedIn({ createdAtMs }: Vm): NonNullable<StoredVolume['replaced']> {
+function replacedField({ createdAtMs }: Vm): NonNullable<StoredVolume['replaced']> {
   return { by: 'restore', afterMs: createdAtMs };
 }
 
@@ -123,8 +133,8 @@ function takeProblem(state: ClusterState, vm: Vm, { uid }: GuestVolume, host: Ho
 }
 
 /**
- * Returns a known volume with `host` as its place. As after a move, its old image stays until the VM has run with the
- * new one.
+ * Returns a known volume with `host` as its place. As after a move, its old image (`former`) stays until the VM has run
+ * with the new one.
  */
 function placedOn({ index, state }: Transaction, volume: VmVolume, host: Host): VmVolume {
   if (volume.place?.hostId === host.id) return volume;
@@ -135,16 +145,17 @@ function placedOn({ index, state }: Transaction, volume: VmVolume, host: Host): 
 }
 
 /**
- * Builds the VM's new list of volumes from the found ones and its mirrors. An unknown volume replaces the recorded one
- * of the same name, and inherits its snapshots (its `line`).
+ * Builds the VM's new list of volumes from the found ones and its mirrors. A found volume that the log does not know
+ * replaces the recorded one of the same name, and inherits its snapshots (its `line`).
  */
 function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host: Host) {
   const replaced: Replacement[] = [];
   const volumes = found.map((one, position): VmVolume => {
     const known = volumeOf(tx.state, one.uid)?.volume;
+    // Only a detached volume has a `kind`.
     if (known !== undefined)
       return {
-        ...placedOn(tx, 'kind' in known ? ownVolume(known, one) : renamed(known, one.name), host),
+        ...placedOn(tx, 'kind' in known ? toVmVolume(known, one) : renamedVolume(known, one.name), host),
         ...(one.declared && { declared: one.declared }),
       };
     const fresh = newRecord(tx, vm, one, host);
@@ -156,13 +167,15 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
     return next;
   });
   const mirrored = vmVolumes(vm).filter(({ name, mirror }) => mirror && !found.some((one) => one.name === name));
-  const rank = ({ name, declared }: VmVolume): number => {
+  // The order: a new root volume of an image-based VM, the recorded names in their old order, other new volumes, and
+  // last the declared ones, which the guest's own configuration asks for.
+  const sortKey = ({ name, declared }: VmVolume): number => {
     if (declared !== undefined) return VOLUMES_MAX + 1;
     const position = vmVolumes(vm).findIndex((one) => one.name === name);
     if (position >= 0) return position;
     return name === ROOT_VOLUME && bootOf(vm.spec.source) !== undefined ? -1 : VOLUMES_MAX;
   };
-  return { volumes: [...volumes, ...mirrored].sort((a, b) => rank(a) - rank(b)), replaced };
+  return { volumes: [...volumes, ...mirrored].sort((a, b) => sortKey(a) - sortKey(b)), replaced };
 }
 
 /**
@@ -186,18 +199,19 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
   const { volumes, replaced } = draftFound(tx, vm, found, host);
   if (volumes.length > VOLUMES_MAX || volumes.some(({ place }) => place?.hostId !== host.id))
     return refuse('its mirrored volumes do not fit with them: detach these first');
-  const broken = failureProblem(host, found);
-  if (broken !== undefined) return refuse(`${host.name} ${broken}`);
+  const poolFailure = failureProblem(host, found);
+  if (poolFailure !== undefined) return refuse(`${host.name} ${poolFailure}`);
   const moved = volumes.find(({ former, place }) => former !== undefined && place?.since === tx.index);
   if (moved !== undefined && vm.protected === true)
     return refuse(
       `it is protected, and would lose the image on ${moved.former?.host}: first run \`n3xctl vm unprotect ${name}\``,
     );
   const specs = volumes.flatMap((one) => specOf(vm, one));
-  const next = withList(tx, vm, specs, volumes);
+  const next = withVolumeList(tx, vm, specs, volumes);
   const refusal = bootRefusal(name, next.spec);
   if (refusal !== undefined) return refusal;
   for (const stored of found.flatMap(({ uid }) => tx.state.table('volume').get(uid) ?? [])) tx.delete(stored);
+  // With index 0, all replicas go to the replaced volumes.
   detachNewerRounds(tx, 0, replaced);
   if (vm.assignment?.hostId === host.id) {
     tx.put(next);
@@ -206,15 +220,16 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
     const status = withoutProcess(next.status);
     tx.putVmStatus({ ...next, assignment: null }, { ...status, phase: 'stopped', reason: 'NotStarted', message: '' });
   }
-  storeReplaced(tx, name, replaced, replacedIn(vm));
-  const left = vmVolumes(vm).filter(({ uid }) => !volumes.some((one) => one.uid === uid));
-  for (const volume of left) if (!replaced.some(({ old }) => old === volume)) detachOrDelete(tx, vm, volume, true);
-  return finishResolution(tx, vm, `keeps the volumes that its guest has used on ${host.name}`, left);
+  storeReplaced(tx, name, replaced, replacedField(vm));
+  const dropped = vmVolumes(vm).filter(({ uid }) => !volumes.some((one) => one.uid === uid));
+  for (const volume of dropped) if (!replaced.some(({ old }) => old === volume)) detachOrDelete(tx, vm, volume, true);
+  return finishResolution(tx, vm, `keeps the volumes that its guest has used on ${host.name}`, dropped);
 }
 
 /**
- * Overrules a volume's move to `host` that the recovery has lost: it renews the recorded place, which then wins over
- * the image on `host`. A detached volume whose only image is on `host` is placed there instead.
+ * Overrules a volume's move to `host` that the recovery has lost. It sets `since` of the recorded place to the current
+ * index, so that this place counts as newer than the image on `host`. A detached volume whose only image is on `host`
+ * is placed there instead.
  */
 function overruleMove(tx: Transaction, uid: string, host: Host): void {
   const { volume, vm } = volumeOf(tx.state, uid) ?? {};
@@ -234,6 +249,7 @@ function overruleMove(tx: Transaction, uid: string, host: Host): void {
  * ones.
  */
 function keepRecorded(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host: Host | undefined): Verdict {
+  // Refuse if a recorded volume is lost, because it had moved to the host where it was found.
   const moved = vmVolumes(vm).find(
     (one) => isLost(tx.state, one) && one.place?.host !== host?.name && found.some(({ uid }) => uid === one.uid),
   );
@@ -244,22 +260,25 @@ function keepRecorded(tx: Transaction, vm: Vm, found: readonly GuestVolume[], ho
   tx.put({ ...vm, generation: vm.generation + 1 });
   if (host !== undefined) for (const { uid } of found) overruleMove(tx, uid, host);
   const unknown = found.filter(({ uid }) => volumeOf(tx.state, uid) === undefined);
-  const left = host === undefined ? [] : unknown.map((one) => newRecord(tx, vm, one, host));
-  for (const volume of left) {
+  const unrecorded = host === undefined ? [] : unknown.map((one) => newRecord(tx, vm, one, host));
+  for (const volume of unrecorded) {
     tx.put<StoredVolume>({
       ...volume,
       kind: 'volume',
       formerVm: vm.name,
-      replaced: replacedIn(vm),
+      replaced: replacedField(vm),
       createdAtMs: tx.atMs,
       modifiedIndex: tx.index,
     });
   }
-  return finishResolution(tx, vm, 'keeps its recorded volumes', left);
+  return finishResolution(tx, vm, 'keeps its recorded volumes', unrecorded);
 }
 
-function finishResolution(tx: Transaction, vm: Vm, what: string, left: readonly VmVolume[]): Verdict {
-  const kept = left.filter(({ created }) => created).map(({ uid }) => uid);
+/**
+ * Records the event of a resolution. The result's `kept` lists the volumes that the VM gives up and that stay detached.
+ */
+function finishResolution(tx: Transaction, vm: Vm, what: string, givenUp: readonly VmVolume[]): Verdict {
+  const kept = givenUp.filter(({ created }) => created).map(({ uid }) => uid);
   const rest = kept.length === 0 ? '' : `; the other data stays as ${kept.join(', ')}`;
   tx.event(aboutVm(vm.name), 'VolumesResolved', `${what}${rest}`);
   return done({ kept: kept.join(',') });
@@ -269,17 +288,22 @@ function finishResolution(tx: Transaction, vm: Vm, what: string, left: readonly 
 function mayRunRefusal(
   state: ClusterState,
   vm: Vm,
-  found: Host | undefined,
+  foundHost: Host | undefined,
   keepsRecord: boolean,
 ): Verdict | undefined {
   const { name, status, lostGeneration = 0 } = vm;
   const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} ${why}`, { name });
-  const home = state.host(vm.assignment?.hostId);
-  const away = [home, found].find((host) => host?.reachable === false)?.name;
-  if (away !== undefined)
-    return refuse(`may run on ${away}: bring that host back, or run \`n3xctl host delete ${away}\` if it is gone`);
-  const runsAtHome = home !== undefined && status.pid !== undefined && status.observedGeneration > lostGeneration;
-  if (keepsRecord && runsAtHome && home.id !== found?.id) return undefined;
+  const assignedHost = state.host(vm.assignment?.hostId);
+  const unreachableName = [assignedHost, foundHost].find((host) => host?.reachable === false)?.name;
+  if (unreachableName !== undefined)
+    return refuse(
+      `may run on ${unreachableName}: bring that host back, or run \`n3xctl host delete ${unreachableName}\` if it is gone`,
+    );
+  // Whether the assigned host runs the VM from a spec that is newer than the lost changes.
+  const runsCurrentSpec =
+    assignedHost !== undefined && status.pid !== undefined && status.observedGeneration > lostGeneration;
+  // That guest uses the recorded volumes and keeps them, so it may go on running.
+  if (keepsRecord && runsCurrentSpec && assignedHost.id !== foundHost?.id) return undefined;
   // Even without a host, it may have a guest where the volumes were found.
   if (vm.power === 'running') return refuse(`may run: stop it first, \`n3xctl vm stop ${name} --wait\``);
   return notStoppedRefusal(state, vm, 'resolved');
@@ -294,7 +318,7 @@ export function applyVmResolveVolumes(tx: Transaction, command: VolumeCommand<'v
   if (foundVolumes === undefined) return unchanged();
   const host = tx.state.hostByName(foundVolumes.host);
   const refusal =
-    overtaken('VM', vm, command.ifModifiedIndex) ??
+    staleRequestRefusal('VM', vm, command.ifModifiedIndex) ??
     mayRunRefusal(tx.state, vm, host, command.keep === 'recorded') ??
     cloningRefusal(tx.state, vm);
   if (refusal !== undefined) return refusal;

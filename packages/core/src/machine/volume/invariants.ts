@@ -1,10 +1,16 @@
-/** Invariants of volumes. They are written from the rules, independently of `apply`. */
+/**
+ * Checks the invariants of volumes, and adds a text to `found` for each violation. They are written from the rules,
+ * independently of the code that applies commands.
+ *
+ * A volume's `place` is the host that has its data, `former` is the host that still has its old copy after a move, and
+ * `writer` is the epoch of its last writer.
+ */
 
 import type { Host } from '../../model/host/host.ts';
 import { moveTargetId } from '../../model/move/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity } from '../../model/volume/pool.ts';
-import { madeAt, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
+import { createdIndexOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from './volume-of.ts';
@@ -26,14 +32,15 @@ function checkVolume(volume: VmVolume | StoredVolume, owner: string, index: numb
     if ('moving' in volume && volume.moving !== undefined) wrong('moves to another host and to another pool');
   }
   if (!created && writer > 0) wrong('was never created but has a writer');
-  if (writer > index || madeAt(uid) > index || (place?.since ?? 0) > index) wrong('refers to a future index');
+  if (writer > index || createdIndexOf(uid) > index || (place?.since ?? 0) > index) wrong('refers to a future index');
 }
 
 /** Checks the volumes of one VM as of `index`. */
 export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
-  const asked = volumeSpecs(vm.spec).map(({ name }) => name);
-  const has = vmVolumes(vm).flatMap(({ name, declared }) => (declared === undefined ? name : []));
-  if (asked.join() !== has.join()) found.push(`${vm.name} wants the volumes ${asked.join()} but has ${has.join()}`);
+  const inSpec = volumeSpecs(vm.spec).map(({ name }) => name);
+  const inRecord = vmVolumes(vm).flatMap(({ name, declared }) => (declared === undefined ? name : []));
+  if (inSpec.join() !== inRecord.join())
+    found.push(`${vm.name} wants the volumes ${inSpec.join()} but has ${inRecord.join()}`);
   for (const volume of vmVolumes(vm)) {
     checkVolume(volume, vm.name, index, found);
     if (volume.created && vm.assignment !== null && volume.place?.hostId !== vm.assignment.hostId) {
@@ -47,10 +54,10 @@ export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
 }
 
 /**
- * Returns the hosts on which an image of this volume counts with the size of its data, because it is an old copy or was
- * replaced.
+ * Returns the hosts on which an image of this volume counts only with the size of its data. No guest can fill such an
+ * image, because it is an old copy or was replaced.
  */
-function unfillableOn(state: ClusterState, volume: VmVolume | StoredVolume): number[] {
+function hostsCountingDataOnly(state: ClusterState, volume: VmVolume | StoredVolume): number[] {
   if (!inForce(state, 8) || !volume.created) return [];
   const isReplaced = ('replaced' in volume || 'recreatedAs' in volume) && volume.mirror === undefined;
   return [volume.former, isReplaced ? volume.place : undefined].flatMap((place) => place?.hostId ?? []);
@@ -59,17 +66,17 @@ function unfillableOn(state: ClusterState, volume: VmVolume | StoredVolume): num
 /** MiB used in each pool of a host, counted volume by volume. */
 function usedMibByPool(state: ClusterState, hostId: number): Map<string, number> {
   const pools = new Map<string, number>();
-  const count = (volume: VmVolume | StoredVolume, coming = false): void => {
+  const count = (volume: VmVolume | StoredVolume, isArriving = false): void => {
     const { place, former, pool, sizeMib } = volume;
-    for (const at of [place?.hostId, former?.hostId, coming ? hostId : undefined]) {
+    for (const at of [place?.hostId, former?.hostId, isArriving ? hostId : undefined]) {
       if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) + sizeMib);
     }
-    for (const at of unfillableOn(state, volume))
+    for (const at of hostsCountingDataOnly(state, volume))
       if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) - sizeMib + usedMib(volume));
   };
   for (const vm of state.vms()) {
-    const comes = moveTargetId(vm) === hostId;
-    for (const volume of vmVolumes(vm)) count(volume, comes && volume.created && volume.place?.hostId !== hostId);
+    const movesHere = moveTargetId(vm) === hostId;
+    for (const volume of vmVolumes(vm)) count(volume, movesHere && volume.created && volume.place?.hostId !== hostId);
   }
   // A volume that was never created uses no space. Its record only tells the host to look for an empty image.
   for (const volume of state.table('volume').all())
@@ -94,56 +101,60 @@ export function checkAssignedVolumes(state: ClusterState, vm: Vm, host: Host, fo
   }
 }
 
+/**
+ * Checks all volumes: each has one owner, the table of detached ones is sorted, and the indexes agree with the records.
+ */
 export function checkVolumes(state: ClusterState, found: string[]): void {
   const owners = new Map<string, string>();
-  const claim = (uid: string, owner: string): void => {
+  const recordOwner = (uid: string, owner: string): void => {
     const other = owners.get(uid);
     if (other !== undefined) found.push(`volume ${uid} belongs to ${other} and ${owner}`);
     owners.set(uid, owner);
   };
-  const stored = new Map<string, number>();
-  const note = (volume: VmVolume | StoredVolume, others: (number | undefined)[]): void => {
+  // The MiB that the indexes should show, by `hostId/pool`.
+  const expectedMib = new Map<string, number>();
+  const addUsage = (volume: VmVolume | StoredVolume, otherHostIds: (number | undefined)[]): void => {
     const { created, place, former, mirror, pool, sizeMib, poolMove } = volume;
     if (!created || place === undefined) return;
-    for (const key of unfillableOn(state, volume).map((hostId) => `${hostId}/${pool}`))
-      stored.set(key, (stored.get(key) ?? 0) - sizeMib + usedMib(volume));
+    for (const key of hostsCountingDataOnly(state, volume).map((hostId) => `${hostId}/${pool}`))
+      expectedMib.set(key, (expectedMib.get(key) ?? 0) - sizeMib + usedMib(volume));
     const target = poolMove && `${place.hostId}/${poolMove.pool}`;
-    if (target !== undefined) stored.set(target, (stored.get(target) ?? 0) + sizeMib);
-    const coming = others.filter((hostId) => hostId !== place.hostId);
-    for (const hostId of [place.hostId, former?.hostId, mirror?.peer?.hostId, ...coming]) {
+    if (target !== undefined) expectedMib.set(target, (expectedMib.get(target) ?? 0) + sizeMib);
+    const receivingHostIds = otherHostIds.filter((hostId) => hostId !== place.hostId);
+    for (const hostId of [place.hostId, former?.hostId, mirror?.peer?.hostId, ...receivingHostIds]) {
       if (hostId === undefined) continue;
       const key = `${hostId}/${pool}`;
-      stored.set(key, (stored.get(key) ?? 0) + sizeMib);
+      expectedMib.set(key, (expectedMib.get(key) ?? 0) + sizeMib);
     }
   };
   for (const vm of state.vms()) {
     checkVmVolumes(vm, state.index, found);
     for (const volume of vmVolumes(vm)) {
-      claim(volume.uid, vm.name);
-      note(volume, [moveTargetId(vm), ...(vm.replication?.hostIds ?? [])]);
-      if (volume.former !== undefined && !state.indexes.formerOn(volume.former.hostId).has(volume.uid)) {
+      recordOwner(volume.uid, vm.name);
+      addUsage(volume, [moveTargetId(vm), ...(vm.replication?.hostIds ?? [])]);
+      if (volume.former !== undefined && !state.indexes.oldCopiesOn(volume.former.hostId).has(volume.uid)) {
         found.push(`volume ${volume.uid} was copied from ${volume.former.host}, which is not indexed`);
       }
       if (volumeOf(state, volume.uid)?.vm?.name !== vm.name) found.push(`volume ${volume.uid} is not found by its uid`);
     }
   }
-  let before = '';
+  let previousUid = '';
   let count = 0;
   for (const volume of state.table('volume').all()) {
-    claim(volume.uid, 'no VM');
-    note(volume, [volume.moving?.targetId]);
+    recordOwner(volume.uid, 'no VM');
+    addUsage(volume, [volume.moving?.targetId]);
     const { moving } = volume;
     if (moving !== undefined && state.host(moving.targetId) === undefined) {
       found.push(`volume ${volume.uid} is moving to unknown host ${moving.targetId}`);
     }
     checkVolume(volume, `former ${volume.formerVm}`, state.index, found);
-    if (volume.uid <= before) found.push(`volume ${volume.uid} is listed after ${before}`);
-    before = volume.uid;
+    if (volume.uid <= previousUid) found.push(`volume ${volume.uid} is listed after ${previousUid}`);
+    previousUid = volume.uid;
     count += 1;
   }
   if (count !== state.table('volume').size)
     found.push(`${count} volumes are listed, but the table has ${state.table('volume').size}`);
-  for (const [key, mib] of stored) {
+  for (const [key, mib] of expectedMib) {
     const [hostId, pool] = key.split('/');
     const indexed = state.indexes.stored(Number(hostId), pool ?? '');
     if (indexed !== mib) found.push(`pool ${pool} of host ${hostId}: ${mib} MiB are used, but ${indexed} are indexed`);

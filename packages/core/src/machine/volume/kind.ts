@@ -20,6 +20,10 @@ import {
 } from './volume.ts';
 
 export const VOLUME = kind({
+  /**
+   * In `rules`, `since` is the first command format that has the command. `needs` says who may propose it: a `host`
+   * about itself, or a user with that group of actions.
+   */
   commands: VOLUME_COMMANDS,
   rules: {
     volumesCreated: { since: 2, needs: 'host', apply: applyVolumesCreated },

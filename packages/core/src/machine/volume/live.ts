@@ -13,7 +13,7 @@ import {
   vmFailover,
   vmVolumes,
 } from '../../model/vm/vm.ts';
-import { lateVolumes } from '../../model/volume/hot-plug.ts';
+import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -26,8 +26,10 @@ function canAddLive(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume
   return vm.power === 'running' && !vm.deleting && vm.moving === undefined && !isArriving(vm) && !isRenaming(vm);
 }
 
+/** Whether the guest is about to restart or is restarting, for an update or at a user's request. */
 function isRestarting({ status, revision, restarts }: Vm): boolean {
-  // A pending update counts too. It must be able to roll back, which it cannot once the volumes have changed.
+  // A pending update counts, unless it only adds volumes to the running process (`live`). An update must be able to
+  // roll back, which it cannot once the volumes have changed.
   if (revision?.state === 'pending' && revision.live === undefined) return true;
   return status.phase === 'stopping' || status.observedRestarts !== restarts;
 }
@@ -46,8 +48,9 @@ export function liveRunner(state: ClusterState, vm: Vm, volume: Volume): string 
  */
 export function startingRefusal(state: ClusterState, vm: Vm, volume: Volume): Verdict | undefined {
   const { name, status } = vm;
-  const isRestored = vmVolumes(vm).some(({ origin }) => origin?.type === 'outside');
-  if (!canAddLive(state, vm, volume) || isRestored || status.phase === 'failed' || isHalted(vm)) return undefined;
+  // The origin `outside` is a backup or a file.
+  const isBeingRestored = vmVolumes(vm).some(({ origin }) => origin?.type === 'outside');
+  if (!canAddLive(state, vm, volume) || isBeingRestored || status.phase === 'failed' || isHalted(vm)) return undefined;
   if (!isRestarting(vm) && status.phase !== 'building' && status.phase !== 'starting') return undefined;
   const wait =
     status.pid !== undefined && isRestarting(vm)
@@ -57,7 +60,7 @@ export function startingRefusal(state: ClusterState, vm: Vm, volume: Volume): Ve
 }
 
 /** Adjusts `after`, the VM with the new volume `uid`, so that the process of `runner` keeps running. */
-export function keptRunning(before: Vm, after: Vm, runner: string, uid: string): Vm {
+export function withProcessKept(before: Vm, after: Vm, runner: string, uid: string): Vm {
   const { spec, revision } = after;
   assert(revision !== undefined, 'a new volume needs a new build');
   const failover = vmFailover(before.spec);
@@ -66,7 +69,9 @@ export function keptRunning(before: Vm, after: Vm, runner: string, uid: string):
     // The first volume changes the default of `failover`. The old value is kept, because a process keeps the rule that
     // it was started under.
     spec: vmFailover(spec) === failover ? spec : { ...spec, failover },
+    /** Keeps the generation of the last request to start or stop, which the new build would otherwise advance. */
     poweredGeneration: requestedGeneration(before),
-    revision: { ...revision, live: { runner, volumes: [...lateVolumes(before, runner), uid] } },
+    /** `live` lists all volumes that were added since this process started. */
+    revision: { ...revision, live: { runner, volumes: [...hotPluggedVolumes(before, runner), uid] } },
   };
 }

@@ -16,7 +16,7 @@ import { cancelPoolMove } from './pool-move.ts';
 import { roomProblem, snapshotCopiesMib } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
-function about(uid: string): { kind: 'volume'; name: string } {
+function aboutVolume(uid: string): { kind: 'volume'; name: string } {
   return { kind: 'volume', name: uid };
 }
 
@@ -27,12 +27,13 @@ function targetProblem(state: ClusterState, target: Host, volume: StoredVolume):
   if (target.cordonedSinceMs !== undefined) return 'is cordoned';
   const copiesMib = snapshotCopiesMib(state.indexes, target, volume);
   const problem = roomProblem(state, target, [{ pool: volume.pool, sizeMib: volume.sizeMib + copiesMib }]);
+  // Snapshots are mentioned only if the volume would fit without them.
   if (problem === undefined || roomProblem(state, target, [volume]) !== undefined) return problem;
   return `${problem}, because each snapshot becomes a full copy there: delete some, or choose another host`;
 }
 
 /** The volume to move, or the reason why it cannot move to any host. */
-function movable(state: ClusterState, uid: string): { volume: StoredVolume; source: Host } | { refusal: Verdict } {
+function findMovable(state: ClusterState, uid: string): { volume: StoredVolume; source: Host } | { refusal: Verdict } {
   const refuse = (why: string) => ({
     refusal: no(ERROR_CODES.refused, `volume ${uid} cannot be moved: ${why}`, { uid }),
   });
@@ -52,13 +53,13 @@ function movable(state: ClusterState, uid: string): { volume: StoredVolume; sour
   return { volume, source };
 }
 
-/** `volumeMove`. */
+/** Applies `volumeMove`: starts to move a detached volume to another host. */
 export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeMove'>): Verdict {
   const { uid } = command;
   const stored = tx.state.table('volume').get(uid);
   if (stored?.mirror !== undefined && stored.deleting !== true)
     return moveMirrored(tx, stored, stored.mirror, command.host);
-  const found = movable(tx.state, uid);
+  const found = findMovable(tx.state, uid);
   if ('refusal' in found) return found.refusal;
   const { volume, source } = found;
   const target = tx.state.hostByName(command.host);
@@ -67,8 +68,8 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
     no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${target.name}: ${why}`, { uid, host: target.name });
   if (volume.moving !== undefined) {
     if (volume.moving.targetId === target.id) return unchanged({ hostId: target.id });
-    const now = hostNameOf(tx.state, volume.moving.targetId);
-    return refuse(`it is already moving to ${now}: wait until it is there, or stop that with --cancel`);
+    const currentTarget = hostNameOf(tx.state, volume.moving.targetId);
+    return refuse(`it is already moving to ${currentTarget}: wait until it is there, or stop that with --cancel`);
   }
   if (target.id === source.id) return unchanged({ hostId: target.id });
   if (!source.reachable) return refuse(`its host ${source.name} is unreachable`);
@@ -79,7 +80,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
   if (problem !== undefined) return refuse(`${target.name} ${problem}`);
   const { moveFailure: _, poolMoveFailure: _p, ...rest } = volume;
   tx.put({ ...rest, moving: { index: tx.index, targetId: target.id, sinceMs: tx.atMs } });
-  tx.event(about(uid), 'Moving', `${volume.name} is copied from ${source.name} to ${target.name}`);
+  tx.event(aboutVolume(uid), 'Moving', `${volume.name} is copied from ${source.name} to ${target.name}`);
   return done({ hostId: target.id });
 }
 
@@ -87,10 +88,10 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
 function failMove(tx: Transaction, volume: StoredVolume, { targetId }: VolumeMove, why: string): void {
   const { moving: _, ...rest } = volume;
   tx.put({ ...rest, moveFailure: { hostId: targetId, message: why.slice(0, 256), atMs: tx.atMs } });
-  tx.event(about(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}: ${why}`, 'warning');
+  tx.event(aboutVolume(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}: ${why}`, 'warning');
 }
 
-/** `volumeMoveCancel`. */
+/** Applies `volumeMoveCancel`: cancels a move to another host or to another pool. */
 export function applyVolumeMoveCancel(tx: Transaction, command: VolumeCommand<'volumeMoveCancel'>): Verdict {
   const found = volumeOf(tx.state, command.uid);
   if (found === undefined) return unknownVolume(command.uid);
@@ -99,7 +100,7 @@ export function applyVolumeMoveCancel(tx: Transaction, command: VolumeCommand<'v
   if (volume?.moving === undefined) return unchanged();
   const { moving: _, ...rest } = volume;
   tx.put(rest);
-  tx.event(about(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}, as requested`);
+  tx.event(aboutVolume(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}, as requested`);
   return done();
 }
 
@@ -123,7 +124,7 @@ function findMove(
   return { volume, move };
 }
 
-/** `volumeMoveCopying`. */
+/** Applies `volumeMoveCopying`: records the target's progress and its current problem. */
 export function applyVolumeMoveCopying(tx: Transaction, command: VolumeCommand<'volumeMoveCopying'>): Verdict {
   const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
@@ -136,7 +137,7 @@ export function applyVolumeMoveCopying(tx: Transaction, command: VolumeCommand<'
   return done();
 }
 
-/** `volumeMoveCopied`. */
+/** Applies `volumeMoveCopied`: hands the volume over to the target, or cancels the move if the copy is unusable. */
 export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'volumeMoveCopied'>): Verdict {
   const found = findMove(tx.state, command);
   // The move was cancelled in the meantime, so the copy is useless.
@@ -144,19 +145,21 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
   const { volume, move } = found;
   const target = tx.state.host(command.hostId);
   if (target === undefined) return notFound('host', String(command.hostId), 'it is no member');
-  const stay = (why: string): Verdict => {
+  const cancelMove = (why: string): Verdict => {
     failMove(tx, volume, move, why);
     return done();
   };
-  if (command.failure !== undefined) return stay(`${target.name} cannot copy it: ${command.failure}`);
-  // A retry would give the same result: the data on the host is older than expected, for example after a disk was
-  // restored.
+  if (command.failure !== undefined) return cancelMove(`${target.name} cannot copy it: ${command.failure}`);
+  // `writer` is the epoch of the last known write. A copy from an earlier epoch means that the source has old data, for
+  // example after its disk was restored. A retry would give the same result.
   if (command.epoch < volume.writer) {
-    return stay(`it was copied at epoch ${command.epoch}, but its newest data is from epoch ${volume.writer}`);
+    return cancelMove(`it was copied at epoch ${command.epoch}, but its newest data is from epoch ${volume.writer}`);
   }
-  if (target.membership === 'leaving') return stay(`host ${target.name} is leaving`);
-  // The target reports the disk usage once the volume has its final name there. Until then the old copy stays.
+  if (target.membership === 'leaving') return cancelMove(`host ${target.name} is leaving`);
+  // The target reports the disk usage once the volume has its final name there. Until then the old copy (`former`)
+  // stays.
   const { moving: _m, usedBytes: _u, place: former, ...rest } = volume;
+  // `move` is the log index at which this move began, and `alone` says that the volume moved without a VM.
   const place = { hostId: target.id, host: target.name, since: tx.index, move: move.index, alone: true as const };
   tx.put({
     ...rest,
@@ -164,6 +167,10 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
     writer: Math.max(volume.writer, command.epoch),
     ...(former === undefined ? {} : { former }),
   });
-  tx.event(about(volume.uid), 'Moved', `${volume.name} has moved to ${target.name} from ${former?.host ?? 'its host'}`);
+  tx.event(
+    aboutVolume(volume.uid),
+    'Moved',
+    `${volume.name} has moved to ${target.name} from ${former?.host ?? 'its host'}`,
+  );
   return done({ hostId: target.id });
 }

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { described, specToStore } from '../../collection/described.ts';
+import { presentDeclaration, specToStore } from '../../collection/described.ts';
 import { mapVolumes } from '../../model/vm/vm.ts';
 import { formerPoolNotes, poolMoveNotes } from '../../notes/pool-move.ts';
 import { said } from '../snapshot/test-cluster.ts';
@@ -130,7 +130,7 @@ t.test('files, updates, backups and rollbacks take a moved volume as it is', asy
   cluster.moveTo('nvme');
   t.equal(refusal(), undefined);
   t.same(
-    [withPresentPools(cluster.db), described(cluster.db)],
+    [withPresentPools(cluster.db), presentDeclaration(cluster.db)],
     [named, { kind: 'vm', name: 'db', power: 'running', spec: named }],
   );
   for (const declared of [old, named]) t.same(specToStore(cluster.state, cluster.db, declared), old);

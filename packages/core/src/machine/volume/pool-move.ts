@@ -1,6 +1,9 @@
 /**
  * Moves a volume to another pool of its host. The host copies it, asks for permission to switch, and switches with one
  * rename on its disk. The log then records that rename. docs/internals/decisions/pool-moves.md has the reasons.
+ *
+ * A field `move`, of an image or of a volume's `place`, is the log index at which the move that brought the data there
+ * began. Of two images, the one with the higher index is newer.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -10,7 +13,7 @@ import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { commandsText } from '../../model/vm/ways-around.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
-import { blocksReplicas, poolAbilities, poolNames } from '../../model/volume/pool.ts';
+import { cannotReplicateLive, poolAbilities, poolNames } from '../../model/volume/pool.ts';
 import type { PoolMove, VmVolume } from '../../model/volume/volume.ts';
 import { activeJobs, jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
@@ -20,7 +23,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { foundInUseProblem } from './differing.ts';
 import { notStoppedRefusal } from './quiet.ts';
-import { roomProblem, shortage } from './room.ts';
+import { roomProblem, spaceShortage } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 /** A move fails after this many permitted switches that did not happen. */
@@ -29,7 +32,7 @@ const SWITCHES_MAX = 3;
 type Changes = Partial<Pick<VmVolume, 'pool' | 'place' | 'poolMove' | 'poolMoveFailure'>>;
 
 /** Stores a volume with these changes. `poolMove` and `poolMoveFailure` are cleared, unless `changes` has them. */
-function put(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
+function storeVolume(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
   const changed = <T extends VmVolume>(before: T): T => {
     const next = { ...before };
     delete next.poolMove;
@@ -60,6 +63,7 @@ function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): str
   return status.phase === 'failed' ? 'its VM has failed, and may start at any time' : undefined;
 }
 
+/** Why the state of its VM keeps a volume from moving to another pool now. */
 function vmProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const { name } = vm;
   if (vm.deleting) return `VM ${name} is being deleted`;
@@ -95,22 +99,25 @@ function volumeProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
  */
 function replicaProblem(state: ClusterState, vm: Vm, host: Host, needed: Pick<VmVolume, 'pool' | 'sizeMib'>) {
   const { pool } = needed;
-  const holds = (other: Host): boolean =>
+  const canHoldReplicas = (other: Host): boolean =>
     other.id !== host.id &&
     (poolAbilities(other, pool)?.snapshots ?? 'none') !== 'none' &&
     poolEngine(other, pool) === undefined;
-  for (const other of (vm.replication?.hostIds ?? []).flatMap((id) => state.host(id) ?? []).filter(holds)) {
-    const full = shortage(state, other, [needed]);
-    if (full !== undefined) return `${other.name}, which holds its replicas, ${full}`;
+  for (const other of (vm.replication?.hostIds ?? []).flatMap((id) => state.host(id) ?? []).filter(canHoldReplicas)) {
+    const spaceProblem = spaceShortage(state, other, [needed]);
+    if (spaceProblem !== undefined) return `${other.name}, which holds its replicas, ${spaceProblem}`;
   }
   if (vm.spec.maxLossSeconds === undefined) return undefined;
-  const needs = `VM ${vm.name} needs replicas for its --max-loss`;
-  if (blocksReplicas(host, pool))
-    return `${needs}, and that pool has no instant snapshots: choose another pool, or remove the limit`;
-  if ([...state.hosts()].some(holds)) return undefined;
-  return `${needs}, and no other host has a pool ${pool} for them: add one, or remove the limit`;
+  const reasonPrefix = `VM ${vm.name} needs replicas for its --max-loss`;
+  if (cannotReplicateLive(host, pool))
+    return `${reasonPrefix}, and that pool has no instant snapshots: choose another pool, or remove the limit`;
+  if ([...state.hosts()].some(canHoldReplicas)) return undefined;
+  return `${reasonPrefix}, and no other host has a pool ${pool} for them: add one, or remove the limit`;
 }
 
+/**
+ * Why a volume cannot move to this pool: one of the two pools is mirrored, space is short, or its replicas prevent it.
+ */
 function targetProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: Host, pool: string): string | undefined {
   const mirrored = [volume.pool, pool].find((one) => poolEngine(host, one) !== undefined);
   if (mirrored !== undefined) {
@@ -119,17 +126,18 @@ function targetProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
     return `the pool ${mirrored} is mirrored. For a copy of ${vm ? 'the' : 'a'} VM with all its disks in ${pool}, run ${lines}`;
   }
   const needed = { pool, sizeMib: volume.sizeMib };
-  const full = roomProblem(state, host, [needed]);
-  return full === undefined ? vm && replicaProblem(state, vm, host, needed) : `${host.name} ${full}`;
+  const spaceProblem = roomProblem(state, host, [needed]);
+  return spaceProblem === undefined ? vm && replicaProblem(state, vm, host, needed) : `${host.name} ${spaceProblem}`;
 }
 
-/** `volumePoolMove`. */
+/** Applies `volumePoolMove`: starts to move a volume to another pool. */
 export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeCommand<'volumePoolMove'>): Verdict {
   const { state } = tx;
   const found = volumeOf(state, uid);
   if (found === undefined) return unknownVolume(uid);
   const { volume, vm } = found;
   const { poolMove, place } = volume;
+  // The volume is already in that pool, or on its way there.
   if ((poolMove ?? volume).pool === pool) return unchanged();
   const refuse = (why: string): Verdict =>
     no(ERROR_CODES.refused, `volume ${volume.name} cannot move to the pool ${pool}: ${why}`, { uid, pool });
@@ -141,7 +149,7 @@ export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeComman
   if (host === undefined) return refuse(`its host ${place?.host} has left the cluster`);
   const problem = targetProblem(state, found, host, pool) ?? volumeProblem(state, found, host);
   if (problem !== undefined) return refuse(problem);
-  put(tx, found, { poolMove: { index: tx.index, pool, step: 'copy' } });
+  storeVolume(tx, found, { poolMove: { index: tx.index, pool, step: 'copy' } });
   addVolumeEvent(tx, volume, 'Moving', `is copied from the pool ${volume.pool} to ${pool} on ${host.name}`);
   return done();
 }
@@ -151,17 +159,18 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   const { volume } = found;
   const { uid, name, place } = volume;
   if (step === 'copy' || place === undefined) {
-    put(tx, found, {});
+    storeVolume(tx, found, {});
     addVolumeEvent(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as requested`);
     return done();
   }
+  // The host may have switched already. Cancelling is then allowed only if the host no longer has the target pool.
   const host = tx.state.host(place.hostId);
   if (host === undefined || poolNames(host).includes(pool)) {
     const wayOut = `wait for that. If the pool is lost, first remove it from the configuration of ${place.host}`;
     return no(ERROR_CODES.refused, `volume ${name} is switching to the pool ${pool}: ${wayOut}`, { uid, pool });
   }
-  // If the pool comes back, its image must not count as newer.
-  put(tx, found, { place: { ...place, move: tx.index } });
+  // If the target pool comes back, the image in it must not count as newer.
+  storeVolume(tx, found, { place: { ...place, move: tx.index } });
   addVolumeEvent(
     tx,
     volume,
@@ -172,8 +181,8 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   return done();
 }
 
-function fail(tx: Transaction, found: OwnedVolume, { pool }: PoolMove, why = 'its host has given up'): Verdict {
-  put(tx, found, { poolMoveFailure: { pool, message: why } });
+function failPoolMove(tx: Transaction, found: OwnedVolume, { pool }: PoolMove, why = 'its host has given up'): Verdict {
+  storeVolume(tx, found, { poolMoveFailure: { pool, message: why } });
   addVolumeEvent(tx, found.volume, 'MoveCancelled', `stays in the pool ${found.volume.pool}: ${why}`, 'warning');
   return done();
 }
@@ -188,7 +197,7 @@ export function applyVolumePoolMoved(tx: Transaction, command: VolumeCommand<'vo
   if (found?.volume.place?.hostId !== hostId || !hasArrived(found.volume, { pool, move: index }, tx.index))
     return unchanged();
   const { volume } = found;
-  put(tx, found, { pool, place: { ...found.volume.place, move: index } });
+  storeVolume(tx, found, { pool, place: { ...found.volume.place, move: index } });
   addVolumeEvent(tx, volume, 'Moved', `is in the pool ${pool}, and no longer in ${volume.pool}`);
   return done();
 }
@@ -203,11 +212,15 @@ export function hasArrived(
   nowIndex: number,
 ): boolean {
   const { move = 0 } = image;
-  const isPlain = created && (origin ?? mirror) === undefined;
-  return isPlain && image.pool !== pool && move > (place?.move ?? 0) && move <= nowIndex;
+  const isOrdinaryImage = created && (origin ?? mirror) === undefined;
+  return isOrdinaryImage && image.pool !== pool && move > (place?.move ?? 0) && move <= nowIndex;
 }
 
-/** `volumePoolCopy`. Each report counts only in its own step, because it may come late. */
+/**
+ * Applies `volumePoolCopy`, the host's report on its copy. `whole`: the copy is complete, and the host may switch to
+ * it. `unswitched`: it was removed without being used. A report may come late, so it counts only in the step that it
+ * belongs to.
+ */
 export function applyVolumePoolCopy(tx: Transaction, command: VolumeCommand<'volumePoolCopy'>): Verdict {
   const { hostId, index, news, copiedBytes, failure } = command;
   const found = volumeOf(tx.state, command.uid);
@@ -215,10 +228,12 @@ export function applyVolumePoolCopy(tx: Transaction, command: VolumeCommand<'vol
   if (found?.volume.place?.hostId !== hostId || move?.index !== index) return unchanged();
   if (move.step !== (news === 'unswitched' ? 'switch' : 'copy')) return unchanged();
   const switches = (move.switches ?? 0) + 1;
-  if (news === 'failed' || (news === 'unswitched' && switches >= SWITCHES_MAX)) return fail(tx, found, move, failure);
+  if (news === 'failed' || (news === 'unswitched' && switches >= SWITCHES_MAX))
+    return failPoolMove(tx, found, move, failure);
   // A new index invalidates the copy, and all reports about it.
-  if (news === 'unswitched') put(tx, found, { poolMove: { index: tx.index, pool: move.pool, step: 'copy', switches } });
-  else if (news === 'whole') put(tx, found, { poolMove: { ...move, step: 'switch' } });
-  else put(tx, found, { poolMove: { ...move, copiedBytes: copiedBytes ?? 0 } });
+  if (news === 'unswitched')
+    storeVolume(tx, found, { poolMove: { index: tx.index, pool: move.pool, step: 'copy', switches } });
+  else if (news === 'whole') storeVolume(tx, found, { poolMove: { ...move, step: 'switch' } });
+  else storeVolume(tx, found, { poolMove: { ...move, copiedBytes: copiedBytes ?? 0 } });
   return done();
 }

@@ -8,7 +8,7 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /** Phases in which a process may have the images open. */
-const MAY_WRITE: ReadonlySet<VmPhase> = new Set<VmPhase>(['starting', 'running', 'unhealthy', 'stopping']);
+const WRITING_PHASES: ReadonlySet<VmPhase> = new Set<VmPhase>(['starting', 'running', 'unhealthy', 'stopping']);
 
 /** Whether the last report says that the VM is stopped, and comes from after the last request to start or stop it. */
 export function hasConfirmedStop(vm: Vm): boolean {
@@ -17,69 +17,78 @@ export function hasConfirmedStop(vm: Vm): boolean {
 }
 
 /** Why a VM's volumes must not be touched now, according to its last report. */
-function mayWriteRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | undefined {
+function mayWriteRefusal(state: ClusterState, vm: Vm, participle: string): Verdict | undefined {
   const { name } = vm;
   if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });
   if (vm.moving !== undefined) {
-    return no(ERROR_CODES.refused, `VM ${name} is changing hosts: its volumes can be ${deed} once it has arrived`, {
-      name,
-    });
-  }
-  if (vm.volumeTransfer !== undefined) {
     return no(
       ERROR_CODES.refused,
-      `the data of VM ${name} is being transferred: its volumes can be ${deed} afterwards`,
+      `VM ${name} is changing hosts: its volumes can be ${participle} once it has arrived`,
       {
         name,
       },
     );
   }
-  // No job fills a volume whose host is gone.
+  if (vm.volumeTransfer !== undefined) {
+    return no(
+      ERROR_CODES.refused,
+      `the data of VM ${name} is being transferred: its volumes can be ${participle} afterwards`,
+      {
+        name,
+      },
+    );
+  }
+  // The origin `outside` means that a job is filling the volume from a backup or a file. No job does so once the
+  // volume's host is gone.
   const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined || !inForce(state, 7);
   if (vmVolumes(vm).some((one) => one.origin?.type === 'outside' && hasHost(one))) {
-    const message = `VM ${name} is being restored: its volumes can be ${deed} when that is done. \`n3xctl backup jobs\` shows it`;
+    const message = `VM ${name} is being restored: its volumes can be ${participle} when that is done. \`n3xctl backup jobs\` shows it`;
     return no(ERROR_CODES.refused, message, { name });
   }
   if (vm.assignment === null) return undefined;
   const host = state.host(vm.assignment.hostId);
-  if (!MAY_WRITE.has(vm.status.phase) && host?.reachable === true) return undefined;
-  const how =
+  if (!WRITING_PHASES.has(vm.status.phase) && host?.reachable === true) return undefined;
+  const stateText =
     host?.reachable === true
       ? `is ${vm.status.phase}`
       : `may be running, because ${host?.name ?? 'its host'} is unreachable`;
   const wayOut = host?.reachable === true ? `, \`n3xctl vm stop ${name} --wait\`` : '';
-  return no(ERROR_CODES.refused, `VM ${name} ${how}: stop it before its volumes are ${deed}${wayOut}`, { name });
+  return no(ERROR_CODES.refused, `VM ${name} ${stateText}: stop it before its volumes are ${participle}${wayOut}`, {
+    name,
+  });
 }
 
 /**
- * Why a VM's volumes must not be `deed` now (`recreated`, `changed`): a process may be using them, or soon will. They
- * are safe only after the host has reported the VM as stopped and has seen the request to stop it. An earlier `failed`
- * or `stopped` may come from between two attempts, and says nothing about a start that is already under way. After such
- * a report no host starts the VM until a user wants it to run again, however old the host's state is.
+ * Refuses work on a VM's volumes while a process may be using them, or soon will. `participle` names that work for the
+ * message, such as `recreated` or `changed`.
+ *
+ * The volumes are safe only once the host has seen the request to stop the VM, and has then reported it as stopped.
+ * From then on no host starts the VM until a user asks for it, however old the host's state is. An earlier `failed` or
+ * `stopped` may come from between two attempts, and says nothing about a start that is already under way.
  */
-export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Verdict | undefined {
-  const refusal = mayWriteRefusal(state, vm, deed);
+export function notStoppedRefusal(state: ClusterState, vm: Vm, participle: string): Verdict | undefined {
+  const refusal = mayWriteRefusal(state, vm, participle);
   if (refusal !== undefined || vm.assignment === null) return refusal;
   const { name, power, status } = vm;
   if (power === 'running') {
-    const message = `VM ${name} is ${status.phase} and is set to run: stop it before its volumes are ${deed}, \`n3xctl vm stop ${name} --wait\``;
+    const message = `VM ${name} is ${status.phase} and is set to run: stop it before its volumes are ${participle}, \`n3xctl vm stop ${name} --wait\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   if (hasConfirmedStop(vm)) return undefined;
   const host = state.host(vm.assignment.hostId)?.name ?? 'its host';
-  const message = `VM ${name} is stopping: its volumes can be ${deed} once ${host} has confirmed the stop`;
+  const message = `VM ${name} is stopping: its volumes can be ${participle} once ${host} has confirmed the stop`;
   return no(ERROR_CODES.refused, message, { name });
 }
 
 /**
- * Whether the VM's host confirmed its stop before it became unreachable. That confirmation still holds: the host starts
- * the VM only for a later entry, and this state has none. While cut off, the host acts only on a state that includes
- * every order it has followed.
+ * Whether the VM's host confirmed its stop before it became unreachable. That confirmation still holds: only a later
+ * log entry could start the VM, and this state has none. While cut off, the host never falls back to a state from
+ * before an order that it has followed.
  *
- * But a recovery may have lost such an entry, so the confirmation does not count if the host has not rejoined since a
- * recovery.
+ * But a recovery of the cluster may have lost such an entry. So the confirmation does not count while the host's
+ * membership is `lost` or `joining`, which means that it has not rejoined since.
  */
-export function isStoppedOnSilentHost(state: ClusterState, vm: Vm): boolean {
+export function isStoppedOnUnreachableHost(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId);
   if (host?.reachable !== false || host.membership === 'lost' || host.membership === 'joining') return false;
   if ((vm.moving ?? vm.volumeTransfer) !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside'))

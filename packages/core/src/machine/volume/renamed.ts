@@ -1,6 +1,7 @@
 /**
  * Keeps volumes with their mount points when a new build changes the host path behind a mount point. Where that is not
- * allowed, the host has already refused the build.
+ * allowed, the host has already refused the build. A "place" is a disk image or share that the guest's own
+ * configuration declares, and a volume "serves" the place whose data it holds.
  */
 
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -27,7 +28,10 @@ export function updateMountPoints(tx: Transaction, vm: Vm): Vm {
   return next === vm ? vm : tx.put(next);
 }
 
-/** Clears a VM's `detachedPaths` once its guest has run, and stores the VM. */
+/**
+ * Clears a VM's `detachedPaths` once its guest has run, and stores the VM. They are the paths whose volumes were
+ * detached, and at which the guest must not start with an empty image or share.
+ */
 export function forgetDetached(tx: Transaction, vm: Vm): Vm {
   const { detachedPaths, ...rest } = vm;
   return detachedPaths === undefined || vm.status.pid === undefined ? vm : tx.put(rest);

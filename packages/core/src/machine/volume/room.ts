@@ -17,12 +17,15 @@ import { unusedText } from './unused-text.ts';
 const MIB = 1_048_576;
 
 /** The space that a volume, or its growth, needs in a pool. */
-interface Needed {
+interface SpaceRequest {
   readonly pool: string;
   readonly sizeMib: number;
 }
 
-/** MiB of a pool that are assigned: to volumes, replicas, images, and snapshots that are full copies. */
+/**
+ * MiB of a pool that are assigned: to volumes, replicas, images, and snapshots that are full copies. `loads` has the
+ * totals of what is placed on each host.
+ */
 export function assignedMib(loads: Loads, host: Host, pool: string): number {
   const copies = copiesSnapshots(host, pool) ? loads.snapshots.keptMib(host.id, pool) : 0;
   return loads.stored(host.id, pool) + loads.of(host.id).disk(pool) + copies + loads.images.mib(host.id, pool);
@@ -43,7 +46,7 @@ export function freeMib({ indexes }: ClusterState, host: Host, pool: string): nu
  * Returns the MiB of empty space in those detached volumes of a pool that `counts` selects. No guest can fill that
  * space.
  */
-export function idleMib(
+export function detachedEmptyMib(
   state: ClusterState,
   host: Host,
   pool: string,
@@ -66,7 +69,7 @@ export function countsByData(state: ClusterState, volume: VmVolume | StoredVolum
 }
 
 /** The failure of a pool that these volumes need, as text to follow the host's name; undefined when all work. */
-export function failureProblem(host: Host, volumes: readonly Pick<Needed, 'pool'>[]): string | undefined {
+export function failureProblem(host: Host, volumes: readonly Pick<SpaceRequest, 'pool'>[]): string | undefined {
   for (const { pool } of volumes) {
     const failure = poolFailure(host, pool);
     if (failure !== undefined) return `cannot use its pool ${pool}: ${failure.message}`;
@@ -78,10 +81,10 @@ export function failureProblem(host: Host, volumes: readonly Pick<Needed, 'pool'
  * Like {@link roomProblem}, but it ignores failed pools. `spareMib` returns assigned space in a pool that may count as
  * free.
  */
-export function shortage(
+export function spaceShortage(
   state: ClusterState,
   host: Host,
-  volumes: readonly Needed[],
+  volumes: readonly SpaceRequest[],
   spareMib: (pool: string) => number = () => 0,
 ): string | undefined {
   for (const { pool } of volumes) {
@@ -98,8 +101,8 @@ export function shortage(
 }
 
 /** Why a host has no space for these volumes, as text to follow its name; undefined when it has. */
-export function roomProblem(state: ClusterState, host: Host, volumes: readonly Needed[]): string | undefined {
-  return failureProblem(host, volumes) ?? shortage(state, host, volumes);
+export function roomProblem(state: ClusterState, host: Host, volumes: readonly SpaceRequest[]): string | undefined {
+  return failureProblem(host, volumes) ?? spaceShortage(state, host, volumes);
 }
 
 /** Returns advice on how to get more space in a pool of a host. */
@@ -108,8 +111,9 @@ export function moreRoomText({ name }: Host): string {
 }
 
 /**
- * MiB that the guests of a host may still write to a pool, including those on their way there. An overcommitted pool
- * promises each volume only its share. `isFilled` names volumes that get their data from the snapshot in question.
+ * MiB that the guests of a host may still write to a pool, including guests on their way there. In an overcommitted
+ * pool, each volume counts only with its proportional part of the real size. `isFilled` selects volumes to leave out,
+ * because they get their data from the snapshot that the caller is checking.
  */
 export function promisedMib(
   state: ClusterState,
@@ -117,22 +121,22 @@ export function promisedMib(
   pool: string,
   isFilled: (volume: VmVolume | StoredVolume) => boolean,
 ): number {
-  const stored = [...state.table('volume').all()].filter(
+  const detached = [...state.table('volume').all()].filter(
     ({ place, moving, deleting, replaced }) =>
       (place?.hostId === host.id || moving?.targetId === host.id) && deleting !== true && replaced === undefined,
   );
   const ofVms = [...state.vmsOnHost(host.id), ...state.vmsMovingTo(host.id)].flatMap(vmVolumes);
-  let size = 0;
-  let used = 0;
-  for (const volume of [...ofVms, ...stored]) {
-    if (volume.poolMove?.pool === pool) size += volume.sizeMib;
+  let totalMib = 0;
+  let writtenMib = 0;
+  for (const volume of [...ofVms, ...detached]) {
+    if (volume.poolMove?.pool === pool) totalMib += volume.sizeMib;
     // Skips mirrors, because the driver reserves their space, or Ceph holds them.
     if (volume.pool !== pool || volume.mirror !== undefined || isFilled(volume)) continue;
-    size += volume.sizeMib;
-    if (volume.place?.hostId === host.id) used += Math.min(volume.sizeMib, (volume.usedBytes ?? 0) / MIB);
+    totalMib += volume.sizeMib;
+    if (volume.place?.hostId === host.id) writtenMib += Math.min(volume.sizeMib, (volume.usedBytes ?? 0) / MIB);
   }
   const reserveMib = host.settings.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0;
   const realMib = (host.facts?.pools?.find(({ name }) => name === pool)?.sizeMib ?? 0) - reserveMib;
-  const share = Math.min(1, realMib / Math.max(1, poolCapacity(host, pool) ?? 0));
-  return Math.max(0, Math.floor(size * share - used));
+  const backedFraction = Math.min(1, realMib / Math.max(1, poolCapacity(host, pool) ?? 0));
+  return Math.max(0, Math.floor(totalMib * backedFraction - writtenMib));
 }

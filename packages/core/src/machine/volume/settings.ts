@@ -11,7 +11,7 @@ import { type Protection, type ProtectionChanges, protectionSchema } from '../..
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
-import { dataRefusal, quotaRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import { poolProblem } from '../snapshot/request.ts';
 import { same } from '../state/difference.ts';
@@ -19,7 +19,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
-import { roomProblem, shortage } from './room.ts';
+import { roomProblem, spaceShortage } from './room.ts';
 import { sourceOf } from './source.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
@@ -39,13 +39,16 @@ function withChanged(vm: Vm, uid: string, changes: Changes): Vm {
   return { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? withChanges(one, changes) : one)) };
 }
 
+/**
+ * Stores the changed volume: in its VM, or as its own record if it is detached. Only a detached volume has a `kind`.
+ */
 function putChanges(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
   if (vm !== undefined) tx.put(withChanged(vm, volume.uid, changes));
   else if ('kind' in volume) tx.put(withChanges(volume, changes));
 }
 
 /** Why the quotas of its project do not let a volume change. `what` completes the message, as in `get 2G for data`. */
-function overQuota(
+function changeQuotaRefusal(
   state: ClusterState,
   { volume, vm }: OwnedVolume,
   changes: Changes,
@@ -54,7 +57,7 @@ function overQuota(
   if (vm !== undefined) return quotaRefusal(state, vm, withChanged(vm, volume.uid, changes), what);
   if (!('formerVm' in volume)) return undefined;
   const growth = { before: [volume], after: [withChanges(volume, changes)] };
-  return dataRefusal(state, volume.formerVm, `volume ${volume.uid} cannot ${what}`, growth);
+  return dataQuotaRefusal(state, volume.formerVm, `volume ${volume.uid} cannot ${what}`, growth);
 }
 
 /** Why a mirrored volume cannot grow now. Only an open device can grow, and on DRBD only together with its peer. */
@@ -73,6 +76,7 @@ function mirrorGrowProblem(
     : undefined;
 }
 
+/** Why a volume cannot grow to this size now; undefined if it can. */
 function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: number): string | undefined {
   if (sizeMib < volume.sizeMib) {
     return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
@@ -88,12 +92,13 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if (state.host(hostId) === undefined) return `its host ${volume.place?.host} has left the cluster`;
   const more = [{ pool: volume.pool, sizeMib: sizeMib - volume.sizeMib }];
   const peer = state.host(volume.mirror?.peer?.hostId);
-  const fullPeer = peer && roomProblem(state, peer, more);
-  if (fullPeer !== undefined) return `its peer ${peer?.name} ${fullPeer}`;
+  const peerProblem = peer && roomProblem(state, peer, more);
+  if (peerProblem !== undefined) return `its peer ${peer?.name} ${peerProblem}`;
   for (const host of [hostId, ...(vm?.replication?.hostIds ?? [])].flatMap((id) => state.host(id) ?? [])) {
-    // A failed pool of another host must not hold the volume back.
-    const full = (host.id === hostId ? roomProblem : shortage)(state, host, more);
-    if (full !== undefined) return `${host.name}${host.id === hostId ? '' : ', which holds its replicas,'} ${full}`;
+    // Replica hosts are checked only for space. A failed pool there must not keep the volume from growing.
+    const spaceProblem = (host.id === hostId ? roomProblem : spaceShortage)(state, host, more);
+    if (spaceProblem !== undefined)
+      return `${host.name}${host.id === hostId ? '' : ', which holds its replicas,'} ${spaceProblem}`;
   }
   return undefined;
 }
@@ -108,8 +113,8 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
   const problem = growProblem(tx.state, found, sizeMib);
   if (problem !== undefined)
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot get ${size}: ${problem}`, { uid });
-  const over = overQuota(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
-  if (over !== undefined) return over;
+  const exceeded = changeQuotaRefusal(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
+  if (exceeded !== undefined) return exceeded;
   putChanges(tx, found, { sizeMib, growing: true });
   const mirror = tx.state.table('mirror').get(volume.mirror?.name);
   if (mirror !== undefined) tx.put({ ...mirror, sizeMib });
@@ -118,6 +123,7 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
   return done();
 }
 
+/** Why a volume cannot get these settings for replicas, snapshots and backups (its `protection`). */
 function settingsProblem(
   state: ClusterState,
   { volume, vm }: OwnedVolume,
@@ -132,13 +138,15 @@ function settingsProblem(
   const replicates = (replicateSeconds ?? 0) > 0;
   if (replicates && vm === undefined) return 'only volumes of a VM are replicated: attach it first';
   if (replicates && vm?.spec.disposable === true) return `VM ${vm.name} is disposable, so its data is not kept`;
-  const keeps = maxRetained(retention ?? {});
-  if (keeps >= SNAPSHOTS_MAX) return `that keeps up to ${keeps} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
-  const taken = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
-  return taken.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
+  const maxKept = maxRetained(retention ?? {});
+  if (maxKept >= SNAPSHOTS_MAX)
+    return `that keeps up to ${maxKept} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
+  // A replica is a snapshot of all volumes of the VM. Scheduled snapshots concern only this volume.
+  const snapshotted = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
+  return snapshotted.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
 }
 
-/** `volumeSet`. */
+/** Applies `volumeSet`. In `changes`, an absent value keeps a setting, and null resets it to its default. */
 export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<'volumeSet'>): Verdict {
   const found = volumeOf(tx.state, uid);
   if (found === undefined) return unknownVolume(uid);
@@ -151,8 +159,8 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
   if (problem !== undefined)
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot get these settings: ${problem}`, { uid });
   const protection = Object.keys(next).length === 0 ? undefined : next;
-  const over = overQuota(tx.state, found, { protection }, `keep that many snapshots of ${volume.name}`);
-  if (over !== undefined) return over;
+  const exceeded = changeQuotaRefusal(tx.state, found, { protection }, `keep that many snapshots of ${volume.name}`);
+  if (exceeded !== undefined) return exceeded;
   putChanges(tx, found, { protection });
   tx.event(
     { kind: 'volume', name: uid },
@@ -172,7 +180,7 @@ function noteProblem(tx: Transaction, found: OwnedVolume, verb: string, problem:
   return done();
 }
 
-/** `volumeRestored`. */
+/** Applies `volumeRestored`: the host has filled the volume from its `origin`, or says why it cannot. */
 export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'volumeRestored'>): Verdict {
   const found = volumeOf(tx.state, command.uid);
   if (found?.volume.origin === undefined || found.volume.place?.hostId !== command.hostId) return unchanged();

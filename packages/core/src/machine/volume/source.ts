@@ -5,7 +5,10 @@ import { jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** The source of a volume: the current one while it is being restored. Undefined when none is known. */
+/**
+ * Returns where a volume got its data from, or is getting it from while its `origin` is set. Undefined when that is not
+ * known.
+ */
 export function sourceOf(
   state: ClusterState,
   { volume: { uid, origin, madeFrom }, vm }: OwnedVolume,
@@ -17,6 +20,7 @@ export function sourceOf(
     if (purpose === 'clone') return { type: 'clone', name: source };
     return { type: purpose === 'replica' ? 'replica' : 'snapshot', name };
   }
+  // The data comes from a backup or a file, and the job that reads it knows which.
   const job =
     vm === undefined
       ? jobFilling(state, uid)

@@ -9,7 +9,7 @@ import { localName, projectOf } from '../../model/vm/vm-name.ts';
 import { DEFAULT_POOL, type StoredVolume, volumeUid } from '../../model/volume/volume.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -25,23 +25,26 @@ function hostProblem(state: ClusterState, host: Host, pool: string, sizeMib: num
   return roomProblem(state, host, [{ pool, sizeMib }]);
 }
 
-/** `volumeCreateDetached`. The same request again changes nothing. */
+/**
+ * Applies `volumeCreateDetached`, on the named host or else on the one with the most free space. The same request again
+ * changes nothing.
+ */
 export function applyVolumeCreateDetached(tx: Transaction, command: VolumeCommand<'volumeCreateDetached'>): Verdict {
   const { state, index } = tx;
   const { sizeMib, fsType, pool = DEFAULT_POOL } = command;
   const project = projectOf(command.name);
   const name = localName(command.name);
-  const failed = `volume ${name} cannot be created`;
+  const refusalPrefix = `volume ${name} cannot be created`;
   if (findProject(state, project) === undefined) return unknownProject(project);
   for (const other of state.table('volume').all()) {
     if (other.name !== name || other.deleting === true || projectOf(other.formerVm) !== project) continue;
     const { uid, place, standalone } = other;
-    const isAlike = other.sizeMib === sizeMib && other.fsType === fsType && other.pool === pool;
-    if (standalone && isAlike && (command.host ?? place?.host) === place?.host) return unchanged({ uid });
-    return no(ERROR_CODES.conflict, `${failed}: volume ${uid} has that name. Choose another one`, { uid });
+    const hasSameSettings = other.sizeMib === sizeMib && other.fsType === fsType && other.pool === pool;
+    if (standalone && hasSameSettings && (command.host ?? place?.host) === place?.host) return unchanged({ uid });
+    return no(ERROR_CODES.conflict, `${refusalPrefix}: volume ${uid} has that name. Choose another one`, { uid });
   }
-  const over = dataRefusal(state, command.name, failed, { adds: { diskMib: sizeMib } });
-  if (over !== undefined) return over;
+  const overQuota = dataQuotaRefusal(state, command.name, refusalPrefix, { adds: { diskMib: sizeMib } });
+  if (overQuota !== undefined) return overQuota;
   const hosts = [...state.hosts()]
     .filter((one) => (command.host ?? one.name) === one.name)
     .sort((a, b) => (freeMib(state, b, pool) ?? 0) - (freeMib(state, a, pool) ?? 0) || a.id - b.id);
@@ -49,7 +52,7 @@ export function applyVolumeCreateDetached(tx: Transaction, command: VolumeComman
   const host = hosts.find((one) => hostProblem(state, one, pool, sizeMib) === undefined);
   if (host === undefined) {
     const why = hosts.slice(0, 3).map((one) => `${one.name} ${hostProblem(state, one, pool, sizeMib)}`);
-    return no(ERROR_CODES.refused, `${failed}: ${why.join('; ')}. \`n3xctl volume pool list\` shows the pools`, {
+    return no(ERROR_CODES.refused, `${refusalPrefix}: ${why.join('; ')}. \`n3xctl volume pool list\` shows the pools`, {
       name,
     });
   }
@@ -64,6 +67,7 @@ export function applyVolumeCreateDetached(tx: Transaction, command: VolumeComman
     created: true,
     writer: 0,
     origin: { type: 'empty' },
+    /** A volume that never had a VM keeps its own name here, with its project. */
     formerVm: command.name,
     standalone: true,
     createdAtMs: tx.atMs,

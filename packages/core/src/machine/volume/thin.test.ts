@@ -1,7 +1,7 @@
 import t from 'tap';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import { lowSpace } from '../../model/volume/pool.ts';
-import { planRestore, thinNotes } from '../backup/draft.ts';
+import { planOvercommitNotes, planRestore } from '../backup/draft.ts';
 import { restoreCommand } from '../backup/restore-command.ts';
 import { sampleFacts, sampleSettings, sampleSpec } from '../sample.ts';
 import { DataCluster, said, XFS } from '../snapshot/test-cluster.ts';
@@ -52,7 +52,7 @@ class Lab extends DataCluster {
       this.wallMs,
     );
     if (!plan.ok) return plan.message;
-    const notes = thinNotes(state, plan).join();
+    const notes = planOvercommitNotes(state, plan).join();
     const saved = { name, uid: name, spec, volumes: [{ name: 'data', sizeMib, fsType: 'ext4' as const }] };
     this.run(restoreCommand(saved, plan, { name, uid: name, after: 'start', of: OF }));
     return notes || 'ok';

@@ -11,10 +11,10 @@ import { usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isSuperseded } from '../state/unused-data.ts';
-import { assignedMib, freeMib, idleMib } from './room.ts';
+import { assignedMib, detachedEmptyMib, freeMib } from './room.ts';
 
 /** A volume that a restore fills. Without `dataMib`, it counts as full. */
-export interface Filled extends Pick<VmVolume, 'pool' | 'sizeMib'> {
+export interface RestoredVolume extends Pick<VmVolume, 'pool' | 'sizeMib'> {
   readonly dataMib?: number | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface Filled extends Pick<VmVolume, 'pool' | 'sizeMib'> {
 export function unwrittenMib(state: ClusterState, host: Host, pool: string): number {
   const settings = host.settings.pools?.find(({ name }) => name === pool);
   if (settings === undefined || poolEngine(host, pool) !== undefined || !inForce(state, 8)) return 0;
-  let emptyMib = idleMib(state, host, pool, (volume) => !isSuperseded(volume));
+  let emptyMib = detachedEmptyMib(state, host, pool, (volume) => !isSuperseded(volume));
   for (const name of state.indexes.withVolumes) {
     for (const volume of vmVolumes(state.vm(name) ?? {})) {
       if (volume.created && volume.place?.hostId === host.id && volume.pool === pool)
@@ -34,26 +34,26 @@ export function unwrittenMib(state: ClusterState, host: Host, pool: string): num
 }
 
 /** MiB of data in these volumes. */
-export function dataMibOf(volumes: readonly Filled[]): number {
+export function dataMibOf(volumes: readonly RestoredVolume[]): number {
   return volumes.reduce((sum, { sizeMib, dataMib = sizeMib }) => sum + Math.min(sizeMib, Math.max(1, dataMib)), 0);
 }
 
 /** Whether the data of those volumes that go into a pool is known, and fits there. */
-export function fitsThin(state: ClusterState, host: Host, pool: string, volumes: readonly Filled[]): boolean {
-  const here = volumes.filter((volume) => volume.pool === pool);
-  return here.some(({ dataMib }) => dataMib !== undefined) && dataMibOf(here) <= unwrittenMib(state, host, pool);
+export function dataFits(state: ClusterState, host: Host, pool: string, volumes: readonly RestoredVolume[]): boolean {
+  const inPool = volumes.filter((volume) => volume.pool === pool);
+  return inPool.some(({ dataMib }) => dataMib !== undefined) && dataMibOf(inPool) <= unwrittenMib(state, host, pool);
 }
 
 /** The volumes with the data that a restore expects for each. */
-export function withData(volumes: readonly Filled[], dataMib: readonly number[] = []): Filled[] {
+export function withData(volumes: readonly RestoredVolume[], dataMib: readonly number[] = []): RestoredVolume[] {
   return volumes.map(({ pool, sizeMib }, position) => ({ pool, sizeMib, dataMib: dataMib[position] }));
 }
 
 /** A note for each pool that these further volumes overcommit. */
-export function overcommitNotes(state: ClusterState, host: Host, volumes: readonly Filled[]): string[] {
-  return [...Map.groupBy(volumes, ({ pool }) => pool)].flatMap(([pool, here]) => {
-    const overMib = here.reduce((sum, { sizeMib }) => sum + sizeMib, 0) - (freeMib(state, host, pool) ?? Infinity);
-    if (overMib <= 0 || !fitsThin(state, host, pool, here)) return [];
+export function overcommitNotes(state: ClusterState, host: Host, volumes: readonly RestoredVolume[]): string[] {
+  return [...Map.groupBy(volumes, ({ pool }) => pool)].flatMap(([pool, inPool]) => {
+    const overMib = inPool.reduce((sum, { sizeMib }) => sum + sizeMib, 0) - (freeMib(state, host, pool) ?? Infinity);
+    if (overMib <= 0 || !dataFits(state, host, pool, inPool)) return [];
     return `the data fits into the pool ${pool} of ${host.name}, but the volumes there are then ${roughSizeMib(overMib)} larger than the pool: it takes no new volumes, and guests can fill it. n3x warns before that`;
   });
 }

@@ -27,7 +27,7 @@ import { changingPool } from './volume-of.ts';
 import { detachOrDelete, withVolumes } from './volumes.ts';
 
 /** The host of a VM whose data can be transferred now, or why there is none. */
-function idleHost(state: ClusterState, vm: Vm): Host | string {
+function hostOrProblem(state: ClusterState, vm: Vm): Host | string {
   const host = state.host(vm.assignment?.hostId);
   if (vm.deleting) return 'it is being deleted';
   if (host === undefined) return 'it has no host: start it first';
@@ -51,15 +51,17 @@ export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | 
   if (vm.revision?.state === 'pending' && vm.power === 'running') return 'it is being updated: wait for that';
   const unknown = all.find(({ type }) => type === 'unknown');
   if (unknown !== undefined) return `n3x does not know its disks and shares: ${placeAdvice(vm, unknown)}`;
-  const isCalled = ({ path, fullPath, mountPoint }: DataPlace, name: string) =>
+  const matchesName = ({ path, fullPath, mountPoint }: DataPlace, name: string) =>
     [path, fullPath, mountPoint].includes(name);
-  const missing = named?.find((name) => !all.some((place) => isCalled(place, name)));
+  const missing = named?.find((name) => !all.some((place) => matchesName(place, name)));
   if (missing !== undefined) return `it has no image or share ${missing}: \`n3xctl vm show ${vm.name}\` lists them`;
-  const asked = bindingPlaces(vm).filter((place) => named?.some((name) => isCalled(place, name)) ?? true);
-  const possible = asked.filter((place) => volumeObstacle(place, all) === undefined);
-  const blocked = asked.find((place) => !possible.includes(place));
-  const hasResult = named === undefined && possible.length + declaredVolumes(vm).length > 0;
-  if (blocked === undefined || hasResult) return possible;
+  const requested = bindingPlaces(vm).filter((place) => named?.some((name) => matchesName(place, name)) ?? true);
+  const convertible = requested.filter((place) => volumeObstacle(place, all) === undefined);
+  const blocked = requested.find((place) => !convertible.includes(place));
+  // A request without names skips the places that cannot be converted, unless the VM would then have no declared
+  // volume.
+  const maySkipBlocked = named === undefined && convertible.length + declaredVolumes(vm).length > 0;
+  if (blocked === undefined || maySkipBlocked) return convertible;
   return `${dataPlaceText(blocked)} ${volumeObstacle(blocked, all)}. Change that in its configuration, or, ${placeAdvice(vm, blocked)}`;
 }
 
@@ -86,16 +88,18 @@ export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmA
   if (vm === undefined) return unknownVm(name);
   if (vm.volumeTransfer?.type === 'adopt') return unchanged({ transfer: vm.volumeTransfer.index });
   const refuse = (why: string) => no(ERROR_CODES.refused, adoptionRefusalText(name, why), { name });
-  const host = idleHost(tx.state, vm);
+  const host = hostOrProblem(tx.state, vm);
   if (typeof host === 'string') return refuse(host);
   const sizes = new Map(command.places.map(({ path, mib }) => [path, mib]));
   const places = placesToAdopt(vm, [...sizes.keys()]);
   if (typeof places === 'string') return refuse(places);
   if (places.length === 0) return unchanged();
   const sized = places.map((place): SizedPlace => ({ place, mib: sizes.get(place.path) ?? 1 }));
-  const large = sized.find(({ place, mib }) => place.type === 'share' && minShareMib(mib) > (shareMib ?? Infinity));
-  if (large !== undefined)
-    return refuse(`${dataPlaceText(large.place)} needs a --size of at least ${formatSizeMib(minShareMib(large.mib))}`);
+  const oversized = sized.find(({ place, mib }) => place.type === 'share' && minShareMib(mib) > (shareMib ?? Infinity));
+  if (oversized !== undefined)
+    return refuse(
+      `${dataPlaceText(oversized.place)} needs a --size of at least ${formatSizeMib(minShareMib(oversized.mib))}`,
+    );
   const added = draftDeclared(tx, vm, host, sized, command);
   const problem = declaredProblem(tx.state, vm, host, added);
   if (problem !== undefined) return refuse(problem);
@@ -111,7 +115,7 @@ export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
   if (vm.volumeTransfer?.type === 'release') return unchanged({ transfer: vm.volumeTransfer.index });
   const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} cannot be handed back: ${why}`, { name });
   if (vm.protected === true) return refuse(`it is protected: first run \`n3xctl vm unprotect ${name}\``);
-  const host = idleHost(tx.state, vm);
+  const host = hostOrProblem(tx.state, vm);
   if (typeof host === 'string') return refuse(host);
   if (vm.status.currentRunner === undefined || declaredVolumes(vm).some(({ created }) => !created))
     return refuse(`it has not run on ${host.name} yet: first run \`n3xctl vm start ${name} --wait\``);
@@ -123,6 +127,7 @@ function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
   const { volumeTransfer: transfer, ...rest } = vm;
   if (transfer === undefined) return;
   const transferred = vmVolumes(vm).filter(({ uid }) => transfer.volumes.includes(uid));
+  // The data is in volumes after an adoption that succeeded, and after a release that failed.
   const keepsVolumes = (transfer.type === 'adopt') === (failure === undefined);
   const volumes = vmVolumes(vm).flatMap((one) => {
     if (!transferred.includes(one)) return one;
@@ -130,7 +135,8 @@ function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
   });
   const failed = failure !== undefined && { transferFailure: { index: transfer.index, message: failure } };
   const next = withHome(tx.state, withVolumes({ ...rest, ...failed, generation: vm.generation + 1 }, volumes));
-  // Once nothing depends on the adopted directory, its host may build the VM like any other.
+  // `adoptedAt` marks a microVM that n3x took over from its host, and does not build. Once no data binds it to that
+  // host, the mark goes, and the VM is built like any other.
   const { adoptedAt: _, ...ordinary } = next;
   tx.put(isHostBound(next) ? next : ordinary);
   if (!keepsVolumes) for (const volume of transferred) detachOrDelete(tx, vm, volume, false);
@@ -145,8 +151,9 @@ function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
 export function applyVmVolumesTransferred(tx: Transaction, command: VolumeCommand<'vmVolumesTransferred'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm?.volumeTransfer?.index !== command.index || vm.assignment?.hostId !== command.hostId) return unchanged();
-  // A deletion may have promised to keep the volumes.
-  const isKept = vm.volumeTransfer.type === 'release' && (vm.protected === true || vm.deleting);
-  endTransfer(tx, vm, command.failure ?? (isKept ? 'the VM was protected or deleted meanwhile' : undefined));
+  // A release deletes the volumes. So it fails if the VM is protected by now, or is being deleted, because the deletion
+  // may have promised to keep them.
+  const mustKeepVolumes = vm.volumeTransfer.type === 'release' && (vm.protected === true || vm.deleting);
+  endTransfer(tx, vm, command.failure ?? (mustKeepVolumes ? 'the VM was protected or deleted meanwhile' : undefined));
   return done();
 }

@@ -4,14 +4,14 @@ import { roughSizeMib } from '../../model/quantity.ts';
 import type { UnusedImage } from '../state/unused-data.ts';
 
 /** Maximum number of volumes that are named. */
-const NAMED = 4;
+const MAX_NAMED = 4;
 
 /** Formats the total size and the first uids of the images of one type. Returns undefined if there are none. */
 function usageText(images: readonly UnusedImage[], type: UnusedImage['type']): string | undefined {
-  const some = images.filter((image) => image.type === type);
-  const mib = some.reduce((sum, { dataMib }) => sum + dataMib, 0);
-  const uids = some.map(({ uid }) => uid);
-  return some.length === 0 ? undefined : `${roughSizeMib(mib)} (${firstFew(uids, NAMED)})`;
+  const ofType = images.filter((image) => image.type === type);
+  const mib = ofType.reduce((sum, { dataMib }) => sum + dataMib, 0);
+  const uids = ofType.map(({ uid }) => uid);
+  return ofType.length === 0 ? undefined : `${roughSizeMib(mib)} (${firstFew(uids, MAX_NAMED)})`;
 }
 
 /**

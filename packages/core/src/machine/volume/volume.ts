@@ -1,4 +1,8 @@
-/** Volumes: hosts create, write and remove them; users delete them and replace them with empty ones. */
+/**
+ * Applies the commands about the life of a volume: hosts create, write and remove volumes; users delete them and
+ * replace them with empty ones. A volume's `place` is the host that has its data, and `writer` is the epoch of its last
+ * writer.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -8,16 +12,16 @@ import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { dataRefusal } from '../project/quota.ts';
+import { dataQuotaRefusal } from '../project/quota.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, overtaken, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import type { VolumeCommand } from './commands.ts';
 import { foundInUseProblem } from './differing.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
-import { emptied, isBackHome, placeText } from './volumes.ts';
+import { emptyVolumeLike, isBackHome, placeText } from './volumes.ts';
 
 /** `volumesCreated`. This precedes the first start, so a VM never runs on a volume whose creation is not in the log. */
 export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'volumesCreated'>): Verdict {
@@ -27,10 +31,10 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   if (vm.assignment?.hostId !== hostId || vm.assignment.epoch !== epoch) {
     return no(ERROR_CODES.conflict, `VM ${name} is not on host ${hostId} at epoch ${epoch}`, { name, hostId, epoch });
   }
-  const made = new Set(command.volumes);
+  const createdUids = new Set(command.volumes);
   let changed = false;
   const volumes = vmVolumes(vm).map((volume): VmVolume => {
-    if (volume.created || !made.has(volume.uid) || volume.place?.hostId !== hostId) return volume;
+    if (volume.created || !createdUids.has(volume.uid) || volume.place?.hostId !== hostId) return volume;
     if (vm.volumeTransfer?.volumes.includes(volume.uid) === true) return volume;
     changed = true;
     const image = startImages(vm).find((use) => use.volume?.name === volume.name)?.ref;
@@ -38,45 +42,47 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   });
   if (!changed) return unchanged();
   tx.put({ ...vm, volumes });
-  const names = volumes.filter((volume) => made.has(volume.uid)).map((volume) => volume.name);
+  const names = volumes.filter((volume) => createdUids.has(volume.uid)).map((volume) => volume.name);
   tx.event(aboutVm(name), 'VolumesCreated', `made ${names.join(', ')} on ${tx.state.host(hostId)?.name ?? hostId}`);
   return done();
 }
 
-/** Applies the report about one volume; false when it is void or contains nothing new. */
+/** Applies the report about one volume; false when it is about a volume elsewhere, or contains nothing new. */
 function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeReport'>['reports'][number]): boolean {
   const found = volumeOf(tx.state, report.uid);
   const place = found?.volume.place;
   if (found === undefined || place === undefined || !found.volume.created) return false;
   const { volume, vm } = found;
   // A host that was removed may join again with a new id and its old data. No other host can have that data meanwhile.
-  const isBack = place.host === host.name && tx.state.host(place.hostId) === undefined && report.epoch >= volume.writer;
-  if (place.hostId !== host.id && !isBack) return false;
+  const hasRejoined =
+    place.host === host.name && tx.state.host(place.hostId) === undefined && report.epoch >= volume.writer;
+  if (place.hostId !== host.id && !hasRejoined) return false;
   const next = {
     writer: Math.max(volume.writer, report.epoch),
     usedBytes: report.usedBytes,
     ...(report.isNearlyFull && { isNearlyFull: report.isNearlyFull }),
     ...(report.missing && { missing: report.missing }),
-    ...(isBack ? { place: { ...place, hostId: host.id, since: tx.index } } : {}),
+    ...(hasRejoined ? { place: { ...place, hostId: host.id, since: tx.index } } : {}),
   };
-  const isKnown = next.writer === volume.writer && next.usedBytes === volume.usedBytes;
-  if (!isBack && isKnown && next.missing === volume.missing && next.isNearlyFull === volume.isNearlyFull) return false;
-  const reported = <T extends VmVolume>({ missing: _, isNearlyFull: _full, ...rest }: T) => ({ ...rest, ...next });
+  const hasSameNumbers = next.writer === volume.writer && next.usedBytes === volume.usedBytes;
+  if (!hasRejoined && hasSameNumbers && next.missing === volume.missing && next.isNearlyFull === volume.isNearlyFull)
+    return false;
+  const withReport = <T extends VmVolume>({ missing: _, isNearlyFull: _full, ...rest }: T) => ({ ...rest, ...next });
   if (vm === undefined) {
     const stored = tx.state.table('volume').get(report.uid);
-    if (stored !== undefined) tx.put(reported(stored));
+    if (stored !== undefined) tx.put(withReport(stored));
   } else {
-    const volumes = vmVolumes(vm).map((one) => (one.uid === report.uid ? reported(one) : one));
+    const volumes = vmVolumes(vm).map((one) => (one.uid === report.uid ? withReport(one) : one));
     tx.put({ ...vm, volumes });
   }
-  if (isBack) {
+  if (hasRejoined) {
     const what = `${volume.name} is on ${host.name} again, which has rejoined`;
     tx.event({ kind: 'volume', name: report.uid }, 'VolumeBack', what);
   }
   return true;
 }
 
-/** `volumeReport`. */
+/** Applies `volumeReport`: a host's report on the epochs and the disk usage of its volumes. */
 export function applyVolumeReport(tx: Transaction, command: VolumeCommand<'volumeReport'>): Verdict {
   const host = tx.state.host(command.hostId);
   if (host === undefined) return notFound('host', String(command.hostId), 'it is no member');
@@ -130,7 +136,7 @@ export function applyVolumeRemoved(tx: Transaction, command: VolumeCommand<'volu
     return no(ERROR_CODES.refused, `volume ${uid} must not be removed from host ${hostId}`, { uid, hostId });
   }
   const { former, ...rest } = volume;
-  // The old copy must be removed too. The record is deleted only after that.
+  // The old copy must be removed too, so it becomes the volume's place. The record is deleted only after that.
   if (former !== undefined && tx.state.host(former.hostId) !== undefined) tx.put({ ...rest, place: former });
   else tx.delete(volume);
   tx.event({ kind: 'volume', name: volume.uid }, 'Removed', `removed from ${volume.place.host}`);
@@ -154,14 +160,14 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   if (volume === undefined) return unchanged();
   const inUse = foundInUseProblem(tx.state, volume.place?.hostId ?? 0, uid);
   if (inUse !== undefined) return no(ERROR_CODES.refused, inUse, { uid });
-  const isGone = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
+  const hasNoHost = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
   // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes
   // the record. Before command format 6, a repeated request changed nothing.
-  if (volume.deleting === true && !(isGone && inForce(tx.state, 6))) return unchanged();
+  if (volume.deleting === true && !(hasNoHost && inForce(tx.state, 6))) return unchanged();
   const { moving: _, ...rest } = volume;
-  if (isGone) tx.delete(volume);
+  if (hasNoHost) tx.delete(volume);
   else tx.put({ ...rest, deleting: true });
-  const how = isGone ? `forgotten: ${volume.place?.host ?? 'its host'} is no longer a member` : 'to be removed';
+  const how = hasNoHost ? `forgotten: ${volume.place?.host ?? 'its host'} is no longer a member` : 'to be removed';
   tx.event({ kind: 'volume', name: uid }, 'DeleteRequested', `${how}; it was ${placeText(volume)}`);
   return done();
 }
@@ -180,43 +186,43 @@ function recreateRefusal(tx: Transaction, vm: Vm, names: ReadonlySet<string>): V
 
 /**
  * Applies `volumeRecreate`: replaces a VM's volumes with fresh ones. The old volumes are kept without a VM, in case
- * their data can still be recovered.
+ * their data can still be recovered. The VM also loses its `home`: the host that may hold its data outside volumes.
  */
 export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'volumeRecreate'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return notFound('VM', command.name, '`n3xctl vm list` shows those that do');
-  const conflict = overtaken('VM', vm, command.ifModifiedIndex);
+  const conflict = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const names = new Set(command.volumes ?? []);
   const refusal = recreateRefusal(tx, vm, names);
   if (refusal !== undefined) return refusal;
   const { assignment, home: _home, ...rest } = vm;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId);
-  const renewed: string[] = [];
+  const recreatedNames: string[] = [];
   const oldVolumes: VmVolume[] = [];
   const volumes = vmVolumes(vm).map((volume, position): VmVolume => {
     if (!volume.created || (names.size > 0 && !names.has(volume.name))) return volume;
-    renewed.push(volume.name);
+    recreatedNames.push(volume.name);
     oldVolumes.push(volume);
     const place = host === undefined ? {} : { place: { hostId: host.id, host: host.name, since: tx.index } };
-    return { ...emptied(volume, volumeUid(tx.index, position)), ...place };
+    return { ...emptyVolumeLike(volume, volumeUid(tx.index, position)), ...place };
   });
-  if (renewed.length === 0 && vm.home === undefined) return unchanged();
-  const failed = `VM ${vm.name} cannot get empty volumes beside its old ones`;
-  const overQuota = dataRefusal(tx.state, vm.name, failed, {
+  if (recreatedNames.length === 0 && vm.home === undefined) return unchanged();
+  const refusalPrefix = `VM ${vm.name} cannot get empty volumes beside its old ones`;
+  const overQuota = dataQuotaRefusal(tx.state, vm.name, refusalPrefix, {
     before: vmVolumes(vm),
     after: [...volumes, ...oldVolumes],
   });
   if (overQuota !== undefined) return overQuota;
   const images = startImages({ ...vm, volumes }).filter(
-    ({ volume }) => volume !== undefined && renewed.includes(volume.name),
+    ({ volume }) => volume !== undefined && recreatedNames.includes(volume.name),
   );
   const unusable = imageRefusal(tx.state, vm.name, images);
   if (unusable !== undefined) return unusable;
   const what =
-    renewed.length === 0
+    recreatedNames.length === 0
       ? 'is recreated without the data that it had on its host'
-      : `is recreated with ${images.length > 0 ? 'a new' : 'an empty'} ${renewed.join(', ')}`;
+      : `is recreated with ${images.length > 0 ? 'a new' : 'an empty'} ${recreatedNames.join(', ')}`;
   const next: Vm = { ...rest, assignment, ...(volumes.length === 0 ? {} : { volumes }), generation: vm.generation + 1 };
   if (assignment === null && vm.power === 'running') {
     tx.putVmStatus(next, { ...vm.status, phase: 'pending', reason: 'VolumesRecreated', message: 'waits for a host' });

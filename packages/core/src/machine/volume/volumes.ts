@@ -17,11 +17,11 @@ import {
   type Volume,
   vmVolumes,
 } from '../../model/vm/vm.ts';
-import { mayLoseData } from '../../model/volume/vm-data.ts';
+import { needsNoHostData } from '../../model/volume/vm-data.ts';
 import {
   DEFAULT_POOL,
   type DeclaredVolume,
-  renamed,
+  renamedVolume,
   type StoredVolume,
   usedMib,
   type VmVolume,
@@ -36,7 +36,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 import { withHomeOn } from '../vm/data-places.ts';
 import { foundInUseProblem } from './differing.ts';
-import { countsByData, freeMib, idleMib, moreRoomText } from './room.ts';
+import { countsByData, detachedEmptyMib, freeMib, moreRoomText } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
@@ -51,9 +51,12 @@ export function withPresentPools(vm: Vm): VmSpec {
   });
 }
 
-/** The volumes that must be copied before another host can take the VM. Target 0 stands for any other host. */
+/**
+ * The volumes that must be copied before the host `targetId` can take the VM. With 0, the target is not known yet, and
+ * may be any other host.
+ */
 export function volumesToCopy(vm: Vm, targetId: number): readonly VmVolume[] {
-  if (mayLoseData(vm)) return [];
+  if (needsNoHostData(vm)) return [];
   const elsewhere = vmVolumes(vm).filter(({ created, place }) => created && place?.hostId !== targetId);
   // A mirrored volume is never copied. A host that cannot take it over does not fit.
   return targetId === 0 ? elsewhere : elsewhere.filter(({ mirror }) => mirror === undefined);
@@ -79,7 +82,7 @@ export function freshVolume({ name, sizeMib, fsType, pool, keep }: Volume, uid: 
 }
 
 /** An empty volume with the name, size and settings of another one. It has no history, and has not been created yet. */
-export function emptied(volume: VmVolume, uid: string): VmVolume {
+export function emptyVolumeLike(volume: VmVolume, uid: string): VmVolume {
   const { place: _p, former: _f, usedBytes: _u, madeAs: _m, madeFrom: _s, ...fields } = withoutPoolMove(volume);
   const { line: _l, origin: _o, growing: _g, problem: _t, mirror: _r, missing: _x, ...rest } = fields;
   return { ...rest, uid, created: false, writer: 0 };
@@ -89,10 +92,10 @@ export function emptied(volume: VmVolume, uid: string): VmVolume {
  * Converts a detached volume into a VM's volume with the requested name. The result is marked `keep`, so that it
  * outlives the VM, unless the request says otherwise.
  */
-export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
+export function toVmVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
   const { kind: _k, formerVm: _f, modifiedIndex: _i, createdAtMs: _c, recreatedAs: _a, ...found } = stored;
   const { deleting: _d, moving: _m, moveFailure: _t, replaced: _r, standalone: _s, declared: _p, ...volume } = found;
-  return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
+  return { ...renamedVolume(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
 /**
@@ -103,18 +106,20 @@ export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'ke
 function overcommitProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
   const free = host && freeMib(state, host, volume.pool);
-  const empty = volume.sizeMib - usedMib(volume);
+  const emptyMib = volume.sizeMib - usedMib(volume);
   if (host === undefined || free === undefined || !inForce(state, 6)) return undefined;
-  if (free >= (countsByData(state, volume) ? empty : 0)) return undefined;
-  const spare = free + idleMib(state, host, volume.pool, (one) => !countsByData(state, one));
+  // The pool is not overcommitted. A replaced volume counts only with its data, so its empty part must fit too.
+  if (free >= (countsByData(state, volume) ? emptyMib : 0)) return undefined;
+  // The space that is left if no detached volume is ever filled.
+  const spare = free + detachedEmptyMib(state, host, volume.pool, (one) => !countsByData(state, one));
   // Below 0, the pool is too small for other reasons, and this volume changes nothing about that.
-  if (spare < 0 || empty <= spare) return undefined;
-  const lack = `a guest could write ${formatSizeMib(empty)} more to it, and the pool ${volume.pool} of ${host.name} has ${formatSizeMib(spare)} left`;
-  return `${lack}. Move it with \`n3xctl volume move\`, detach another volume there, or ${moreRoomText(host)}`;
+  if (spare < 0 || emptyMib <= spare) return undefined;
+  const shortageText = `a guest could write ${formatSizeMib(emptyMib)} more to it, and the pool ${volume.pool} of ${host.name} has ${formatSizeMib(spare)} left`;
+  return `${shortageText}. Move it with \`n3xctl volume move\`, detach another volume there, or ${moreRoomText(host)}`;
 }
 
-/** Why an existing volume cannot become the one in a spec. */
-export function takeRefusal(
+/** Why the detached volume `uid` cannot become the volume that a spec asks for; undefined if it can. */
+export function takeOverRefusal(
   state: ClusterState,
   vm: string,
   asked: Pick<VmVolume, 'name' | 'sizeMib' | 'fsType'> & Pick<Volume, 'pool'>,
@@ -143,14 +148,15 @@ export function takeRefusal(
   return overcommitted === undefined ? undefined : refuse(overcommitted);
 }
 
-/** The volumes of a new VM. */
+/** The volumes of a new VM. `taken` are the detached volumes that it takes over. */
 export type DraftedVolumes =
   | { readonly ok: true; readonly volumes: VmVolume[]; readonly taken: readonly StoredVolume[] }
   | { readonly ok: false; readonly verdict: Verdict };
 
 /**
- * Drafts the volumes of a VM that is created at `index`. Changes nothing. `first` is the number of the first new
- * volume.
+ * Drafts the volumes of a VM that is created at `index`. Changes nothing. `first` is the number that the first new
+ * volume gets in its uid. `declared` are further volumes for the disk images and shares of the guest's own
+ * configuration.
  */
 export function draftVolumes(
   state: ClusterState,
@@ -167,13 +173,13 @@ export function draftVolumes(
       volumes.push(freshVolume(asked, volumeUid(index, first + position)));
       continue;
     }
-    const refusal = takeRefusal(state, vm, asked, asked.from);
+    const refusal = takeOverRefusal(state, vm, asked, asked.from);
     const stored = state.table('volume').get(asked.from);
     if (refusal !== undefined || stored === undefined) {
       return { ok: false, verdict: refusal ?? notFound('volume', asked.from, 'it was deleted meanwhile') };
     }
     taken.push(stored);
-    volumes.push(ownVolume(stored, asked));
+    volumes.push(toVmVolume(stored, asked));
   }
   for (const one of declared) {
     if (volumes.length >= VOLUMES_MAX || volumes.some(({ name }) => name === one.name)) {
@@ -220,7 +226,9 @@ function storeDetached(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolea
 export function detachOrDelete(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): void {
   if (volume.place === undefined) return;
   const hasHost = tx.state.host(volume.place.hostId) !== undefined;
-  // A host that has left cannot delete its volumes. A volume that was never created may still exist as an empty image.
+  // A volume on a host that is still a member always gets a record. If it was never created, the record makes the host
+  // delete any empty image. A host that has left cannot delete anything, so only a kept volume with data gets one
+  // there.
   if (volume.created ? isKept || hasHost : hasHost) storeDetached(tx, vm, volume, volume.created && isKept);
 }
 
@@ -248,18 +256,23 @@ export function isBackHome(state: ClusterState, { assignment, home }: Vm, host: 
   return home.host === host.name && state.host(home.hostId) === undefined;
 }
 
-/** The VM with its volumes placed on its new host. Volumes that do not exist yet will be created there. */
-export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
+/**
+ * The VM with its volumes placed on its new host. Volumes that do not exist yet will be created there, and mirrored
+ * ones are taken over. Any other volume on another host is deleted and replaced by an empty one, which the VM must
+ * allow.
+ */
+export function placeVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
   const place = { hostId: host.id, host: host.name, since: tx.index };
+  // A user's flake may write outside its volumes. `home` names the host that has such data.
   const mayHaveHostData = vm.spec.source.kind === 'flake' && vm.spec.disposable !== true;
   const home = { hostId: host.id, host: host.name };
   const volumes = (vm.volumes ?? []).map((volume, position): VmVolume => {
     if (volume.created && volume.place?.hostId === host.id) return volume;
     if (!volume.created) return { ...volume, place };
     if (canTakeOver(volume, host)) return takeOver(tx, volume, host);
-    assert(mayLoseData(vm), `the data of ${vm.name} may be left behind`);
+    assert(needsNoHostData(vm), `the data of ${vm.name} may be left behind`);
     detachOrDelete(tx, vm, volume, false);
-    return { ...emptied(volume, volumeUid(tx.index, position)), place };
+    return { ...emptyVolumeLike(volume, volumeUid(tx.index, position)), place };
   });
   return withHomeOn(withVolumes(mayHaveHostData ? { ...vm, home } : vm, volumes), host);
 }

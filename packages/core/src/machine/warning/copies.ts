@@ -5,7 +5,7 @@
 
 import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { type CopyKind, isAhead } from '../../model/volume/copies.ts';
+import { type CopyKind, isInFuture } from '../../model/volume/copies.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import type { WarningCode } from '../../model/warning/warning.ts';
 import { hasLabels, OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
@@ -13,7 +13,7 @@ import { backupsOf, failuresOf } from '../backup/record.ts';
 import { holdersOf } from '../snapshot/find.ts';
 import { isUnchangedSince, newestReplica, replicaPlan, replicaRounds } from '../snapshot/replicas.ts';
 import { snapshotProblem } from '../snapshot/request.ts';
-import { keptSnapshots, replicaHosts, roundFailure, scheduleProblem } from '../snapshot/standing.ts';
+import { replicaHosts, roundFailure, scheduleProblem, userAndScheduledSnapshots } from '../snapshot/standing.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The newest copy of one kind. */
@@ -47,12 +47,13 @@ interface Problem {
  * Returns the age in seconds at which a copy is late: three intervals, plus a minute to make it. The alert
  * N3xReplicaLate uses the same limit.
  */
-function limitSeconds(everySeconds: number): number {
+function lateAfterSeconds(everySeconds: number): number {
   return 3 * everySeconds + 60;
 }
 
+/** The time since `atMs`. It is infinite if that time is clearly in the future, because a clock has jumped. */
 function ageMs(atMs: number, wallMs: number): number {
-  return isAhead(atMs, wallMs) ? Number.POSITIVE_INFINITY : Math.abs(wallMs - atMs);
+  return isInFuture(atMs, wallMs) ? Number.POSITIVE_INFINITY : Math.abs(wallMs - atMs);
 }
 
 /** Returns the given problem, or `ClockJumped` if the age is infinite because a timestamp is in the future. */
@@ -65,7 +66,7 @@ function lateProblem(kind: CopyKind, code: WarningCode, withoutMs: number, messa
  * Reports a problem if the backup target is damaged. Backups share their data, so even one made after the damage may be
  * incomplete.
  */
-function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, 'problem'> {
+function damagedTargetProblem(state: ClusterState, target: string | undefined): Pick<Copy, 'problem'> {
   if (state.table('backuptarget').get(target)?.unreadable === undefined) return {};
   return { problem: { code: 'BackupUnreadable', message: `its backup may not restore, because ${target} is damaged` } };
 }
@@ -74,33 +75,40 @@ function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, '
  * How long `BackupsEnded` lasts after the last backup. It is limited because the user may have ended the backups on
  * purpose.
  */
-const ENDED_MS = 7 * 86_400_000;
+const BACKUPS_ENDED_WARNING_MS = 7 * 86_400_000;
 
 /**
  * Reports `BackupsEnded` if a schedule has recently backed the VM up and no longer matches its labels. Call it only for
  * a VM that no schedule selects.
  */
 function endedBackupsProblem(state: ClusterState, vm: Vm, wallMs: number): Pick<Copy, 'problem'> {
-  const left = backupsOf(vm).schedules.find(({ schedule, goodAtMs }) => {
+  const formerSchedule = backupsOf(vm).schedules.find(({ schedule, goodAtMs }) => {
     const { select = {} } = state.table('backupschedule').get(schedule)?.settings ?? {};
-    return goodAtMs !== undefined && ageMs(goodAtMs, wallMs) < ENDED_MS && !hasLabels(vm, select);
+    return goodAtMs !== undefined && ageMs(goodAtMs, wallMs) < BACKUPS_ENDED_WARNING_MS && !hasLabels(vm, select);
   });
-  if (left === undefined) return {};
+  if (formerSchedule === undefined) return {};
   return {
-    problem: { code: 'BackupsEnded', message: `it has left schedule ${left.schedule}, and gets no more backups` },
+    problem: {
+      code: 'BackupsEnded',
+      message: `it has left schedule ${formerSchedule.schedule}, and gets no more backups`,
+    },
   };
 }
 
-function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+/**
+ * Returns the state of a VM's backups. With schedules, lateness is that of the one that has gone longest without a
+ * backup.
+ */
+function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const { good } = backupsOf(vm);
-  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damageIn(state, good[0]?.target) };
+  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damagedTargetProblem(state, good[0]?.target) };
   const table = state.table('backupschedule');
   const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(one, vm));
   const [worst] = schedules
     .map((schedule) => {
       const last = good.find(({ target }) => target === schedule.settings.target);
       const sinceMs =
-        last !== undefined && isAhead(last.atMs, wallMs) ? last.atMs : withoutBackupSinceMs(schedule, vm, wallMs);
+        last !== undefined && isInFuture(last.atMs, wallMs) ? last.atMs : withoutBackupSinceMs(schedule, vm, wallMs);
       return { name: schedule.name, withoutMs: ageMs(sinceMs, wallMs) };
     })
     .sort(oldestFirst);
@@ -109,13 +117,14 @@ function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefin
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
   const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));
-  const failed = failure && `its backup to ${failure.target} failed: ${failure.message}`;
-  const copy = { ...newest, asked: { withoutMs, isLate, failures: Number(failed !== undefined) } };
-  if (!isLate) return failed === undefined ? copy : { ...copy, problem: { code: 'BackupFailed', message: failed } };
+  const failureText = failure && `its backup to ${failure.target} failed: ${failure.message}`;
+  const copy = { ...newest, asked: { withoutMs, isLate, failures: Number(failureText !== undefined) } };
+  if (!isLate)
+    return failureText === undefined ? copy : { ...copy, problem: { code: 'BackupFailed', message: failureText } };
   const overdue = `schedule ${name} has made no good backup for more than ${OVERDUE_HOURS} hours`;
   return {
     ...copy,
-    problem: lateProblem('backup', 'BackupOverdue', withoutMs, failed ? `${overdue}; ${failed}` : overdue),
+    problem: lateProblem('backup', 'BackupOverdue', withoutMs, failureText ? `${overdue}; ${failureText}` : overdue),
   };
 }
 
@@ -124,47 +133,54 @@ function oldestFirst(a: { readonly withoutMs: number }, b: { readonly withoutMs:
 }
 
 /**
- * Returns what keeps a VM from being replicated: a failed round, too few replicas, or a replica host that fails or is
- * unreachable.
+ * Returns what keeps a VM from being replicated: a failed round (one run of replication), too few replicas, or a
+ * replica host that fails or is unreachable.
  */
-function replicaCause(state: ClusterState, vm: Vm): Problem | undefined {
+function replicationProblem(state: ClusterState, vm: Vm): Problem | undefined {
   const rounds = replicaRounds(state, vm);
   const failure = roundFailure(rounds);
   if (failure !== undefined) return { code: 'ReplicaFailed', message: `its last replica failed: ${failure}` };
   if (vm.replication?.problem !== undefined) return { code: 'TooFewReplicas', message: vm.replication.problem };
   // A former replica host may keep the last round that it got. It is no longer asked for anything.
-  const chosen = vm.replication?.hostIds.map((id) => state.host(id)?.name) ?? [];
-  const held = replicaHosts(state, vm, rounds).find(
-    ({ host, reachable, problem }) => chosen.includes(host) && (!reachable || problem !== null),
+  const currentHosts = vm.replication?.hostIds.map((id) => state.host(id)?.name) ?? [];
+  const failingHost = replicaHosts(state, vm, rounds).find(
+    ({ host, reachable, problem }) => currentHosts.includes(host) && (!reachable || problem !== null),
   );
-  if (held === undefined) return undefined;
-  const what = held.reachable ? `cannot copy its replica: ${held.problem}` : 'holds its replicas, and is unreachable';
-  return { code: 'ReplicaFailed', message: `${held.host} ${what}` };
+  if (failingHost === undefined) return undefined;
+  const what = failingHost.reachable
+    ? `cannot copy its replica: ${failingHost.problem}`
+    : 'holds its replicas, and is unreachable';
+  return { code: 'ReplicaFailed', message: `${failingHost.host} ${what}` };
 }
 
-function replicaCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+/**
+ * Returns the state of a VM's replicas. It is late once the newest is older than `--max-loss`, or else than the usual
+ * limit.
+ */
+function replicaStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   if (vm.volumes === undefined) return undefined;
   const plan = replicaPlan(state, vm);
   const snapshot = newestReplica(state, vm)?.snapshot;
   const newest = { atMs: snapshot?.atMs ?? null, isCurrent: snapshot !== undefined && isUnchangedSince(vm, snapshot) };
   if (plan === undefined && vm.replication === undefined) return snapshot && newest;
-  const cause = replicaCause(state, vm);
-  if (plan === undefined) return { ...newest, problem: cause };
+  const failureProblem = replicationProblem(state, vm);
+  if (plan === undefined) return { ...newest, problem: failureProblem };
   const isAtRisk = !newest.isCurrent && vm.volumes.some(({ created }) => created);
   const withoutMs = isAtRisk ? ageMs(snapshot?.atMs ?? vm.createdAtMs, wallMs) : 0;
-  const seconds = vm.spec.maxLossSeconds ?? limitSeconds(plan.everySeconds);
+  const maxAgeSeconds = vm.spec.maxLossSeconds ?? lateAfterSeconds(plan.everySeconds);
   // A new VM needs time for its first replica.
-  const isLate = withoutMs > (snapshot === undefined ? limitSeconds(plan.everySeconds) : seconds) * 1000;
+  const isLate = withoutMs > (snapshot === undefined ? lateAfterSeconds(plan.everySeconds) : maxAgeSeconds) * 1000;
   const late =
     snapshot === undefined
       ? ({ code: 'ReplicaLate', message: 'it has no replica yet' } as const)
-      : lateProblem('replica', 'ReplicaLate', withoutMs, `it has no replica of the last ${seconds} s`);
-  const asked = { withoutMs, isLate, failures: Number(cause !== undefined) };
-  return { ...newest, asked, problem: cause ?? (isLate ? late : undefined) };
+      : lateProblem('replica', 'ReplicaLate', withoutMs, `it has no replica of the last ${maxAgeSeconds} s`);
+  const asked = { withoutMs, isLate, failures: Number(failureProblem !== undefined) };
+  return { ...newest, asked, problem: failureProblem ?? (isLate ? late : undefined) };
 }
 
+/** The newest snapshot from a user or a schedule that some host still has. */
 function newestKept(state: ClusterState, volume: VmVolume): Snapshot | undefined {
-  return keptSnapshots(state, volume).find((one) => holdersOf(state, one).length > 0);
+  return userAndScheduledSnapshots(state, volume).find((one) => holdersOf(state, one).length > 0);
 }
 
 /** Describes a snapshot as a `Copy`. It is current only if the VM still has all its volumes, and has not run since. */
@@ -177,23 +193,26 @@ function snapshotAsCopy(vm: Vm, snapshot: Snapshot | undefined): Copy {
 }
 
 /** Checks the snapshots of one volume against its schedule. */
-function scheduledCopy(state: ClusterState, vm: Vm, volume: VmVolume, everySeconds: number, wallMs: number) {
+function volumeSnapshotStatus(state: ClusterState, vm: Vm, volume: VmVolume, everySeconds: number, wallMs: number) {
   const newest = snapshotAsCopy(vm, newestKept(state, volume));
-  const first = keptSnapshots(state, volume).at(-1);
+  const oldest = userAndScheduledSnapshots(state, volume).at(-1);
   // The cluster does not record when a schedule began, so the oldest kept snapshot stands in for that time. If there is
   // none, look for what prevents snapshots.
-  const blocked = first === undefined && volume.created ? snapshotProblem(state, { vm, volumes: [volume] }) : undefined;
-  const lost = newest.atMs === null && first?.moment !== undefined;
-  const failure = scheduleProblem(state, { volume, vm }) ?? blocked ?? (lost ? 'no host has its snapshots' : undefined);
-  const withoutMs = newest.isCurrent ? 0 : ageMs(newest.atMs ?? first?.atMs ?? wallMs, wallMs);
-  const seconds = limitSeconds(everySeconds);
+  const blocked =
+    oldest === undefined && volume.created ? snapshotProblem(state, { vm, volumes: [volume] }) : undefined;
+  // A snapshot has a `moment` once it was taken. So snapshots were taken, but no host has one.
+  const areAllLost = newest.atMs === null && oldest?.moment !== undefined;
+  const failure =
+    scheduleProblem(state, { volume, vm }) ?? blocked ?? (areAllLost ? 'no host has its snapshots' : undefined);
+  const withoutMs = newest.isCurrent ? 0 : ageMs(newest.atMs ?? oldest?.atMs ?? wallMs, wallMs);
+  const seconds = lateAfterSeconds(everySeconds);
   const isLate = withoutMs > seconds * 1000;
-  const late = `volume ${volume.name} has no snapshot of the last ${seconds} s`;
+  const lateText = `volume ${volume.name} has no snapshot of the last ${seconds} s`;
   const problem: Problem | undefined =
     failure !== undefined
       ? { code: 'SnapshotFailed', message: `volume ${volume.name} gets no snapshots: ${failure}` }
       : isLate
-        ? lateProblem('snapshot', 'SnapshotLate', withoutMs, late)
+        ? lateProblem('snapshot', 'SnapshotLate', withoutMs, lateText)
         : undefined;
   return { newest, withoutMs, isLate, problem };
 }
@@ -202,11 +221,11 @@ function scheduledCopy(state: ClusterState, vm: Vm, volume: VmVolume, everySecon
  * Returns the state of a VM's snapshots. With schedules, it is that of the volume that has gone longest without a
  * snapshot.
  */
-function snapshotCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
+function snapshotStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const scheduled = vmVolumes(vm)
     .flatMap((volume) => {
       const everySeconds = volume.protection?.snapshotSeconds;
-      return everySeconds === undefined ? [] : scheduledCopy(state, vm, volume, everySeconds, wallMs);
+      return everySeconds === undefined ? [] : volumeSnapshotStatus(state, vm, volume, everySeconds, wallMs);
     })
     .sort(oldestFirst);
   const [worst] = scheduled;
@@ -229,8 +248,8 @@ function snapshotCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
 export function copiesOf(state: ClusterState, vm: Vm, wallMs: number): Copies {
   if (vm.deleting) return { backup: undefined, replica: undefined, snapshot: undefined };
   return {
-    backup: backupCopy(state, vm, wallMs),
-    replica: replicaCopy(state, vm, wallMs),
-    snapshot: snapshotCopy(state, vm, wallMs),
+    backup: backupStatus(state, vm, wallMs),
+    replica: replicaStatus(state, vm, wallMs),
+    snapshot: snapshotStatus(state, vm, wallMs),
   };
 }

@@ -2,7 +2,7 @@
 
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { boundText } from '../../model/volume/data-place-text.ts';
+import { hostBoundText } from '../../model/volume/data-place-text.ts';
 
 /**
  * Returns a warning if a share that became a volume is nearly full. The share had no size limit before, so its user may
@@ -19,6 +19,6 @@ export function fullShareProblem(vm: Vm): string | undefined {
 export function unprotectedProblem(vm: Vm): string | undefined {
   if (vm.dataPlaces === undefined || vm.volumeTransfer !== undefined || vm.spec.failover !== 'restart')
     return undefined;
-  const bound = vm.status.evaluated && boundText(vm);
-  return bound && `it cannot fail over, because it ${bound}`;
+  const whyBound = vm.status.evaluated && hostBoundText(vm);
+  return whyBound && `it cannot fail over, because it ${whyBound}`;
 }

@@ -29,12 +29,15 @@ export interface Expiry extends Pick<Warning, 'name' | 'message'> {
   readonly code: WarningCode;
 }
 
-function endText(endMs: number, wallMs: number): string {
+function expiryText(endMs: number, wallMs: number): string {
   const days = Math.ceil((endMs - wallMs) / DAY_MS);
   return days <= 0 ? 'has expired' : `expires within ${days === 1 ? 'a day' : `${days} days`}`;
 }
 
-/** Whether a certificate should have been renewed. Clients of a CA renew one when a third of its time is left. */
+/**
+ * Whether a certificate should have been renewed: less than a quarter of its lifetime is left, and less than
+ * {@link NOTICE_MS}. Clients of a CA renew one when a third is left.
+ */
 export function isRenewalLate({ fromMs, toMs }: { fromMs: number; toMs: number }, wallMs: number): boolean {
   return toMs - wallMs < Math.min(NOTICE_MS, (toMs - fromMs) / 4);
 }
@@ -43,23 +46,28 @@ function certificateExpiry({ name, facts }: Host, wallMs: number): Expiry[] {
   const validity = facts?.certificate;
   if (validity === undefined || !isRenewalLate(validity, wallMs)) return [];
   const code = validity.toMs <= wallMs ? 'CertificateExpired' : 'CertificateExpiring';
-  const message = `the certificate of its remote API ${endText(validity.toMs, wallMs)}: renew api.certificate_file`;
+  const message = `the certificate of its remote API ${expiryText(validity.toMs, wallMs)}: renew api.certificate_file`;
   return [{ kind: 'host', name, topic: code === 'CertificateExpired' ? 'expired' : 'expiring', code, message }];
 }
 
+/**
+ * Returns the warning for a program's API key (type `machine`) that is in use, and is about to expire or has just
+ * expired.
+ */
 function keyExpiry(state: ClusterState, key: Key, wallMs: number): Expiry | undefined {
   const { id, type, user, createdAtMs, expiresAtMs, usedAtMs } = key;
   const lifeMs = expiresAtMs - createdAtMs;
   const leftMs = expiresAtMs - wallMs;
   if (type !== 'machine' || lifeMs < WEEK_MS) return undefined;
   if (leftMs > Math.min(NOTICE_MS, lifeMs / 2) || leftMs < -WEEK_MS) return undefined;
+  // Skips the key of a user who is disabled or no longer exists.
   if (user !== undefined && state.table('user').get(user)?.disabled !== false) return undefined;
   const follow = [...state.table('follow').all()].find((one) => one.key.id === id);
   const isUsed = usedAtMs !== undefined && expiresAtMs - usedAtMs < NOTICE_MS + IN_USE_MS;
   if (follow === undefined && !isUsed) return undefined;
-  const handOver =
+  const installAdvice =
     follow === undefined ? 'give it to the program' : `run \`n3xctl follow set ${follow.name} --key KEY\``;
-  const message = `the API key ${fullKeyName(key)} ${endText(expiresAtMs, wallMs)}: create another, ${handOver}, and then run \`n3xctl key revoke ${id}\``;
+  const message = `the API key ${fullKeyName(key)} ${expiryText(expiresAtMs, wallMs)}: create another, ${installAdvice}, and then run \`n3xctl key revoke ${id}\``;
   return leftMs <= 0
     ? { kind: 'key', name: id, topic: 'expired', code: 'KeyExpired', message }
     : { kind: 'key', name: id, topic: 'expiring', code: 'KeyExpiring', message };
@@ -67,7 +75,7 @@ function keyExpiry(state: ClusterState, key: Key, wallMs: number): Expiry | unde
 
 /** The API keys in use that expire soon, or have just expired, at the wall-clock time `wallMs`. */
 export function keyExpiries(state: ClusterState, wallMs: number): Expiry[] {
-  // Channels store warnings, and older builds know none about keys.
+  // Channels store warnings in the state, and builds before command format 8 cannot read warnings about keys.
   if (!inForce(state, 8)) return [];
   return [...state.table('key').all()].flatMap((key) => keyExpiry(state, key, wallMs) ?? []);
 }

@@ -1,6 +1,6 @@
 /**
  * Warnings about follows (deployments from a Git branch) that have failed, are blocked, wait for a person, or are
- * behind.
+ * behind. A follow's `change` is the deployment in progress. A "lag" is a host or guest that a commit has left behind.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { roughDuration } from '../../model/duration.ts';
@@ -16,9 +16,9 @@ import { keyProblem, nextOf, retriesBuilds } from '../follow/next.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Maximum number of hosts, guests or notes that one warning names. */
-const NAMED = 3;
+const MAX_NAMED = 3;
 /** How long a follow with a deployment window may be behind without a warning. A window opens at least once a week. */
-const WINDOW_MS = 8 * DAY_MS;
+const MAX_BEHIND_WITH_WINDOW_MS = 8 * DAY_MS;
 
 /** A problem of a follow. Each commit has its own topic, so that a channel notifies once for each commit. */
 export interface FollowProblem {
@@ -27,6 +27,10 @@ export interface FollowProblem {
   readonly message: string;
 }
 
+/**
+ * Returns `FollowFailed` while a failed deployment rolls back, or if the branch's newest commit has failed or was
+ * refused.
+ */
 function failureOf(follow: Follow): FollowProblem | undefined {
   const { name, change } = follow;
   const problem = (commit: string, message: string): FollowProblem => ({
@@ -34,6 +38,7 @@ function failureOf(follow: Follow): FollowProblem | undefined {
     code: 'FollowFailed',
     message,
   });
+  // A run with `catchesUp` only updates the hosts and guests that an earlier deployment left behind.
   if (change?.failure !== undefined && !change.catchesUp)
     return problem(change.commit, `commit ${shortCommit(change.commit)} has failed, and rolls back: ${change.failure}`);
   const last = lastFailure(follow);
@@ -47,7 +52,7 @@ function failureOf(follow: Follow): FollowProblem | undefined {
  * Returns `FollowWaits` if the last deployment ended with a message, or the current one waits for an approval, a
  * planned rollout or builds that are being retried.
  */
-function waitOf(state: ClusterState, follow: Follow): FollowProblem | undefined {
+function waitProblem(state: ClusterState, follow: Follow): FollowProblem | undefined {
   if (!isChanging(follow)) {
     const last = follow.outcomes.at(-1);
     if (last?.result !== 'deployed' || last.message === '' || last.partial) return undefined;
@@ -56,10 +61,10 @@ function waitOf(state: ClusterState, follow: Follow): FollowProblem | undefined 
   const next = nextOf(state, follow);
   if (next.type !== 'wait') return undefined;
   // A running rollout ends by itself, and a paused one has its own warning.
-  const isBehindPlan =
+  const waitsForPlannedRollout =
     next.on === 'rollout' && [...state.table('rollout').all()].some((one) => one.state === 'planned');
-  const isTroubled = (next.on === 'builds' || next.on === 'hosts') && retriesBuilds(state, follow.change);
-  if (next.on !== 'approval' && !isBehindPlan && !isTroubled) return undefined;
+  const waitsForRetriedBuilds = (next.on === 'builds' || next.on === 'hosts') && retriesBuilds(state, follow.change);
+  if (next.on !== 'approval' && !waitsForPlannedRollout && !waitsForRetriedBuilds) return undefined;
   return { topic: `waits/${shortCommit(follow.change.commit)}`, code: 'FollowWaits', message: next.message };
 }
 
@@ -81,60 +86,65 @@ export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failur
 }
 
 /** Returns why the whole cluster is behind the branch, once that has lasted too long. */
-function standstillOf(follow: Follow, wallMs: number): string | undefined {
+function standstillText(follow: Follow, wallMs: number): string | undefined {
   const { name, paused, pausedAtMs, behindSinceMs, trouble, settings, outcomes, createdAtMs } = follow;
-  const overdueText = (sinceMs: number | undefined, usualMs = DAY_MS) =>
-    sinceMs === undefined || wallMs - sinceMs < usualMs ? undefined : roughDuration(wallMs - sinceMs);
-  const pause = paused && overdueText(pausedAtMs ?? outcomes.at(-1)?.atMs ?? createdAtMs);
-  if (pause) return `it has deployed nothing for ${pause}, because it is paused: run \`n3xctl follow resume ${name}\``;
-  const wait = overdueText(behindSinceMs, settings.window === undefined ? DAY_MS : WINDOW_MS);
-  if (wait) return `the cluster has been behind the branch for ${wait}: see \`n3xctl follow show ${name}\``;
-  const block = overdueText(trouble?.sinceMs);
-  return block && `it has been unable to read its branch for ${block}`;
+  // The time since `sinceMs` as text, or undefined while it is below the limit.
+  const overdueText = (sinceMs: number | undefined, limitMs = DAY_MS) =>
+    sinceMs === undefined || wallMs - sinceMs < limitMs ? undefined : roughDuration(wallMs - sinceMs);
+  const pausedFor = paused && overdueText(pausedAtMs ?? outcomes.at(-1)?.atMs ?? createdAtMs);
+  if (pausedFor)
+    return `it has deployed nothing for ${pausedFor}, because it is paused: run \`n3xctl follow resume ${name}\``;
+  const behindFor = overdueText(behindSinceMs, settings.window === undefined ? DAY_MS : MAX_BEHIND_WITH_WINDOW_MS);
+  if (behindFor) return `the cluster has been behind the branch for ${behindFor}: see \`n3xctl follow show ${name}\``;
+  // `trouble` is set while the follow cannot fetch or evaluate its branch.
+  const blockedFor = overdueText(trouble?.sinceMs);
+  return blockedFor && `it has been unable to read its branch for ${blockedFor}`;
 }
 
 /**
  * Returns one warning for everything that is behind. Its topic names the deployed commit, so it is sent again after
  * each deployment.
  */
-function behindOf(state: ClusterState, follow: Follow, wallMs: number): FollowProblem | undefined {
+function behindProblem(state: ClusterState, follow: Follow, wallMs: number): FollowProblem | undefined {
   const lags = lagsOf(state, follow).sort((a, b) => a.sinceMs - b.sinceMs);
+  // Lags with the same start and cause share one text. A lag with a failure gets its own.
   const texts = [
     ...Map.groupBy(lags, (one) => `${one.sinceMs} ${one.cause} ${one.failure && one.name}`).values(),
   ].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
     const names = [first, ...others].map(({ kind, name }) => `${kind} ${name}`);
-    const subject = `${firstFew(names, NAMED)} ${others.length === 0 ? 'has' : 'have'}`;
+    const subject = `${firstFew(names, MAX_NAMED)} ${others.length === 0 ? 'has' : 'have'}`;
     return `${subject} been behind for ${roughDuration(Math.max(0, wallMs - first.sinceMs))} (${lagText(follow, first)})`;
   });
-  const parts = [standstillOf(follow, wallMs), firstFew(texts, NAMED)].filter(Boolean);
+  const parts = [standstillText(follow, wallMs), firstFew(texts, MAX_NAMED)].filter(Boolean);
   if (parts.length === 0) return undefined;
   const topic = `behind/${shortCommit(follow.deployed?.commit ?? '')}`;
   return { topic, code: 'FollowBehind', message: parts.join('. Also, ') };
 }
 
 /**
- * Returns one warning for each recent commit that has notes of level `warning`. It lasts from the commit's plan until a
- * day after its deployment has ended.
+ * Returns one warning for each recent commit that has notes (remarks on its consequences for an object) of level
+ * `warning`. It lasts from the commit's plan until a day after its deployment has ended.
  */
-function notesOf(follow: Follow, wallMs: number): FollowProblem[] {
+function noteProblems(follow: Follow, wallMs: number): FollowProblem[] {
   const { name } = follow;
   const recent = notedCommits(follow).filter(({ atMs = wallMs }) => Math.abs(wallMs - atMs) < DAY_MS);
   return recent.flatMap(({ commit, notes }) => {
     const texts = notes.flatMap((one) =>
       levelOf(one.code) === 'warning' ? `${referenceText(one)}: ${one.message}` : [],
     );
-    const more = texts.length > NAMED ? `. \`n3xctl follow show ${name}\` has ${texts.length - NAMED} more` : '';
-    const message = `commit ${shortCommit(commit)}: ${texts.slice(0, NAMED).join('; ')}${more}`;
+    const more =
+      texts.length > MAX_NAMED ? `. \`n3xctl follow show ${name}\` has ${texts.length - MAX_NAMED} more` : '';
+    const message = `commit ${shortCommit(commit)}: ${texts.slice(0, MAX_NAMED).join('; ')}${more}`;
     return texts.length === 0 ? [] : { topic: `notes/${shortCommit(commit)}`, code: 'FollowNotes', message };
   });
 }
 
 /** The problems of a follow at the wall-clock time `wallMs`, the worst first. */
 export function followProblems(state: ClusterState, follow: Follow, wallMs: number): FollowProblem[] {
-  const blocked = follow.paused ? undefined : (keyProblem(state, follow, wallMs) ?? follow.trouble?.message);
-  const block =
-    blocked === undefined ? undefined : ({ topic: 'blocked', code: 'FollowBlocked', message: blocked } as const);
-  const all = [failureOf(follow), block, waitOf(state, follow), behindOf(state, follow, wallMs)];
-  return [...all.filter((one) => one !== undefined), ...notesOf(follow, wallMs)];
+  const whyBlocked = follow.paused ? undefined : (keyProblem(state, follow, wallMs) ?? follow.trouble?.message);
+  const blockedProblem =
+    whyBlocked === undefined ? undefined : ({ topic: 'blocked', code: 'FollowBlocked', message: whyBlocked } as const);
+  const all = [failureOf(follow), blockedProblem, waitProblem(state, follow), behindProblem(state, follow, wallMs)];
+  return [...all.filter((one) => one !== undefined), ...noteProblems(follow, wallMs)];
 }

@@ -7,7 +7,10 @@ import { utcText } from '../../base/utc-text.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** A warning without its key and its severity. */
+/**
+ * A warning without its severity, and with a `topic` in place of its key. The topic tells the warnings of one object
+ * apart.
+ */
 export type Loss = Pick<Warning, 'kind' | 'name' | 'code' | 'message' | 'sinceMs'> & {
   readonly code: WarningCode;
   readonly topic: string;
@@ -21,10 +24,10 @@ const EVENT_CODES: ReadonlyMap<string, WarningCode> = new Map([
   ['RunnerReverted', 'RunnerReverted'],
 ]);
 /** Time in ms for which such an event is a warning. */
-const EVENT_MS = 86_400_000;
+const EVENT_WARNING_MS = 86_400_000;
 
 /** The codes that a channel sends without its usual delay. */
-export const AT_ONCE: ReadonlySet<string> = new Set<WarningCode>([
+export const UNDELAYED_CODES: ReadonlySet<string> = new Set<WarningCode>([
   'WritesLost',
   'DataSetAside',
   'MirrorDiffered',
@@ -33,14 +36,19 @@ export const AT_ONCE: ReadonlySet<string> = new Set<WarningCode>([
 
 /** Yields one warning for each failover that has lost writes, for as long as a replaced volume still holds them. */
 export function* lostWrites(state: ClusterState): Generator<Loss> {
-  const kept = [...state.table('volume').all()].filter(
+  // `replaced.untilMs` is set only if a failover lost writes. They lie between `afterMs` and that time.
+  const withLostWrites = [...state.table('volume').all()].filter(
     ({ replaced, deleting }) => replaced?.untilMs !== undefined && deleting !== true,
   );
-  for (const volumes of Map.groupBy(kept, ({ formerVm, replaced }) => `${formerVm} ${replaced?.untilMs}`).values()) {
+  for (const volumes of Map.groupBy(
+    withLostWrites,
+    ({ formerVm, replaced }) => `${formerVm} ${replaced?.untilMs}`,
+  ).values()) {
     const [first] = volumes;
     const { afterMs = 0, untilMs = 0, snapshot } = first?.replaced ?? {};
     if (first === undefined) continue;
     const uids = volumes.map(({ uid }) => uid);
+    // The end is shown without its date.
     const span = `${utcText(afterMs)} to ${utcText(untilMs).slice(11)} UTC`;
     const where = `${first.place?.host ?? 'its former host'} keeps them in ${firstFew(uids, 2)}`;
     const advice = `\`n3xctl volume show ${first.uid}\` says how to read them or go back, and \`n3xctl volume delete ${first.uid}\` discards them`;
@@ -72,7 +80,7 @@ export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   for (const { about, reason, message, atMs, index, severity } of state.events()) {
     const code = EVENT_CODES.get(reason);
     const { kind, name } = about;
-    if (code === undefined || severity === 'info' || Math.abs(wallMs - atMs) >= EVENT_MS) continue;
+    if (code === undefined || severity === 'info' || Math.abs(wallMs - atMs) >= EVENT_WARNING_MS) continue;
     if (kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
     if (code === 'UpdateRolledBack' && !staysRolledBack(state, name)) continue;
     // Each event has its own topic, so that a channel also notifies of a second event.

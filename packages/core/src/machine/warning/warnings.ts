@@ -29,7 +29,7 @@ import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../
 import { hasLabels } from '../backup/due.ts';
 import { isExpectedBack } from '../host/agents.ts';
 import { divergenceAdvice } from '../host/divergence.ts';
-import { troubleOf } from '../image/uses.ts';
+import { imageTroubleText } from '../image/uses.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
 import { followOf } from '../rollout/followed.ts';
 import { setProgress } from '../set/progress.ts';
@@ -74,8 +74,10 @@ function availabilityProblem(host: Host): [WarningCode, string] | undefined {
   const { name, membership, reachable, trouble, restarting, shutdownIndex } = host;
   if (membership === 'lost') return ['HostLost', `${name} was lost in a recovery: join it again, or remove it`];
   if (reachable || (membership !== 'voter' && membership !== 'learner')) return undefined;
+  // `trouble` says why a host that answers does not keep up with the log.
   if (trouble !== undefined) return ['HostBehind', `${name} ${TROUBLE_TEXT[trouble]}`];
   if (shutdownIndex !== undefined) return ['HostOff', `${name} was shut down cleanly, and is not back yet`];
+  // A restart without a `cause` is one of n3xd alone.
   if (restarting !== undefined && restarting.cause === undefined) return undefined;
   return ['HostUnreachable', `the leader cannot reach ${name}`];
 }
@@ -112,6 +114,7 @@ export function differingVolumes(vm: Vm): string | undefined {
   return volumesDifferProblem(vm) ?? (vm.status.reason === VOLUMES_DIFFER ? vm.status.message : undefined);
 }
 
+/** Warns about data that removals have set aside on a host, file systems that run short, and worn or failing disks. */
 function* diskWarnings(host: Host): Generator<Warning> {
   const setAside = host.facts?.setAside ?? [];
   if (setAside.length > 0) yield warning(host, 'aside', 'DataSetAside', setAsideText(host.name, setAside));
@@ -138,6 +141,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
     const differs = warning(host, 'divergence', 'StateDiffers', `${problem}: run \`${remedy}\``);
     yield { ...differs, sinceMs: host.divergence.sinceMs };
   }
+  // `refusal`: the state machine keeps refusing a command of this host's own work.
   if (host.refusal !== undefined && host.reachable) {
     const { work, message } = host.refusal;
     yield warning(host, 'work', 'WorkRefused', `its work on ${work} is refused, and waits: ${message}`);
@@ -153,10 +157,12 @@ function* hostWarnings(host: Host): Generator<Warning> {
   if (unrecorded !== undefined) yield warning(host, 'unrecorded', 'NewerOnDisk', unrecorded);
   const inMemory = inMemoryProblem(host);
   if (inMemory !== undefined) yield warning(host, 'memory', 'DataInMemory', inMemory);
+  // `doubt`: a probe of the host, such as the test of KVM, gives no answer.
   if (facts?.doubt !== undefined) yield warning(host, 'probe', 'ProbeFailing', facts.doubt.message);
   if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
   for (const blocked of facts?.blockedNetworks ?? [])
     yield warning(host, `network/${blocked.network}`, 'VlanBlocked', blockedText(blocked));
+  // `shape`: the host's traffic is shaped with a link profile, which imitates a slow or lossy link.
   if (shape !== undefined) {
     // A separate topic, so that a channel also notifies of a failure that comes later.
     const [topic, code] =
@@ -176,7 +182,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
  * Warns about hosts that have joined again, and no longer get the secrets that were delivered to their name. They may
  * still need them, but only a user can decide to trust them again.
  */
-function* deliveryWarnings(state: ClusterState): Generator<Warning> {
+function* secretDeliveryWarnings(state: ClusterState): Generator<Warning> {
   const dropped = [...state.table('secret').all()].flatMap(({ name, droppedHosts = [] }) =>
     droppedHosts.map((host) => ({ host, name })),
   );
@@ -221,7 +227,10 @@ export function* warningsOfFollows(state: ClusterState, wallMs: number): Generat
   }
 }
 
-/** The warnings about the copies, checks and tests of schedules at the wall-clock time `wallMs`. */
+/**
+ * The warnings about the maintenance tasks of backup schedules (copies to a second target, checks and restore tests) at
+ * the wall-clock time `wallMs`.
+ */
 export function* maintenanceWarnings(state: ClusterState, wallMs: number): Generator<Warning> {
   for (const schedule of state.table('backupschedule').all()) {
     for (const [type, { code, message }] of maintenanceProblems(state, schedule, wallMs))
@@ -241,13 +250,14 @@ function expiryWarnings(state: ClusterState, wallMs: number): Warning[] {
 }
 
 function* imageWarnings(state: ClusterState, image: Image): Generator<Warning> {
-  const trouble = troubleOf(image);
-  const stuck = image.content && image.copies.find(({ problem }) => problem);
+  const trouble = imageTroubleText(image);
+  // An image has `content` once it was made. From then on, it can be lost, or fail to reach a host.
+  const failingCopy = image.content && image.copies.find(({ problem }) => problem);
   if (trouble !== undefined)
     yield warning(image, 'state', image.content ? 'ImageLost' : 'ImageFailed', `it ${trouble}`);
-  else if (stuck !== undefined) {
-    const host = state.host(stuck.hostId)?.name ?? 'a host';
-    yield warning(image, 'state', 'ImageCopyFailing', `it does not reach ${host}: ${stuck.problem}`);
+  else if (failingCopy !== undefined) {
+    const host = state.host(failingCopy.hostId)?.name ?? 'a host';
+    yield warning(image, 'state', 'ImageCopyFailing', `it does not reach ${host}: ${failingCopy.problem}`);
   }
 }
 
@@ -278,20 +288,20 @@ export function channelProblem({ last }: Channel): string | undefined {
 }
 
 /** Warns while agent hosts that were lost in an outage are still expected back. */
-function* fleetWarnings(state: ClusterState): Generator<Warning> {
+function* outageWarnings(state: ClusterState): Generator<Warning> {
   const { cluster } = state;
   const missing = [...state.hostIds('unreachable')].map((id) => state.host(id));
   const count = missing.filter((host) => host?.inOutage && isExpectedBack(host)).length;
   if (cluster === undefined || count === 0) return;
-  const found = `most agent hosts were lost together, and ${count} ${count === 1 ? 'is' : 'are'} still away: check the link of the servers`;
-  const wait = `Each agent host keeps its VMs for ${outageWaitSeconds(cluster.settings)} s (outage-wait), or until \`n3xctl host evacuate\``;
-  yield warning(cluster, 'agents', 'AgentsLost', `${found}. ${wait}`);
+  const problemText = `most agent hosts were lost together, and ${count} ${count === 1 ? 'is' : 'are'} still away: check the link of the servers`;
+  const waitText = `Each agent host keeps its VMs for ${outageWaitSeconds(cluster.settings)} s (outage-wait), or until \`n3xctl host evacuate\``;
+  yield warning(cluster, 'agents', 'AgentsLost', `${problemText}. ${waitText}`);
 }
 
 /** The warnings that do not depend on the time, apart from those of VMs. */
 export function* clusterWarnings(state: ClusterState): Generator<Warning> {
-  yield* fleetWarnings(state);
-  yield* deliveryWarnings(state);
+  yield* outageWarnings(state);
+  yield* secretDeliveryWarnings(state);
   for (const host of state.hosts()) {
     yield* hostWarnings(host);
     yield* diskWarnings(host);
@@ -360,7 +370,7 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   const copies = copiesOf(state, vm, wallMs);
   for (const kind of COPY_KINDS) {
     const problem = copies[kind]?.problem;
-    // The target has that warning, once for all its VMs.
+    // The backup target has that warning, once for all its VMs.
     if (problem !== undefined && problem.code !== 'BackupUnreadable')
       found.push(warning(vm, kind, problem.code, problem.message));
   }
@@ -393,7 +403,7 @@ export function warningsOf(state: ClusterState, wallMs: number): Warning[] {
 
 /**
  * Keeps at most `NAMED_MAX` warnings of each code, and replaces the rest with one summary warning. The warnings in
- * `named` are already reported, and count towards that limit.
+ * `named` are already reported, and count towards that limit, except summaries, which have a `count`.
  */
 export function foldWarnings(state: ClusterState, all: readonly Warning[], named: readonly Warning[] = []): Warning[] {
   const name = state.cluster?.name ?? '';

@@ -1,4 +1,7 @@
-/** Backup jobs: work that one host does with a repository or with an exported file. */
+/**
+ * Schemas of backup jobs: work that one host does with a repository or with an exported file. Also the schema of
+ * `vm.json`, the description of a VM that every backup contains.
+ */
 
 import { z } from 'zod';
 import { annotationsSchema, nameSchema } from '../names.ts';
@@ -25,6 +28,7 @@ export const savedVolumeFields = {
   name: nameSchema,
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
+  /** The name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
   /** MiB that were not empty. */
   dataMib: since(8, 'omit', z.int().min(0).optional()),
@@ -41,13 +45,16 @@ const savedFields = {
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that the VM was created with. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of an image-based VM. */
+  /** What identifies the virtual machine of an image-based VM, such as its machine type. */
   identity: bootIdentitySchema.optional(),
   /** The number of disks and shares in its flake or its modules that were not volumes. The backup lacks them. */
   otherDisks: z.int().min(1).optional(),
   /** The volumes that served images and shares of its own configuration. They follow those of the spec. */
   declared: z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional(),
-  /** The volumes that had their own protection settings. A restore lists these settings, but does not apply them. */
+  /**
+   * The volumes that had their own settings for replicas, snapshots or backups. A restore lists these settings, but
+   * does not apply them.
+   */
   protections: z
     .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))
     .max(VOLUMES_MAX)
@@ -166,7 +173,10 @@ export const progressSchema = z.strictObject({
 export type Progress = z.infer<typeof progressSchema>;
 
 const retriesSchema = z.strictObject({
-  /** The failures and the restarts of n3xd since an attempt last got further than `bytes` or `percent`. */
+  /**
+   * `failures` and `restarts` (of n3xd) count since an attempt last got further than the best progress so far, which is
+   * in `bytes` and `percent`.
+   */
   failures: z.int().min(0),
   restarts: z.int().min(0),
   bytes: z.int().min(0),
@@ -185,7 +195,9 @@ export const backupJobSchema = z.strictObject({
   name: vmNameSchema,
   /** `prune` applies the retention of all schedules of a target. */
   type: z.enum(['backup', 'export', 'restore', 'import', 'test', 'verify', 'delete', 'prune', 'copy']),
+  /** The Raft index that created it. */
   index: z.int().min(1),
+  /** The host that does the work. */
   hostId: z.int().min(1),
   /** The name of that host, for display. */
   host: nameSchema,
@@ -198,10 +210,11 @@ export const backupJobSchema = z.strictObject({
   vm: vmNameSchema.optional(),
   /** The backup that it reads, or that it has made. */
   backup: backupIdSchema.optional(),
+  /** The schedule that it works for, if any. */
   schedule: vmNameSchema.optional(),
   /** The VM as it was at the request. Dropped when the job ends. */
   saved: z.strictObject(savedFields).optional(),
-  /** Absent for a VM without volumes. */
+  /** The snapshot that it reads the volumes from. Absent for a VM without volumes. */
   snapshot: snapshotIdSchema.optional(),
   /** Read and store everything, whatever earlier backups have. A prune frees unused data even if no backup expires. */
   full: z.literal(true).optional(),
@@ -220,7 +233,7 @@ export const backupJobSchema = z.strictObject({
   replaces: replacesSchema.optional(),
   /** The uids of the new volumes that stay empty, because they are excluded from backups. */
   empty: z.array(volumeUidSchema).max(VOLUMES_MAX).optional(),
-  /** How often its host has begun it. Each attempt and each slice counts. */
+  /** How often its host has begun it. Each attempt counts, and so does each slice (part) of a check. */
   starts: z.int().min(0),
   /** Bytes of volumes that it has read or written. */
   bytes: z.int().min(0),

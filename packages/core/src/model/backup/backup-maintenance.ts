@@ -11,7 +11,6 @@ export const attemptsSchema = z.strictObject({
   /** Present if the last attempt has failed. `count` decides how long the next one waits. */
   failed: z.strictObject({ atMs: z.number(), count: z.int().min(0), message: z.string().max(512) }).optional(),
 });
-/** The last success and the last failure of a maintenance task. */
 export type Attempts = z.infer<typeof attemptsSchema>;
 
 /** One maintenance task of a schedule in one target. The attempts of tests are stored with each VM. */
@@ -28,7 +27,7 @@ export const maintenanceTaskSchema = attemptsSchema.extend({
 /** One maintenance task of a schedule in one target. */
 export type MaintenanceTask = z.infer<typeof maintenanceTaskSchema>;
 
-/** A maintenance task as users see it. */
+/** A maintenance task as users see it: when it last passed, and its current problem. */
 export const standingSchema = z.object({
   type: maintenanceTaskSchema.shape.type,
   target: z.string(),
@@ -38,4 +37,4 @@ export const standingSchema = z.object({
   problem: z.object({ code: z.string(), message: z.string() }).optional(),
 });
 /** A maintenance task as users see it. */
-export type Standing = z.infer<typeof standingSchema>;
+export type MaintenanceStatus = z.infer<typeof standingSchema>;

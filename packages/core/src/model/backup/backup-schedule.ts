@@ -84,8 +84,8 @@ export const backupScheduleSchema = z.strictObject({
    */
   createdIndex: z.int().min(1).optional(),
   /**
-   * The log index of the schedule's first backup job in command format 7. A deleted VM that has had no backup since
-   * that index keeps all its backups.
+   * The log index of the schedule's first backup job in command format 7 or later. If a deleted VM has had no backup
+   * since that index, the retention keeps all its backups.
    */
   agingIndex: z.int().min(1).optional(),
   /** The schedule's maintenance tasks. The copy task comes first. */

@@ -13,6 +13,7 @@ export function slotsAround(
 ): { readonly lastMs: number; readonly nextMs: number } {
   const timeZone = isTimeZone(wanted) ? wanted : 'UTC';
   const today = localDay(timeZone, nowMs);
+  // Two days on each side of today are enough to find a slot before and after `nowMs`.
   const slots = [-2, -1, 0, 1, 2].flatMap((days) => at.map((time) => momentOf(timeZone, today + days, time)));
   return {
     lastMs: Math.max(...slots.filter((slotMs) => slotMs <= nowMs)),

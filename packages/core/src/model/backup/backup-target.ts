@@ -98,9 +98,9 @@ export const backupTargetSchema = z.strictObject({
    * able to open secrets.
    */
   recipient: recipientSchema.optional(),
-  /** The last try to store the cluster's state in it. */
+  /** The last attempt to store a copy of the cluster's state in it. */
   state: stateResultSchema.extend({ atMs: z.number() }).optional(),
-  /** Present while it may hold data that nothing needs. `hostId` should prune it. */
+  /** Present while the repository may hold data that nothing needs. `hostId` is the host that should prune it. */
   untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
   /**
    * The VMs whose last backup to this target did not finish, and left steps (partial backups) that the next one can

@@ -1,7 +1,7 @@
 /** The contents of a restic repository as n3x lists them: backups, their steps, and copies of the cluster's state. */
 
 /** A backup, or a step: a partial backup that a long job stores, so that its next attempt can build on it. */
-export interface Stored {
+export interface StoredBackup {
   readonly id: string;
   readonly target: string;
   /** Of a copy: the id of the backup in its first target. */
@@ -19,19 +19,20 @@ export interface Stored {
   readonly schedule: string | null;
   /** The `createdIndex` of that schedule, if it has one. */
   readonly scheduleIndex?: number | undefined;
+  /** Whether its guest was `stopped`, `running`, or `quiesced` (had frozen its file systems). */
   readonly consistency: string;
   readonly sizeMib: number;
-  /** False for a step. */
+  /** Whether it is a complete backup. False for a step. */
   readonly isWhole: boolean;
 }
 
 /** The ids by which a cluster may know a backup. */
-export function idsOf({ id, original }: Pick<Stored, 'id' | 'original'>): string[] {
+export function idsOf({ id, original }: Pick<StoredBackup, 'id' | 'original'>): string[] {
   return original === undefined ? [id] : [id, original];
 }
 
 /** A copy of a cluster's state. */
-export interface SavedState extends Pick<Stored, 'id' | 'cluster' | 'clusterId' | 'atMs'> {
+export interface SavedState extends Pick<StoredBackup, 'id' | 'cluster' | 'clusterId' | 'atMs'> {
   /** It has all changes up to this log index. */
   readonly index: number;
   /** The host that stored it. */
@@ -43,11 +44,11 @@ export interface SavedState extends Pick<Stored, 'id' | 'cluster' | 'clusterId' 
 /** The content of one repository. */
 export interface Listing {
   /** In any order. */
-  readonly stored: readonly Stored[];
+  readonly stored: readonly StoredBackup[];
   /** In any order. Absent when there are none. */
   readonly states?: readonly SavedState[];
-  /** The backups of images, each with the image's name and id as those of its VM. Absent when there are none. */
-  readonly templates?: readonly Stored[];
+  /** The backups of images. Their `vm` and `vmUid` hold the image's name and id. Absent when there are none. */
+  readonly templates?: readonly StoredBackup[];
   /** One line about what could not be read. If it is set, any backup may be missing from `stored`. */
   readonly gap?: string;
 }

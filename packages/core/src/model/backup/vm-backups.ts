@@ -43,7 +43,10 @@ const failureSchema = z.strictObject({ target: nameSchema, atMs: z.number(), mes
 export type BackupFailure = z.infer<typeof failureSchema>;
 
 export const vmBackupsSchema = z.strictObject({
-  /** The last good backup in each target, newest first. The next backup reads only what has changed since `base`. */
+  /**
+   * The last good backup in each target, newest first. `base` is the snapshot of the volumes that it was made from: the
+   * next backup reads only what has changed since.
+   */
   good: z
     .array(
       z.strictObject({

@@ -23,7 +23,7 @@ const addressSchema = z
   .max(254, 'an address has at most 254 characters')
   .regex(/^\w[\w.+=-]*(?:@[A-Za-z0-9][A-Za-z0-9.-]*)?$/, 'an address is like ops@example.org or root');
 
-/** How long a warning must last before it is sent. It is also the minimum time between two messages. */
+/** How long a warning must last before it is sent, in seconds. It is also the minimum time between two messages. */
 const afterSeconds = z.int().min(1).max(3600, 'the longest time is 1h').default(60);
 
 /** The settings that an admin gives a channel. Each file must exist on every server. */
@@ -65,7 +65,7 @@ export const channelSchema = z.strictObject({
   kind: z.literal('channel'),
   name: nameSchema,
   settings: channelSettingsSchema,
-  /** The warnings whose beginning has entered the queue, and whose end has not. */
+  /** The warnings that are in progress: their notice `began` has been queued, but not yet their notice `ended`. */
   open: z.array(storedWarningSchema).max(NOTICES_MAX),
   /** The notices that have not been delivered, oldest first. */
   queue: z.array(noticeSchema).max(NOTICES_MAX),

@@ -1,4 +1,7 @@
-/** The cluster and its join tokens. */
+/**
+ * Schemas of the cluster's record, its settings and its join tokens. `since(n, ...)` marks a field that command format
+ * `n` added.
+ */
 
 import { z } from 'zod';
 import { hostRoleSchema, overcommitSchema } from '../host/host.ts';
@@ -65,7 +68,10 @@ export const recoverySchema = z.strictObject({
   cause: z.enum(['quorumLost', 'restored']),
   /** The last index that was carried over. */
   lastIndex: z.int().min(0),
-  /** Index at which the cluster continued. It knows nothing about epochs between the two. */
+  /**
+   * The log index at which the cluster continued. The state knows nothing of what happened between `lastIndex` and
+   * this.
+   */
   index: z.int().min(1),
   /** The backup target that `cluster restore` took the state from. */
   target: nameSchema.optional(),
@@ -105,7 +111,10 @@ export const clusterSchema = z.strictObject({
   nextVmOrdinal: z.int().min(1),
   /** Bits that are flipped in every allocated MAC, so that clusters on one network differ. Absent before 0.3.0. */
   macMask: z.int().min(0).max(0xff_ffff).optional(),
-  /** Command format in force, which every member understands. */
+  /**
+   * The command format in force: the version of the log's commands and of the rules that apply them. Every member
+   * understands it.
+   */
   commandFormat: z.int().min(1),
   settings: clusterSettingsSchema,
   /** The longest time in ms that a leader ever had to wait for a lease to expire, if longer than the default. */
@@ -121,7 +130,10 @@ export const clusterSchema = z.strictObject({
   recoveryRecipient: recipientSchema.optional(),
   /** The versions of nixpkgs and microvm.nix for new builds. Absent before the first build. */
   sources: clusterSourcesSchema.optional(),
-  /** The link profiles that users have defined. Absent before the first. */
+  /**
+   * The link profiles (latency, bandwidth and loss for traffic shaping) that users have defined. Absent before the
+   * first.
+   */
   linkProfiles: z.array(ownProfileSchema).max(PROFILES_MAX).optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),
@@ -157,7 +169,9 @@ export const tokenSchema = z.strictObject({
   createdAtMs: z.number(),
   expiresAtMs: z.number(),
   modifiedIndex: z.int(),
-  /** The token of an install admits only this key, under this name. */
+  /**
+   * Set for the token of a host's installation. It admits only the host with this peer id, under the name `forName`.
+   */
   forPeer: z.string().optional(),
   forName: z.string().optional(),
   /** The host that used it. */

@@ -4,7 +4,10 @@
  */
 import type { ClusterSettings } from './cluster.ts';
 
-/** A cluster counts as large with more hosts than this, and as a fleet with more agents than this. */
+/**
+ * A cluster counts as large with more hosts than this, and as a fleet with more agents than this. Up to this size, all
+ * hosts get the log directly, without relays.
+ */
 export const DIRECT_HOSTS = 16;
 
 /** Seconds for which an agent keeps its VMs in an outage. 0 for no wait. */

@@ -1,4 +1,4 @@
-/** Work of n3x itself that the state machine keeps refusing. */
+/** The record of a command that n3x proposes by itself, and that the state machine keeps refusing. */
 import { z } from 'zod';
 
 /** Maximum length of a refusal's `work` and `message`. */
@@ -6,7 +6,7 @@ export const REFUSAL_TEXT_MAX = 512;
 
 /** A lasting refusal, with its error. */
 export const refusalSchema = z.strictObject({
-  /** The key of the decision, such as `set/web`. */
+  /** Names the work that the command belongs to, such as `set/web`. */
   work: z.string().max(REFUSAL_TEXT_MAX),
   code: z.string().max(64),
   message: z.string().max(REFUSAL_TEXT_MAX),

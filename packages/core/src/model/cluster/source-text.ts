@@ -1,4 +1,7 @@
-/** Formats the sources that guests are built from (nixpkgs and microvm.nix), for events, n3xctl and the web page. */
+/**
+ * Formats the sources that guests are built from (nixpkgs and microvm.nix), for events, n3xctl and the web page. A
+ * "pin" is a flake reference (`ref`) with the revision (`locked`) and the store path (`stored`) that it resolved to.
+ */
 
 import { firstFew } from '../../base/first-few.ts';
 import type { Pin, SourceRole } from '../vm/built.ts';
@@ -8,13 +11,13 @@ import type { ClusterSources, SourceRefs } from './sources.ts';
 export const SOURCE_NAMES: Readonly<Record<SourceRole, string>> = { nixpkgs: 'nixpkgs', microvm: 'microvm.nix' };
 
 /** Returns the `lastModified` of a flake reference in seconds since 1970, if it has one. */
-function timeOf(ref: string): number | undefined {
+function lastModifiedOf(ref: string): number | undefined {
   const seconds = Number(/[?&]lastModified=(\d{1,11})(?:&|$)/.exec(ref)?.[1] ?? 0);
   return seconds === 0 ? undefined : seconds;
 }
 
 /** Formats a time in seconds since 1970 as a UTC date, like `2026-08-02`. */
-function dayOf(seconds: number): string {
+function utcDateText(seconds: number): string {
   let year = 1970;
   let month = 0;
   let day = Math.floor(seconds / 86_400);
@@ -30,11 +33,11 @@ function dayOf(seconds: number): string {
 /** A version in a few words: `6438090 of 2026-08-02`. Without a revision, it has the start of the store path's hash. */
 export function revisionText({ ref, locked, stored }: Pin): string {
   const exact = stored ?? locked ?? ref;
-  const name = /(?:[?&]rev=|\/)([0-9a-f]{7})[0-9a-f]{33}(?:[?&]|$)/.exec(exact)?.[1];
-  const hash = /^path:\/nix\/store\/(\w{7})/.exec(exact)?.[1];
-  const time = timeOf(exact);
-  const text = name ?? (hash === undefined ? 'no fixed version' : `source ${hash}`);
-  return time === undefined ? text : `${text} of ${dayOf(time)}`;
+  const shortRevision = /(?:[?&]rev=|\/)([0-9a-f]{7})[0-9a-f]{33}(?:[?&]|$)/.exec(exact)?.[1];
+  const storeHash = /^path:\/nix\/store\/(\w{7})/.exec(exact)?.[1];
+  const time = lastModifiedOf(exact);
+  const text = shortRevision ?? (storeHash === undefined ? 'no fixed version' : `source ${storeHash}`);
+  return time === undefined ? text : `${text} of ${utcDateText(time)}`;
 }
 
 /** The version of a pin, and where it came from. */
@@ -64,11 +67,11 @@ export function otherSourcesText(
   if (pin === undefined) return undefined;
   const others = hosts.flatMap(({ name, facts }) => {
     const ref = facts?.sources?.[role];
-    return ref === undefined || ref === pin.ref ? [] : [{ name, time: timeOf(ref) }];
+    return ref === undefined || ref === pin.ref ? [] : [{ name, time: lastModifiedOf(ref) }];
   });
   if (others.length === 0) return undefined;
-  const own = timeOf(pin.stored ?? pin.ref);
-  const newer = others.filter(({ time }) => time !== undefined && own !== undefined && time > own);
+  const clusterTime = lastModifiedOf(pin.stored ?? pin.ref);
+  const newer = others.filter(({ time }) => time !== undefined && clusterTime !== undefined && time > clusterTime);
   const named = (newer.length > 0 ? newer : others).map(({ name }) => name);
   const who = `${firstFew(named, HOSTS_NAMED)} ${named.length === 1 ? 'has' : 'have'}`;
   // The cluster's source may have been chosen on purpose, so only a newer one comes with advice.

@@ -8,6 +8,7 @@ export const sourceRefsSchema = z.strictObject({ nixpkgs: flakeRefSchema, microv
 /** A flake reference for each source. */
 export type SourceRefs = z.infer<typeof sourceRefsSchema>;
 
+/** One source of the cluster. Its `pin` is a flake reference with the revision that it resolved to. */
 export const clusterSourceSchema = z.strictObject({
   pin: pinSchema,
   /** When the cluster got it, ms since 1970; for display. */

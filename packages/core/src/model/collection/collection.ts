@@ -20,7 +20,7 @@ export const DECLARED_KINDS = [
 export type DeclaredKind = (typeof DECLARED_KINDS)[number];
 
 /** Whether this is one of the original kinds, which files could already declare in command format 5 and its n3xctl. */
-export function isFirstKind(kind: unknown): boolean {
+export function isOriginalKind(kind: unknown): boolean {
   return kind === 'network' || kind === 'project' || kind === 'vm' || kind === 'vmset';
 }
 
@@ -33,6 +33,9 @@ export const collectionNameSchema = vmNameSchema;
 /** The collection that an object belongs to. */
 export const collectionMarkSchema = z.strictObject({
   name: collectionNameSchema,
-  /** Hash of the object's settings after the last apply. A different hash means drift. */
+  /**
+   * Hash of the object's settings after the last `n3xctl apply`. If the settings now hash differently, someone has
+   * changed them since.
+   */
   digest: z.int(),
 });

@@ -48,7 +48,7 @@ export function overlap(a: Mapping, b: Mapping): boolean {
     return a.functions.some(({ address }) => b.functions.some((one) => one.address === address));
   if (a.type === 'folder' && b.type === 'folder') return isWithin(a.path, b.path) || isWithin(b.path, a.path);
   if (a.type !== 'usb' || b.type !== 'usb' || a.id !== b.id) return false;
-  // A device with any serial number can be plugged into the port.
+  // One mapping names a port and the other a serial number: that device may be plugged into that port.
   return (a.port === undefined) !== (b.port === undefined) || (a.port === b.port && a.serial === b.serial);
 }
 

@@ -7,14 +7,14 @@ import { projectNameSchema, vmNameSchema } from '../vm/vm-name.ts';
 
 /** Maximum number of devices of a cluster. */
 export const DEVICES_MAX = 256;
-/** Maximum number of hosts of one device, and of projects. */
+/** Maximum number of hosts of one device, and of the projects that may use it. */
 export const DEVICE_HOSTS_MAX = 256;
 /** Maximum number of PCI devices of one VM. Each takes a slot of its machine. */
 export const VM_PCI_MAX = 4;
-/** Maximum number of functions in one slot. */
+/** Maximum number of PCI functions in one slot. */
 export const FUNCTIONS_MAX = 8;
 
-/** The name of a folder is its tag in virtiofs, which has 36 bytes. */
+/** The name of a device. For a folder it is also the tag in virtiofs, which has at most 36 bytes. */
 export const deviceNameSchema = nameSchema.max(32, 'the name of a device has at most 32 characters');
 
 const idSchema = z.string().regex(/^[0-9a-f]{4}:[0-9a-f]{4}$/, 'an id is VENDOR:PRODUCT, like 10c4:ea60');
@@ -85,15 +85,15 @@ export const deviceFields = {
 };
 
 /**
- * A claim that a VM has given up on this host. A process of the VM from `generation` or earlier may still hold the
- * device.
+ * A claim is a VM's exclusive use of a device on one host. This is one that the VM has given up, but a process of the
+ * VM from `generation` or earlier may still hold the device.
  */
 const formerClaimSchema = z.strictObject({
   hostId: z.int().min(1),
   vm: vmNameSchema,
   uid: z.string(),
   generation: z.int(),
-  /** The entry that made it. */
+  /** The log index at which the VM gave it up. */
   index: z.int().min(1),
 });
 /** A claim that lasts until its host releases it. */

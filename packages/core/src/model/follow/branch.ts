@@ -8,7 +8,7 @@ const GIT_URL = new RegExp(`^git\\+(?:(?:ssh://(?:\\w[\\w.-]*@)?|https?://)${SER
 const BRANCH_NAME = /^(?!.*(?:\.\.|\/[./]|\.lock(?:\/|$)|[./]$))\w[\w./+-]{0,199}$/;
 const PARAMETERS: readonly string[] = ['ref', 'dir', 'submodules'];
 /** The number of characters that `&rev=COMMIT` adds. */
-const PIN_LENGTH = 45;
+const REV_SUFFIX_LENGTH = 45;
 
 /** The parts of a reference that Git needs. */
 export interface Branch {
@@ -30,11 +30,14 @@ export function branchOf(flake: string): Branch {
   return { url: address.slice('git+'.length), name: ref.replace(/^refs\/heads\//, '') };
 }
 
+/** Why a flake reference does not name a branch; undefined if it does. */
 function problemOf(flake: string): string | undefined {
   const { address, parameters } = partsOf(flake);
+  // The query must begin with `?`, not with `&`.
   if (!GIT_URL.test(address) || flake.charAt(address.length) === '&')
     return 'name a Git repository without a password, like git+ssh://git@HOST/PATH?ref=main or git+https://HOST/PATH?ref=main';
   const keys = parameters.map(([key = '']) => key);
+  // Refuses an unknown or repeated parameter.
   if (keys.some((key, at) => !PARAMETERS.includes(key) || keys.indexOf(key) < at))
     return `a branch takes only the parameters ${PARAMETERS.join(', ')}, each once`;
   if (!keys.includes('ref')) return 'name the branch, as in ?ref=main';
@@ -45,13 +48,13 @@ function problemOf(flake: string): string | undefined {
 }
 
 /** A flake reference that names a branch, and no commit. */
-export const branchSchema = flakeRefSchema.max(1024 - PIN_LENGTH).superRefine((flake, context) => {
+export const branchSchema = flakeRefSchema.max(1024 - REV_SUFFIX_LENGTH).superRefine((flake, context) => {
   const message = problemOf(flake);
   if (message !== undefined) context.addIssue({ code: 'custom', message });
 });
 
 /** The reference to one commit of a branch. */
-export function pinned(flake: string, commit: string): string {
+export function commitRef(flake: string, commit: string): string {
   return `${flake}&rev=${commit}`;
 }
 

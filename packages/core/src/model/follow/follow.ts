@@ -1,8 +1,8 @@
 /**
- * The record of a follow, which keeps hosts and collections at the newest commit of a branch. A follow only decides
- * when to deploy: a rollout updates the hosts, and then a series of steps, each one apply, updates the collections. A
- * "change" is the deployment of one commit, and a "guest" here is a VM or a set. See
- * `docs/internals/decisions/follows.md`.
+ * The record of a follow, which keeps hosts and collections at the newest commit of a branch (its "head"). A follow
+ * only decides when to deploy: a rollout updates the hosts, and then a series of steps, each one apply, updates the
+ * collections. A "change" is the deployment of one commit, and a "guest" here is a VM or a set. A "note" tells the user
+ * a consequence of a commit for one object. See `docs/internals/decisions/follows.md`.
  */
 import { z } from 'zod';
 import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../collection/collection.ts';
@@ -55,7 +55,7 @@ export const followSettingsSchema = z.strictObject({
   intervalSeconds: z.int().min(1).max(86_400),
   /** Time limit for the evaluation of a commit, and for each step until its guests are ready. */
   stepSeconds: z.int().min(10).max(86_400),
-  /** Absent: reboots and restarts do not wait. */
+  /** The hours of the week in which hosts may reboot and guests may restart. Absent: they do not wait. */
   window: windowSchema.optional(),
   /** The text of an `allowed_signers` file of ssh-keygen(1). One of its keys must have signed the newest commit. */
   signers: z.string().min(1).max(16_384).optional(),
@@ -90,6 +90,7 @@ export const followChangesSchema = followSettingsSchema
 /** New values for some settings. */
 export type FollowChanges = z.infer<typeof followChangesSchema>;
 
+/** Names one object that a commit declares. */
 const referenceSchema = z.strictObject({ kind: z.enum(DECLARED_KINDS), name: vmNameSchema });
 
 const referencesSchema = z.array(referenceSchema).max(FOLLOWED_OBJECTS_MAX);
@@ -105,12 +106,12 @@ const plannedBuildSchema = z.strictObject({
   name: vmNameSchema,
   /** The VM or set that the commit declares. */
   guest: referenceSchema,
-  /** Its likely host, for as long as it does not exist. */
-  hostId: z.int().min(1),
   /** The host that the VM will probably get. It is used only while the VM does not exist. */
+  hostId: z.int().min(1),
   uid: z.string().max(64),
   spec: vmSpecSchema,
   allocation: allocationSchema,
+  /** The revision of its virtual hardware. */
   hardware: z.int().optional(),
 });
 
@@ -125,6 +126,7 @@ export type AheadBuild = z.infer<typeof aheadBuildSchema>;
 
 /** One object that a step changes. */
 export const followItemSchema = referenceSchema.extend({
+  /** `take` takes over an existing object that is not in this collection. */
   action: z.enum(['create', 'change', 'take', 'delete']),
   /** The first few fields that change. */
   fields: z.array(z.string().max(128)).max(4),
@@ -164,8 +166,9 @@ export const commitPlanSchema = z.strictObject({
   hosts: z.array(nameSchema).max(ROLLOUT_HOSTS_MAX),
   collections: z.array(followedCollectionSchema).max(FOLLOWED_COLLECTIONS_MAX),
   steps: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
+  /** The VMs that hosts can build in advance. */
   builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
-  /** Warnings come first. */
+  /** The commit's notes, with the warnings first. */
   notes: since(8, 'omit', notesSchema.optional()),
   /** The guests that stay rolled back, because the commit still has the build that they were rolled back from. */
   held: since(8, 'omit', referencesSchema.optional()),
@@ -200,21 +203,26 @@ const changeSchema = z.strictObject({
    * `stepsBack` and `hostsBack` roll them back.
    */
   phase: z.enum(['planned', 'hosts', 'steps', 'stepsBack', 'hostsBack']),
+  /** The rollout that updates the hosts. */
   rollout: z.strictObject({ name: nameSchema, createdIndex: z.int().min(1) }).optional(),
+  /** Set once a user has approved the steps that need an approval. */
   approved: z.literal(true).optional(),
   /** Set after a pause, until the leader has seen that this commit is still the head. */
   wasPaused: z.literal(true).optional(),
-  /** Set while the window is open. */
+  /** The start and end of the maintenance window, while it is open. */
   opening: openingSchema.optional(),
   /** How many steps are applied. */
   applied: z.int().min(0),
   /** The steps that undo the applied steps. They run from the end of the list. */
   undo: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
-  /** Set while the objects of the step at this log index are not ready. */
+  /** What the next step waits for: the objects of the step at this log index. Absent once they are ready. */
   gate: z.strictObject({ index: z.int().min(1), watched: z.array(watchedSchema).max(DECLARED_MAX) }).optional(),
   /** Why the deployment is being rolled back. */
   failure: message.optional(),
-  /** Set if only a part is rolled back: what has `failed`, or the `hosts` too. */
+  /**
+   * Set if only a part of the commit is rolled back. `failed`: the hosts or guests that have failed. `hosts`: all hosts
+   * too.
+   */
   takesBack: z.enum(['failed', 'hosts']).optional(),
   /** The first thing that the deployment could not delete or roll back. */
   leftover: z.strictObject({ message }).optional(),
@@ -224,7 +232,8 @@ export type Change = z.infer<typeof changeSchema>;
 
 /**
  * What became of a commit. `returned`: it failed, and was rolled back. `replaced`: the branch moved on while the commit
- * waited. `unsigned`, `rewritten` and `refused` are refusals, which change nothing.
+ * waited. The others are refusals, which change nothing: `unsigned`, `rewritten` (it does not descend from the last
+ * commit that began), and `refused` for any other reason.
  */
 export const outcomeSchema = namedCommitSchema.extend({
   result: z.enum(['deployed', 'returned', 'replaced', 'unsigned', 'rewritten', 'refused']),
@@ -237,15 +246,16 @@ export const outcomeSchema = namedCommitSchema.extend({
 export type Outcome = z.infer<typeof outcomeSchema>;
 
 /**
- * A host or guest that a commit has left behind. `skipped`: the rollout has left the host out. `missing`: the commit has no
- * configuration for it. `unwell`: the commit has not waited for the guest. `rollback`: a user has rolled it back.
+ * A host or guest that a commit has left behind. `skipped`: the rollout has left the host out. `missing`: the commit
+ * has no configuration for it. `unwell`: the guest was unhealthy already, so the commit has not waited for it.
+ * `rollback`: a user has rolled it back. `failed`: its new build has failed before.
  */
 const lagSchema = z.strictObject({
   kind: z.enum(['host', 'vm', 'vmset']),
   name: vmNameSchema,
   cause: z.enum(['skipped', 'missing', 'unwell', 'rollback', 'failed']),
   commit: commitSchema,
-  /** Since the first commit that it has missed. */
+  /** The time of the first commit that it has missed. */
   sinceMs: z.number(),
   /** Why a rollout has left it out. */
   message: message.optional(),
@@ -264,12 +274,13 @@ export const followSchema = z.strictObject({
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
   settings: followSettingsSchema,
-  /** The key whose rights it has. `isOwn`: the key was made for this follow, and ends with it. */
+  /** The API key whose rights it has. `isOwn`: the key was made for this follow, and ends with it. */
   key: z.strictObject({ id: keyIdSchema, isOwn: z.boolean() }),
   paused: z.literal(true).optional(),
   pausedAtMs: z.number().optional(),
   /** When it saw the first head that it has not deployed. */
   behindSinceMs: z.number().optional(),
+  /** The hosts and guests that commits have left behind. */
   behind: z
     .array(lagSchema)
     .max(ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX)
@@ -283,7 +294,7 @@ export const followSchema = z.strictObject({
   noted: z.strictObject({ commit: commitSchema, atMs: z.number(), notes: notesSchema }).optional(),
   /** The last head of the branch that it has dealt with. Absent at first, and after a user has asked for another try. */
   head: commitSchema.optional(),
-  /** The last commit that has begun. Each later commit must descend from it. */
+  /** The last commit whose deployment has begun. Each later commit must descend from it. */
   base: commitSchema.optional(),
   /** A commit that a user has accepted, although it does not descend from `base`. */
   accepted: commitSchema.optional(),
@@ -309,9 +320,9 @@ export const followSchema = z.strictObject({
   strays: z
     .array(referenceSchema.extend({ commit: commitSchema, isStopped: z.literal(true).optional() }))
     .max(FOLLOWED_OBJECTS_MAX),
-  /** The collections that its commits have changed, until they have no objects. */
+  /** The collections that its commits have changed. Each stays listed until it has no objects. */
   collections: z.array(collectionNameSchema).max(2 * FOLLOWED_COLLECTIONS_MAX),
-  /** Set while it cannot fetch the branch, or evaluate its head, for a reason that may pass. */
+  /** Set while it cannot fetch the branch, or evaluate its head, for a reason that may be temporary. */
   trouble: z
     .strictObject({
       sinceMs: z.number(),
@@ -323,12 +334,12 @@ export const followSchema = z.strictObject({
     })
     .optional(),
   change: changeSchema.optional(),
-  /** Oldest first. */
+  /** What became of the last commits, oldest first. */
   outcomes: z.array(outcomeSchema).max(OUTCOMES_MAX),
 });
 export type Follow = z.infer<typeof followSchema>;
 /** A follow that is deploying a commit. */
-export type Changing = Follow & { readonly change: Change };
+export type DeployingFollow = Follow & { readonly change: Change };
 
 interface Named {
   readonly kind: string;
@@ -336,7 +347,7 @@ interface Named {
 }
 
 /** Whether a follow is deploying a commit. */
-export function isChanging(follow: Follow): follow is Changing {
+export function isChanging(follow: Follow): follow is DeployingFollow {
   return follow.change !== undefined;
 }
 
@@ -362,8 +373,8 @@ export function isAmong(list: readonly Named[] | undefined, { kind, name }: Name
 
 /** Returns the commits whose notes a user sees: the one being deployed, and the last one that had notes. */
 export function notedCommits({ change, noted }: Follow): { commit: string; notes: FollowNote[]; atMs?: number }[] {
-  const coming = change?.notes === undefined ? [] : [{ commit: change.commit, notes: change.notes }];
-  return noted === undefined || noted.commit === coming[0]?.commit ? coming : [...coming, noted];
+  const current = change?.notes === undefined ? [] : [{ commit: change.commit, notes: change.notes }];
+  return noted === undefined || noted.commit === current[0]?.commit ? current : [...current, noted];
 }
 
 /** Returns the next step to apply. During a rollback, that is the next undo step. */
@@ -376,5 +387,6 @@ export function nextStepOf({ phase, steps, applied, undo }: Change): FollowStep 
 export function lastFailure({ head, change, outcomes }: Follow): Outcome | undefined {
   const last = outcomes.at(-1);
   const isFailure = last !== undefined && last.result !== 'deployed' && last.result !== 'replaced';
+  // A run that only lets hosts and guests catch up does not hide the failure.
   return isFailure && (change === undefined || change.catchesUp) && last.commit === head ? last : undefined;
 }

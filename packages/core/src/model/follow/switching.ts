@@ -7,16 +7,20 @@ import type { VmSpec, VmStatus } from '../vm/vm.ts';
 /** The reason in the status of a running VM during a switch. */
 export const SWITCHING = 'Switching';
 
-/** Minimum time in seconds for a switch. A limit that suits a fast boot may be shorter than the wait for failing units. */
+/**
+ * Minimum time in seconds for a switch. A VM's ready timeout may suit a fast boot, and yet be shorter than the wait for
+ * failing units.
+ */
 const SWITCH_SECONDS_MIN = 20;
 /**
  * Extra time in seconds for the result of a switch to pass through the log. It covers an election, or a restart of
  * n3xd.
  */
 const CONFIRM_SECONDS = 60;
+/** The activation may take this many times as long as the probes. */
 const ACTIVATION_FACTOR = 5;
 
-/** Time in seconds for the probes, after the activation. */
+/** Returns the time limit in seconds for the guest's probes, which run after the activation. */
 export function switchSeconds({ readyTimeoutSeconds }: Pick<VmSpec, 'readyTimeoutSeconds'>): number {
   return Math.max(SWITCH_SECONDS_MIN, readyTimeoutSeconds);
 }
@@ -30,7 +34,7 @@ export function activationSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): nu
 }
 
 /** Returns the time in seconds after the activation, or after its limit, at which a guest rolls back by itself. */
-export function timerSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): number {
+export function selfRollbackSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): number {
   return switchSeconds(spec) + CONFIRM_SECONDS;
 }
 

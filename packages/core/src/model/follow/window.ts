@@ -4,7 +4,7 @@ import { isTimeZone, localDay, momentOf } from '../time-zones.ts';
 
 /** The days of the week, as users write them. */
 export const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const;
-/** The first day of 1970 was a Thursday. */
+/** The position in `WEEKDAYS` of the first day of 1970, a Thursday. */
 const FIRST_WEEKDAY = 3;
 
 const timeSchema = z.string().regex(/^(?:[01]\d|2[0-3]):[0-5]\d$/, 'a time of the day is like 03:00');
@@ -22,7 +22,10 @@ export const windowSchema = z.strictObject({
 /** A maintenance window. */
 export type Window = z.infer<typeof windowSchema>;
 
-/** One opening of a window, in ms since 1970. Hosts may have different rules for a time zone, so the log has these moments. */
+/**
+ * One opening of a window, in ms since 1970. The log stores these moments, because hosts with different time zone data
+ * might compute different ones.
+ */
 export const openingSchema = z.strictObject({ fromMs: z.number(), untilMs: z.number() });
 /** One opening of a window. */
 export type Opening = z.infer<typeof openingSchema>;
@@ -36,7 +39,7 @@ export function isWithin(opening: Opening | undefined, atMs: number): boolean {
 export function nextOpening({ days, from, until, timeZone }: Window, nowMs: number): Opening | undefined {
   if (!isTimeZone(timeZone)) return undefined;
   const today = localDay(timeZone, nowMs);
-  // The clocks may skip all of one opening, so this looks at two weeks.
+  // A change to summer time may skip all of one opening, so this looks two weeks ahead.
   for (let day = today - 1; day <= today + 14; day++) {
     if (!days.some((name) => name === WEEKDAYS.at((day + FIRST_WEEKDAY) % WEEKDAYS.length))) continue;
     const fromMs = momentOf(timeZone, day, from);

@@ -15,8 +15,8 @@ export function suggestedProfile({ model, cpu }: Pick<HostHardware, 'model' | 'c
 
 /** Formats a disk as its serial number, with its size and model in brackets. */
 export function diskText({ serial, model, sizeMib, uuid }: HostHardware['disks'][number]): string {
-  const about = [roughSizeMib(sizeMib), model, uuid && 'formatted'].filter(Boolean);
-  return `${serial || 'no serial number'} (${about.join(', ')})`;
+  const details = [roughSizeMib(sizeMib), model, uuid && 'formatted'].filter(Boolean);
+  return `${serial || 'no serial number'} (${details.join(', ')})`;
 }
 
 /** All disks in one line. */

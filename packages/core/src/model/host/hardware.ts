@@ -39,7 +39,7 @@ export const hostHardwareSchema = z.strictObject({
 });
 export type HostHardware = z.infer<typeof hostHardwareSchema>;
 
-/** The hardware of a machine that runs the installer, with the content of its disks. */
+/** The hardware of a machine that runs the installer and is no host yet, with the content of its disks. */
 export const bareMachineSchema = hostHardwareSchema.extend({
   system: nixSystemSchema,
   vcpu: z.int().min(1),

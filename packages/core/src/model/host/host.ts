@@ -1,4 +1,8 @@
-/** A host: one n3xd with its data directory. */
+/**
+ * Schemas of a host, which is one n3xd with its data directory: its record, the facts that it detects, and its
+ * settings. `since(n, 'omit', ...)` marks a field that command format `n` added, and that is left out until the cluster
+ * has that format.
+ */
 
 import { z } from 'zod';
 import { divergenceSchema } from '../cluster/divergence.ts';
@@ -51,9 +55,12 @@ export const hostFactsSchema = z.strictObject({
   n3xVersion: z.string().max(32),
   /** Command formats that this build can apply: lowest and highest. */
   commandFormats: z.tuple([z.int(), z.int()]),
-  /** Whether its fencing watchdog could be armed, and how or why not. Absent before the first attempt. */
+  /** Whether its fencing watchdog could be armed. `message` says how, or why not. Absent before the first attempt. */
   fence: z.strictObject({ works: z.boolean(), message: z.string().max(256) }).optional(),
-  /** Set if the kernel's watchdog resets the host when fencing fails; see `kernel-watchdog.ts`. */
+  /**
+   * Set if the kernel's watchdog resets the host when fencing fails: the maximum seconds until that reset. See
+   * `kernel-watchdog.ts`.
+   */
   resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
   /**
    * The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if the host's n3xd knows of
@@ -70,35 +77,43 @@ export const hostFactsSchema = z.strictObject({
     'omit',
     z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
   ),
-  /** What the host created after the state that a recovery restored: microVMs by name, volumes as `POOL/UID`. */
+  /**
+   * What the host has on its disks, but the cluster's state lacks since a recovery: microVMs by name, volumes as
+   * `POOL/UID`.
+   */
   unrecorded: since(7, 'omit', z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional()),
   /** The data that removals have set aside on it, as `OWNER@DATE-TIME`, the newest first. */
   setAside: since(8, 'omit', z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional()),
   /** How the host's own firewall blocks the traffic of VMs. Absent if it does not. */
   firewall: since(3, 'omit', z.string().max(256).optional()),
-  /** Why it cannot shape the links of its VMs. Absent if it can, or need not. */
+  /**
+   * Why it cannot shape the traffic of its VMs, that is, imitate a slow or lossy link. Absent if it can, or need not.
+   */
   shaping: since(3, 'omit', z.string().max(256).optional()),
-  /** Absent if its configuration names none. */
+  /** Its link for tagged VLANs. Absent if its configuration names none. */
   trunk: since(3, 'omit', trunkSchema.optional()),
   /** Its bridges that n3x has not made. Absent if it cannot list them, and from older builds. */
   bridges: since(6, 'omit', z.array(z.string().max(15)).max(BRIDGES_MAX).optional()),
   /** The networks whose VLANs its bridges do not carry. Absent if there are none. */
   blockedNetworks: since(7, 'omit', z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional()),
-  /** As of the start of its n3xd. Absent from older builds. */
+  /** Its hardware as of the start of its n3xd. Absent from older builds. */
   hardware: since(6, 'omit', hostHardwareSchema.optional()),
   /** Its remote API. Absent if it does not listen. */
   api: since(4, 'omit', endpointSchema.optional()),
   /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
   policyLanguage: since(4, 'omit', z.int().optional()),
-  /** Its `nix.nixpkgs` and `nix.microvm`. */
+  /** The flake references in its settings `nix.nixpkgs` and `nix.microvm`. */
   sources: since(6, 'omit', sourceRefsSchema.optional()),
-  /** Absent if it cannot run image-based VMs. */
+  /** What its QEMU supports. Absent if it cannot run image-based VMs. */
   qemu: since(6, 'omit', qemuFactsSchema.optional()),
-  /** Absent if it cannot take part in live migrations. */
+  /** Its CPU model and features. Absent if it cannot take part in live migrations. */
   processor: since(6, 'omit', processorSchema.optional()),
   /** Whether its guests can get a vsock device. */
   vsock: since(7, 'omit', z.boolean().optional()),
-  /** Set while a probe of the host, such as the test of KVM, gives no answer. `holdsStarts`: VMs wait for the next try. */
+  /**
+   * Set while a probe of the host, such as the test of KVM, gives no answer. `holdsStarts`: VMs do not start until the
+   * next try.
+   */
   doubt: since(7, 'omit', z.strictObject({ message: z.string().max(256), holdsStarts: z.boolean() }).optional()),
   /** The keys of its configuration whose directories are on a tmpfs or ramfs. Absent if there are none. */
   inMemory: since(
@@ -168,9 +183,9 @@ export const hostSchema = z.strictObject({
   createdAtMs: z.number(),
   /** libp2p peer id, derived from the host's Ed25519 key. */
   peerId: z.string().max(128),
-  /** Index of the request for new keys. Absent once the host has them. */
+  /** The log index of the request that the host replace its keys. Absent once it has the new ones. */
   rekeyIndex: z.int().optional(),
-  /** Recipients of its keys for secrets, newest first. Absent until the cluster has a secret. */
+  /** The public halves of its seal keys, newest first. Absent until the cluster has a secret. */
   sealKeys: sealKeysSchema.optional(),
   /** Multiaddrs without the peer id. */
   addresses: z.array(z.string().max(256)).max(16),
@@ -182,13 +197,16 @@ export const hostSchema = z.strictObject({
   membership: membershipSchema,
   /** Set if it always boots from the network. */
   netboot: hostNetbootSchema.optional(),
-  /** Set while it is leaving because of `host delete`. */
+  /** Set while it is leaving because of `host delete`. The key of a `compromised` host cannot join again. */
   removed: z.enum(['givenUp', 'compromised']).optional(),
   /** Whether the leader can reach it. For display and placement only; safety never depends on it. */
   reachable: z.boolean(),
   /** Why it counts as unreachable although its messages reach the leader. */
   trouble: hostTroubleSchema.optional(),
-  /** Set while an unreachable agent keeps its VMs for the cluster's `outageWaitSeconds`. */
+  /**
+   * Set on an unreachable agent if most agents were lost at once. It keeps its VMs for the cluster's
+   * `outageWaitSeconds`.
+   */
   inOutage: z.literal(true).optional(),
   /** Wall clock when `reachable` last changed. Equals the time of the join while the host was never lost. */
   reachableSinceMs: z.number(),
@@ -208,7 +226,10 @@ export const hostSchema = z.strictObject({
   refusal: refusalSchema.optional(),
   /** How other hosts switch its power. Absent until a user sets it. */
   powerMethod: powerMethodSchema.optional(),
-  /** Set while its traffic with other hosts may be shaped, and after that has failed. */
+  /**
+   * The order to shape its traffic with other hosts, which imitates a slow or lossy link. It stays set if the shaping
+   * has failed.
+   */
   shape: hostShapeSchema.optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
@@ -247,7 +268,7 @@ export interface Resources {
 }
 
 /** Returns the amount of a resource that VMs may use: the total minus the reserve, times the overcommit factor. */
-function usable(total: number, reserve: number, overcommit: number | undefined): number {
+function usableAmount(total: number, reserve: number, overcommit: number | undefined): number {
   return Math.floor(Math.max(0, total - reserve) * (overcommit ?? 1));
 }
 
@@ -257,7 +278,7 @@ export function hostCapacity(host: Host): { vcpu: number; memoryMib: number } {
   if (facts === undefined) return { vcpu: 0, memoryMib: 0 };
   const { capacity, reserve, overcommit } = settings;
   return {
-    vcpu: usable(capacity.vcpu ?? facts.vcpu, reserve.vcpu, vcpuFactor(host)),
-    memoryMib: usable(capacity.memoryMib ?? facts.memoryMib, reserve.memoryMib, overcommit?.memory),
+    vcpu: usableAmount(capacity.vcpu ?? facts.vcpu, reserve.vcpu, vcpuFactor(host)),
+    memoryMib: usableAmount(capacity.memoryMib ?? facts.memoryMib, reserve.memoryMib, overcommit?.memory),
   };
 }

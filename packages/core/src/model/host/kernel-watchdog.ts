@@ -19,5 +19,6 @@ export const RESET_SECONDS = 11;
 export function resetWaitMs(settings: ClusterSettings | undefined, { facts, drain, guestsOff }: Host): number {
   if (drain?.isOff === true || guestsOff === true) return 0;
   const { clockError } = leaseTimingOf(settings);
+  // Allows for the worst case, in which the host's clock runs slow and the leader's fast.
   return Math.ceil(((facts?.resetSeconds ?? 0) * 1000 * (1 + clockError)) / (1 - clockError));
 }

@@ -22,7 +22,7 @@ export const DEFAULT_LEASE_TIMING: LeaseTiming = { ttlMs: 6_000, clockError: 0.0
 const CLOCK_STEP_MS = 10;
 
 /** Renewals per lease lifetime. One or two may be lost without harm. */
-const RENEWALS = 4;
+const RENEWALS_PER_LEASE = 4;
 
 /** Returns the cluster's lease timing, with defaults for absent settings. */
 export function leaseTimingOf(settings: ClusterSettings | undefined): LeaseTiming {
@@ -48,13 +48,14 @@ export function leaderLimitMs({ ttlMs, clockError }: LeaseTiming): number {
 
 /** Time in ms between two renewals. */
 export function renewEveryMs({ ttlMs }: LeaseTiming): number {
-  return ttlMs / RENEWALS;
+  return ttlMs / RENEWALS_PER_LEASE;
 }
 
 /** Why these settings do not work together; undefined when they do. */
 export function leaseTimingProblem(timing: LeaseTiming): string | undefined {
-  const holds = holderLimitMs(timing);
-  const needs = Math.ceil(2.5 * renewEveryMs(timing));
-  if (holds >= needs) return undefined;
-  return `a host could hold a lease of ${timing.ttlMs} ms for ${holds} ms only, with a clock error of up to ${timing.clockError * 100} % and ${timing.fenceMarginMs} ms kept for fencing, but needs ${needs} ms to survive a lost renewal: raise lease-ttl, or lower clock-error or fence-margin`;
+  const holdMs = holderLimitMs(timing);
+  // One lost renewal leaves a gap of two intervals. The half interval is a margin.
+  const neededMs = Math.ceil(2.5 * renewEveryMs(timing));
+  if (holdMs >= neededMs) return undefined;
+  return `a host could hold a lease of ${timing.ttlMs} ms for ${holdMs} ms only, with a clock error of up to ${timing.clockError * 100} % and ${timing.fenceMarginMs} ms kept for fencing, but needs ${neededMs} ms to survive a lost renewal: raise lease-ttl, or lower clock-error or fence-margin`;
 }

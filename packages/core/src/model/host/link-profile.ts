@@ -4,8 +4,9 @@
  */
 
 /**
- * A one-way delay in ms: uniform in `[minMs, maxMs]`, or up to `slowMs` in `slowPermille` of all cases. `curve`
- * replaces the uniform distribution with rising points `[permille, ms]`, joined by lines.
+ * A one-way delay in ms. Usually it is uniform in `[minMs, maxMs]`, but `slowPermille` of all messages take up to
+ * `slowMs`. `curve` replaces the uniform distribution: it lists quantiles as rising points `[permille, ms]`, joined by
+ * lines.
  */
 export interface LatencyProfile {
   readonly minMs: number;
@@ -26,13 +27,13 @@ export interface LinkProfile {
   readonly duplicatePermille: number;
   /** Messages that later ones overtake. */
   readonly reorderPermille: number;
-  /** Maximum size of the messages that wait for the link or are in flight. Further ones are shed. */
+  /** Maximum total size of the messages that wait for the link or are in flight. Further ones are dropped. */
   readonly maxBytes: number;
   readonly maxMessages: number;
 }
 
 /** Limits of the real transport's queue. */
-const QUEUE = { maxBytes: 16 * 1024 * 1024, maxMessages: 8_192 };
+const QUEUE_LIMITS = { maxBytes: 16 * 1024 * 1024, maxMessages: 8_192 };
 
 /** The named profiles. All numbers are one-way, and typical magnitudes for their kind of link. */
 export const LINK_PROFILES = {
@@ -44,7 +45,7 @@ export const LINK_PROFILES = {
     lossPermille: 0,
     duplicatePermille: 0,
     reorderPermille: 0,
-    ...QUEUE,
+    ...QUEUE_LIMITS,
   },
   /** Small sites over consumer uplinks. */
   constrained: {
@@ -54,7 +55,7 @@ export const LINK_PROFILES = {
     lossPermille: 2,
     duplicatePermille: 0,
     reorderPermille: 0,
-    ...QUEUE,
+    ...QUEUE_LIMITS,
   },
   /** A bad radio link, worse than any stream protocol would allow: loss, duplicates and reordering. */
   lossy: {
@@ -64,7 +65,7 @@ export const LINK_PROFILES = {
     lossPermille: 30,
     duplicatePermille: 10,
     reorderPermille: 30,
-    ...QUEUE,
+    ...QUEUE_LIMITS,
   },
   /** Over a geostationary satellite. */
   satellite: {
@@ -74,22 +75,25 @@ export const LINK_PROFILES = {
     lossPermille: 5,
     duplicatePermille: 0,
     reorderPermille: 0,
-    ...QUEUE,
+    ...QUEUE_LIMITS,
   },
 } as const satisfies Readonly<Record<string, LinkProfile>>;
 
 /** The profiles that can shape the link of a guest. `default` leaves a link as it is. */
 export const SHAPES = ['constrained', 'lossy', 'satellite'] as const satisfies readonly (keyof typeof LINK_PROFILES)[];
 /** A profile that shapes the link of a guest. */
-export type Shape = (typeof SHAPES)[number];
+export type BuiltInShape = (typeof SHAPES)[number];
 
 /** A profile's parameters (latency, bandwidth, loss and so on), without its name and the transport's queue limits. */
 export type LinkFigures = Omit<LinkProfile, 'name' | 'maxBytes' | 'maxMessages'>;
 
 /** A profile that a user has created. It never changes. */
-export interface OwnProfile {
+export interface CustomProfile {
   readonly name: string;
-  /** Below {@link PROFILE_NUMBERS}, and unique in the cluster. A host recognises its queues by it. */
+  /**
+   * A number below {@link PROFILE_NUMBERS} that is unique in the cluster. A host recognises the kernel's traffic queues
+   * for this profile by it.
+   */
   readonly number: number;
   readonly links: LinkFigures;
 }
@@ -97,7 +101,7 @@ export interface OwnProfile {
 export const PROFILE_NUMBERS = 3_000;
 
 /** The part of the cluster's record that holds the profiles of users. */
-type WithProfiles = { readonly linkProfiles?: readonly OwnProfile[] | undefined } | undefined;
+type WithProfiles = { readonly linkProfiles?: readonly CustomProfile[] | undefined } | undefined;
 
 /** Returns the parameters of a built-in profile. */
 export function builtInParams(name: keyof typeof LINK_PROFILES): LinkFigures {
@@ -105,8 +109,11 @@ export function builtInParams(name: keyof typeof LINK_PROFILES): LinkFigures {
   return links;
 }
 
-/** The profile of this name. Undefined for `default`, and for an unknown name. */
-export function findProfile(cluster: WithProfiles, name: string | undefined): Shape | OwnProfile | undefined {
+/**
+ * Returns the profile of this name: just the name for a built-in one, or the record of a user's. Undefined for
+ * `default`, and for an unknown name.
+ */
+export function findProfile(cluster: WithProfiles, name: string | undefined): BuiltInShape | CustomProfile | undefined {
   return SHAPES.find((one) => one === name) ?? cluster?.linkProfiles?.find((one) => one.name === name);
 }
 

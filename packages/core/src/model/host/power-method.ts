@@ -25,7 +25,10 @@ export const powerMethodSchema = z.discriminatedUnion('type', [
     user: z.string().regex(/^[ -~]{1,16}$/, 'a user of IPMI has 1 to 16 ASCII characters'),
     /** The secret with the user's password. */
     secret: vmNameSchema,
-    /** Absent: ipmitool asks the BMC. The other suites do not encrypt, or use RC4 or MD5. */
+    /**
+     * The IPMI cipher suite. If absent, ipmitool asks the BMC. Suites other than these do not encrypt, or use RC4 or
+     * MD5.
+     */
     cipher: z.literal([3, 17]).optional(),
   }),
 ]);

@@ -7,12 +7,13 @@ const versionSchema = z.string().regex(/^\d{1,2}\.\d{1,2}$/);
 
 /** The QEMU of a host. */
 export const qemuFactsSchema = z.strictObject({
-  /** The versions of its machine types. */
+  /** The oldest and the newest version of its machine types. */
   oldest: versionSchema,
   newest: versionSchema,
   /** The newest version that a later QEMU will remove. */
   deprecated: versionSchema.optional(),
   firmwares: z.array(z.enum(FIRMWARES)).max(FIRMWARES.length),
+  /** Whether it has swtpm, and so can give a VM a TPM. */
   tpm: z.boolean(),
 });
 /** The QEMU of a host. */
@@ -31,9 +32,11 @@ export function chipsetOf(machine: string): 'q35' | 'i440fx' {
   return machine.includes('q35') ? 'q35' : 'i440fx';
 }
 
-/** The machine type that a VM must get. Undefined until its first host has chosen one. */
+/** The machine type, with its version, that a VM must get. Undefined until its first host has chosen one. */
 export function pinnedMachine({ machine }: Boot, identity: BootIdentity | undefined): string | undefined {
+  // The spec names a full type, and not just a chipset.
   if (machine !== chipsetOf(machine)) return machine;
+  // The type from the VM's first host counts as long as the spec has the same chipset.
   const type = identity?.machineType;
   return type !== undefined && chipsetOf(type) === machine ? type : undefined;
 }
@@ -57,7 +60,7 @@ export interface QemuProblem {
   readonly wayOut: string;
 }
 
-function missing(lacks: string, packages: string): QemuProblem {
+function missingPackageProblem(lacks: string, packages: string): QemuProblem {
   return { lacks, wayOut: `set services.n3x.qemu.enable, or install ${packages} and restart n3xd` };
 }
 
@@ -67,10 +70,10 @@ export function qemuProblem(
   boot: Boot,
   identity: BootIdentity | undefined,
 ): QemuProblem | undefined {
-  if (qemu === undefined) return missing('QEMU on x86_64', 'QEMU and socat');
+  if (qemu === undefined) return missingPackageProblem('QEMU on x86_64', 'QEMU and socat');
   if (!qemu.firmwares.includes(boot.firmware))
-    return missing(boot.firmware === 'secure' ? 'firmware for Secure Boot' : 'UEFI firmware', 'OVMF');
-  if (boot.tpm && !qemu.tpm) return missing('swtpm', 'swtpm');
+    return missingPackageProblem(boot.firmware === 'secure' ? 'firmware for Secure Boot' : 'UEFI firmware', 'OVMF');
+  if (boot.tpm && !qemu.tpm) return missingPackageProblem('swtpm', 'swtpm');
   const type = pinnedMachine(boot, identity);
   if (type === undefined || hasMachine(qemu, type)) return undefined;
   const wayOut = `give the VM --machine pc-${chipsetOf(type)}-${qemu.newest}, or install another QEMU`;

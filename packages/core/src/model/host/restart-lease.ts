@@ -21,9 +21,12 @@ export function restartLimits(
   stopSeconds?: number,
 ): Pick<Restarting, 'holdMs' | 'waitMs'> | undefined {
   const { ttlMs, clockError } = leaseTimingOf(settings);
-  const usual = restartLeaseSeconds(settings);
+  const configuredSeconds = restartLeaseSeconds(settings);
+  // The time for the guests is stretched by the clock error, because the host's own limit is shortened by it.
   const seconds =
-    stopSeconds === undefined ? usual : Math.max(usual, ttlMs / 1000) + Math.ceil(stopSeconds / (1 - clockError));
+    stopSeconds === undefined
+      ? configuredSeconds
+      : Math.max(configuredSeconds, ttlMs / 1000) + Math.ceil(stopSeconds / (1 - clockError));
   if (seconds === 0) return undefined;
   const timing = { ...leaseTimingOf(settings), ttlMs: seconds * 1000 };
   return { holdMs: holderLimitMs(timing), waitMs: leaderLimitMs(timing) };

@@ -1,4 +1,7 @@
-/** The record of a host that restarts n3xd under a restart lease, and its setting; see `restart-lease.ts`. */
+/**
+ * The record of a host that restarts n3xd under a restart lease, and the setting for that lease. It is longer than a
+ * normal one, so that fenced VMs keep running meanwhile; see `restart-lease.ts`.
+ */
 import { z } from 'zod';
 
 /** Default lifetime of a restart lease in seconds. */
@@ -31,9 +34,15 @@ export const restartingSchema = z.strictObject({
   cause: restartCauseSchema.optional(),
   /** Wall clock, for display only. */
   sinceMs: z.number(),
-  /** How long in ms fenced VMs may keep running, on the host's clock from before it asked. */
+  /**
+   * How long in ms fenced VMs may keep running. The host counts this on its own clock, from before it asked for the
+   * lease.
+   */
   holdMs: z.int(),
-  /** How long in ms fenced VMs must not start elsewhere, on a leader's clock from after it learned of the promise. */
+  /**
+   * How long in ms fenced VMs must not start elsewhere. A leader counts this on its own clock, from after it learned of
+   * the promise.
+   */
   waitMs: z.int(),
 });
 /** A host's restart. */

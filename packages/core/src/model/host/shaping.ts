@@ -36,7 +36,7 @@ export const linkParamsSchema = z
 
 /** A profile as users see it. */
 export const linkProfileSchema = z.strictObject({ name: nameSchema, links: linkParamsSchema });
-/** A profile that a user has created. */
+/** A profile that a user has created. Hosts recognise its traffic queues by the `number`. */
 export const ownProfileSchema = linkProfileSchema.extend({ number: z.int().min(0).lt(PROFILE_NUMBERS) });
 
 /** For how many seconds a host may be shaped. */
@@ -48,11 +48,14 @@ export const SHAPE_FAILURE_MAX = 256;
 export const hostShapeSchema = z.strictObject({
   profile: nameSchema,
   seconds: shapeSecondsSchema,
-  /** Index of the order. */
+  /** The log index of the order. */
   index: z.int().min(1),
   /** Wall clock of the order. For display only. */
   sinceMs: z.number(),
-  /** A host that is cut off by its own shaping cannot confirm it, and stays at `asked`. */
+  /**
+   * How far the host is: `asked` until it confirms the order, then `active`, and `ending` after a request to end early.
+   * A host that is cut off by its own shaping cannot confirm it, and stays at `asked`.
+   */
   step: z.enum(['asked', 'active', 'ending', 'failed']),
   failure: z.string().max(SHAPE_FAILURE_MAX).optional(),
 });

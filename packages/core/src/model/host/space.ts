@@ -33,15 +33,15 @@ export const shortageSchema = z.strictObject({
 export type Shortage = z.infer<typeof shortageSchema>;
 
 /** The size of a file system in bytes or inodes, and what users other than root can still take. */
-export interface Supply {
+export interface Availability {
   readonly size: number;
   readonly free: number;
 }
 
 /** A measured file system. One without a fixed number of inodes, such as btrfs or FAT, has 0 of them. */
 export interface FileSystemSpace extends Pick<Shortage, 'places' | 'path'> {
-  readonly bytes: Supply;
-  readonly inodes: Supply;
+  readonly bytes: Availability;
+  readonly inodes: Availability;
 }
 
 /**
@@ -68,29 +68,34 @@ function isBootPartition({ places }: Pick<Shortage, 'places'>): boolean {
 export function shortagesOf(space: FileSystemSpace, before: readonly Shortage[] = []): Shortage[] {
   const { places, path } = space;
   return RESOURCES.flatMap((resource) => {
-    const was = before.find((one) => one.resource === resource && one.places.some((place) => places.includes(place)));
+    const previous = before.find(
+      (one) => one.resource === resource && one.places.some((place) => places.includes(place)),
+    );
     const { low, exhausted } = limitsOf(space, resource);
     const isBelow = (limit: number, wasBelow = false) =>
       space[resource].free < limit * (wasBelow ? RECOVERY_FACTOR : 1);
-    const isExhausted = isBelow(exhausted, was?.isExhausted);
-    return isExhausted || isBelow(low, was !== undefined) ? [{ places, path, resource, isExhausted }] : [];
+    const isExhausted = isBelow(exhausted, previous?.isExhausted);
+    return isExhausted || isBelow(low, previous !== undefined) ? [{ places, path, resource, isExhausted }] : [];
   });
 }
 
 /**
- * Frees space in the Nix store. Without the option, every generation would stay. With it, the previous system still
- * stays.
+ * Frees space in the Nix store. Without `--delete-older-than`, every NixOS generation would stay. With it, the previous
+ * system still stays.
  */
 export const COLLECT_GARBAGE = 'nix-collect-garbage --delete-older-than 7d';
-const PROFILE = '/nix/var/nix/profiles/system';
-/** Only the boot loader's installer removes the kernels of deleted generations. */
-const FREE_BOOT = `nix-env -p ${PROFILE} --delete-generations +3 && ${PROFILE}/bin/switch-to-configuration boot`;
+const SYSTEM_PROFILE = '/nix/var/nix/profiles/system';
+/**
+ * Frees space in /boot. It keeps three generations and reinstalls the boot loader, because only that removes the
+ * kernels of deleted generations.
+ */
+const FREE_BOOT_COMMAND = `nix-env -p ${SYSTEM_PROFILE} --delete-generations +3 && ${SYSTEM_PROFILE}/bin/switch-to-configuration boot`;
 
 /** The shell command that frees a file system, or else shows what fills it. */
 export function shortageRemedy(shortage: Pick<Shortage, 'places' | 'path' | 'resource'>): string {
   const { places, path, resource } = shortage;
   if (places.includes('store')) return COLLECT_GARBAGE;
-  if (isBootPartition(shortage)) return FREE_BOOT;
+  if (isBootPartition(shortage)) return FREE_BOOT_COMMAND;
   const quoted = `'${path.replaceAll("'", "'\\''")}'`;
   return `du -xh${resource === 'inodes' ? ' --inodes' : ''} -d 2 "$(stat -c %m ${quoted})" | sort -h | tail`;
 }

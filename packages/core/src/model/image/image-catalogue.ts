@@ -15,7 +15,7 @@ function entry(name: string, folder: string, file: string, sums: string): Catalo
   return { name, system: 'x86_64-linux', url: `${folder}/${file}`, sumsUrl: `${folder}/${sums}` };
 }
 
-/** Not `genericcloud`: its kernel has no driver for SATA, and so sees no CD-ROM. */
+/** Uses Debian's variant `generic`. The kernel of `genericcloud` has no driver for SATA, and so sees no CD-ROM. */
 function debian(version: string, codename: string): CatalogueEntry {
   const folder = `https://cloud.debian.org/images/cloud/${codename}/latest`;
   return entry(`debian/${version}`, folder, `debian-${version}-generic-amd64.qcow2`, 'SHA512SUMS');

@@ -1,6 +1,9 @@
 /** Names, sizes and URLs of images. n3xctl reads this without loading a schema. */
 
-/** The protocol of an upload: pieces, each after its length in 4 bytes (big endian). The length 0 ends the file. */
+/**
+ * The name of the protocol that an HTTP connection is upgraded to for an upload. The file is sent in pieces, each after
+ * its length in 4 bytes (big endian). The length 0 ends the file.
+ */
 export const UPLOAD_UPGRADE = 'n3x-image';
 
 /** Whether a spec names an entry of the catalogue, and not an image of its project. */
@@ -14,8 +17,8 @@ export function localImageName(ref: string): string {
 }
 
 /**
- * The size of an image in a pool, and of the smallest volume that can be its clone. It is a multiple of LVM's usual extent,
- * so that it is the same in every pool.
+ * The size of an image in a pool, and of the smallest volume that can be its clone. It is rounded up to 4 MiB, LVM's
+ * usual extent, so that it is the same in every pool.
  */
 export function storedMib(bytes: number): number {
   return 4 * Math.ceil(bytes / (4 * 1_048_576));

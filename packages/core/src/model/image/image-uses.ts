@@ -13,16 +13,18 @@ export interface ImageUse {
 const NONE: readonly ImageUse[] = [];
 
 /**
- * Returns the images that a spec uses for its CD-ROMs and volumes. `counts` filters the volumes, by default to those
+ * Returns the images that a spec uses for its CD-ROMs and volumes. `includesVolume` filters the volumes, by default to those
  * that do not reuse an existing volume.
  */
 export function specImages(
   { source }: VmSpec,
-  counts: (volume: Volume) => boolean = ({ from }) => from === undefined,
+  includesVolume: (volume: Volume) => boolean = ({ from }) => from === undefined,
 ): readonly ImageUse[] {
   if (source.kind !== 'inline' || source.boot === undefined) return NONE;
   return [
-    ...source.volumes.flatMap((volume) => (volume.image && counts(volume) ? { ref: volume.image, volume } : [])),
+    ...source.volumes.flatMap((volume) =>
+      volume.image && includesVolume(volume) ? { ref: volume.image, volume } : [],
+    ),
     ...source.boot.cdroms.flatMap((ref) => (ref === null ? [] : { ref })),
   ];
 }
@@ -38,10 +40,12 @@ export function awaitsImages(vm: Vm): boolean {
 }
 
 /** The images that a VM or set needs, now or later. A disposable VM gets new volumes on each host. */
-export function neededImages(user: Vm | VmSet): readonly ImageUse[] {
-  if (user.deleting) return NONE;
-  if (user.kind === 'vm') return user.spec.disposable === true ? specImages(user.spec, () => true) : startImages(user);
-  const revisions = user.revisions.filter(({ number }) => number === user.current || number === user.good);
+export function neededImages(owner: Vm | VmSet): readonly ImageUse[] {
+  if (owner.deleting) return NONE;
+  if (owner.kind === 'vm')
+    return owner.spec.disposable === true ? specImages(owner.spec, () => true) : startImages(owner);
+  // A set needs the images of its current template, and of the last good one, which it may roll back to.
+  const revisions = owner.revisions.filter(({ number }) => number === owner.current || number === owner.good);
   return revisions.flatMap(({ template }) => specImages(template));
 }
 

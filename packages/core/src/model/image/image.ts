@@ -40,7 +40,10 @@ export const imageUrlSchema = z
 /** Where an image comes from. `sha256` is the expected digest of that file. */
 export const imageSourceSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('url'), url: imageUrlSchema, sha256: sha256Schema.optional() }),
-  /** The host that downloads it looks the entry up, so builds with different catalogues have the same state. */
+  /**
+   * An entry of n3x's catalogue, such as `debian/13`. The state has only its name, and the host that downloads it looks
+   * up the URL. So hosts whose builds have different catalogues still have the same state.
+   */
   z.strictObject({ type: z.literal('catalogue'), entry: imageRefSchema.refine(isCatalogueRef) }),
   z.strictObject({ type: z.literal('upload'), sha256: sha256Schema.optional() }),
   /** One disk of an image-based VM in the image's project. */
@@ -74,7 +77,7 @@ export const imageRequestSchema = z.strictObject({
   format: z.literal('raw').optional(),
   /** The architecture of the system in it. Default: what n3x can tell. */
   system: nixSystemSchema.optional(),
-  /** `false`: other hosts get it only when a VM needs it there. */
+  /** By default, a few hosts keep spare copies. With `false`, other hosts get it only when a VM needs it there. */
   spares: z.literal(false).optional(),
 });
 /** A user's request for a new image. */
@@ -117,7 +120,7 @@ const copySchema = z.strictObject({
   pool: nameSchema,
   /** Raft index at which the host was chosen. Its reports name this index. */
   since: z.int().min(1),
-  /** Set while the host has the whole image. It is a holder then. */
+  /** Set while the host has the complete image, and so counts as one of its holders. */
   isWhole: z.literal(true).optional(),
   progress: imageProgressSchema.optional(),
   /** Why its attempts fail. It tries again. */
@@ -126,7 +129,7 @@ const copySchema = z.strictObject({
 /** A host that has an image, or must get it. */
 export type ImageCopy = z.infer<typeof copySchema>;
 
-/** The settings of a machine on which the system of its disk may depend. */
+/** The settings of a virtual machine that the system installed on its disk may depend on. */
 export const imageMachineSchema = z.strictObject({
   firmware: bootSchema.shape.firmware.unwrap(),
   tpm: z.boolean(),
@@ -135,7 +138,7 @@ export const imageMachineSchema = z.strictObject({
   diskBus: bootSchema.shape.diskBus.unwrap(),
   nic: bootSchema.shape.nic.unwrap(),
 });
-/** The settings of a machine on which the system of its disk may depend. */
+/** The settings of a virtual machine that the system installed on its disk may depend on. */
 export type ImageMachine = z.infer<typeof imageMachineSchema>;
 
 /** An image. It is pending until it has `content` or `failure`. From then on, its URL has no credentials. */
@@ -152,7 +155,7 @@ export const imageSchema = z.strictObject({
   tried: z.array(z.int().min(1)).max(DOWNLOADERS_MAX).optional(),
   /** While an image from a VM is pending: the snapshot that it keeps, and its volume there. */
   origin: z.strictObject({ snapshot: snapshotIdSchema, uid: volumeUidSchema }).optional(),
-  /** Once an image from a VM is made: the moment of its data. */
+  /** Once an image from a VM is made: what the host saw when it took the snapshot of that data. */
   moment: momentSchema.optional(),
   /** For an image from the first disk of a VM: the machine that it ran on. */
   machine: imageMachineSchema.optional(),

@@ -5,8 +5,8 @@
  */
 
 /**
- * Largest relative error of the rate of any clock that counts a session. A tenth is far more than a working clock is
- * off, and costs no more than a fifth of a session.
+ * Largest relative error of the rate of any clock that counts a session. A working clock is off by far less than a
+ * tenth. The gap between the holder's and the leader's limit is then a fifth of a session.
  */
 export const LOCK_CLOCK_ERROR = 0.1;
 
@@ -17,8 +17,8 @@ export const LOCK_TTL_MS_RANGE: readonly [number, number] = [1_000, 7 * 86_400_0
 
 /**
  * Time in ms after which the holder must have stopped whatever the lock protects, on its own monotonic clock. It counts
- * from the moment the holder *sent* the last request that was answered with `held`, or first sent it if it sent it
- * several times.
+ * from the moment the holder *sent* the last request that was answered with `held`. If it sent that request several
+ * times, the first time counts.
  */
 export function holderLimitMs(ttlMs: number): number {
   return ttlMs * (1 - LOCK_CLOCK_ERROR);

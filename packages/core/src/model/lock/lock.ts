@@ -1,6 +1,7 @@
 /**
- * A lock or semaphore: a name with slots, their holders and a queue. It exists from its first claim until its last one
- * ends, so unused locks do not exist.
+ * A lock or semaphore: a name with slots, their holders and a queue. A "claim" is one client's request for a slot,
+ * whether it waits or holds one. A lock exists from its first claim until its last one ends, so unused locks do not
+ * exist.
  *
  * Each holder has a fencing token: the Raft index at which it got its slot. The tokens of a lock name only ever grow,
  * even if the lock vanishes and comes back, so whatever the lock protects can refuse older ones.

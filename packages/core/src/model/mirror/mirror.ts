@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 
-/** The program that keeps a mirror. */
+/** The program that keeps a mirror. `rbd` is Ceph's block device. */
 export const mirrorEngineSchema = z.enum(['drbd', 'rbd']);
 /** The program that keeps a mirror. */
 export type MirrorEngine = z.infer<typeof mirrorEngineSchema>;
@@ -51,8 +51,8 @@ export const mirrorMemberSchema = z.strictObject({
   /** DRBD: where it listens. */
   address: mirrorAddressSchema.optional(),
   /**
-   * The last epoch for which the host opened the mirror, or 0. An image that is stamped with an older epoch comes from
-   * an old disk.
+   * The last epoch for which the host opened the mirror, or 0. The host stores that epoch with its image too, so an
+   * image with an older one comes from an old disk.
    */
   epoch: z.int().min(0),
   /** What does not work on this host. */
@@ -112,26 +112,35 @@ export const mirrorSchema = z.strictObject({
    * must name this index.
    */
   revision: z.int().min(1),
-  /** The last request by DRBD to continue without the peer that the cluster has granted. */
+  /**
+   * When DRBD loses its peer, it asks the cluster for permission to continue alone. This identifies the last such
+   * request that was granted.
+   */
   granted: z.string().max(64).optional(),
   /** Set while the mirror's initial content is being written, from the first write until the content is complete. */
   isBegun: z.literal(true).optional(),
-  /** The opening that may write. A VM starts only after this is recorded. */
+  /** The opening that is allowed to write. A VM starts only after this is recorded. */
   opened: openingSchema.optional(),
-  /** The opening of the last receiver of a live migration. It is valid only while that move is in its step `stream`. */
+  /**
+   * The opening of the host that last received the VM in a live migration. It is valid only while that migration is
+   * copying (its step `stream`).
+   */
   incoming: openingSchema.optional(),
   /** Ceph: the client of the host that has handed the VM over. Each later opening shuts that client out. */
   formerClient: cephClientSchema.optional(),
   /** DRBD: when the last complete comparison ended. */
   comparedAtMs: z.number().optional(),
   comparison: comparisonSchema.optional(),
-  /** It stays set until a complete comparison finds no difference. */
+  /** The last difference that was found. It stays set until a complete comparison finds none. */
   difference: differenceSchema.optional(),
   modifiedIndex: z.int(),
 });
 export type Mirror = z.infer<typeof mirrorSchema>;
 
-/** MiB of the file below a DRBD device. The metadata has a bit for every 4 KiB, and less than 1 MiB of other things. */
+/**
+ * MiB of the file below a DRBD device: the volume, plus DRBD's metadata. That has one bit for every 4 KiB (1 MiB for
+ * every 32,768 MiB), and less than 1 MiB of other things.
+ */
 export function drbdImageMib(sizeMib: number): number {
   return sizeMib + Math.ceil(sizeMib / 32_768) + 1;
 }
@@ -157,6 +166,7 @@ export function poolEngine(host: MirrorHost | undefined, pool: string): MirrorEn
   return host?.settings.pools?.find(({ name }) => name === pool)?.mirror;
 }
 
+/** A volume that may have a mirror. `origin` is set while it is still being filled with its first data. */
 type MaybeMirrored = { readonly mirror?: VolumeMirror | undefined; readonly pool: string; origin?: unknown };
 
 /**
@@ -166,10 +176,13 @@ type MaybeMirrored = { readonly mirror?: VolumeMirror | undefined; readonly pool
  * - `peer`: the host is not the DRBD peer.
  * - `behind`: the host is the peer, but is out of sync.
  */
-export type MirrorGap = 'filling' | 'pool' | 'peer' | 'behind';
+export type TakeOverObstacle = 'filling' | 'pool' | 'peer' | 'behind';
 
 /** Why a host cannot take a mirrored volume over. Undefined if it can, or if the volume has no mirror. */
-export function mirrorGap({ mirror, pool, origin }: MaybeMirrored, host: MirrorHost): MirrorGap | undefined {
+export function takeOverObstacle(
+  { mirror, pool, origin }: MaybeMirrored,
+  host: MirrorHost,
+): TakeOverObstacle | undefined {
   if (mirror === undefined) return undefined;
   if (origin !== undefined) return 'filling';
   if (poolEngine(host, pool) !== mirror.engine) return 'pool';
@@ -180,5 +193,5 @@ export function mirrorGap({ mirror, pool, origin }: MaybeMirrored, host: MirrorH
 
 /** Whether a host can take over a mirrored volume from another host, with all its acknowledged writes. */
 export function canTakeOver(volume: MaybeMirrored, host: MirrorHost): boolean {
-  return volume.mirror !== undefined && mirrorGap(volume, host) === undefined;
+  return volume.mirror !== undefined && takeOverObstacle(volume, host) === undefined;
 }

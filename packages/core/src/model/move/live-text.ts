@@ -9,6 +9,6 @@ export function liveText({ live, step, whyCold }: Pick<Move, 'live' | 'step' | '
   if (live.progress === undefined) return step === 'prepare' ? 'live, its new host gets ready' : 'live, begins to copy';
   const { part, doneMib, totalMib } = live.progress;
   // The total is 0 at first, while QEMU looks for the data in a disk.
-  const share = totalMib === 0 ? '' : `: ${roughSizeMib(doneMib)} of ${roughSizeMib(totalMib)}`;
-  return `live, copies its ${part}${share}${live.mibPerSecond ? `, at most ${roughSizeMib(live.mibPerSecond)}/s` : ''}`;
+  const amounts = totalMib === 0 ? '' : `: ${roughSizeMib(doneMib)} of ${roughSizeMib(totalMib)}`;
+  return `live, copies its ${part}${amounts}${live.mibPerSecond ? `, at most ${roughSizeMib(live.mibPerSecond)}/s` : ''}`;
 }

@@ -15,30 +15,30 @@ export const START_ARGUMENTS_SCRIPT = `if [ -e ${START_ARGUMENTS} ]; then read -
 export const EMULATED = 'emulated';
 
 /** The name of a CPU model or feature. It is restricted, because it may become an argument of QEMU on another host. */
-const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
+const cpuNameSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
 /** A set of such names, packed into one string; see `cpu-names.ts`. */
 const packedSchema = z
   .string()
   .max(PACKED_MAX)
   .regex(/^[0-9a-f]{1,128}(?: [A-Za-z0-9][\w.-]{0,47})*$/);
-const namesSchema = since(7, 'omit', packedSchema.optional());
+const cpuNameSetSchema = since(7, 'omit', packedSchema.optional());
 
 /** The processor of a host. */
 export const processorSchema = z.strictObject({
   /** Vendor, family, model and stepping, as in `GenuineIntel-6-190-0`, or {@link EMULATED}. */
-  id: wordSchema,
+  id: cpuNameSchema,
   /** The CPU models that it can share with other hosts, the best first. Empty on a host without QEMU. */
-  models: z.array(wordSchema).max(32),
-  /** Its features that such a model may lack, mostly those against speculative attacks. */
-  flags: z.array(wordSchema).max(32).optional(),
+  models: z.array(cpuNameSchema).max(32),
+  /** Its features that those shared models may lack, mostly the ones against speculative attacks. */
+  flags: z.array(cpuNameSchema).max(32).optional(),
   /** All features that its QEMU can give a guest. Absent on a host without QEMU. */
-  features: namesSchema,
+  features: cpuNameSetSchema,
   /** All CPU models whose features this processor has in full. */
-  allModels: namesSchema,
-  /** Its Hyper-V enlightenments. Absent without KVM. */
-  hyperV: namesSchema,
+  allModels: cpuNameSetSchema,
+  /** Its Hyper-V enlightenments: features that speed up Windows guests. Absent without KVM. */
+  hyperV: cpuNameSetSchema,
   /** The few features that the host can detect without QEMU. */
-  kernelFlags: namesSchema,
+  kernelFlags: cpuNameSetSchema,
 });
 /** The processor of a host. */
 export type Processor = z.infer<typeof processorSchema>;
@@ -49,19 +49,22 @@ export type Processor = z.infer<typeof processorSchema>;
  */
 export const bootStateSchema = z.strictObject({
   /** The id of its first host's processor. */
-  processor: wordSchema,
+  processor: cpuNameSchema,
   /** The guest's CPU model. If absent, the guest sees that host's processor directly. */
-  cpu: wordSchema.optional(),
-  /** The features beyond that model. */
+  cpu: cpuNameSchema.optional(),
+  /** The CPU features that the guest has beyond its model. */
   flags: processorSchema.shape.flags,
-  /** In place of `flags`, if its host knows all its features. Without a model, these are all that the guest has. */
-  features: namesSchema,
-  /** In place of `features` on a host without QEMU. */
-  kernelFlags: namesSchema,
-  /** Its enlightenments. Absent: its runner chooses them. */
-  hyperV: namesSchema,
+  /**
+   * Replaces `flags` if the first host knows all features of its processor. Without a model, these are all that the
+   * guest has.
+   */
+  features: cpuNameSetSchema,
+  /** Replaces `features` if the first host has no QEMU. */
+  kernelFlags: cpuNameSetSchema,
+  /** The guest's Hyper-V enlightenments. Absent: its runner chooses them. */
+  hyperV: cpuNameSetSchema,
   /** Features that are turned off by name. */
-  without: namesSchema,
+  without: cpuNameSetSchema,
   /** Set if it has a vsock device. */
   vsock: since(7, 'omit', z.literal(true).optional()),
   /** Its memory, where that differs from the runner's. */
@@ -77,7 +80,8 @@ export const moveModeSchema = z.enum(['live', 'cold']);
  * A user's options for a move. `way` forces a live or an offline migration. Without it, the move is live where
  * possible.
  */
-export const MOVE_WISHES = {
+export const MOVE_OPTIONS = {
+  /** Before command format 6, every move is offline. So `live` is refused then, and `cold` is just left out. */
   way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
   /** Limits the bandwidth of a live migration. */
   mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
@@ -94,9 +98,9 @@ export type LiveProgress = z.infer<typeof liveProgressSchema>;
 
 /** The part of a move that makes it live. */
 export const liveMigrationSchema = z.strictObject({
-  /** Set when it must not become a cold move. */
+  /** Set if the move must stay live, and may not fall back to an offline migration. */
   only: z.literal(true).optional(),
-  mibPerSecond: MOVE_WISHES.mibPerSecond,
+  mibPerSecond: MOVE_OPTIONS.mibPerSecond,
   progress: liveProgressSchema.optional(),
 });
 
@@ -106,7 +110,10 @@ export const liveMigrationSchema = z.strictObject({
  */
 export const arrivalSchema = z.strictObject({
   epoch: z.int().min(1),
-  /** `paused`: its new host has not reported yet. `lost`: its process has ended there, so it boots again. */
+  /**
+   * The guest on its new host. `paused`: that host has not reported yet. `resumed`: it runs. `lost`: its process has
+   * ended there, so it boots again.
+   */
   state: z.enum(['paused', 'resumed', 'lost']),
   /** How long the guest was paused. Absent if n3xd restarted meanwhile. */
   pauseMs: z.int().min(0).optional(),

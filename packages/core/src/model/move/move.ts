@@ -7,7 +7,10 @@ import { weighingSchema } from '../placement/weighing.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { liveMigrationSchema } from './live.ts';
 
-/** Why a VM moves, except when it is preempted: its host is drained or evacuated, or a user or a plan moves it. */
+/**
+ * Why a VM moves, unless it is preempted or has outgrown its host: its host is drained or evacuated, a user moves it,
+ * or a plan to rebalance the cluster does.
+ */
 export const moveCauseSchema = z.enum(['drain', 'evacuate', 'migrate', 'rebalance']);
 /** Why a VM moves. */
 export type MoveCause = z.infer<typeof moveCauseSchema>;
@@ -86,7 +89,7 @@ export function moveOf({ moving }: MayMove): Move | undefined {
 }
 
 /** Returns the name of the VM that preempted this VM. */
-export function displacedBy({ moving }: MayMove): string | undefined {
+export function preemptedBy({ moving }: MayMove): string | undefined {
   return moving?.cause === 'preempted' ? moving.for : undefined;
 }
 
@@ -95,7 +98,7 @@ export function isLeaving({ moving }: MayMove): boolean {
   return moving !== undefined && (!('step' in moving) || moving.step === 'leave' || moving.step === 'copy');
 }
 
-/** Returns a VM's move while it is in the step `stream` of a live migration. */
+/** Returns a VM's move while a live migration is copying it (the step `stream`). */
 export function streamOf(vm: MayMove): Move | undefined {
   const move = moveOf(vm);
   return move?.step === 'stream' ? move : undefined;

@@ -20,6 +20,7 @@ const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 export const builtImageSchema = z.object({
   path: systemPathSchema,
   system: nixSystemSchema,
+  /** The store path of the NixOS system that it boots. */
   toplevel: systemPathSchema,
   /** The kernel's command line. */
   params: z.string().regex(/^[ -~]{0,2048}$/),
@@ -54,13 +55,14 @@ export const bootImageSchema = z.strictObject({
   flake: flakeRefSchema,
   /** Candidate NixOS configurations. The first one that the flake has is built. */
   configurations: z.array(z.string().max(63)).min(1).max(2),
-  /** For a netboot host: the system that it must boot. */
+  /** For a host that always boots from the network: the store path of the NixOS system that it must boot. */
   toplevel: systemPathSchema.optional(),
   /**
-   * For an installer: the flake as the user named it, and the period in which unknown machines get the installer. The
-   * period begins after the first build.
+   * For an installer: the flake as the user named it, and the period in which unknown machines get the installer. That
+   * period lasts `forMs`, and begins after the first build, which sets `untilMs`.
    */
   discovery: z.strictObject({ flake: flakeRefSchema, forMs: z.int(), untilMs: z.number().optional() }).optional(),
+  /** The reports of the boot servers. */
   holders: z.array(imageHolderSchema),
 });
 /** An image that all boot servers build. */

@@ -1,6 +1,7 @@
 /**
- * An install of a network-booted machine. It permits one installer, identified by its key, to partition the disks of
- * its machine and to join the cluster under one name.
+ * The record of an install: the installation of NixOS on a machine that has booted an installer from the network. It
+ * permits that one installer, identified by its key, to partition the disks of its machine and to join the cluster
+ * under one name.
  */
 
 import { z } from 'zod';
@@ -16,33 +17,37 @@ export const INSTALLS_MAX = 256;
 export const INSTALLER_SILENCE_MS = 60_000;
 
 const diskName = z.string().regex(/^[a-z][\w-]{0,23}$/i, 'a disk of a layout has a name like "main"');
-const names = z.array(z.string().max(96)).max(64);
+const nameListSchema = z.array(z.string().max(96)).max(64);
 const path = z
   .string()
   .max(256)
   .regex(/^(?:\/(?!\.\.?(?:\/|$))[\w.@+-]+)+$/, 'write an absolute path, like /etc/ssh/ssh_host_ed25519_key');
-const atMost = (most: number) => (record: object) => Object.keys(record).length <= most;
+const hasAtMostKeys = (maxKeys: number) => (record: object) => Object.keys(record).length <= maxKeys;
 
 /** What an install must know of a configuration: `system.build.n3xLayout`, from `nix/provision/class.nix`. */
 export const diskLayoutSchema = z.object({
   system: nixSystemSchema,
   /** The kinds of firmware that can start it. */
   firmware: z.array(z.enum(['bios', 'uefi', 'other'])).max(3),
+  /** Whether the host always boots from the network. */
   netboots: z.boolean(),
   dataDir: path,
   /** The name that the configuration gives n3xd. */
   name: z.string().max(63).nullable(),
   /** The labels of the partitions, by disk. */
-  disks: z.record(diskName, names).refine(atMost(16), 'at most 16 disks'),
+  disks: z.record(diskName, nameListSchema).refine(hasAtMostKeys(16), 'at most 16 disks'),
   /** The pools on these disks, in the form in which a machine's disks report them, such as `zfs:POOL`. */
-  pools: names,
+  pools: nameListSchema,
   /** The mount points that lie on these disks. */
-  mounts: names,
+  mounts: nameListSchema,
 });
 /** What an install must know of a configuration. */
 export type DiskLayout = z.infer<typeof diskLayoutSchema>;
 
-/** The content of `system.build.n3xInstall`: the system, and disko's two scripts. */
+/**
+ * The content of `system.build.n3xInstall`: the store paths of the system, and of disko's two scripts, which partition
+ * (`wipe`) and mount the disks.
+ */
 export const builtInstallSchema = z.object({
   toplevel: systemPathSchema,
   wipe: systemPathSchema,
@@ -51,10 +56,10 @@ export const builtInstallSchema = z.object({
 /** What a boot server has built for an install. */
 export type BuiltInstall = z.infer<typeof builtInstallSchema>;
 
-/** What `host accept` decides. */
+/** The fields of an install that `n3xctl host accept` decides. */
 export const installFields = {
   name: nameSchema,
-  /** The key of the installer. It lasts one boot. */
+  /** The peer id of the installer's key. That key lasts for one boot. */
   peerId: z.string().min(1).max(128),
   /** The boot server that builds the system, and talks to the installer. */
   hostId: z.int().min(1),
@@ -63,10 +68,10 @@ export const installFields = {
   class: nameSchema.optional(),
   role: hostRoleSchema,
   layout: diskLayoutSchema,
-  /** Serial numbers, by disk of the layout. Without any, the layout is only mounted. */
-  wipe: z.record(diskName, z.string().min(1).max(96)).refine(atMost(16), 'at most 16 disks'),
+  /** The serial numbers of the disks to erase, by their name in the layout. Without any, the layout is only mounted. */
+  wipe: z.record(diskName, z.string().min(1).max(96)).refine(hasAtMostKeys(16), 'at most 16 disks'),
   /** Names of secrets, by their path on the new host. */
-  files: z.record(path, vmNameSchema).refine(atMost(8), 'at most 8 files'),
+  files: z.record(path, vmNameSchema).refine(hasAtMostKeys(8), 'at most 8 files'),
 };
 
 export const installSchema = z.strictObject({
@@ -74,15 +79,18 @@ export const installSchema = z.strictObject({
   ...installFields,
   macs: macsSchema,
   createdAtMs: z.number(),
-  /** Index of its `accept`. */
+  /** The log index of the `host accept` that created it. */
   createdIndex: z.int(),
   modifiedIndex: z.int(),
-  /** No disk is touched before `writing`. `installed`: the machine reboots, and joins. */
+  /**
+   * `building`: the boot server builds the system. No disk is touched before `writing`. `installed`: the machine
+   * reboots, and joins.
+   */
   step: z.enum(['building', 'ready', 'writing', 'installed', 'failed']),
   /** Why it has failed. */
   message: z.string().max(1200),
   built: builtInstallSchema.optional(),
-  /** Set since `writing`. */
+  /** Set from the step `writing` on: the disks may have changed. */
   hasWritten: z.literal(true).optional(),
 });
 export type Install = z.infer<typeof installSchema>;

@@ -15,22 +15,23 @@ export function ownedAddresses({
   allocation,
   formerAddresses = [],
 }: Pick<Vm, 'allocation' | 'formerAddresses'>): FormerAddress[] {
-  const present = (allocation.addresses ?? []).flatMap((given) =>
-    allocatedTexts([given]).map((address) => ({ network: given.network, address })),
+  const present = (allocation.addresses ?? []).flatMap((allocated) =>
+    allocatedTexts([allocated]).map((address) => ({ network: allocated.network, address })),
   );
   return [...present, ...formerAddresses];
 }
 
 /**
- * The same as {@link allocatedTexts}, plus the addresses that n3x has observed but not allocated. `interfaces`
- * restricts the result to some of the VM's interfaces.
+ * The same as {@link allocatedTexts}, plus the addresses that n3x has observed but not allocated: `leased` from an
+ * outside DHCP server, or merely `claimed` by the guest. `interfaces` restricts the result to some of the VM's
+ * interfaces.
  */
 export function addressTexts(
   { allocation, seenAddresses }: Pick<Vm, 'allocation' | 'seenAddresses'>,
   interfaces = allocation.addresses ?? [],
 ): string[] {
-  return interfaces.flatMap((given) => {
-    const { leased, claimed } = seenAddresses?.find(({ position }) => position === given.position) ?? {};
-    return [allocatedTexts([given]), leased ?? [], claimed === undefined ? [] : `${claimed} (claimed)`].flat();
+  return interfaces.flatMap((allocated) => {
+    const { leased, claimed } = seenAddresses?.find(({ position }) => position === allocated.position) ?? {};
+    return [allocatedTexts([allocated]), leased ?? [], claimed === undefined ? [] : `${claimed} (claimed)`].flat();
   });
 }

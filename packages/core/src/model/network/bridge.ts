@@ -15,6 +15,7 @@ export const bridgeNameSchema = z
 /** Why a host with these bridges cannot use `bridge`. Undefined if it can, or if its report cannot tell. */
 export function bridgeProblem(bridges: readonly string[] | undefined, bridge: string): LinkProblem | undefined {
   if (bridges === undefined || bridges.includes(bridge)) return undefined;
+  // The report cannot tell if it was cut off at its maximum, or if the bridge is one of n3x's own, which it leaves out.
   if (bridges.length >= BRIDGES_MAX || bridge.startsWith('n3-')) return undefined;
   return { why: `it has no bridge ${bridge}`, wayOut: `make the bridge ${bridge}` };
 }
@@ -40,7 +41,7 @@ export function vlansOf({ vlan, trunk = [] }: BridgeVlans): number[] {
 /** Maximum number of networks that a host reports as blocked. */
 export const BLOCKED_NETWORKS_MAX = 64;
 
-/** A network whose VLANs do not pass through a host's bridge. */
+/** A network whose VLANs do not pass through a host's bridge. `wayOut` tells the user how to fix that. */
 export const blockedNetworkSchema = z.strictObject({
   network: nameSchema,
   why: z.string().max(256),

@@ -15,12 +15,12 @@ function attachmentOf({ type, network, bridge, link }: PairedInterface): string 
   return network ?? `${type} ${bridge ?? link}`;
 }
 
-function isAlike(a: PairedInterface, b: PairedInterface): boolean {
+function hasSameAttachment(a: PairedInterface, b: PairedInterface): boolean {
   return attachmentOf(a) === attachmentOf(b);
 }
 
 function isUnchanged(a: PairedInterface, b: PairedInterface): boolean {
-  return isAlike(a, b) && (['type', 'mac', 'ipv4', 'ipv6'] as const).every((field) => a[field] === b[field]);
+  return hasSameAttachment(a, b) && (['type', 'mac', 'ipv4', 'ipv6'] as const).every((field) => a[field] === b[field]);
 }
 
 /**
@@ -29,13 +29,14 @@ function isUnchanged(a: PairedInterface, b: PairedInterface): boolean {
  */
 export function pairInterfaces(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
   const pairs: (number | undefined)[] = next.map(() => undefined);
-  for (const matches of [isUnchanged, isAlike]) {
+  // Four passes, from the strictest match to the loosest. A pair from an earlier pass stays.
+  for (const matches of [isUnchanged, hasSameAttachment]) {
     for (const mayShift of [false, true]) {
-      for (const [at, entry] of next.entries()) {
-        const fits = (one: PairedInterface, from: number) =>
-          (mayShift || from === at) && !pairs.includes(from) && matches(one, entry);
-        const from = pairs[at] ?? old.findIndex(fits);
-        if (from >= 0) pairs[at] = from;
+      for (const [newPosition, entry] of next.entries()) {
+        const isCandidate = (one: PairedInterface, from: number) =>
+          (mayShift || from === newPosition) && !pairs.includes(from) && matches(one, entry);
+        const from = pairs[newPosition] ?? old.findIndex(isCandidate);
+        if (from >= 0) pairs[newPosition] = from;
       }
     }
   }
@@ -44,5 +45,7 @@ export function pairInterfaces(old: readonly PairedInterface[], next: readonly P
 
 /** The pairs before command format 7, where an interface stays only at its position. */
 export function pairByPosition(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
-  return next.map((entry, at) => (old.some((one, from) => from === at && isAlike(one, entry)) ? at : undefined));
+  return next.map((entry, at) =>
+    old.some((one, from) => from === at && hasSameAttachment(one, entry)) ? at : undefined,
+  );
 }

@@ -5,11 +5,11 @@
 import { z } from 'zod';
 import { type Family, formatAddress, formatRange, formatSubnet, parseAddress, parseRange, parseSubnet } from './ip.ts';
 
-function familySchema(family: Family, what: string) {
+function familySchema(family: Family, familyName: string) {
   return z
     .string()
     .max(64)
-    .refine((text) => parseAddress(text)?.family === family, `not an ${what} address`)
+    .refine((text) => parseAddress(text)?.family === family, `not an ${familyName} address`)
     .overwrite((text) => {
       const parsed = parseAddress(text);
       return parsed === undefined ? text : formatAddress(parsed);

@@ -41,7 +41,7 @@ function parseIpv4(text: string): bigint | undefined {
 }
 
 /** The 16-bit groups on one side of `::`. The last part of an address may be written as an IPv4 address. */
-function groups(text: string, isEnd: boolean): number[] | undefined {
+function parseGroups(text: string, isEnd: boolean): number[] | undefined {
   if (text === '') return [];
   const found: number[] = [];
   const parts = text.split(':');
@@ -60,10 +60,11 @@ function groups(text: string, isEnd: boolean): number[] | undefined {
 function parseIpv6(text: string): bigint | undefined {
   const sides = text.split('::');
   if (sides.length > 2) return undefined;
-  const head = groups(sides[0] ?? '', sides.length === 1);
-  const tail = sides.length === 2 ? groups(sides[1] ?? '', true) : [];
+  const head = parseGroups(sides[0] ?? '', sides.length === 1);
+  const tail = sides.length === 2 ? parseGroups(sides[1] ?? '', true) : [];
   if (head === undefined || tail === undefined) return undefined;
   const missing = 8 - head.length - tail.length;
+  // `::` replaces at least one group. Without it, all eight must be written.
   if (sides.length === 2 ? missing < 1 : missing !== 0) return undefined;
   const all = [...head, ...Array.from({ length: missing }, () => 0), ...tail];
   return all.reduce((value, group) => value * 65_536n + BigInt(group), 0n);
@@ -78,7 +79,7 @@ export function parseAddress(text: string): Address | undefined {
 
 function formatIpv6(value: bigint): string {
   const all = Array.from({ length: 8 }, (_, position) => Number((value >> BigInt(112 - 16 * position)) & 0xffffn));
-  // The longest run of at least two zero groups; the first of equally long ones.
+  // Finds the zeros to write as `::`: the longest run of at least two zero groups, or the first of equally long ones.
   let start = -1;
   let length = 1;
   for (let from = 0; from < 8; from++) {

@@ -7,7 +7,7 @@ export const OWN_MAC_PREFIX = '02:6e:';
  * Normalises a MAC to lower case with colons, as specs and the firewall write it. Other programs also use capitals and
  * dashes.
  */
-export function plainMac(mac: string): string {
+export function normaliseMac(mac: string): string {
   return mac.toLowerCase().replaceAll('-', ':');
 }
 

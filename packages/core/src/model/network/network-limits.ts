@@ -4,7 +4,7 @@
 export const VXLAN_MAX = 2 ** 24 - 1;
 /** Largest number of a VLAN. */
 export const VLAN_MAX = 4094;
-/** On a bridge, this VLAN stands for the frames without a tag, as on most switches. */
+/** On a bridge, this VLAN number means the frames without a tag, as on most switches. */
 export const UNTAGGED_VLAN = 1;
 /** Maximum number of tagged VLANs of a network that is a trunk. */
 export const TAGGED_VLANS_MAX = 64;

@@ -42,11 +42,11 @@ export const networkRuleSchema = z
     from: guestSelectorSchema,
     to: guestSelectorSchema,
     /**
-     * Used instead of `to`. Once a VM matches the `from` of any such rule, it reaches only the outside machines that
-     * these rules name.
+     * The machines outside that the rule allows connections to, instead of `to`. Once a VM matches the `from` of any
+     * such rule, it reaches only the outside machines that these rules name.
      */
     outside: since(6, 'refuse', outsideSchema.optional()),
-    /** Absent: everything. */
+    /** The ports that the rule allows. Absent: all traffic. */
     ports: z.array(rulePortsSchema).min(1).max(PORTS_MAX).optional(),
   })
   .refine(

@@ -1,10 +1,13 @@
 /**
- * A network: subnets that VMs get addresses from, and what their guests need to know. Each address belongs to one VM at
- * a time. When that VM is deleted, the address is held back for a while. Addresses that were released first are reused
- * first.
+ * Schemas of a network: subnets that VMs get addresses from, and what their guests need to know. Each address belongs
+ * to one VM at a time. When that VM is deleted, the address is held back for a while. Addresses that were released
+ * first are reused first.
  *
  * A network does not list its addresses. Addresses in use are stored with the VMs, and each released one is a record of
  * its own, so the cost of a request does not depend on their number.
+ *
+ * `since(n, 'refuse', ...)` marks a value that is refused until the cluster has command format `n`. A fourth argument
+ * limits that to the values that it matches.
  */
 
 import { z } from 'zod';
@@ -27,7 +30,10 @@ import {
 } from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
 
-/** The name of a link profile. Command formats before 6 know only the built-in profiles. */
+/**
+ * The name of a link profile: the latency, bandwidth and loss that traffic shaping imposes. Command formats before 6
+ * know only the built-in profiles.
+ */
 export const shapeNameSchema = since(6, 'refuse', nameSchema, (name) => !SHAPES.some((one) => one === name));
 
 /** Maximum number of networks of a cluster. */
@@ -84,7 +90,7 @@ function checkSubnet(family: Family, spec: NetworkSubnet, context: z.RefinementC
 }
 
 const vlanSchema = z.int().min(1).max(VLAN_MAX);
-const taggedSchema = z.array(vlanSchema).min(1).max(TAGGED_VLANS_MAX);
+const taggedVlansSchema = z.array(vlanSchema).min(1).max(TAGGED_VLANS_MAX);
 
 function hasBridge(link: unknown): boolean {
   return typeof link === 'object' && link !== null && 'bridge' in link && link.bridge !== undefined;
@@ -99,10 +105,12 @@ export const networkLinkSchema = z
     vlan: since(7, 'refuse', vlanSchema.optional(), (_, link) => hasBridge(link)),
     /** A bridge that the hosts already have. n3x only adds its own ports to it. */
     bridge: since(6, 'refuse', bridgeNameSchema.optional()),
-    /** With `bridge`, and its default: a DHCP server behind the bridge gives the guests their addresses. */
+    /**
+     * Only with `bridge`, where it is the default: a DHCP server behind the bridge gives the guests their addresses.
+     */
     dhcp: since(6, 'refuse', z.literal('external').optional()),
     /** With `bridge`: the VLANs that guests send and receive with tags. Such guests may be routers, so n3x does not filter them. */
-    trunk: since(7, 'refuse', taggedSchema.optional()),
+    trunk: since(7, 'refuse', taggedVlansSchema.optional()),
     /** With `trunk`, in place of `vlan`: guests are also on the untagged network of the bridge. */
     untagged: since(7, 'refuse', z.literal(true).optional()),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
@@ -122,12 +130,12 @@ export const networkLinkSchema = z
   )
   .superRefine(({ bridge, vlan, trunk, untagged }, context) => {
     const fail = (field: string, message: string) => context.addIssue({ code: 'custom', path: [field], message });
-    const isUntagged = `VLAN ${UNTAGGED_VLAN} stands for the untagged network of the bridge`;
-    if (bridge !== undefined && vlan === UNTAGGED_VLAN) fail('vlan', `${isUntagged}: leave the VLAN out`);
+    const untaggedText = `VLAN ${UNTAGGED_VLAN} stands for the untagged network of the bridge`;
+    if (bridge !== undefined && vlan === UNTAGGED_VLAN) fail('vlan', `${untaggedText}: leave the VLAN out`);
     if (trunk === undefined) {
       if (untagged) fail('untagged', 'only a trunk needs this: leave it out');
     } else if (bridge === undefined) fail('trunk', 'only a network on a bridge can be a trunk');
-    else if (trunk.includes(UNTAGGED_VLAN)) fail('trunk', `${isUntagged}: write untagged instead`);
+    else if (trunk.includes(UNTAGGED_VLAN)) fail('trunk', `${untaggedText}: write untagged instead`);
     else if (new Set(trunk).size < trunk.length) fail('trunk', 'a VLAN is named twice');
     else if (vlan !== undefined && trunk.includes(vlan)) fail('trunk', `VLAN ${vlan} cannot be tagged and untagged`);
     else if (vlan !== undefined && untagged) fail('trunk', `untagged frames belong to VLAN ${vlan}: leave one out`);
@@ -151,7 +159,7 @@ export const networkSpecSchema = z
     link: since(3, 'refuse', networkLinkSchema.optional()),
     /** Who may open connections to whom. Absent: everybody to everybody. Only with `link`. */
     rules: since(3, 'refuse', networkRulesSchema.optional()),
-    /** The rules are kept but not enforced. */
+    /** Set if the rules are kept but not enforced. */
     open: since(3, 'refuse', z.literal(true).optional()),
     /** The link profile with which the guests' traffic is shaped. Only with `link`. */
     shape: since(3, 'refuse', shapeNameSchema.optional()),
@@ -197,16 +205,21 @@ export const networkChangesSchema = z
     /** Null removes the rules: everything is allowed again. */
     rules: since(3, 'refuse', networkRulesSchema.nullable().optional()),
     addRule: since(3, 'refuse', networkRuleSchema.optional()),
-    /** Without this, a new rule is refused if one of its ends matches no VM on the network. */
+    /** Without this, a new rule is refused if its `from` or its `to` matches no VM on the network. */
     force: since(3, 'refuse', z.literal(true).optional()),
-    /** Removes one rule. The network stays closed even after its last rule is removed. */
+    /**
+     * Removes one rule. The network still blocks connections that no rule allows, even after its last rule is removed.
+     */
     removeRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** What happens to connections that no rule allows. */
     default: since(3, 'refuse', z.enum(['open', 'closed']).optional()),
-    /** Only on a bridge. Null: its untagged network, or on a trunk no VLAN without tags. */
+    /**
+     * Only on a bridge: the VLAN of the guests' untagged frames. Null puts them on the bridge's untagged network, or,
+     * on a trunk, leaves them only the tagged VLANs.
+     */
     vlan: since(7, 'refuse', vlanSchema.nullable().optional()),
     /** Only for a trunk: its tagged VLANs, and whether it also has the untagged network. */
-    trunk: since(7, 'refuse', taggedSchema.optional()),
+    trunk: since(7, 'refuse', taggedVlansSchema.optional()),
     untagged: since(7, 'refuse', z.boolean().optional()),
     /** Null ends the shaping. */
     shape: since(3, 'refuse', shapeNameSchema.nullable().optional()),
@@ -233,11 +246,14 @@ export const networkSchema = z.strictObject({
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
   spec: networkSpecSchema,
-  /** Every address up to this one has been given out or skipped before, by IP version. Absent at first. */
+  /**
+   * The allocator's position in each IP version: every address up to this one has been given out or skipped before.
+   * Absent at first.
+   */
   last: z.strictObject({ ipv4: addressSchema.optional(), ipv6: addressSchema.optional() }),
-  /** How many addresses were ever released. Numbers the released addresses. */
+  /** How many addresses were ever released. Each one gets the next number as its `sequence`. */
   released: z.int().min(0),
-  /** Released addresses up to this number are no longer held back. */
+  /** Released addresses with a `sequence` up to this number are no longer held back. */
   freed: z.int().min(0),
   /** The addresses of the hosts, if n3x connects its guests. No VM gets one. */
   hosts: z.array(hostAddressSchema).optional(),
@@ -255,7 +271,7 @@ export const releasedAddressSchema = z.strictObject({
   kind: z.literal('address'),
   network: nameSchema,
   address: addressSchema,
-  /** The address is held back while this is above the network's `freed`. */
+  /** Its number among the network's released addresses. It is held back while this is above the network's `freed`. */
   sequence: z.int().min(1),
   modifiedIndex: z.int(),
   /** The VM that had it, for display. */
@@ -265,7 +281,10 @@ export const releasedAddressSchema = z.strictObject({
 });
 export type ReleasedAddress = z.infer<typeof releasedAddressSchema>;
 
-/** The network's VXLAN; undefined without one. Its number is also part of the names of its links. */
+/**
+ * The number of the network's VXLAN; undefined without one. `auto` derives it from the index that created the network.
+ * The number is also part of the names of its links.
+ */
 export function vxlanOf({ spec, createdIndex }: Pick<Network, 'spec' | 'createdIndex'>): number | undefined {
   const { link } = spec;
   if (link === undefined) return undefined;

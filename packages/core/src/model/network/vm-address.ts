@@ -48,16 +48,17 @@ export const formerAddressSchema = z.strictObject({ network: nameSchema, address
 /** An address that an update has taken from a VM. */
 export type FormerAddress = z.infer<typeof formerAddressSchema>;
 
-/** Whether n3x connects the guests of this network. */
+/** Whether n3x connects the guests of this network: by a bridge, or by a VXLAN or VLAN, which alone have an `mtu`. */
 export function isConnected({ mtu, bridge }: AllocatedAddress): boolean {
   return mtu !== undefined || bridge !== undefined;
 }
 
 /** The address of one interface on a network with a bridge, as its host last saw it. */
 export const seenAddressSchema = z.strictObject({
+  /** Index of the interface. */
   position: z.int().min(0),
   network: nameSchema,
-  /** From the answer of a DHCP server to the interface's MAC. */
+  /** The address that a DHCP server has given to the interface's MAC. */
   leased: ipv4Schema.optional(),
   /** The address that the guest claims to use instead. For display only, because the guest could name any machine. */
   claimed: ipv4Schema.optional(),

@@ -26,9 +26,9 @@ export function fieldWord(path: string): string {
 
 /** `spec` with the values that `other` has in these fields. */
 export function withFieldsOf(other: VmSpec, fields: readonly string[], spec: VmSpec): VmSpec {
-  const base = fields.includes('source.kind') ? { ...spec, source: other.source } : spec;
-  const named = VM_FIELDS.filter(({ path }) => fields.includes(path.join('.')));
-  return named.reduce((all, field) => field.takenFrom(other, all), base);
+  const start = fields.includes('source.kind') ? { ...spec, source: other.source } : spec;
+  const selected = VM_FIELDS.filter(({ path }) => fields.includes(path.join('.')));
+  return selected.reduce((all, field) => field.takenFrom(other, all), start);
 }
 
 /**
@@ -37,9 +37,9 @@ export function withFieldsOf(other: VmSpec, fields: readonly string[], spec: VmS
  */
 function withPresentVolumes(wanted: VmSpec, { source }: VmSpec): VmSpec {
   if (wanted.source.kind !== 'inline' || source.kind !== 'inline') return wanted;
-  const asked = wanted.source.volumes;
+  const wantedVolumes = wanted.source.volumes;
   const volumes = source.volumes.map((present) => {
-    const found = asked.find(({ name }) => name === present.name);
+    const found = wantedVolumes.find(({ name }) => name === present.name);
     if (found === undefined) return present;
     const { mountPoint: _mountPoint, bus: _bus, keep: _keep, ...fixed } = present;
     const { mountPoint, bus, keep } = found;

@@ -31,8 +31,10 @@ export const CPU_PARTS_MAX = 32;
 /** The parts of a choice. */
 export interface CpuChoice {
   readonly model: string;
+  /** The flags to turn on and off, without their signs. */
   readonly on: readonly string[];
   readonly off: readonly string[];
+  /** The parts with a value, such as `kvm=off`. */
   readonly settings: readonly string[];
   /** Parts that are none of these. */
   readonly malformed: readonly string[];
@@ -53,7 +55,10 @@ export function parseCpu(text: string): CpuChoice {
   };
 }
 
-/** The features and enlightenments that a choice needs beyond the model of QEMU. */
+/**
+ * The features and enlightenments (Hyper-V interfaces for Windows guests) that a choice needs beyond those of its QEMU
+ * model.
+ */
 export function neededFlags({ model, on, off }: CpuChoice): string[] {
   const all = new Set([...(CPU_LEVELS.get(model) ?? []), ...on.flatMap(withPrerequisites)]);
   return [...all].filter((flag) => !off.includes(flag));

@@ -4,7 +4,7 @@ import type { BootState, Processor } from '../move/live.ts';
 import { bootOf, type VmSpec } from '../vm/vm.ts';
 import { CPU_FEATURES, namesIn } from './cpu-names.ts';
 
-const PARTS_OF_SVM = namesIn(`
+const SVM_SUB_FEATURES = namesIn(`
   avic decodeassists flushbyasid gmet lbrv npt nrip-save pause-filter pfthreshold svm-lock svme-addr-chk tsc-scale
   v-vmsave-vmload vgif vmcb-clean vnmi`);
 
@@ -14,12 +14,12 @@ const PARTS_OF_SVM = namesIn(`
  */
 export function parentFeature(feature: string): string {
   if (feature.startsWith('vmx-')) return 'vmx';
-  return PARTS_OF_SVM.includes(feature) ? 'svm' : feature;
+  return SVM_SUB_FEATURES.includes(feature) ? 'svm' : feature;
 }
 
 /**
- * Whether a feature can safely be named to a guest's QEMU. Nix gives a guest its own QEMU, which may be older than the
- * host's and lack newer names.
+ * Whether a feature can safely be named to a guest's QEMU. An image-based VM runs in the host's QEMU. Nix gives any
+ * other guest its own, which may be older and lack newer names.
  */
 export function isNameable(feature: string, { source }: VmSpec): boolean {
   return bootOf(source) !== undefined || CPU_FEATURES.names.includes(feature);
@@ -31,8 +31,9 @@ export function isNameable(feature: string, { source }: VmSpec): boolean {
  */
 export function surplusOf({ cpu, features, without }: BootState, here: Processor): string[] {
   if (cpu !== undefined || features === undefined) return [];
-  const own = CPU_FEATURES.unpack(features);
+  const guestFeatures = CPU_FEATURES.unpack(features);
   const off = CPU_FEATURES.unpack(without);
-  const surplus = [...CPU_FEATURES.unpack(here.features)].filter((flag) => !own.has(flag) && !off.has(flag));
-  return surplus.filter((flag) => parentFeature(flag) === flag || own.has(parentFeature(flag)));
+  const surplus = [...CPU_FEATURES.unpack(here.features)].filter((flag) => !guestFeatures.has(flag) && !off.has(flag));
+  // Leaves out the sub-features of a parent that the guest does not have.
+  return surplus.filter((flag) => parentFeature(flag) === flag || guestFeatures.has(parentFeature(flag)));
 }

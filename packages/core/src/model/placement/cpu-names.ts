@@ -28,14 +28,14 @@ class Dictionary {
 
   /** Packs a set of names. Equal sets give equal strings. */
   pack(names: Iterable<string>): PackedNames {
-    const rest = new Set(names);
-    const bits = this.names.map((name) => (rest.delete(name) ? 1 : 0));
-    return [BigInt(`0b${bits.join('')}`).toString(16), ...[...rest].sort()].join(' ');
+    const unlisted = new Set(names);
+    const bits = this.names.map((name) => (unlisted.delete(name) ? 1 : 0));
+    return [BigInt(`0b${bits.join('')}`).toString(16), ...[...unlisted].sort()].join(' ');
   }
 
   unpack(packed: PackedNames = '0'): ReadonlySet<string> {
-    const known = this.#unpacked.get(packed);
-    if (known !== undefined) return known;
+    const cached = this.#unpacked.get(packed);
+    if (cached !== undefined) return cached;
     const [number, ...newer] = packed.split(' ');
     const bits = BigInt(`0x${number}`).toString(2).padStart(this.names.length, '0');
     const names = new Set([...this.names.filter((_, at) => bits[at] === '1'), ...newer]);
@@ -97,7 +97,10 @@ export const CPU_MODELS = new Dictionary(`
   kvm64-v1 n270 n270-v1 pentium pentium-v1 pentium2 pentium2-v1 pentium3 pentium3-v1 phenom phenom-v1 qemu32 qemu32-v1
   qemu64 qemu64-v1`);
 
-/** The interfaces of Hyper-V that a guest may get. Others are for debugging, or prevent a live migration. */
+/**
+ * The enlightenments that a guest may get: interfaces of Hyper-V, for Windows. Others are for debugging, or prevent a
+ * live migration.
+ */
 export const ENLIGHTENMENTS = new Dictionary(`
   hv-relaxed hv-vapic hv-spinlocks hv-time hv-vpindex hv-synic hv-stimer hv-ipi hv-runtime hv-tlbflush hv-tlbflush-ext
   hv-frequencies hv-stimer-direct hv-xmm-input hv-evmcs hv-reset hv-avic hv-emsr-bitmap hv-tlbflush-direct`);

@@ -8,6 +8,7 @@ import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from './cpu-names.ts';
 /** Returns the newest version of each CPU model that the processor offers. */
 function modelNames({ allModels }: Processor): string[] {
   const versions = [...CPU_MODELS.unpack(allModels)].filter((name) => /-v\d+$/.test(name)).sort();
+  // The key is the name without its version number, so a later version replaces an earlier one.
   return [...new Map(versions.map((name) => [name.replace(/\d+$/, ''), name])).values()];
 }
 

@@ -3,7 +3,10 @@ import { z } from 'zod';
 import { moveCauseSchema } from '../move/move.ts';
 import { weighingSchema } from './weighing.ts';
 
-/** Who or what placed the VM, or found that it must wait. */
+/**
+ * Who or what placed the VM, or found that it must wait. `adoption`: n3x took it over on its host. `attachment`: it was
+ * assigned again for a volume that it got. `replica`: it continues from a replica.
+ */
 export const decisionMakerSchema = z.enum(['scheduler', 'user', 'move', 'adoption', 'attachment', 'replica']);
 
 /** The last decision about where a VM runs. */

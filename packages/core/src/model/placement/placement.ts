@@ -42,9 +42,10 @@ export const featureSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,31}$
 /** Maximum number of rules of one kind per VM. */
 export const RULES_MAX = 16;
 
+/** How strongly a preference counts. */
 const weight = z.int().min(1).max(1000);
 
-function rules<T extends z.ZodType>(schema: T) {
+function ruleListSchema<T extends z.ZodType>(schema: T) {
   return z.array(schema).min(1).max(RULES_MAX);
 }
 
@@ -72,24 +73,24 @@ export const placementSchema = z
     /** Hosts of another system may emulate `system`. */
     emulate: since(6, 'refuse', z.literal(true).optional()),
     /** Features that its host must have, such as `kvm`. */
-    features: rules(featureSchema).optional(),
+    features: ruleListSchema(featureSchema).optional(),
     /**
      * Affinity: its host must run another VM with each of these labels. The first VM that matches its own rule is
      * exempt.
      */
-    near: rules(labelPairSchema).optional(),
+    near: ruleListSchema(labelPairSchema).optional(),
     /** Anti-affinity: its host must run no other VM with any of these labels, now or later. */
-    apart: rules(labelPairSchema).optional(),
+    apart: ruleListSchema(labelPairSchema).optional(),
     /** Maximum number of VMs with a label on its host or in its zone, now and later. */
-    limits: rules(limitSchema).optional(),
+    limits: ruleListSchema(limitSchema).optional(),
     /** Default: the strategy of its project or the cluster. */
     strategy: strategySchema.optional(),
     /** Prefers hosts with these labels. */
-    prefer: rules(z.strictObject({ label: labelPairSchema, weight })).optional(),
+    prefer: ruleListSchema(z.strictObject({ label: labelPairSchema, weight })).optional(),
     /** Prefers hosts or zones with few VMs that have this label. */
-    spread: rules(labelPreferenceSchema).optional(),
+    spread: ruleListSchema(labelPreferenceSchema).optional(),
     /** Prefers hosts or zones with many VMs that have this label. */
-    pack: rules(labelPreferenceSchema).optional(),
+    pack: ruleListSchema(labelPreferenceSchema).optional(),
     /** How strongly the cost of a host counts against it. */
     costWeight: weight.optional(),
   })
@@ -109,16 +110,17 @@ export const placementSchema = z
 export type Placement = z.infer<typeof placementSchema>;
 
 /**
- * A cache of one entry, because most labels are asked for several times in a row. Caching the labels of all VMs would
- * cost more in garbage collection than it saves.
+ * Caches the last result of `labelPairs`, because the same labels are usually asked for several times in a row. Caching
+ * the labels of all VMs would cost more in garbage collection than it saves.
  */
-let last: { readonly labels: Labels; readonly pairs: readonly LabelPair[] } | undefined;
+let lastResult: { readonly labels: Labels; readonly pairs: readonly LabelPair[] } | undefined;
 
+/** Returns the labels as `KEY=VALUE` texts. */
 export function labelPairs(labels: Labels): readonly LabelPair[] {
-  if (last?.labels !== labels) {
-    last = { labels, pairs: Object.entries(labels).map(([key, value]) => `${key}=${value}`) };
+  if (lastResult?.labels !== labels) {
+    lastResult = { labels, pairs: Object.entries(labels).map(([key, value]) => `${key}=${value}`) };
   }
-  return last.pairs;
+  return lastResult.pairs;
 }
 
 /** Whether the labels include a pair. */

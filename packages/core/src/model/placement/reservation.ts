@@ -9,14 +9,18 @@ import { isHalted, type Vm } from '../vm/vm.ts';
 export const NO_ROOM = 'NoRoom';
 
 /**
- * Whether a VM is at rest: its host will not start it before a user's next request. A halted VM with a pending update
- * does not count, because a rollback may still restart it.
+ * Whether a VM is at rest: its host will not start it before a user's next request. It is stopped, or halted, which
+ * means that n3x has given up starting it. A halted VM with a pending update does not count, because a rollback may
+ * still restart it.
  */
 export function isAtRest(vm: Vm): boolean {
   return vm.power === 'stopped' || (isHalted(vm) && vm.revision?.state !== 'pending');
 }
 
-/** Whether a VM should keep its reservation while it is at rest. */
+/**
+ * Whether a VM should keep its reservation while it is at rest. `kept` marks a VM that n3x has stopped only to work on
+ * it.
+ */
 export function keepsRoom(cluster: Cluster | undefined, { spec, room }: Vm): boolean {
   return cluster?.settings.reserveStopped !== false || spec.reserve === true || room === 'kept';
 }

@@ -2,7 +2,8 @@
 
 type Vcpu = { readonly vcpu?: number | undefined };
 
-interface Factors {
+/** The fields of a host that decide its factor. `vcpuOvercommit` is the host's copy of the cluster's setting. */
+interface HostVcpuSettings {
   readonly settings: { readonly capacity: Vcpu; readonly overcommit?: Vcpu | undefined };
   readonly vcpuOvercommit?: number | undefined;
 }
@@ -11,6 +12,6 @@ interface Factors {
  * Returns the host's own overcommit factor for vCPUs, or else the cluster's. The cluster's factor does not apply to an
  * explicitly configured capacity.
  */
-export function vcpuFactor({ settings, vcpuOvercommit = 1 }: Factors): number {
+export function vcpuFactor({ settings, vcpuOvercommit = 1 }: HostVcpuSettings): number {
   return settings.overcommit?.vcpu ?? (settings.capacity.vcpu === undefined ? vcpuOvercommit : 1);
 }

@@ -1,12 +1,15 @@
-/** Records how the hosts compared when one was chosen for a VM, or when none fitted. */
+/**
+ * Records how the hosts compared when one was chosen for a VM, or when none fitted. A host's score is the sum of
+ * "parts": points for the strategy, for each preference, and for its cost.
+ */
 import { z } from 'zod';
 import { strategySchema } from './placement.ts';
 
 /** Up to this many hosts, each one is recorded. Above it, only the best few, and how many hosts each rule excluded. */
-export const ALL_KEPT_UP_TO = 16;
+export const MAX_HOSTS_RECORDED = 16;
 
 /** How many hosts are recorded after the chosen one when not all are. */
-export const NEXT_BEST = 2;
+export const RUNNERS_UP = 2;
 
 /** Longest text of one rule about one host. */
 export const RULE_TEXT_MAX = 160;
@@ -23,10 +26,10 @@ const ruledOutSchema = z.strictObject({
     .max(64),
 });
 
-/** How the hosts compared. The decision maker writes it; `apply` never checks it. */
+/** How the hosts compared. The host that decides writes it, and the state machine never checks it. */
 export const weighingSchema = z.strictObject({
   /** Excluded hosts with all rules that excluded them. Set only when all hosts are recorded. */
-  against: z.array(ruledOutSchema).max(ALL_KEPT_UP_TO).optional(),
+  against: z.array(ruledOutSchema).max(MAX_HOSTS_RECORDED).optional(),
   /** Id of the host that decided: the leader, or the host that took the user's request. */
   by: z.int().min(1),
   /** Excluded hosts that are not in `against`, counted by the first rule that excluded each. */
@@ -41,7 +44,7 @@ export const weighingSchema = z.strictObject({
    * Hosts that fitted, best first. Each one is its id followed by its points per part, all in one flat list to save
    * space, since every VM has one. A preference of weight 1 is worth up to 10,000 points.
    */
-  ranked: z.array(z.int()).max(ALL_KEPT_UP_TO * (PARTS_MAX + 1)),
+  ranked: z.array(z.int()).max(MAX_HOSTS_RECORDED * (PARTS_MAX + 1)),
   strategy: strategySchema,
 });
 /** How the hosts compared. */

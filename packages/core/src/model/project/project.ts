@@ -48,7 +48,7 @@ export const quotasSchema = z.strictObject({
   memoryMib: quotaSchema.optional(),
   diskMib: quotaSchema.optional(),
   vms: quotaSchema.optional(),
-  /** It has no guarantee. */
+  /** Snapshots can have only a maximum, and no guarantee. */
   snapshotMib: since(6, 'refuse', quotaSchema.optional()),
 });
 /** The quotas of a project. */
@@ -78,8 +78,8 @@ const sourceSchema = z.string().refine((text) => {
 }, 'a source is a flake reference without spaces or quotes, and optionally #ATTRIBUTE');
 
 /**
- * The URL of an approved image. Everybody in the project can read it, so it has no user or password, and `?...` stands
- * for any query.
+ * The URL of an approved image. Everybody in the project can read it, so it has no user or password. A URL that ends in
+ * `?...` matches any query.
  */
 export const approvedImageSchema = z
   .string()
@@ -129,12 +129,12 @@ export function untouchedDefault(createdAtMs: number): Project {
 export const NO_AMOUNTS: Amounts = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0, snapshotMib: 0 };
 
 /** Returns the current total size of a VM's volumes, in MiB. They may have grown beyond the sizes in its spec. */
-function grownMib({ volumes }: Vm): number {
+function currentVolumesMib({ volumes }: Vm): number {
   return volumes === undefined ? 0 : volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
 }
 
-/** Total size of all volumes that n3x manages, in MiB. */
-function diskMib({ source }: Pick<VmSpec, 'source'>): number {
+/** Total size of the volumes in a spec, in MiB. */
+function specVolumesMib({ source }: Pick<VmSpec, 'source'>): number {
   if (source.kind !== 'inline') return 0;
   let sum = 0;
   for (const { sizeMib } of source.volumes) sum += sizeMib;
@@ -142,18 +142,18 @@ function diskMib({ source }: Pick<VmSpec, 'source'>): number {
 }
 
 /**
- * How much of its project's quotas a VM uses, from its creation until it is deleted, running or not. A VM that is held
- * for exceeding a quota counts with the requested size, because it stays stopped until its real size fits. Snapshots
- * count on their own.
+ * How much of its project's quotas a VM uses, from its creation until it is deleted, running or not. A VM that was
+ * stopped for exceeding a quota counts with the size in its spec, because it stays stopped until its real size fits.
+ * Snapshots are counted separately.
  */
 export function quotaUse(vm: Vm): Amounts {
   const { vcpu, memoryMib } = vm.overQuota === undefined ? vmResources(vm) : vm.spec;
-  return { vcpu, memoryMib, diskMib: Math.max(diskMib(vm.spec), grownMib(vm)), vms: 1, snapshotMib: 0 };
+  return { vcpu, memoryMib, diskMib: Math.max(specVolumesMib(vm.spec), currentVolumesMib(vm)), vms: 1, snapshotMib: 0 };
 }
 
 /** How much of its project's quotas a new VM uses at first. */
 export function specUse(spec: VmSpec): Amounts {
-  return { vcpu: spec.vcpu, memoryMib: spec.memoryMib, diskMib: diskMib(spec), vms: 1, snapshotMib: 0 };
+  return { vcpu: spec.vcpu, memoryMib: spec.memoryMib, diskMib: specVolumesMib(spec), vms: 1, snapshotMib: 0 };
 }
 
 /**

@@ -13,11 +13,18 @@ export const systemPathSchema = z
   .regex(/^\/nix\/store\/[0-9a-z]{32}-[A-Za-z0-9+._?=-]+$/, 'a system is a path in /nix/store');
 
 /**
- * `building`: it builds or fetches its new system. `ready`: it waits for its turn. `draining`: its VMs move away
- * before it reboots. `switching`: it may change its system. `keeping`: it passed its checks and may keep the new system.
+ * A host's step in a rollout. `building`: it builds or fetches its new system. `ready`: it waits for its turn.
+ * `draining`: its VMs move away before it reboots. `switching`: it may change its system. `keeping`: it passed its
+ * checks and may keep the new system.
  *
- * The others are final. `updated`; `unchanged`, because it already ran the new system; `tried`, for a rollout that only
- * tests; `returned` to its previous system; `failed` before anything was changed; `skipped`.
+ * The others are final:
+ *
+ * - `updated`: it runs the new system.
+ * - `unchanged`: it already ran the new system.
+ * - `tried`: it has tested the new system, in a rollout that only tests.
+ * - `returned`: it went back to its previous system.
+ * - `failed`: it failed before anything was changed.
+ * - `skipped`: the rollout left it out.
  */
 export const rolloutStepSchema = z.enum([
   'building',
@@ -35,7 +42,10 @@ export const rolloutStepSchema = z.enum([
 /** A host's step in a rollout. */
 export type RolloutStep = z.infer<typeof rolloutStepSchema>;
 
-/** How a host activates a new system. `reboot`: parts of the system, like the kernel, need a reboot. */
+/**
+ * How a host activates a new system. `live`: while it keeps running. `reboot`: parts of the system, like the kernel,
+ * need a reboot.
+ */
 export const rolloutModeSchema = z.enum(['live', 'reboot']);
 /** How a host activates a new system. */
 export type RolloutMode = z.infer<typeof rolloutModeSchema>;
@@ -59,6 +69,7 @@ export const rolloutHostSchema = z.strictObject({
   /** The system that it ran before, and the new one. Absent until it has built. */
   from: systemPathSchema.optional(),
   to: systemPathSchema.optional(),
+  /** Whether it activates the new system live or by a reboot. */
   way: rolloutModeSchema.optional(),
   /** Why it needs a reboot, and what differs between the two systems. */
   changes: z.string().max(2048).optional(),
@@ -73,7 +84,7 @@ export const rolloutHostSchema = z.strictObject({
    * follow.
    */
   retrying: z.literal(true).optional(),
-  /** How many of its turns were interrupted, and begun again. Only in the rollout of a follow. */
+  /** How many of its turns (attempts to update) were interrupted, and begun again. Only in the rollout of a follow. */
   repeats: z.int().min(1).optional(),
   /** Set if the rollout has cordoned the host, and must uncordon it. */
   drained: z.literal(true).optional(),
@@ -87,7 +98,10 @@ export const rolloutHostSchema = z.strictObject({
     .array(z.strictObject({ name: vmNameSchema, uid: z.string(), sent: z.literal(true).optional() }))
     .max(ROLLOUT_VMS_MAX)
     .optional(),
-  /** Set when its reboot may stop more VMs of a set than the set allows, because the rollout has paused for that. */
+  /**
+   * Set once the rollout has paused because this host's reboot would stop more VMs of a set than the set allows. When
+   * it continues, the reboot may do so.
+   */
   mayStop: z.literal(true).optional(),
   /** Set if the host is the only voter and its turn has come. Another host should vote until that turn is over. */
   yields: z.literal(true).optional(),

@@ -77,7 +77,9 @@ export const rolloutSpecSchema = z.strictObject({
   offline: z.enum(['skip', 'wait']),
   /** Also switches hosts to a system that they have rolled back from before. */
   retry: z.literal(true).optional(),
-  /** Each host holds a slot of this lock while it is out of service. A host begins only when a slot is free. */
+  /**
+   * The name of a lock. Each host holds a slot of it while it is out of service, and begins only when a slot is free.
+   */
   lock: nameSchema.optional(),
   /** Number of slots of the lock. Default: 1 for a free lock, the current number for one in use. */
   lockSlots: lockSlotsSchema.optional(),
@@ -132,7 +134,7 @@ export function isProceeding({ state }: Pick<Rollout, 'state'>): boolean {
   return state === 'running' || state === 'returning';
 }
 
-/** Maximum number of hosts that a rollout over `total` hosts may take at the same time. At least one. */
+/** Converts a number or percentage of hosts into a number, out of `total`. It is at least one. */
 export function shareOf(share: HostShare, total: number): number {
   if (typeof share === 'number') return share;
   return Math.max(1, Math.floor((total * Number.parseInt(share, 10)) / 100));

@@ -9,10 +9,10 @@ import { vmNameSchema } from '../vm/vm-name.ts';
 import { SECRET_BYTES_MAX, VM_SECRETS_MAX } from './secret-limits.ts';
 
 /** The `hostId` in a wrap for the recovery key, or for the key of a backup target. */
-export const RECOVERY = 0;
+export const NO_HOST_ID = 0;
 /** Maximum number of seal keys that a host holds at the same time. */
 export const SEAL_KEYS_MAX = 4;
-/** Maximum number of removed hosts that a secret names. */
+/** Maximum number of former hosts in a secret's `exposedBy`. */
 export const EXPOSED_BY_MAX = 16;
 
 /** Maximum number of hosts that get a secret by name. */
@@ -28,7 +28,7 @@ export const sealKeysSchema = z.array(recipientSchema).min(1).max(SEAL_KEYS_MAX)
 
 /** A secret's data key, encrypted so that only one reader can open it. */
 export const wrapSchema = z.strictObject({
-  hostId: z.int().min(RECOVERY),
+  hostId: z.int().min(NO_HOST_ID),
   /** The backup target whose key opens it. */
   target: since(7, 'refuse', nameSchema.optional()),
   recipient: recipientSchema,
@@ -47,12 +47,15 @@ export function readerOf({ hostId, target }: Pick<Wrap, 'hostId' | 'target'>): s
 export const sealedSchema = z.strictObject({
   /** The cluster's id at the time of the encryption. A recovery gives the cluster a new id. */
   clusterId: z.string().length(32),
-  /** Nonce, ciphertext and tag, in base64. */
+  /** Nonce, ciphertext and tag, in base64. Nonce and tag add 28 bytes to the value. */
   data: z.string().max(Math.ceil((SECRET_BYTES_MAX + 28) / 3) * 4),
 });
 
-/** What running VMs do about a new version. With `none` they get it at their next start. */
-export const followSchema = z.enum(['restart', 'none']);
+/**
+ * What running VMs do about a new version of a secret: they `restart`, or with `none` they get it at their next start.
+ * This is unrelated to following a Git branch.
+ */
+export const onNewVersionSchema = z.enum(['restart', 'none']);
 
 /** Hosts that get a secret as a file, by name. */
 export const secretHostsSchema = z.union([z.literal('all'), z.array(nameSchema).max(SECRET_HOSTS_MAX)]);
@@ -78,11 +81,11 @@ export const secretSchema = z.strictObject({
   /** When this version was set. */
   setAtMs: z.number(),
   modifiedIndex: z.int(),
-  /** Index of the last change by a user. Wraps do not change it. */
+  /** Log index of the last change by a user. Adding or removing wraps does not count. */
   changedIndex: z.int(),
-  /** Index at which this version was set. Unlike the version, it is not used again after a deletion. */
+  /** Log index at which this version was set. Unlike the version number, it is not used again after a deletion. */
   valueIndex: z.int(),
-  follow: followSchema,
+  follow: onNewVersionSchema,
   hosts: secretHostsSchema,
   /**
    * Names that were dropped from `hosts` when their hosts left the cluster. They stay here until a user decides about

@@ -64,7 +64,10 @@ export const vmSetSchema = z.strictObject({
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
   replicas: replicasSchema,
-  /** No members with this number or a higher one exist. */
+  /**
+   * The upper bound of the members' numbers: none has this number or a higher one. It exceeds `replicas` while the set
+   * shrinks.
+   */
   span: replicasSchema,
   maxUnavailable: maxUnavailableSchema,
   onFailure: onFailureSchema,
@@ -116,13 +119,14 @@ export function templateRevision(set: VmSet, number: number): TemplateRevision |
  */
 export function memberSpec(set: string, template: VmSpec): VmSpec {
   const { placement } = template;
-  const own = placement.spread !== undefined || placement.pack !== undefined;
-  const bound = placement.host !== undefined || placement.strategy === 'round-robin' || placement.strategy === 'manual';
+  const hasOwnPreference = placement.spread !== undefined || placement.pack !== undefined;
+  const ignoresPreferences =
+    placement.host !== undefined || placement.strategy === 'round-robin' || placement.strategy === 'manual';
   const spread = [{ label: `${SET_LABEL}=${localName(set)}`, per: 'host' as const, weight: SPREAD_WEIGHT }];
   return {
     ...template,
     labels: { ...template.labels, [SET_LABEL]: localName(set) },
-    placement: own || bound ? placement : { ...placement, spread },
+    placement: hasOwnPreference || ignoresPreferences ? placement : { ...placement, spread },
   };
 }
 

@@ -16,8 +16,12 @@ export type Retention = z.infer<typeof retentionSchema>;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Months since March of the year 0. With the leap day last, months have a regular pattern of 153 days in five. */
+/**
+ * Returns the month of a time, counted from March of the year 0. In a year that starts in March the leap day comes
+ * last, so the months repeat in a regular pattern of 153 days for every five.
+ */
 function monthOf(atMs: number): number {
+  // 719,468 is the number of days from 1 March of the year 0 to 1970.
   const days = Math.floor(atMs / DAY_MS) + 719_468;
   const leapDays = (year: number): number => Math.floor(year / 4) - Math.floor(year / 100) + Math.floor(year / 400);
   let year = Math.floor(days / 365);
@@ -29,8 +33,10 @@ function monthOf(atMs: number): number {
 const PERIODS: Readonly<Record<Exclude<keyof Retention, 'last'>, (atMs: number) => number>> = {
   hours: (atMs) => Math.floor(atMs / HOUR_MS),
   days: (atMs) => Math.floor(atMs / DAY_MS),
+  /** 1970 began on a Thursday, three days after a Monday. */
   weeks: (atMs) => Math.floor((Math.floor(atMs / DAY_MS) + 3) / 7),
   months: monthOf,
+  /** The months count from March, and a year begins two months earlier. */
   years: (atMs) => Math.floor((monthOf(atMs) + 2) / 12),
 };
 

@@ -10,7 +10,10 @@ import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema }
 /** Maximum number of snapshots of one volume, not counting replicas. */
 export const SNAPSHOTS_MAX = 256;
 
-/** Why a snapshot exists. That decides who deletes it: a user, its retention, a newer replica, its move, backup, clone or image. */
+/**
+ * Why a snapshot exists. That decides what deletes it: a user, the retention of its schedule, a newer replica, or the
+ * move, backup, clone or image that it was taken for.
+ */
 export const snapshotPurposeSchema = z.enum(['user', 'schedule', 'replica', 'move', 'backup', 'clone', 'image']);
 /** Why a snapshot exists. */
 export type SnapshotPurpose = z.infer<typeof snapshotPurposeSchema>;
@@ -32,6 +35,7 @@ export const snapshotPartSchema = z.strictObject({
   pool: nameSchema,
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
+  /** The name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
   /** MiB of data in it. Absent until it was taken, and if it was taken before format 6. */
   usedMib: z.int().min(0).optional(),
@@ -46,7 +50,7 @@ export const momentSchema = z.strictObject({
   consistency: consistencySchema,
   /** How long the guest was paused or frozen. */
   pausedMs: z.int().min(0).optional(),
-  /** Why the snapshot is less than was asked for, for example because the guest could not be quiesced. */
+  /** How the snapshot falls short of the request, for example because the guest could not be quiesced. */
   note: z.string().max(256).optional(),
 });
 /** What the host saw when it took a snapshot. */
@@ -63,9 +67,9 @@ export const holderSchema = z.strictObject({
   /** Set while the host does not find it, for example because a disk is not mounted. */
   missing: z.literal(true).optional(),
   /**
-   * Set if this host has taken the snapshot as a view: a temporary, read-once state of the volumes that stores no copy.
-   * A view only serves a replica or a backup, and counts as `missing` afterwards. The host may still know what has
-   * changed since.
+   * Set if this host has taken the snapshot as a view: a temporary state of the volumes that can be read once, and
+   * stores no copy. A view only serves a replica or a backup, and counts as `missing` afterwards. The host may still
+   * know which data has changed since the view, for the next copy.
    */
   isView: z.literal(true).optional(),
   /** For a replica: the progress of this week's comparison with its source. */
@@ -111,6 +115,7 @@ export const snapshotSchema = z.strictObject({
     .optional(),
   /** For the purposes `move` and `backup`: the Raft index at which the move or the backup began. */
   for: z.int().min(1).optional(),
+  /** One part for each of its volumes. */
   parts: z.array(snapshotPartSchema).min(1).max(16),
   /** The host that takes it. */
   hostId: z.int().min(1),
@@ -121,7 +126,9 @@ export const snapshotSchema = z.strictObject({
   moment: momentSchema.optional(),
   /** Why it could not be taken. */
   failure: z.string().max(256).optional(),
+  /** The hosts that have it. */
   holders: z.array(holderSchema).max(32),
+  /** The hosts that must still fetch it. */
   targets: z.array(snapshotTargetSchema).max(16),
   modifiedIndex: z.int(),
 });

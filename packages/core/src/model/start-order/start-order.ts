@@ -20,7 +20,10 @@ export function predecessorNames(
   return after.map((name) => prefix + name);
 }
 
-/** The shortest chain of predecessors from one of `first` to a name for which `isEnd` holds; undefined if there is none. */
+/**
+ * Returns the shortest chain of predecessors from one of `first` to a name for which `isEnd` holds, by a breadth-first
+ * search. Undefined if there is none.
+ */
 export function chainTo(
   first: readonly string[],
   isEnd: (name: string) => boolean,
@@ -51,6 +54,7 @@ export function inStartOrder<Item>(items: readonly Item[], predecessorsOf: (item
   const sorted: Item[] = [];
   const unseen = new Set(items);
   for (const item of items) {
+    // A depth-first search with `path` as its stack. An item is output once it has no unseen predecessor left.
     const path = unseen.delete(item) ? [item] : [];
     for (let last = path.at(-1); last !== undefined; last = path.at(-1)) {
       const next = predecessorsOf(last).find((one) => unseen.delete(one));
@@ -70,7 +74,7 @@ export interface Skipped {
   readonly why: 'late' | 'failing' | 'stopped' | 'missing';
 }
 
-const SKIPPED: Readonly<Record<Skipped['why'], string>> = {
+const SKIP_REASON_TEXTS: Readonly<Record<Skipped['why'], string>> = {
   late: 'was not ready within --after-timeout',
   failing: 'was already failing',
   stopped: 'was stopped',
@@ -79,5 +83,5 @@ const SKIPPED: Readonly<Record<Skipped['why'], string>> = {
 
 /** Names the predecessors without which a VM has started. */
 export function skippedText(skipped: readonly Skipped[]): string {
-  return `started without ${skipped.map(({ name, why }) => `${name}, which ${SKIPPED[why]}`).join(', and without ')}`;
+  return `started without ${skipped.map(({ name, why }) => `${name}, which ${SKIP_REASON_TEXTS[why]}`).join(', and without ')}`;
 }

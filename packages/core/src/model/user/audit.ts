@@ -2,33 +2,46 @@
 import { z } from 'zod';
 import { stampSchema } from './actor.ts';
 
-const word = z.string().max(128);
+const shortTextSchema = z.string().max(128);
 const index = z.int().min(0);
+/** The fields of every line. `v` is the version of the format. */
 const common = { v: z.literal(1), time: z.string().max(32) };
-const facts = stampSchema.omit({ checkedAt: true, volumesOf: true, reach: true, follow: true }).shape;
+/** Who made the request, and how it was authorised. */
+const requestFields = stampSchema.omit({ checkedAt: true, volumesOf: true, reach: true, follow: true }).shape;
 
+/** The line for a command in the Raft log. */
 const changeSchema = z.object({
   ...common,
   type: z.literal('change'),
   index,
-  ...facts,
+  ...requestFields,
   /** Absent for joins, and in command format 2. */
-  host: word.optional(),
-  command: word,
-  requestId: word,
+  host: shortTextSchema.optional(),
+  command: shortTextSchema,
+  requestId: shortTextSchema,
   outcome: z.enum(['changed', 'unchanged', 'refused']),
-  code: word.optional(),
+  /** The error code of a refusal. */
+  code: shortTextSchema.optional(),
   /** Names of the fields that the request gave. */
-  fields: z.array(word).optional(),
-  grant: z.object({ role: word, project: word.optional() }).optional(),
+  fields: z.array(shortTextSchema).optional(),
+  grant: z.object({ role: shortTextSchema, project: shortTextSchema.optional() }).optional(),
   disabled: z.boolean().optional(),
   /** The id of the key or invitation that the change created. */
-  newKey: word.optional(),
+  newKey: shortTextSchema.optional(),
 });
 /** What an entry of the Raft log contributes to its line. */
 export type AuditedChange = Omit<z.infer<typeof changeSchema>, 'v' | 'time' | 'type'>;
 
-/** A range of log indexes for which one host has no audit lines. Without `to`, the gap has no end. */
+/**
+ * A range of log indexes for which one host has no audit lines. Without `to`, the gap has no end. The reasons:
+ *
+ * - `start`: the host joined later, or was upgraded from a version without an audit log.
+ * - `older`: it ran such a version again for a while.
+ * - `snapshot`: it caught up by a Raft snapshot.
+ * - `unrecorded`: its disk failed, or somebody removed lines.
+ * - `retention`: the files have expired.
+ * - `left`: the cluster was recovered or restored, or the host had left it.
+ */
 export const auditGapSchema = z.object({
   from: index,
   to: index.optional(),
@@ -37,18 +50,20 @@ export const auditGapSchema = z.object({
 /** A range of log indexes for which one host has no audit lines. */
 export type AuditGap = z.infer<typeof auditGapSchema>;
 
-/** One line. Every host has the lines of type `change`. All others exist only on `host`. */
+/**
+ * One line. Every host has the lines of type `change`. All others exist only on the host that their field `host` names.
+ */
 export const auditLineSchema = z.discriminatedUnion('type', [
   changeSchema,
   z.object({
     ...common,
     type: z.literal('access'),
-    ...facts,
+    ...requestFields,
     outcome: z.enum(['allowed', 'refused']),
-    code: word.optional(),
+    code: shortTextSchema.optional(),
   }),
-  z.object({ ...common, type: z.literal('gap'), host: word, ...auditGapSchema.shape }),
+  z.object({ ...common, type: z.literal('gap'), host: shortTextSchema, ...auditGapSchema.shape }),
   /** The host could not keep `count` lines of type `access`. */
-  z.object({ ...common, type: z.literal('lost'), host: word, count: index }),
+  z.object({ ...common, type: z.literal('lost'), host: shortTextSchema, count: index }),
 ]);
 export type AuditLine = z.infer<typeof auditLineSchema>;

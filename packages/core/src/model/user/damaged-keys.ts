@@ -24,20 +24,22 @@ function stringsOf(blob: string): string[] | undefined {
 }
 
 /** Whether an ssh key, in the form `TYPE BASE64`, has all its parts. */
-export function isWhole(key: string): boolean {
+export function isCompleteKey(key: string): boolean {
   const [type = '', text = ''] = key.split(' ');
   const strings = text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? stringsOf(atob(text)) : undefined;
   // After the type, Ed25519 has one value and the others have two. A security key adds its application.
-  const count = (type.includes('ed25519') ? 2 : 3) + (type.startsWith('sk-') ? 1 : 0);
-  return strings?.length === count && strings[0] === type;
+  const expectedStrings = (type.includes('ed25519') ? 2 : 3) + (type.startsWith('sk-') ? 1 : 0);
+  return strings?.length === expectedStrings && strings[0] === type;
 }
 
 /** Returns an issue for each damaged ssh key in `spec`. Keys that were already in `before` are ignored. */
 export function damagedKeys(spec: VmSpec, before: VmSpec | undefined): Issue[] {
-  const had = before === undefined ? [] : keysOf(before);
-  const cutOff = keysWithout(keysOf(spec), had).filter((key) => !isWhole(key));
-  // `cat` joins two lines if the first file has no final newline.
-  const joined = keysOf(spec).filter((key) => !had.includes(key) && containsSshKey(key.slice(key.indexOf(' '))));
+  const previousKeys = before === undefined ? [] : keysOf(before);
+  const cutOff = keysWithout(keysOf(spec), previousKeys).filter((key) => !isCompleteKey(key));
+  // Finds lines with a second key in them. `cat` joins two lines if the first file has no final newline.
+  const joined = keysOf(spec).filter(
+    (key) => !previousKeys.includes(key) && containsSshKey(key.slice(key.indexOf(' '))),
+  );
   const issue = (key: string, problem: string): Issue => ({
     path: '',
     steps: [],

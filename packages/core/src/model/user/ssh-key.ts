@@ -6,7 +6,9 @@ export const SSH_KEY = new RegExp(`^(${TYPES}) ([A-Za-z0-9+/]{32,}={0,2})(?: ([^
 
 /** Maximum number of keys that may log in to one guest. */
 export const SSH_KEYS_MAX = 32;
-/** Maximum number of removed keys that a VM remembers. The guest's own record covers older ones. */
+/**
+ * Maximum number of removed keys that a VM's record remembers. For older ones, n3x relies on the record in the guest.
+ */
 export const REMOVED_KEYS_MAX = 2 * SSH_KEYS_MAX;
 
 /** A key without its comment, for comparing keys. Undefined for invalid input. */

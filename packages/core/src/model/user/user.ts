@@ -1,4 +1,4 @@
-/** Users, their keys, and the policies that refine their roles. */
+/** Schemas of users, their API keys, and the policies that refine their roles. */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { SOCKET_PRINCIPAL } from './actor.ts';
@@ -45,7 +45,7 @@ export type User = z.infer<typeof userSchema>;
 export const secretHashSchema = z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256 has 64 hex digits');
 /** The public part of a key. */
 export const keyIdSchema = z.string().regex(/^[0-9a-f]{16}$/, 'the id of a key has 16 hex digits');
-/** Tells logins apart, for example by the name of the laptop. */
+/** The name of the device that a login belongs to, such as a laptop. It tells a user's logins apart. */
 export const deviceSchema = z.string().regex(/^[A-Za-z0-9@._-]{1,64}$/, 'use 1 to 64 of A-Z a-z 0-9 @ . _ -');
 
 /** How users refer to a key: by its id, its name, or `PROJECT.NAME`. */
@@ -63,13 +63,17 @@ export const keySchema = z.strictObject({
   kind: z.literal('key'),
   id: keyIdSchema,
   /**
-   * An `invitation` is exchanged for one `login`, which acts as its user. A `machine` key has its own name and grant.
+   * An `invitation` is exchanged for one `login`, which acts as its user. A `machine` key is the token of a program,
+   * and has its own name and grant.
    */
   type: z.enum(['invitation', 'login', 'machine']),
   secretHash: secretHashSchema,
   /** The key never allows more than this user may do. Absent for a machine key that was created on a host's socket. */
   user: userNameSchema.optional(),
-  /** The device of a login, or the unique name of a machine key: `PROJECT.NAME` if NAME was taken outside its project. */
+  /**
+   * For a login, the name of its device. For a machine key, its unique name: that is `PROJECT.NAME` if a key outside
+   * the project already had NAME.
+   */
   name: z.union([deviceSchema, keyReferenceSchema]).optional(),
   grant: grantSchema.optional(),
   /** The principal that created it. */
@@ -82,9 +86,12 @@ export const keySchema = z.strictObject({
   usedAtMs: z.number().optional(),
   /** The hosts that created it or have seen its secret. */
   hostIds: z.array(z.int()),
-  /** The login that has made this invitation for its own user. The invitation ends when that login does. */
+  /**
+   * For an invitation that a user made for themselves: the login that made it. The invitation ends when that login
+   * does.
+   */
   madeWith: keyIdSchema.optional(),
-  /** The login that an invitation was used for. */
+  /** For an invitation that was used: the login that it was exchanged for. */
   usedFor: keyIdSchema.optional(),
 });
 /** A credential. */

@@ -6,8 +6,8 @@ export const FIRMWARES = ['uefi', 'secure', 'bios'] as const;
 export const GUEST_SYSTEMS = ['linux', 'windows', 'other'] as const;
 /** Buses of disks. `scsi` is virtio-scsi. */
 export const DISK_BUSES = ['virtio', 'scsi', 'sata', 'ide'] as const;
-/** Disks that fit on the buses with few ports. */
-export const DISK_PORTS = { sata: 6, ide: 2 } as const;
+/** The maximum number of disks on the buses that have few ports. */
+export const MAX_DISKS_BY_BUS = { sata: 6, ide: 2 } as const;
 /** Models of network cards. */
 export const NIC_MODELS = ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'] as const;
 /** What a firmware can boot from. */
@@ -20,11 +20,14 @@ export const CDROM_FAILED = 'CdromFailed';
 /** Maximum length of user-data. */
 export const USER_DATA_MAX = 65_536;
 /** Default timeouts of an image-based VM. They are long because Home Assistant OS allows itself 420 s to shut down. */
-export const SYSTEM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;
+export const IMAGE_VM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;
 
 /** Name of the volume that `--disk` creates. */
 export const ROOT_VOLUME = 'root';
-/** The volume with the UEFI variables. It begins with a store for OVMF's flash of 4 MiB. LVM has no smaller size. */
+/**
+ * The volume with the UEFI variables. It starts with the variable store of OVMF's 4 MiB flash. LVM has no smaller
+ * volumes.
+ */
 export const EFI_VOLUME = { name: 'n3x-efi', sizeMib: 4, fsType: 'none' } as const;
 /** Size of the variables in OVMF's flash of 4 MiB. QEMU maps exactly what it is given. */
 export const VARIABLES_BYTES = 540_672;

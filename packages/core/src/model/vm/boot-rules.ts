@@ -1,15 +1,15 @@
 /**
- * Validates the settings of an inline source: which settings an image-based VM can have, and which settings need an
- * image-based VM.
+ * Validates the settings of an inline source (a VM that is not a user's own flake): which settings an image-based VM
+ * can have, and which settings need an image-based VM. Only an image-based VM has `boot`.
  */
 
 import { chipsetOf } from '../host/qemu.ts';
 import type { Boot } from './boot.ts';
-import { DISK_PORTS, EFI_VOLUME, isMachineVolume, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
+import { EFI_VOLUME, isMachineVolume, MAX_DISKS_BY_BUS, machineVolumes, TPM_VOLUME } from './boot-limits.ts';
 import { type InlineSource, VOLUMES_MAX, type Volume } from './vm-source.ts';
-import { commandsText, otherKindText } from './ways-around.ts';
+import { commandsText, kindChangeText } from './ways-around.ts';
 
-/** A POSIX shell opens only the descriptors 3 to 9. */
+/** Each macvtap needs a file descriptor, and a POSIX shell opens only the descriptors 3 to 9. */
 const MACVTAPS_MAX = 7;
 /** How the formats of user-data begin (cloud-init's "User-data formats"), and those of cloudbase-init and Talos. */
 const USER_DATA_START =
@@ -27,16 +27,17 @@ function* volumeProblems(volume: Volume, boot: Boot | undefined): Generator<stri
   if (mountPoint === '/') yield `the guest brings its own root file system: mount volume ${name} elsewhere`;
   if (mountPoint !== undefined && !boot.cloudInit)
     yield `n3x needs cloud-init to mount volume ${name}: leave the mount point out, and mount it in the guest`;
-  const least = (name === EFI_VOLUME.name ? EFI_VOLUME : TPM_VOLUME).sizeMib;
-  if (isMachineVolume(volume) && (fsType !== 'none' || sizeMib < least))
-    yield `the volume ${name} belongs to the machine: it needs size=${least}M and fs=none`;
+  // A machine volume holds the UEFI variables or the state of the TPM.
+  const minSizeMib = (name === EFI_VOLUME.name ? EFI_VOLUME : TPM_VOLUME).sizeMib;
+  if (isMachineVolume(volume) && (fsType !== 'none' || sizeMib < minSizeMib))
+    yield `the volume ${name} belongs to the machine: it needs size=${minSizeMib}M and fs=none`;
 }
 
 function* deviceProblems({ volumes, interfaces }: InlineSource, boot: Boot): Generator<string> {
   const disks = volumes.filter((one) => !isMachineVolume(one));
-  for (const [bus, most] of Object.entries(DISK_PORTS)) {
-    if (disks.filter((one) => (one.bus ?? boot.diskBus) === bus).length > most)
-      yield `the bus ${bus} takes ${most} disks: put the others on virtio or scsi`;
+  for (const [bus, maxDisks] of Object.entries(MAX_DISKS_BY_BUS)) {
+    if (disks.filter((one) => (one.bus ?? boot.diskBus) === bus).length > maxDisks)
+      yield `the bus ${bus} takes ${maxDisks} disks: put the others on virtio or scsi`;
   }
   for (const { name } of machineVolumes(boot)) {
     if (volumes.some((one) => one.name === name)) continue;
@@ -47,9 +48,9 @@ function* deviceProblems({ volumes, interfaces }: InlineSource, boot: Boot): Gen
   if (interfaces.filter(({ type }) => type === 'macvtap').length > MACVTAPS_MAX)
     yield `it can have ${MACVTAPS_MAX} interfaces of type macvtap: use a bridge for the others`;
   if ((boot.netQueues ?? 1) > 1) {
-    const single = interfaces.find(({ type }) => type !== 'tap');
-    if (single !== undefined)
-      yield `a NIC with --net ${single.type} has only one queue: leave out --net-queues, which is for taps and networks of n3x`;
+    const singleQueueNic = interfaces.find(({ type }) => type !== 'tap');
+    if (singleQueueNic !== undefined)
+      yield `a NIC with --net ${singleQueueNic.type} has only one queue: leave out --net-queues, which is for taps and networks of n3x`;
     if (boot.nic !== 'virtio')
       yield `a NIC with --nic ${boot.nic} has only one queue: use --nic virtio, or leave out --net-queues`;
   }
@@ -59,7 +60,7 @@ function* deviceProblems({ volumes, interfaces }: InlineSource, boot: Boot): Gen
   if (boot.firmware === 'secure' && chipsetOf(boot.machine) !== 'q35') yield 'Secure Boot needs --machine q35';
 }
 
-function* problems(source: InlineSource): Generator<string> {
+function* sourceProblems(source: InlineSource): Generator<string> {
   const { boot, volumes, hypervisor, modules, nixpkgs, microvm, sshKeys } = source;
   for (const volume of volumes) yield* volumeProblems(volume, boot);
   const { hardware, diskCache, diskMibPerSecond, diskIops } = source;
@@ -81,7 +82,7 @@ function* problems(source: InlineSource): Generator<string> {
 
 /** Returns the first rule that a source breaks, in one line, or undefined. */
 export function bootProblem(source: InlineSource): string | undefined {
-  const [first] = problems(source);
+  const [first] = sourceProblems(source);
   return first;
 }
 
@@ -91,7 +92,7 @@ export function bootProblem(source: InlineSource): string | undefined {
  */
 export function bootChangeProblem(name: string, before: InlineSource, after: InlineSource): string | undefined {
   if ((before.boot === undefined) !== (after.boot === undefined))
-    return otherKindText(
+    return kindChangeText(
       name,
       before.volumes.filter((one) => !isMachineVolume(one)),
     );

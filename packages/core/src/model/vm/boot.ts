@@ -34,15 +34,18 @@ export const bootSchema = z.strictObject({
   tpm: z.boolean().default(false),
   /** `windows` gets local time, and the interfaces of Hyper-V. */
   os: z.enum(GUEST_SYSTEMS).default('linux'),
-  /** Without a version, the VM keeps the version that its first host chose. */
+  /** QEMU's machine type. Without a version, the VM keeps the version that its first host chose. */
   machine: z
     .string()
     .regex(/^(?:q35|i440fx|pc-(?:q35|i440fx)-\d{1,2}\.\d{1,2})$/, 'a machine is q35, i440fx, or like pc-q35-9.2')
     .default('q35'),
-  /** For the volumes that name no bus. */
+  /** The bus of the volumes that name none. */
   diskBus: diskBusSchema.default('virtio'),
   nic: z.enum(NIC_MODELS).default('virtio'),
-  /** The queues of each virtio card on a tap. Default: one for each vCPU, up to 8; with hardware revision 1, one. */
+  /**
+   * The number of queues of each virtio card on a tap. The default is one for each vCPU, up to 8, or just one with
+   * hardware revision 1.
+   */
   netQueues: since(7, 'refuse', z.int().min(1).max(NET_QUEUES_MAX)).optional(),
   /** The uuid in its SMBIOS tables. Default: its instance id. */
   uuid: z.guid().optional(),
@@ -62,9 +65,12 @@ export type Boot = z.infer<typeof bootSchema>;
 
 /** The values by which a guest recognises its machine as the same one. They survive moves, and backups carry them. */
 export const bootIdentitySchema = z.strictObject({
-  /** Guests may lose their settings or their licence on a different machine type. */
+  /** QEMU's machine type with its version. Guests may lose their settings or their licence on a different one. */
   machineType: machineTypeSchema.optional(),
-  /** With another id, cloud-init makes new host keys and repeats the user-data. Default: the VM's uid. */
+  /**
+   * The instance id for cloud-init. With another id, it makes new host keys and repeats the user-data. Default: the
+   * VM's uid.
+   */
   instanceId: z
     .string()
     .regex(/^[\w-]{1,64}$/)

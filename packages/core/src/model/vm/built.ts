@@ -18,7 +18,7 @@ export type SourceRole = (typeof SOURCE_ROLES)[number];
 /** The confined host that has reported something for which no server vouches; see `machine/vm/vouching.ts`. */
 export const agentIdSchema = since(6, 'omit', z.int().min(1).optional());
 
-/** A flake reference and what it resolved to. */
+/** A pin: a flake reference and what it resolved to. */
 export const pinSchema = z.strictObject({
   /** As written in the VM's spec or the host's configuration. */
   ref: flakeRefSchema,
@@ -41,7 +41,7 @@ export type Pin = z.infer<typeof pinSchema>;
 /** NixOS's `system.stateVersion`: the release whose formats of data a guest keeps. */
 export const stateVersionSchema = z.string().regex(/^\d{1,4}\.\d{1,2}$/);
 
-const fields = {
+const builtFields = {
   /** Store path of the runner. */
   runner: z.string().max(512),
   pins: z.array(pinSchema).max(PINS_MAX),
@@ -49,7 +49,10 @@ const fields = {
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
   /** Only for an image-based VM. Its later builds keep the value. */
   machineType: since(6, 'omit', machineTypeSchema.optional()),
-  /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
+  /**
+   * Set if the runner was made from a template, which generated NixOS VMs share: the hash of that template's flake. VMs
+   * with the same hash can use the same template.
+   */
   template: since(
     6,
     'omit',
@@ -61,13 +64,13 @@ const fields = {
 } as const;
 
 /** A runner and the inputs it was built from. */
-export const builtSchema = z.strictObject(fields);
+export const builtSchema = z.strictObject(builtFields);
 /** A runner and the inputs it was built from. */
 export type Built = z.infer<typeof builtSchema>;
 
-/** The same, with the VM's build that it belongs to. */
+/** A runner and its inputs, with the VM's generation that it was built for. */
 export const knownBuildSchema = z.strictObject({
-  ...fields,
+  ...builtFields,
   /** Generation of the VM that requested the build. */
   generation: z.int().min(1),
   /** How often the same source had been rebuilt by then. */
@@ -77,9 +80,11 @@ export const knownBuildSchema = z.strictObject({
 /** A build of a VM and the inputs it was made from. */
 export type KnownBuild = z.infer<typeof knownBuildSchema>;
 
-/** A confined host's request for the sources of a build. The servers choose them. */
+/**
+ * A confined host's request that the servers resolve the sources of a build, because it is not trusted to choose them.
+ */
 export const lookupSchema = z.strictObject({
-  /** The VM's generation. After a failed build, any change makes the host ask again. */
+  /** The VM's generation at the request. After a failed build, any change makes the host ask again. */
   generation: z.int().min(1),
   /** Absent until the leader has resolved the sources. The host resolves any remaining ones itself. */
   pins: z.array(pinSchema).max(PINS_MAX).optional(),

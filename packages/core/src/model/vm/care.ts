@@ -17,7 +17,7 @@ export function healthProbe(spec: {
   readonly readiness: Probe;
   readonly health?: Health | undefined;
 }): Probe | undefined {
-  const asked = spec.health?.probe ?? spec.readiness;
+  const probe = spec.health?.probe ?? spec.readiness;
   // A console line cannot become untrue later, and a dead process is noticed without a probe.
-  return asked.type === 'console' || asked.type === 'process' ? undefined : asked;
+  return probe.type === 'console' || probe.type === 'process' ? undefined : probe;
 }

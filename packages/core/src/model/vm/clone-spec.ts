@@ -12,10 +12,12 @@ export type InlineSpec = VmSpec & { readonly source: InlineSource };
  * `interfaces`, if given, replace those of the source.
  */
 export function clonedSpec(
-  of: InlineSpec,
+  original: InlineSpec,
   interfaces?: Interface[],
 ): { readonly spec: InlineSpec; readonly leftOut: readonly string[] } {
-  let spec: VmSpec = interfaces === undefined ? of : { ...of, source: { ...of.source, interfaces: [] } };
+  // The interfaces that will be replaced are dropped first, so that they are not reported as left out.
+  let spec: VmSpec =
+    interfaces === undefined ? original : { ...original, source: { ...original.source, interfaces: [] } };
   const leftOut: string[] = [];
   for (const field of VM_FIELDS) {
     const cloned = field.cloned(spec);
@@ -33,17 +35,18 @@ export function clonedSpec(
  */
 export function guestNotes(name: string, { boot, volumes }: InlineSource): string[] {
   if (boot === undefined) {
+    // Looks for a volume at `/`, `/etc` or `/etc/ssh`.
     const etc = volumes.find(({ mountPoint = '' }) => /^\/(?:etc(?:\/ssh)?\/?)?$/.test(mountPoint));
     return etc
       ? [`volume ${etc.name} may have the ssh host keys of ${name}: delete them in the clone, and restart it`]
       : [];
   }
-  const kept = `keeps the host name, machine id and ssh host keys of ${name}: change them there`;
-  const again = boot.userData === undefined ? '' : ', and runs its user-data again';
+  const keepsIdentityText = `keeps the host name, machine id and ssh host keys of ${name}: change them there`;
+  const userDataText = boot.userData === undefined ? '' : ', and runs its user-data again';
   return [
     boot.cloudInit
-      ? `cloud-init gives the guest a new identity${again}. A guest without it ${kept}`
-      : `the guest ${kept}`,
+      ? `cloud-init gives the guest a new identity${userDataText}. A guest without it ${keepsIdentityText}`
+      : `the guest ${keepsIdentityText}`,
     ...(boot.tpm ? [`its TPM has the keys of ${name}, so that encrypted disks can open`] : []),
   ];
 }

@@ -14,28 +14,29 @@ export interface UnitsReport {
   readonly isComplete: boolean;
 }
 
-/** The report may follow a prompt in the same line. */
-const UNITS = new RegExp(`${UNITS_MARK} (?:not known yet|\\[([^[\\]\\n]*)\\])`, 'g');
+/** Matches a report about units, anywhere in a line, because it may follow a prompt. */
+const UNITS_REPORT = new RegExp(`${UNITS_MARK} (?:not known yet|\\[([^[\\]\\n]*)\\])`, 'g');
 const EMERGENCY = /You are in (?:emergency|rescue) mode\. |^An error occurred in stage 1 of the boot process/gm;
 const LOGIN = /(?:^|\s)login: /m;
 
-/** The kernel's messages may follow a prompt too. */
+/** Not anchored, because the kernel's messages may follow a prompt too. */
 const PANIC = /Kernel panic - not syncing: /;
 /** cloud-hypervisor logs this before it resets the guest (virtio-devices/src/watchdog.rs). */
 const WATCHDOG = /Watchdog triggered: \d+ seconds since last ping/;
 /** The kernel's last line after an orderly shutdown (kernel/reboot.c). */
 const SHUTDOWN = /reboot: (?:Restarting system|Power down|System halted|Power off not available)/g;
+/** Matches only at the very end of the output. */
 const HALTED = /(?:\n|\d\] )reboot: (?:Power down|System halted|Power off not available: System halted instead)\r*\n$/;
 
 /** The text after the last match. Undefined without a match. */
-function after(pattern: RegExp, text: string): string | undefined {
+function textAfterLast(pattern: RegExp, text: string): string | undefined {
   const last = [...text.matchAll(pattern)].at(-1);
   return last && text.slice(last.index + last[0].length);
 }
 
 /** The newest report about units. Undefined if the text has none. */
 export function unitsReportIn(text: string): UnitsReport | undefined {
-  const last = [...text.matchAll(UNITS)].at(-1);
+  const last = [...text.matchAll(UNITS_REPORT)].at(-1);
   if (last === undefined) return undefined;
   const names = (last[1] ?? '').split(' ').filter((name) => UNIT_NAME.test(name));
   return { failed: names.slice(0, FAILED_UNITS_MAX), isComplete: last[1] !== undefined };
@@ -43,13 +44,13 @@ export function unitsReportIn(text: string): UnitsReport | undefined {
 
 /** Whether the boot has stopped in emergency mode, and has not reached a login since. */
 export function showsEmergency(text: string): boolean {
-  const rest = after(EMERGENCY, sinceLastShutdown(text));
+  const rest = textAfterLast(EMERGENCY, sinceLastShutdown(text));
   return rest !== undefined && !LOGIN.test(rest);
 }
 
 /**
- * Returns the crash that has reset a guest, as a state for `standstillOf`. Undefined if there is none, or if an orderly
- * shutdown follows it, because then somebody has only displayed an old log.
+ * Returns the crash that has reset a guest, as a state for `standstillOf`. Undefined if there is none. A crash that is
+ * followed by an orderly shutdown does not count, because somebody has then only displayed an old log.
  */
 export function crashIn(text: string): 'reset-by-panic' | 'reset-by-watchdog' | undefined {
   const lastBoot = sinceLastShutdown(text);
@@ -64,5 +65,5 @@ export function showsPowerOff(text: string): boolean {
 
 /** The output of the current boot, for a guest that reboots without a new process. */
 export function sinceLastShutdown(text: string): string {
-  return after(SHUTDOWN, text) ?? text;
+  return textAfterLast(SHUTDOWN, text) ?? text;
 }

@@ -19,8 +19,8 @@ export interface FlakeAttribute {
 
 /** Splits an attribute. The names in it may contain dots. */
 export function parseAttribute(attribute: string): FlakeAttribute {
-  const [, member] = /^n3x\.guests\.(.+)$/.exec(attribute) ?? [];
-  if (member !== undefined) return { output: 'n3x.guests', configuration: member };
+  const [, collectionGuest] = /^n3x\.guests\.(.+)$/.exec(attribute) ?? [];
+  if (collectionGuest !== undefined) return { output: 'n3x.guests', configuration: collectionGuest };
   const [, host, guest] = /^(.+?)(?:\.config)?\.microvm\.vms\.(.+)$/.exec(attribute) ?? [];
   if (host === undefined || guest === undefined) return { output: 'nixosConfigurations', configuration: attribute };
   return { output: 'nixosConfigurations', configuration: host, guest };

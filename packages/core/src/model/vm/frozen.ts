@@ -10,8 +10,8 @@ import { type Vm, vmVolumes } from './vm.ts';
 export const FROZEN = 'Frozen';
 
 /**
- * Joins a VM's generation, restart count and volume uids into one string, stored as `takenFrom.wish`. If the string
- * changes, the VM cannot be thawed.
+ * Joins a VM's generation, restart count and volume uids into one string, which is stored in the field `wish` of
+ * `takenFrom`. If the string changes, the VM cannot be thawed.
  */
 function fingerprintOf(vm: Vm): string {
   return [vm.generation, vm.restarts, ...vmVolumes(vm).map(({ uid }) => uid)].join(' ');
@@ -22,16 +22,17 @@ function fingerprintOf(vm: Vm): string {
  */
 export function takenFrom(vm: Vm): Vm['takenFrom'] {
   const { assignment, moving, power, status } = vm;
-  const runsOn = moving === undefined || moveOf(vm)?.live !== undefined;
-  const mayResume = assignment !== null && runsOn && power === 'running';
+  // A live migration leaves the guest running. Any other move was about to stop it.
+  const keepsRunning = moving === undefined || moveOf(vm)?.live !== undefined;
+  const mayResume = assignment !== null && keepsRunning && power === 'running';
   return mayResume && vmVolumes(vm).every(({ created }) => created) && status.halt === undefined
     ? { ...assignment, wish: fingerprintOf(vm) }
     : undefined;
 }
 
 /**
- * Returns the epoch under which a frozen VM may resume on `hostId`. Undefined unless no other host has had the VM since
- * it was taken from there, and nobody has changed it.
+ * Returns the epoch under which a frozen VM may resume on `hostId`. That needs a VM that was taken from this host, has
+ * had no other host since, and is unchanged. Otherwise the result is undefined.
  */
 export function formerEpoch(vm: Vm, hostId: number): number | undefined {
   const former = vm.takenFrom;

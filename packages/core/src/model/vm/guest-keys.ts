@@ -2,7 +2,7 @@
 import { sshKeyIdentity } from '../user/ssh-key.ts';
 import type { VmSpec } from './vm.ts';
 
-/** Reason of a running VM while its agent changes its keys. */
+/** Reason in the status of a running VM while its guest agent changes its keys. */
 export const CHANGING_KEYS = 'ChangingKeys';
 /** Reason of a running VM whose guest still has its earlier keys. */
 export const KEYS_PENDING = 'KeysPending';
@@ -37,12 +37,12 @@ export function setsKeysAtBoot({ source }: VmSpec): boolean {
 }
 
 /** The parts of a VM that decide its keys. */
-export interface Keyed {
+export interface KeySettings {
   readonly spec: VmSpec;
   readonly keyChange?: Omit<WantedKeys, 'keys'> | undefined;
 }
 
 /** Returns the keys that a VM's guest should have, and those that it must not have. */
-export function wantedKeys({ spec, keyChange }: Keyed): WantedKeys {
+export function wantedKeys({ spec, keyChange }: KeySettings): WantedKeys {
   return { generation: keyChange?.generation ?? 0, keys: keysOf(spec), removed: keyChange?.removed ?? [] };
 }

@@ -15,11 +15,13 @@ function hash(start: number, text: string): number {
 /** Derives a UUID from the uid of a VM. No two VMs ever share it. */
 export function machineIdOf(uid: string): string {
   let digits = '';
-  let lane = 0x811c_9dc5;
-  // Each part starts from the hash of the previous one. With the same start all four would be equal.
+  // Starts at the offset basis of FNV-1a.
+  let part = 0x811c_9dc5;
+  // The 128 bits are four hashes of 32 bits. Each starts from the previous one, because with the same start all four
+  // would be equal.
   for (let at = 0; at < 4; at++) {
-    lane = hash(hash(lane ^ at, uid), '/machine-id');
-    digits += hex(lane);
+    part = hash(hash(part ^ at, uid), '/machine-id');
+    digits += hex(part);
   }
   return [digits.slice(0, 8), digits.slice(8, 12), digits.slice(12, 16), digits.slice(16, 20), digits.slice(20)].join(
     '-',

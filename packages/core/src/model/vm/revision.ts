@@ -12,7 +12,7 @@ export const REVISIONS_MAX = 5;
 
 /** Maximum number of taps that are recorded for a guest. */
 const TAPS_MAX = 8;
-/** A tap of a guest, as its configuration has it. */
+/** A tap (a network device on the host) of a guest, as its configuration has it. */
 export const evaluatedTapSchema = z.strictObject({
   name: z.string().regex(/^(?!n3-)[\w.-]{1,15}$/),
   mac: z.string().regex(/^[0-9a-f][02468ace](?::[0-9a-f]{2}){5}$/),
@@ -42,9 +42,9 @@ export const evaluatedSchema = z.strictObject({
   memoryMib: z.int(),
   /** Number of volumes and host directories that it keeps data in. Absent when this was not evaluated. */
   disks: z.int().min(0).optional(),
-  /** Where its own Nix code keeps data. Absent when this was not evaluated. */
+  /** The disk images and shares in which its own Nix code keeps data. Absent when this was not evaluated. */
   places: since(8, 'omit', dataPlacesSchema.optional()),
-  /** In the order of its interfaces. Absent when there are none, or when this was not evaluated. */
+  /** Its taps, in the order of its interfaces. Absent when there are none, or when this was not evaluated. */
   taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
   /** Absent when it would be empty. */
   guest: since(8, 'omit', evaluatedGuestSchema.optional()),
@@ -85,7 +85,8 @@ export const revisionSchema = z.strictObject({
   /** Inputs of the restored build. */
   built: knownBuildSchema.optional(),
   /**
-   * The resources of the previous build, whose process may still run until the guest has been ready with this revision.
+   * The resources of the previous build. They stay reserved, because its process may still run until the guest has been
+   * ready with this revision.
    */
   held: evaluatedSchema.optional(),
   /**
@@ -112,7 +113,7 @@ export type Revision = z.infer<typeof revisionSchema>;
 /** How a past revision ended. `replaced`: a newer one was requested before its guest was ready. */
 export const revisionOutcomeSchema = z.enum(['ready', 'failed', 'replaced']);
 
-/** Fields of a past revision, except the spec. */
+/** Fields of a past revision, except the spec. {@link revisionSchema} explains those that it shares. */
 export const pastRevisionFields = {
   generation: z.int().min(1),
   atMs: z.number(),

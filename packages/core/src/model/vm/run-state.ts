@@ -28,6 +28,7 @@ const ORDERED: ReadonlySet<string> = new Set([
   'colo',
 ]);
 
+/** The states that count as a crash, each with its explanation. */
 const CRASHES: ReadonlyMap<string, string> = new Map([
   ['internal-error', 'KVM could not execute the guest'],
   ['guest-panicked', "the guest's kernel has panicked"],
@@ -65,7 +66,10 @@ export function standstillOf(runState: string): Standstill {
   return { reason: CRASHED, message: RESETS.get(runState) ?? `${cause} (QEMU's state: ${runState})` };
 }
 
-/** Whether the guest has stopped for good while its process keeps running. n3x never resumes such a guest. */
+/**
+ * Whether the guest has stopped for good while its process keeps running: it has crashed or powered off. n3x never
+ * resumes such a guest.
+ */
 export function isCrash(runState: string | undefined): boolean {
   if (runState === POWERED_OFF) return true;
   return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;

@@ -18,18 +18,18 @@ export function forwardProblem(name: string, { source }: VmSpec): { message: str
   const ports = (source.kind === 'inline' ? source.forwards : []).flatMap(({ protocol, hostPort }) =>
     hostPort === undefined ? [] : `${protocol}/${hostPort}`,
   );
-  const twice = ports.find((port, at) => ports.indexOf(port) < at);
-  if (twice === undefined) return undefined;
-  const issue = `host port ${twice} twice`;
+  const duplicate = ports.find((port, at) => ports.indexOf(port) < at);
+  if (duplicate === undefined) return undefined;
+  const issue = `host port ${duplicate} twice`;
   return { message: `VM ${name} forwards ${issue}: give each forward its own`, issue };
 }
 
 /** The refusal of settings for a volume that a VM lacks. */
 export function unknownVolumeText(spec: VmSpec, volume: string): string {
-  const later = hasOwnCode(spec)
+  const hint = hasOwnCode(spec)
     ? ". A volume of the guest's own configuration takes settings after its first start"
     : '';
-  return `there are settings for a volume ${volume}, which the VM lacks: correct the name${later}`;
+  return `there are settings for a volume ${volume}, which the VM lacks: correct the name${hint}`;
 }
 
 /** Returns the note for size settings, such as memory, that the guest's own configuration overrides. */

@@ -6,7 +6,10 @@ import { z } from 'zod';
 import { since } from '../since.ts';
 import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE, PANIC_HARDWARE } from './hardware-revision.ts';
 
-/** A revision of the virtual hardware. */
+/**
+ * A revision of the virtual hardware. The field needs command format 7, and revisions with a panic device need format
+ * 8.
+ */
 export const hardwareRevisionSchema = since(
   8,
   'refuse',

@@ -3,6 +3,7 @@ import { keysText } from '../user/ssh-key.ts';
 import type { VmSpec } from './vm.ts';
 import type { InlineSource, Interface } from './vm-source.ts';
 
+/** One list in a VM's spec. */
 export interface VmList {
   /** Its flag, without the dashes. */
   readonly flag: string;

@@ -1,8 +1,14 @@
-/** Which sources a VM needs, and which versions of them its own builds have pinned. */
+/**
+ * Finds the sources (flakes) that a VM needs, and the versions of them that its own builds have pinned. A pin is a
+ * flake reference with the exact version that it resolved to.
+ */
 import { type KnownBuild, type Pin, SOURCE_ROLES } from './built.ts';
 import { buildGeneration, type Vm, type VmSpec } from './vm.ts';
 
-/** A source that a spec needs: a default one by its role, or one that the spec names. */
+/**
+ * A source that a spec needs. It has a `role` (nixpkgs or microvm) if it is a default source, or a `ref` if the spec
+ * names the flake.
+ */
 export type Need = Pick<Pin, 'role'> & { readonly ref?: string };
 
 /**
@@ -23,12 +29,12 @@ export function allNeeds(spec: VmSpec): Need[] {
   return spec.source.kind === 'flake' ? [{ ref: spec.source.ref }] : needsOfSpec(spec);
 }
 
-/** The first pin for a need. */
+/** Returns the first pin that matches a need: by its role, or by its reference if the need has no role. */
 export function pinFor({ role, ref }: Need, pins: readonly Pin[]): Pin | undefined {
   return pins.find((pin) => pin.role === role && (role !== undefined || pin.ref === ref));
 }
 
-/** The first pin for each need of a spec, as far as there is one. */
+/** Returns the first matching pin for each need of a spec. A need without a pin is skipped. */
 export function pinsFor(spec: VmSpec, pins: readonly Pin[]): Pin[] {
   return allNeeds(spec).flatMap((need) => pinFor(need, pins) ?? []);
 }
@@ -46,7 +52,10 @@ export function latestBuild(vm: Vm): KnownBuild | undefined {
     : (revision?.built ?? restoredBuild(vm) ?? status.built);
 }
 
-/** The build of a rollback that was replaced before the host had reported it. */
+/**
+ * Returns the build that a past rollback restored, if that rollback is newer than the last build that the host has
+ * reported.
+ */
 function restoredBuild({ revisions, status }: Vm): KnownBuild | undefined {
   return revisions?.findLast(({ generation, built }) => built && generation > (status.built?.generation ?? 0))?.built;
 }
@@ -55,17 +64,19 @@ function restoredBuild({ revisions, status }: Vm): KnownBuild | undefined {
  * Returns the pins that the VM's next build must keep. Undefined for a new VM that is not a clone, and after a request
  * to rebuild.
  */
-export function ownPins(vm: Vm): readonly Pin[] | undefined {
+export function pinsToKeep(vm: Vm): readonly Pin[] | undefined {
   const built = latestBuild(vm);
+  // Without a build, only a clone has pins: those of its source VM.
   if (built === undefined) return vm.revision?.rebuilds === undefined ? vm.clonedFrom?.pins : undefined;
+  // The counts differ if a rebuild was requested after this build.
   if (built.rebuilds !== (vm.revision?.rebuilds ?? 0)) return undefined;
   const past = vm.revisions?.find((one) => one.built?.generation === built.generation);
   return withRoles(built.pins, past?.spec ?? vm.spec);
 }
 
 /**
- * Adds roles to pins from before command format 6, which have none. Pins whose references the spec does not name belong
- * to its default sources, in order. A single such pin stands for both.
+ * Adds roles to pins that an older n3x stored without any (before command format 6). Pins whose references the spec
+ * does not name belong to its default sources, in order. If there is only one such pin, both roles get it.
  */
 function withRoles(pins: readonly Pin[], spec: VmSpec): readonly Pin[] {
   if (pins.some(({ role }) => role !== undefined)) return pins;

@@ -1,4 +1,10 @@
-/** The source of a VM's guest: a flake of the user's, or a description for which n3x writes the flake. */
+/**
+ * The schemas for the source of a VM's guest: a flake of the user's, or an inline description for which n3x writes the
+ * flake.
+ *
+ * `since(N, 'refuse', ...)` marks what version N of the log's command format added. A cluster on an older format
+ * refuses it.
+ */
 
 import { z } from 'zod';
 import { deviceNameSchema, FUNCTIONS_MAX } from '../device/device.ts';
@@ -46,7 +52,7 @@ export const volumeSchema = z.strictObject({
   from: volumeUidSchema.optional(),
   /** The image that it begins as a copy of. Only with `boot`. Its file system is then `none`. */
   image: since(6, 'refuse', imageRefSchema.optional()),
-  /** Only with `boot`. Default: its `diskBus`. */
+  /** The controller that the disk is attached to. Only with `boot`. Default: `boot.diskBus`. */
   bus: since(6, 'refuse', diskBusSchema.optional()),
 });
 
@@ -56,12 +62,12 @@ export const VOLUMES_MAX = 16;
 /** A disk of the guest. */
 export type Volume = z.infer<typeof volumeSchema>;
 
-const interfaceName = z
+const interfaceNameSchema = z
   .string()
   .regex(/^[A-Za-z0-9._-]{1,15}$/, 'an interface name is 1 to 15 characters from A-Z a-z 0-9 . _ -');
 
 /** The network that an interface is on. Without one, n3x gives it no address. */
-const onNetwork = networkChoiceSchema.partial().shape;
+const networkFields = networkChoiceSchema.partial().shape;
 
 /** The guest's MAC, unique in the cluster. Absent: the cluster allocates one. */
 const mac = since(
@@ -81,7 +87,7 @@ export const interfaceSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('user'), mac }),
   z.strictObject({
     type: z.literal('tap'),
-    ...onNetwork,
+    ...networkFields,
     /**
      * The host routes the addresses to this tap, and nothing else is on its segment. Absent: the host only creates the
      * tap.
@@ -89,11 +95,11 @@ export const interfaceSchema = z.discriminatedUnion('type', [
     routed: z.literal(true).optional(),
     mac,
   }),
-  z.strictObject({ type: z.literal('bridge'), bridge: interfaceName, ...onNetwork, mac }),
+  z.strictObject({ type: z.literal('bridge'), bridge: interfaceNameSchema, ...networkFields, mac }),
   z.strictObject({
     type: z.literal('macvtap'),
-    link: interfaceName,
-    ...onNetwork,
+    link: interfaceNameSchema,
+    ...networkFields,
     mode: z.enum(['bridge', 'private', 'vepa', 'passthru']).default('bridge'),
     mac,
   }),
@@ -155,14 +161,14 @@ function devicesProblem(source: {
   if (names.length === 0) return undefined;
   if (hypervisor !== 'qemu') return `n3x gives devices and shares only to qemu, not to ${hypervisor}`;
   if (new Set(names).size < names.length) return 'a device is named twice';
-  const twice = shares.find((one) =>
+  const clashingShare = shares.find((one) =>
     [...volumes, ...shares].some((other) => other !== one && other.mountPoint === one.mountPoint),
   );
-  return twice && `something else is mounted at ${twice.mountPoint} too`;
+  return clashingShare && `something else is mounted at ${clashingShare.mountPoint} too`;
 }
 
 /** Whether a source has forwarded ports but no user networking, so that the host's firewall must forward them. */
-function arePublished(forwards: readonly Forward[], source: unknown): boolean {
+function needsFirewallForwards(forwards: readonly Forward[], source: unknown): boolean {
   return forwards.length > 0 && !forwardsItself(source as InlineSource);
 }
 
@@ -173,7 +179,7 @@ export const inlineSourceSchema = z
     hypervisor: hypervisorSchema.default('qemu'),
     volumes: z.array(volumeSchema).max(VOLUMES_MAX).default([]),
     interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).default([]),
-    forwards: since(3, 'refuse', z.array(forwardSchema).max(32).default([]), arePublished),
+    forwards: since(3, 'refuse', z.array(forwardSchema).max(32).default([]), needsFirewallForwards),
     modules: z.array(guestModuleSchema).max(16).default([]),
     /** PCI and USB devices, by their names in the cluster. */
     devices: since(6, 'refuse', z.array(deviceNameSchema).min(1).max(FUNCTIONS_MAX).optional()),
@@ -206,9 +212,10 @@ export const inlineSourceSchema = z
   .superRefine((source, context) => {
     for (const [position, entry] of source.interfaces.entries()) {
       if (entry.type === 'user' || entry.network !== undefined) continue;
-      const what = entry.ipv4 ?? entry.ipv6 ?? (entry.type === 'tap' && entry.routed ? 'a routed tap' : undefined);
-      if (what === undefined) continue;
-      const message = `${what} needs a network: name the network that its address comes from`;
+      const needsNetwork =
+        entry.ipv4 ?? entry.ipv6 ?? (entry.type === 'tap' && entry.routed ? 'a routed tap' : undefined);
+      if (needsNetwork === undefined) continue;
+      const message = `${needsNetwork} needs a network: name the network that its address comes from`;
       context.addIssue({ code: 'custom', path: ['interfaces', position, 'network'], message });
     }
     const macs = source.interfaces.flatMap((entry) => entry.mac ?? []);
@@ -222,26 +229,28 @@ export const inlineSourceSchema = z
     if (new Set(names).size !== names.length) {
       context.addIssue({ code: 'custom', path: ['volumes'], message: 'two volumes have the same name' });
     }
-    const taken = source.volumes.flatMap((volume) => volume.from ?? []);
-    if (new Set(taken).size !== taken.length) {
+    const reusedUids = source.volumes.flatMap((volume) => volume.from ?? []);
+    if (new Set(reusedUids).size !== reusedUids.length) {
       context.addIssue({ code: 'custom', path: ['volumes'], message: 'two volumes have the same uid in from' });
     }
-    const hasUser = source.interfaces.some((entry) => entry.type === 'user');
+    const hasUserNetworking = source.interfaces.some((entry) => entry.type === 'user');
+    // Only the cluster knows whether the network of a tap has a VXLAN, VLAN or bridge, so any unrouted tap on a network
+    // passes.
     const mayBeLinked = source.interfaces.some(
       (entry) => entry.type === 'tap' && entry.network !== undefined && entry.routed !== true,
     );
-    if (source.forwards.length > 0 && !hasUser && !mayBeLinked) {
+    if (source.forwards.length > 0 && !hasUserNetworking && !mayBeLinked) {
       const message = 'forwarded ports need an interface of type user, or a network with --vxlan, --vlan or --bridge';
       context.addIssue({ code: 'custom', path: ['forwards'], message });
     }
-    if (hasUser && !['qemu', 'kvmtool'].includes(source.hypervisor)) {
+    if (hasUserNetworking && !['qemu', 'kvmtool'].includes(source.hypervisor)) {
       context.addIssue({
         code: 'custom',
         path: ['interfaces'],
         message: `${source.hypervisor} has no user networking: use tap or macvtap, or switch to qemu`,
       });
     }
-    if (source.forwards.length > 0 && hasUser && source.hypervisor !== 'qemu') {
+    if (source.forwards.length > 0 && hasUserNetworking && source.hypervisor !== 'qemu') {
       context.addIssue({ code: 'custom', path: ['forwards'], message: 'only qemu forwards ports' });
     }
   });
@@ -259,7 +268,7 @@ export function forwardsItself({ interfaces }: InlineSource): boolean {
   return interfaces.some(({ type }) => type === 'user');
 }
 
-/** The machine of an image-based VM. Undefined if Nix builds its guest. */
+/** Returns the `boot` settings of an image-based VM. Undefined if Nix builds its guest. */
 export function bootOf(source: InlineSource | { readonly kind: 'flake' }): InlineSource['boot'] {
   return source.kind === 'inline' ? source.boot : undefined;
 }

@@ -1,4 +1,10 @@
-/** A virtual machine: what the user requested (`spec`), what the cluster decided and what its host observed. */
+/**
+ * The record of a virtual machine: what the user requested (`spec`), what the cluster decided and what its host
+ * observed (`status`).
+ *
+ * The command format is the version of the commands in the log. `since(N, ...)` marks what format N added. A cluster on
+ * an older format refuses the command (`refuse`), or leaves the value out (`omit`).
+ */
 
 import { z } from 'zod';
 import { backupIdSchema, vmBackupsSchema } from '../backup/vm-backups.ts';
@@ -42,7 +48,7 @@ export const failoverSchema = z.enum(['restart', 'stay']);
 /** What happens to a VM when its host is lost. */
 export type Failover = z.infer<typeof failoverSchema>;
 
-/** VMs and sets of the same project. */
+/** The names of the VMs and sets that a VM starts after. They are in its own project. */
 const afterSchema = z
   .array(
     z
@@ -125,11 +131,11 @@ export const vmSpecSchema = z
       const message = 'only a NixOS guest switches in place: leave out --switch for an image-based VM';
       context.addIssue({ code: 'custom', path: ['switch'], message });
     }
-    const asked: readonly (readonly [Probe | undefined, readonly string[]])[] = [
+    const probesWithPaths: readonly (readonly [Probe | undefined, readonly string[]])[] = [
       [spec.readiness, ['readiness']],
       [spec.health?.probe, ['health', 'probe']],
     ];
-    for (const [probe, path] of asked) {
+    for (const [probe, path] of probesWithPaths) {
       if (probe?.type !== 'tcp' && probe?.type !== 'http') continue;
       const { port } = probe;
       if (source.forwards.some((entry) => entry.protocol === 'tcp' && entry.guestPort === port)) continue;
@@ -208,7 +214,7 @@ export const vmStatusSchema = z.strictObject({
   sinceMs: z.number(),
   /** Generation of the VM that this status describes. */
   observedGeneration: z.int(),
-  /** Value of `restarts` that the running process has caught up with. */
+  /** Value of the VM's `restarts` (the count of requested restarts) that the running process has caught up with. */
   observedRestarts: z.int(),
   pid: z.int().optional(),
   /** Store path of the runner that is installed for the next boot. */
@@ -217,7 +223,10 @@ export const vmStatusSchema = z.strictObject({
   bootedRunner: z.string().max(512).optional(),
   /** Store path of the runner whose system the guest has switched to since its boot. */
   switchedRunner: since(8, 'omit', z.string().max(512).optional()),
-  /** Set from the start of a switch until the guest has confirmed that it keeps the system. */
+  /**
+   * Set from the start of a switch (an update in place, without a reboot) until the guest has confirmed that it keeps
+   * the new system.
+   */
   switching: since(8, 'omit', z.literal(true).optional()),
   /** Why the build of this generation needs or needed a reboot, although the spec asks for a switch. */
   rebootCause: since(
@@ -225,7 +234,7 @@ export const vmStatusSchema = z.strictObject({
     'omit',
     z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
   ),
-  /** The confined host that reported these runners, if any. */
+  /** Id of the confined host that reported these runners, if any. */
   agentId: agentIdSchema,
   /** The current or the booted runner, if n3x did not build it. */
   foreignRunner: since(8, 'omit', z.string().max(512).optional()),
@@ -237,13 +246,13 @@ export const vmStatusSchema = z.strictObject({
   startedAgain: z.int().min(1).optional(),
   /** Set when n3x has given up starting it although it should run. */
   halt: haltSchema.optional(),
-  /** Set when its last stop on this host had to kill it. */
+  /** Describes its last stop on this host, if that stop had to kill it. */
   killed: since(6, 'omit', killedSchema.optional()),
   /** The I/O backends of its disks and network cards. */
   io: since(7, 'omit', vmIoSchema).optional(),
   /** QEMU's run state while the guest is paused, such as `io-error`. */
   runState: since(7, 'omit', z.string().max(64).optional()),
-  /** Set while it has a process that can migrate live. */
+  /** The virtual hardware that its guest has booted with. Set while it has a process that can migrate live. */
   bootState: since(6, 'omit', bootStateSchema.optional()),
   /** Set while its process runs without KVM. */
   emulated: since(7, 'omit', z.literal(true).optional()),
@@ -253,7 +262,10 @@ export const vmStatusSchema = z.strictObject({
   failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
   /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
   waitIndex: since(7, 'omit', z.int().min(1).optional()),
-  /** The highest `waitIndex` of another VM at which this VM's host has seen this VM ready. */
+  /**
+   * The highest `waitIndex` of a waiting VM for which this VM's host has confirmed that this VM is ready. It proves
+   * that the readiness is not older than the wait.
+   */
   readyIndex: since(7, 'omit', z.int().min(1).optional()),
   /** The VMs in `after` that were not ready when its process started. */
   skipped: since(
@@ -279,10 +291,11 @@ export const pastRevisionSchema = z.strictObject({
 export type PastRevision = z.infer<typeof pastRevisionSchema>;
 
 /** The place of a VM in its set. */
-export const membershipOfSetSchema = z.strictObject({
+export const setMembershipSchema = z.strictObject({
   /** Name and uid of the set. */
   set: vmNameSchema,
   uid: z.string(),
+  /** Its number in the set, from 0. */
   ordinal: z.int().min(0),
   /** Number of the template revision that its spec was made from. */
   template: z.int().min(1),
@@ -324,7 +337,10 @@ export const vmSchema = z.strictObject({
    * start it. `kept`: it is stopped for some work, and keeps them for its next start. Absent before command format 8.
    */
   room: z.enum(['released', 'kept']).optional(),
-  /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
+  /**
+   * Its last assignment, from a failover until it gets a new host. Its process may be frozen on the old host; see
+   * `frozen.ts`.
+   */
   takenFrom: assignmentSchema
     .extend({
       /** A fingerprint of the VM at that time. If it changes, the frozen process is not thawed. */
@@ -333,11 +349,17 @@ export const vmSchema = z.strictObject({
       load: z.strictObject({ vcpu: z.number(), memoryMib: z.number() }).optional(),
     })
     .optional(),
-  /** Wall clock of that failover, until it gets a host. Its guest has written nothing since. Absent before command format 8. */
+  /**
+   * Wall clock of the failover in `takenFrom`, until it gets a host. Its guest has written nothing since. Absent before
+   * command format 8.
+   */
   leaseEndedAtMs: z.number().optional(),
   /** Its previous, longer host-loss grace, which may still apply to the running process; see `machine/vm/grace.ts`. */
   formerGraceSeconds: z.int().min(1).optional(),
-  /** Its volumes in the order of the spec, and then the declared ones; absent when n3x manages none for it. */
+  /**
+   * Its volumes: those of the spec in their order, then those that its own Nix code declares. Absent when n3x manages
+   * none for it.
+   */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
   /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
   dataPlaces: z.array(dataPlaceSchema).optional(),
@@ -347,7 +369,10 @@ export const vmSchema = z.strictObject({
   volumeTransfer: volumeTransferSchema.optional(),
   /** Why the last transfer has failed, and the Raft index of its request. */
   transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
-  /** Set when its guest has used other volumes than these, until a user decides which it keeps. */
+  /**
+   * The volumes that its guest really uses, if a recovery of the cluster has left others in `volumes`. Set until a user
+   * decides which it keeps.
+   */
   foundVolumes: foundVolumesSchema.optional(),
   /**
    * A build up to this generation may come from a spec that a recovery has lost. Such a build keeps running, but is not
@@ -358,7 +383,7 @@ export const vmSchema = z.strictObject({
   replication: replicationSchema.optional(),
   /** The hosts that hold its runner for a failover; absent when there are none. */
   standbyHosts: standbyHostsSchema.optional(),
-  /** Absent until a backup was tried. */
+  /** The state of its backups. Absent until a backup was tried. */
   backups: vmBackupsSchema.optional(),
   /** The backup that it was created from, or last restored from. */
   restoredFrom: backupIdSchema.optional(),
@@ -368,7 +393,7 @@ export const vmSchema = z.strictObject({
   renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
   /** The host that may hold unmanaged data of this VM, outside its volumes. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
-  /** Set while a move is being prepared or the VM is leaving its host. */
+  /** Why and how it leaves its host. Set while a move is being prepared or the VM is leaving. */
   moving: movingSchema.optional(),
   /** Id of the host on which it ran until a move stopped it, until it starts again; see `machine/move/starts.ts`. */
   stoppedOn: z.int().min(1).optional(),
@@ -383,11 +408,20 @@ export const vmSchema = z.strictObject({
   /** Why it got its last host, or why it is pending; absent when decided before decisions were recorded. */
   decision: decisionSchema.optional(),
   status: vmStatusSchema,
-  /** An update that waits for the next start. Only the values of `fields` count, such as `source.forwards`; see `pending.ts`. */
+  /**
+   * An update that waits for the next start. Only the paths in `fields`, such as `source.forwards`, are taken from its
+   * `spec`; see `pending.ts`.
+   */
   pending: z.strictObject({ spec: vmSpecSchema, fields: z.array(z.string().max(64)).min(1) }).optional(),
-  /** Set while its host adds its guest to the fencing watchdog, or removes it; see `machine/pending/fence.ts`. */
+  /**
+   * Set while its host adds its guest to the fencing watchdog, or removes it; see `machine/pending/fence.ts`. `index`
+   * identifies the current step. `isWatched` is set in the step that adds the guest.
+   */
   fenceChange: z.strictObject({ index: z.int().min(1), isWatched: z.literal(true).optional() }).optional(),
-  /** Set while it shuts down for the restore of a snapshot, under this epoch. It starts again afterwards. */
+  /**
+   * The restore of a snapshot for which it shuts down, under this epoch. It starts again afterwards. `volume`: only
+   * this volume is restored. `withBuild`: it also returns to the build that it had at the snapshot.
+   */
   stoppedForRestore: z
     .strictObject({
       epoch: z.int().min(1),
@@ -398,7 +432,9 @@ export const vmSchema = z.strictObject({
     .optional(),
   /** The build that it should run; absent while that is the first one. */
   revision: revisionSchema.optional(),
-  /** Set while a confined host makes a new build. */
+  /**
+   * The host's request that the leader look up the sources of a new build. Set while a confined host makes that build.
+   */
   lookup: lookupSchema.optional(),
   /** Past builds, oldest first; absent when there are none. */
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
@@ -406,9 +442,12 @@ export const vmSchema = z.strictObject({
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Only for an image-based VM. */
+  /** The values by which its guest recognises its machine as the same one. Only for an image-based VM. */
   identity: bootIdentitySchema.optional(),
-  /** Of an image-based VM: its generation and `restarts` when its ssh keys last changed, and its former keys, oldest first. */
+  /**
+   * Only for an image-based VM: its generation and `restarts` when its ssh keys last changed, and its former keys,
+   * oldest first.
+   */
   keyChange: z
     .strictObject({ generation: z.int().min(1), restarts: z.int(), removed: z.array(z.string()).max(REMOVED_KEYS_MAX) })
     .optional(),
@@ -423,10 +462,10 @@ export const vmSchema = z.strictObject({
   /** The link profile with which its traffic is shaped, in both directions. Absent: the profile of each network. */
   shape: nameSchema.optional(),
   /** The set that it belongs to. */
-  memberOf: membershipOfSetSchema.optional(),
+  memberOf: setMembershipSchema.optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
-  /** Absent unless `n3xctl apply` manages it. */
+  /** The collection that it belongs to. Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
 /** A virtual machine. */
@@ -438,8 +477,11 @@ export type Vm = z.infer<typeof vmSchema>;
  */
 export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
   const { revision, spec, status } = vm;
+  // During a cold update (not built yet, and no process), the evaluation in the status is of an earlier build and does
+  // not count.
   const { evaluated } = revision?.state === 'pending' && revision.isCold ? revision : status;
   if (revision?.state !== 'pending') return evaluated ?? { vcpu: spec.vcpu, memoryMib: spec.memoryMib };
+  // `held` is what the previous build needs, whose process may still run.
   const { held } = revision;
   return {
     vcpu: Math.max(spec.vcpu, evaluated?.vcpu ?? 0, held?.vcpu ?? 0),
@@ -448,8 +490,8 @@ export function vmResources(vm: Vm): { vcpu: number; memoryMib: number } {
 }
 
 /**
- * Resources that a VM reserves on its host. A VM that outgrew its host was never started with its new size, so it reserves
- * the requested size.
+ * Resources that a VM reserves on its host. A VM is "outgrown" if its build needs more than its host has. It was never
+ * started with that size, so it reserves only what its spec requests.
  */
 export function reservedResources(vm: Vm): { readonly vcpu: number; readonly memoryMib: number } {
   if (vm.room === 'released') return NO_RESOURCES;
@@ -479,8 +521,8 @@ export function isRenaming({ assignment, renamed, status }: Vm): boolean {
 }
 
 /**
- * What happens to the VM when its host is lost. Unless the user has chosen, a VM stays when it may have indispensable
- * data there, and when only the user may choose its host.
+ * What happens to the VM when its host is lost. Unless the user has chosen, it restarts elsewhere only if it is
+ * disposable and n3x may choose its host.
  */
 export function vmFailover(spec: VmSpec): Failover {
   if (spec.failover !== undefined) return spec.failover === 'off' ? 'stay' : spec.failover;
@@ -489,7 +531,7 @@ export function vmFailover(spec: VmSpec): Failover {
 }
 
 /** The value of `--failover` that describes the VM, with the default filled in. Passing it again changes nothing. */
-export function failoverWord(spec: VmSpec): NonNullable<VmSpec['failover']> {
+export function failoverFlagValue(spec: VmSpec): NonNullable<VmSpec['failover']> {
   return spec.failover ?? (vmFailover(spec) === 'stay' ? 'off' : 'restart');
 }
 
@@ -532,6 +574,7 @@ export function requestedGeneration(vm: Pick<Vm, 'poweredGeneration'>): number {
 export function isHalted(vm: Vm): boolean {
   const { halt } = vm.status;
   if (halt === undefined || vm.power !== 'running') return false;
+  // The halt counts only if no user has restarted or started the VM since.
   return halt.restarts === vm.restarts && halt.generation >= requestedGeneration(vm);
 }
 

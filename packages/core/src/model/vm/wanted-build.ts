@@ -4,9 +4,10 @@ import { buildGeneration, type Vm } from './vm.ts';
 
 /** Whether the build that a rollback restores has host ports, volumes or a name that the VM no longer has. */
 export function restoresOutdated({ revision, portsGeneration = 1, volumesGeneration = 1, renamed }: Vm): boolean {
+  // `restores` is the generation of the past revision that the rollback returns to.
   if ((revision?.built?.generation ?? revision?.restores ?? 1) < volumesGeneration) return true;
-  const madeAt = Math.max(revision?.restores ?? 1, revision?.built?.generation ?? 1);
-  return madeAt < Math.max(portsGeneration, renamed?.generation ?? 1);
+  const buildMadeAtGeneration = Math.max(revision?.restores ?? 1, revision?.built?.generation ?? 1);
+  return buildMadeAtGeneration < Math.max(portsGeneration, renamed?.generation ?? 1);
 }
 
 /** The build that the VM should run on any host. Undefined until a host has made it. */

@@ -15,7 +15,7 @@ export function whileStoppedText(vm: string, ...lines: readonly string[]): strin
 }
 
 /** Says that a VM cannot change between Nix-built and image-based, and how to give its volumes to a new VM. */
-export function otherKindText(vm: string, volumes: readonly { readonly name: string }[]): string {
+export function kindChangeText(vm: string, volumes: readonly { readonly name: string }[]): string {
   const why = `${vm} cannot change between a VM that Nix builds and an image-based VM: create another VM`;
   const name = volumes.at(-1)?.name;
   if (name === undefined) return why;
@@ -27,7 +27,7 @@ export function otherKindText(vm: string, volumes: readonly { readonly name: str
  * Explains how to replace a set with one that has different settings, if the new VMs can use the old disks. `flags`
  * name the settings.
  */
-export function otherSetAdvice(set: string, flags: string): string {
+export function replaceSetAdvice(set: string, flags: string): string {
   const create = commandsText(`vm create NEW --like ${set} --count N ${flags} --no-start`);
   const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
   const attach = commandsText('volume attach VOLUME NEW-0');
@@ -40,7 +40,7 @@ export function otherSetAdvice(set: string, flags: string): string {
  */
 export function largerSetAdvice(set: string, sizes: readonly (readonly [volume: string, size: string])[]): string {
   const grow = commandsText(...sizes.map(([volume, size]) => `volume grow ${set}-0/${volume} ${size}`));
-  return `run ${grow}, and the same for its other VMs. If future VMs need that size too, afterwards ${otherSetAdvice(set, '...')}`;
+  return `run ${grow}, and the same for its other VMs. If future VMs need that size too, afterwards ${replaceSetAdvice(set, '...')}`;
 }
 
 /**
@@ -54,13 +54,13 @@ export function copiedSetAdvice(set: string): string {
 }
 
 /** Returns the command that moves one network card of a VM to a different network. Its other cards stay. */
-export function otherCardCommand(vm: string, from: string, to: string): string {
+export function moveCardCommand(vm: string, from: string, to: string): string {
   return `vm update ${vm} --remove-net ${from} --add-net ${to}`;
 }
 
 /** Explains how to move VMs to a new network with a different subnet or link. */
-export function otherNetworkAdvice(network: string): string {
-  const lines = commandsText('network create NEW ...', `${otherCardCommand('VM', network, 'NEW')} --wait`);
+export function replaceNetworkAdvice(network: string): string {
+  const lines = commandsText('network create NEW ...', `${moveCardCommand('VM', network, 'NEW')} --wait`);
   return `give its VMs another network with ${lines}. They keep their disks`;
 }
 
@@ -69,15 +69,15 @@ export function otherNetworkAdvice(network: string): string {
  * must differ. Meanwhile, a spare network preserves the position and the ports of each card. The spare lacks the rules
  * of the old network, so no guest runs on it.
  */
-export function sameNetworkAdvice(network: string, flags: string): string {
+export function recreateNetworkAdvice(network: string, flags: string): string {
   const lines = whileStoppedText(
     'VM',
     'network create SPARE --ipv4 SUBNET --vxlan auto',
-    otherCardCommand('VM', network, 'SPARE'),
+    moveCardCommand('VM', network, 'SPARE'),
     `network set ${network} --hold 0`,
     `network delete ${network} --wait`,
     `network create ${network} ... ${flags}`,
-    otherCardCommand('VM', 'SPARE', `${network},address=ADDRESS`),
+    moveCardCommand('VM', 'SPARE', `${network},address=ADDRESS`),
   );
   return `create the network again with its settings and rules. Note the ADDRESS of each VM, and run ${lines}`;
 }

@@ -1,4 +1,7 @@
-/** The copies of a VM's data. This file has no schema, so that n3xctl can load it cheaply. */
+/**
+ * The kinds of copies of a VM's data, and a check of their times. This file has no schema, so that n3xctl can load it
+ * cheaply.
+ */
 
 export const COPY_KINDS = ['backup', 'replica', 'snapshot'] as const;
 export type CopyKind = (typeof COPY_KINDS)[number];
@@ -7,6 +10,6 @@ export type CopyKind = (typeof COPY_KINDS)[number];
 const CLOCK_SLACK_MS = 60_000;
 
 /** Whether a time is in the future. Then a clock has jumped, and the true age is unknown. */
-export function isAhead(atMs: number, wallMs: number): boolean {
+export function isInFuture(atMs: number, wallMs: number): boolean {
   return atMs - wallMs > CLOCK_SLACK_MS;
 }

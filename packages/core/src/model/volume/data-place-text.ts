@@ -33,7 +33,10 @@ export function dataPlacesText(places: readonly DataPlace[]): string {
   return firstFew(places.map(dataPlaceText), NAMED_MAX);
 }
 
-/** Why a place cannot become a volume, as text to follow it. Undefined if it can. `all` are the places of its VM. */
+/**
+ * Says why a place cannot become a volume, as a clause to follow the place's name. Undefined if it can. `all` are the
+ * places of its VM.
+ */
 export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): string | undefined {
   const { type, path, readOnly, obstacle } = place;
   if (type === 'unknown' || type === 'other') return 'is not in microvm.volumes or microvm.shares';
@@ -65,14 +68,14 @@ interface Named {
  * Says why a VM cannot leave its host and how to fix that, as a clause to follow the VM's name. Undefined if no place
  * keeps it there.
  */
-export function boundText(vm: VmData & Named): string | undefined {
+export function hostBoundText(vm: VmData & Named): string | undefined {
   const places = bindingPlaces(vm);
   const [first] = places;
   if (first === undefined) return undefined;
-  const has = places.every(({ type }) => type === 'unknown')
+  const problem = places.every(({ type }) => type === 'unknown')
     ? 'may have data that only its host has, because n3x does not know its disks and shares'
     : `has data that only its host has, in ${dataPlacesText(places)}`;
-  return `${has}: ${placeAdvice(vm, first)}`;
+  return `${problem}: ${placeAdvice(vm, first)}`;
 }
 
 /**
@@ -80,6 +83,7 @@ export function boundText(vm: VmData & Named): string | undefined {
  * name.
  */
 export function unsavedText(vm: VmData & Named): string {
+  // Finds a place that keeps the VM on its host, and that is still unknown or can become a volume.
   const fixable = bindingPlaces(vm).find((one) => one.type === 'unknown' || !volumeObstacle(one, placesOf(vm)));
   const wayOut = fixable === undefined ? 'back that up by other means' : placeAdvice(vm, fixable);
   return `keeps data outside of volumes, in ${dataPlacesText(unsavedPlaces(vm))}: ${wayOut}`;

@@ -29,7 +29,10 @@ export const dataPlaceSchema = z.strictObject({
   /** In the guest. */
   mountPoint: placePathSchema.optional(),
   readOnly: z.literal(true).optional(),
-  /** Size, file system and label of an image. The size is absent unless n3x could create it exactly as the runner would. */
+  /**
+   * Size, file system and label of an image. The size is set only if n3x could create the image exactly as the runner
+   * would.
+   */
   sizeMib: z.int().min(1).optional(),
   fsType: z.string().max(32).optional(),
   label: labelSchema,
@@ -46,7 +49,7 @@ export type DataPlace = z.infer<typeof dataPlaceSchema>;
 /** The places of one build. */
 export const dataPlacesSchema = z.array(dataPlaceSchema).max(PLACES_MAX);
 
-/** Stands for all places of a build that n3x knows nothing about. */
+/** A placeholder for all places of a build that n3x knows nothing about. */
 export const UNKNOWN_PLACE: DataPlace = { type: 'unknown', path: '?' };
 
 /**
@@ -76,7 +79,7 @@ export function isBelow(path: string, folder: string): boolean {
   return `${path}/`.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
 }
 
-/** Whether two builds mean the same place. */
+/** Whether two places, possibly from different builds, have the same type and path. */
 export function isSamePlace(a: DataPlace, b: DataPlace): boolean {
   return a.type === b.type && a.path === b.path;
 }

@@ -6,9 +6,10 @@ import type { GuestVolume, GuestVolumes } from './found-volumes.ts';
 /** The reason in the status of such a VM, and the code of its warning. */
 export const VOLUMES_DIFFER = 'VolumesDiffer';
 
-type Named = Pick<GuestVolume, 'uid' | 'name'>;
+type NamedVolume = Pick<GuestVolume, 'uid' | 'name'>;
 
-function onlyIn(list: readonly Named[], other: readonly Named[]): string {
+/** Formats the first few volumes of `list` that `other` lacks. Empty if there are none. */
+function onlyIn(list: readonly NamedVolume[], other: readonly NamedVolume[]): string {
   const only = list.filter(({ uid }) => !other.some((one) => one.uid === uid));
   return firstFew(
     only.map(({ name, uid }) => `${name} (${uid})`),
@@ -16,21 +17,23 @@ function onlyIn(list: readonly Named[], other: readonly Named[]): string {
   );
 }
 
+/** Says how the found volumes differ from the recorded ones, as a clause to follow "its guest on HOST". */
 function differenceText({ volumes = [] }: Vm, found: GuestVolumes): string {
   const recorded = volumes.filter(({ mirror }) => mirror === undefined);
-  const more = onlyIn(found.volumes, recorded);
-  const fewer = onlyIn(recorded, found.volumes);
-  if (more !== '')
-    return `has used ${more}, ${fewer === '' ? 'which its record lacks' : `but its record has ${fewer}`}`;
-  return fewer === '' ? 'has used the images there' : `has run without ${fewer}`;
+  const onlyFound = onlyIn(found.volumes, recorded);
+  const onlyRecorded = onlyIn(recorded, found.volumes);
+  if (onlyFound !== '')
+    return `has used ${onlyFound}, ${onlyRecorded === '' ? 'which its record lacks' : `but its record has ${onlyRecorded}`}`;
+  return onlyRecorded === '' ? 'has used the images there' : `has run without ${onlyRecorded}`;
 }
 
 /** Describes in one line how the volumes differ, and how to resolve that. */
 export function foundVolumesText(vm: Vm, found: GuestVolumes): string {
   const wayOut = `Stop it, and run \`n3xctl vm resolve-volumes ${vm.name} --keep found\`, or \`--keep recorded\``;
-  const home = vm.volumes?.[0]?.place?.host ?? found.host;
-  const since = home === found.host ? '' : ` If it has run on ${home} since, that data is newer.`;
-  return `a cluster recovery lost a change to its volumes: its guest on ${found.host} ${differenceText(vm, found)}.${since} ${wayOut}`;
+  const recordedHost = vm.volumes?.[0]?.place?.host ?? found.host;
+  const newerDataNote =
+    recordedHost === found.host ? '' : ` If it has run on ${recordedHost} since, that data is newer.`;
+  return `a cluster recovery lost a change to its volumes: its guest on ${found.host} ${differenceText(vm, found)}.${newerDataNote} ${wayOut}`;
 }
 
 /** Why nothing may restart, copy or move a VM. Undefined if its volumes are as recorded. */

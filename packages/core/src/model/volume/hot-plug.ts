@@ -12,7 +12,7 @@ export const VOLUME_FAILED = 'VolumeNotAdded';
 export const RESTART_NEEDED = 'RestartNeeded';
 
 /** Returns the uids of the volumes that were added after a process of this runner had started. */
-export function lateVolumes({ revision }: Pick<Vm, 'revision'>, runner: string | undefined): readonly string[] {
+export function hotPluggedVolumes({ revision }: Pick<Vm, 'revision'>, runner: string | undefined): readonly string[] {
   return revision?.live !== undefined && revision.live.runner === runner ? revision.live.volumes : [];
 }
 
@@ -25,5 +25,6 @@ export function plugProblem({ boot, volumes }: InlineSource, name: string): stri
 
 /** The serial number by which a guest finds the disk of a volume. It has at most 20 characters. */
 export function diskSerial(name: string): string {
+  // A longer name is shortened, and a hash of the whole name keeps it distinct.
   return name.length <= 20 ? name : `${name.slice(0, 11)}_${machineIdOf(name).slice(0, 8)}`;
 }

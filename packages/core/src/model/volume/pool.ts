@@ -77,26 +77,31 @@ export const poolSpaceSchema = z.strictObject({ sizeMib: z.int().min(0), freeMib
 /** The real size of a pool and its free space, in MiB. */
 export type PoolSpace = z.infer<typeof poolSpaceSchema>;
 
-/** A pool is short of space with less than this share of its size above its reserve. */
+/** A pool can be short of space only if its free space beyond the reserve is less than this share of its size. */
 const LOW_SHARE = 0.15;
-/** With more MiB than this above its reserve, it is short only if its guests could fill it. */
+/** If at least this many MiB are free beyond the reserve, the pool is short only if its guests could fill them. */
 const LOW_MIB = 10_240;
-/** A shortage ends only when the free space reaches this multiple of its limits. */
+/**
+ * A shortage ends only when the free space beyond the reserve reaches this multiple of the limit, so that reports do
+ * not flap.
+ */
 const RECOVERY_FACTOR = 1.25;
 
 /**
  * What to report about a pool that is short of space; undefined if it has enough. `growthMib` is what guests may still
- * write. `before` is the last report, which stays until the free space has changed by a hundredth of the size.
+ * write. `lastReport` is the last report, which stays until the free space has changed by a hundredth of the size.
  */
 export function lowSpace(
-  now: PoolSpace,
+  current: PoolSpace,
   reserveMib: number,
   growthMib: number,
-  before?: PoolSpace,
+  lastReport?: PoolSpace,
 ): PoolSpace | undefined {
-  const roomMib = (now.freeMib - reserveMib) / (before === undefined ? 1 : RECOVERY_FACTOR);
-  if (roomMib >= now.sizeMib * LOW_SHARE || roomMib >= Math.max(LOW_MIB, growthMib)) return undefined;
-  return before !== undefined && Math.abs(before.freeMib - now.freeMib) < now.sizeMib / 100 ? before : now;
+  const roomMib = (current.freeMib - reserveMib) / (lastReport === undefined ? 1 : RECOVERY_FACTOR);
+  if (roomMib >= current.sizeMib * LOW_SHARE || roomMib >= Math.max(LOW_MIB, growthMib)) return undefined;
+  return lastReport !== undefined && Math.abs(lastReport.freeMib - current.freeMib) < current.sizeMib / 100
+    ? lastReport
+    : current;
 }
 
 /** Facts that the host detected about a pool. */
@@ -104,13 +109,16 @@ export const poolFactsSchema = z.strictObject({
   name: nameSchema,
   /** Size of its file system in MiB. */
   sizeMib: z.int().min(0),
-  /** Absent when the host has not tried yet. */
+  /** What the pool can do. Absent when the host has not tried yet. */
   can: since(5, 'omit', poolAbilitiesSchema.optional()),
-  /** Absent while it works. */
+  /** Why the host cannot use the pool. Absent while it works. */
   failure: since(6, 'omit', poolFailureSchema.optional()),
   /** Set while it has volumes, and less free space than its reserve. */
   isFull: since(6, 'omit', z.literal(true).optional()),
-  /** Set while it is short of space. It is updated only in coarse steps, because each change is an entry in the log. */
+  /**
+   * Its size and free space, while it is short of space. Updated only in coarse steps, because each change is an entry
+   * in the log.
+   */
   low: since(8, 'omit', poolSpaceSchema.optional()),
   /** Absent while the pool is healthy, and also while it has a `failure`. */
   health: since(8, 'omit', poolHealthSchema.optional()),
@@ -128,10 +136,10 @@ export interface Pools {
 export function poolCapacity({ settings, facts }: Pools, pool: string): number | undefined {
   // A host that does not report pools has the default pool, and has not measured it.
   if (settings.pools === undefined) return pool === DEFAULT_POOL ? Number.MAX_SAFE_INTEGER : undefined;
-  const settled = settings.pools.find(({ name }) => name === pool);
-  if (settled === undefined) return undefined;
-  const size = settled.capacityMib ?? facts?.pools?.find(({ name }) => name === pool)?.sizeMib ?? 0;
-  return Math.floor(Math.max(0, size - settled.reserveMib) * (settled.overcommit ?? 1));
+  const poolSettings = settings.pools.find(({ name }) => name === pool);
+  if (poolSettings === undefined) return undefined;
+  const size = poolSettings.capacityMib ?? facts?.pools?.find(({ name }) => name === pool)?.sizeMib ?? 0;
+  return Math.floor(Math.max(0, size - poolSettings.reserveMib) * (poolSettings.overcommit ?? 1));
 }
 
 /** Names of a host's pools, in the order of its configuration file. */
@@ -174,7 +182,7 @@ export function isPoolInMemory(host: Pools, pool: string): boolean {
 }
 
 /** Whether a pool is known to be unable to replicate a running VM: it has neither instant snapshots nor a mirror. */
-export function blocksReplicas(host: Pools, pool: string): boolean {
+export function cannotReplicateLive(host: Pools, pool: string): boolean {
   if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
   return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';
 }

@@ -43,7 +43,7 @@ export const replicationSchema = z.strictObject({
 export const protectionSchema = z.strictObject({
   /** Seconds between two replicas, or 0 for none. Default: the setting of its pool. */
   replicateSeconds: z.union([z.literal(0), intervalSecondsSchema]).optional(),
-  /** Default: the setting of its pool, or 1. */
+  /** Number of other hosts that hold a replica. Default: the setting of its pool, or 1. */
   replicas: replicaCountSchema.optional(),
   /** Seconds between two scheduled snapshots. Default: none. */
   snapshotSeconds: intervalSecondsSchema.optional(),
@@ -70,6 +70,6 @@ export type ProtectionChanges = z.infer<typeof protectionChangesSchema>;
 export const DEFAULT_RETENTION = { last: 24 } as const;
 
 /** Whether a volume stays out of the backups of its VM. */
-export function isExcluded({ protection }: { readonly protection?: Protection | undefined }): boolean {
+export function isExcludedFromBackups({ protection }: { readonly protection?: Protection | undefined }): boolean {
   return protection?.backup === false;
 }

@@ -1,4 +1,7 @@
 /**
+ * A "place" is an image or share that a guest's own Nix code declares, and a volume "serves" a place if it provides the
+ * storage for it.
+ *
  * A new build can change the host path behind a guest's mount point. The volume is then reassigned to the new path, so
  * that the guest does not boot with empty storage.
  */
@@ -26,6 +29,7 @@ export function successorOf(
 /** Whether a volume could serve one of a build's places. */
 export function canServe({ fsType }: Volume, place: DataPlace, places: readonly DataPlace[]): boolean {
   if (place.type !== placeTypeOf(fsType) || volumeObstacle(place, places) !== undefined) return false;
+  // The file systems must match only if both the volume and the place name one.
   return fsType === 'share' || fsType === 'none' || fsType === (place.fsType ?? fsType);
 }
 

@@ -16,19 +16,21 @@ export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'vo
  * What happens to a place when its VM changes hosts. `volume`: it moves with the VM. `host`: only this host has it.
  * `shared`: the user says that other hosts have it too. `none`: it holds no data of the guest.
  */
-export type Keeping = 'volume' | 'host' | 'shared' | 'none';
+export type PlaceStorage = 'volume' | 'host' | 'shared' | 'none';
 
 /** Whether a spec has Nix code of the user's, which can declare places. */
 export function hasOwnCode({ source }: VmSpec): boolean {
   return source.kind === 'flake' || source.modules.length > 0;
 }
 
-/** The volumes that serve places of the guest's configuration. They follow the volumes of the spec. */
+/**
+ * The volumes that serve places of the guest's configuration. In `vm.volumes` they come after the volumes of the spec.
+ */
 export function declaredVolumes(vm: Pick<Vm, 'volumes'>): VmVolume[] {
   return vmVolumes(vm).filter(({ declared }) => declared !== undefined);
 }
 
-/** The same, with only what a backup or a clone needs to create them again. */
+/** Like {@link declaredVolumes}, with only the fields that a backup or a clone needs to create the volumes again. */
 export function declarationsOf(vm: Pick<Vm, 'volumes'>): DeclaredVolume[] {
   return vmVolumes(vm).flatMap(({ name, sizeMib, fsType, pool, declared }) =>
     declared === undefined ? [] : { name, sizeMib, fsType, pool, declared },
@@ -54,17 +56,17 @@ export function unusedVolumes(vm: Pick<Vm, 'volumes' | 'dataPlaces'>): VmVolume[
  * Infers a VM's places from its disk count, which is all that builds before command format 8 reported. Returns
  * `UNKNOWN_PLACE` if there may be more disks than the spec has volumes.
  */
-export function countedPlaces({ spec, status }: Pick<Vm, 'spec' | 'status'>): DataPlace[] {
-  const managed = spec.source.kind === 'inline' ? spec.source.volumes.length : 0;
+export function placesFromDiskCount({ spec, status }: Pick<Vm, 'spec' | 'status'>): DataPlace[] {
+  const specVolumeCount = spec.source.kind === 'inline' ? spec.source.volumes.length : 0;
   const { disks = hasOwnCode(spec) ? Number.POSITIVE_INFINITY : 0 } = status.evaluated ?? {};
-  return disks > managed ? [UNKNOWN_PLACE] : [];
+  return disks > specVolumeCount ? [UNKNOWN_PLACE] : [];
 }
 
 /** All places that the Nix code of a VM declares. */
 export function placesOf(vm: VmData): readonly DataPlace[] {
   const isUnbuiltFlake = vm.spec.source.kind === 'flake' && vm.status.evaluated === undefined;
   if (isUnbuiltFlake && vm.dataPlaces?.length === 0) return [UNKNOWN_PLACE];
-  return vm.dataPlaces ?? countedPlaces(vm);
+  return vm.dataPlaces ?? placesFromDiskCount(vm);
 }
 
 /** Whether the user has said that other hosts have this place too. */
@@ -73,8 +75,9 @@ export function isOnSharedStorage({ sharedStorage = [] }: VmSpec, { type, path, 
 }
 
 /** What happens to a place when its VM changes hosts. */
-export function keepingOf(vm: VmData, place: DataPlace): Keeping {
+export function storageOf(vm: VmData, place: DataPlace): PlaceStorage {
   const volume = vmVolumes(vm).find((one) => serves(one, place));
+  // While data is transferred between the VM's directory and the volume, it counts as being only on this host.
   if (volume !== undefined) return vm.volumeTransfer?.volumes.includes(volume.uid) === true ? 'host' : 'volume';
   // A read-only place inside the VM's directory still counts, because another host has nothing of that directory.
   if (place.obstacle === 'scratch' || (place.readOnly === true && !isInVmDirectory(place))) return 'none';
@@ -83,18 +86,18 @@ export function keepingOf(vm: VmData, place: DataPlace): Keeping {
 
 /** Returns the places with data that no volume holds, and that snapshots and backups therefore lack. */
 export function unsavedPlaces(vm: VmData): DataPlace[] {
-  return placesOf(vm).filter((place) => ['host', 'shared'].includes(keepingOf(vm, place)));
+  return placesOf(vm).filter((place) => ['host', 'shared'].includes(storageOf(vm, place)));
 }
 
 /** The places that keep a VM on its host. */
 export function bindingPlaces(vm: VmData): DataPlace[] {
-  return vm.spec.disposable === true ? [] : placesOf(vm).filter((place) => keepingOf(vm, place) === 'host');
+  return vm.spec.disposable === true ? [] : placesOf(vm).filter((place) => storageOf(vm, place) === 'host');
 }
 
 /** Whether a VM has data that cannot follow it to another host. */
 export function isHostBound(vm: VmData): boolean {
-  // Before command format 8, `apply` knows no places, and lets only a flake bind its VM.
-  if (vm.dataPlaces === undefined) return vm.spec.source.kind === 'flake' && !mayLoseData(vm);
+  // Before command format 8, the state records no places. Then only a VM from a user's own flake can be bound.
+  if (vm.dataPlaces === undefined) return vm.spec.source.kind === 'flake' && !needsNoHostData(vm);
   return bindingPlaces(vm).length > 0;
 }
 
@@ -107,13 +110,16 @@ export function leavesDataBehind(vm: Vm): boolean {
 }
 
 /** Whether a VM may start on another host with nothing from this one: it has no data, or the user has given that up. */
-export function mayLoseData(vm: VmData): boolean {
+export function needsNoHostData(vm: VmData): boolean {
   if (vm.spec.disposable !== undefined) return vm.spec.disposable;
   if (vm.dataPlaces === undefined) return isDisposableSpec(vm.spec) || vm.status.evaluated?.disks === 0;
   return vmVolumes(vm).length === 0 && !isHostBound(vm);
 }
 
-/** Whether the host of an adopted VM has yet to take it over. It cannot stop that guest, so a move would make it run twice. */
+/**
+ * Whether the host of an adopted VM (an existing microVM that n3x is to manage) has yet to take it over. Until then the
+ * host cannot stop that guest, so a move would make it run twice.
+ */
 export function awaitsTakeOver({ dataPlaces, adoptedAt, assignment, status }: Vm): boolean {
   if (dataPlaces === undefined || assignment === null || adoptedAt !== assignment.epoch) return false;
   return status.currentRunner === undefined && status.evaluated === undefined;
@@ -121,5 +127,5 @@ export function awaitsTakeOver({ dataPlaces, adoptedAt, assignment, status }: Vm
 
 /** Whether n3x may restart a VM on another host without being asked, to free capacity or to balance the hosts. */
 export function isDisposable(vm: VmData): boolean {
-  return isDisposableSpec(vm.spec) && mayLoseData(vm);
+  return isDisposableSpec(vm.spec) && needsNoHostData(vm);
 }

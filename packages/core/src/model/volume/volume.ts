@@ -1,4 +1,9 @@
-/** Volumes as the cluster records them: their properties, the host with the data, and the last writer. */
+/**
+ * Volumes as the cluster records them: their properties, the host with the data, and the last writer.
+ *
+ * A stamp is a record next to a volume's image. It holds the epoch of the last VM that was started with the volume.
+ * `since(N, ...)` marks what version N of the log's command format added.
+ */
 
 import { z } from 'zod';
 import { volumeMirrorSchema } from '../mirror/mirror.ts';
@@ -40,7 +45,10 @@ export const snapshotIdSchema = z.string().regex(/^s\d{1,16}$/, 'the id of a sna
 export const volumeOriginSchema = z.discriminatedUnion('type', [
   /** `uid` is the volume's uid in the snapshot. */
   z.strictObject({ type: z.literal('snapshot'), snapshot: snapshotIdSchema, uid: volumeUidSchema }),
-  /** A backup or a file. The job that reads it creates the image, and the host only waits. Also a volume of a lost cluster. */
+  /**
+   * The data comes from a backup or a file: the job that reads it creates the image, and the host only waits. The
+   * volumes of a lost cluster have this type too.
+   */
   z.strictObject({
     type: z.literal('outside'),
     /** MiB of data that it gets, if known. Absent before command format 8. */
@@ -67,7 +75,7 @@ export const volumePlaceSchema = z.strictObject({
   since: z.int().min(1),
   /** Raft index at which the move that brought it there, or into its pool, began; absent for data that was created there. */
   move: z.int().min(1).optional(),
-  /** Set if it was moved there while detached. */
+  /** Set if it was moved there by itself, while it had no VM. */
   alone: z.literal(true).optional(),
 });
 /** Where the data of a volume is. */
@@ -85,32 +93,29 @@ export const poolMoveSchema = z.strictObject({
   step: z.enum(['copy', 'switch']),
   /** As last reported. */
   copiedBytes: z.int().min(0).optional(),
-  /** How often it has gone back from `switch` to `copy`. */
+  /** How often it has gone back from the step `switch` to `copy`. */
   switches: z.int().min(1).optional(),
 });
 /** A move of a volume to another pool of its host. */
 export type PoolMove = z.infer<typeof poolMoveSchema>;
 
-const fields = {
+const commonVolumeFields = {
   uid: volumeUidSchema,
   name: nameSchema,
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
   pool: nameSchema,
-  /** Name in its file system's label, if the volume was renamed since. */
+  /** The name that it was created with, which its file system's label still has. Set only if it was renamed since. */
   madeAs: nameSchema.optional(),
   /** Set if it serves an image or a share of the guest's own configuration. */
   declared: declarationSchema.optional(),
-  /** Absent until a host is chosen. */
+  /** Where its data is. Absent until a host is chosen. */
   place: volumePlaceSchema.optional(),
   /** Where the old copy is after a move. It is kept until a VM has run with the new one. */
   former: volumePlaceSchema.optional(),
   /** Whether its image exists. It is created only once. After that, only the host in `place` may start a VM with it. */
   created: z.boolean(),
-  /**
-   * The highest epoch known to be stamped next to the data, which is the epoch of its last writer. 0 before the first
-   * one.
-   */
+  /** The epoch of its last writer: the highest epoch known to be in its stamp. 0 before the first writer. */
   writer: z.int().min(0),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().min(0).optional(),
@@ -118,17 +123,20 @@ const fields = {
   isNearlyFull: z.literal(true).optional(),
   /** Set while its host finds no image of it in a pool that works. */
   missing: z.literal(true).optional(),
-  /** See {@link lineOf}. Absent when that is its uid. */
+  /** The identity of its history; see {@link lineOf}. Absent when that is its uid. */
   line: volumeUidSchema.optional(),
-  /** Set until its host has reported the image of a restored volume. It counts as created, but no VM starts with it. */
+  /**
+   * Where its first data is to come from. Set until its host has reported the image. Meanwhile it counts as created,
+   * but no VM starts with it.
+   */
   origin: volumeOriginSchema.optional(),
-  /** Set when `origin` ends, from format 6 on. */
+  /** Where its first data came from, for display. Set when `origin` is removed, from command format 6 on. */
   madeFrom: volumeSourceSchema.optional(),
   /** Set until its host has enlarged the image to `sizeMib`. */
   growing: z.literal(true).optional(),
   /** Why its host cannot restore or grow it. The host keeps trying. */
   problem: z.string().max(256).optional(),
-  /** Absent when all settings have their default. */
+  /** Its settings for replicas, snapshots and backups. Absent when all have their default. */
   protection: protectionSchema.optional(),
   /** Set for a volume in a mirrored pool, once its mirror is planned. */
   mirror: volumeMirrorSchema.optional(),
@@ -139,7 +147,7 @@ const fields = {
 };
 
 export const vmVolumeSchema = z.strictObject({
-  ...fields,
+  ...commonVolumeFields,
   /** Whether it is kept when the VM is deleted. Absent when it is not. */
   keep: z.literal(true).optional(),
 });
@@ -189,7 +197,7 @@ export type VolumeMove = z.infer<typeof volumeMoveSchema>;
 /** A volume without a VM: it was kept when its VM was deleted or it was detached, or it is being deleted. */
 export const storedVolumeSchema = z.strictObject({
   kind: z.literal('volume'),
-  ...fields,
+  ...commonVolumeFields,
   /** Name of its last VM. */
   formerVm: vmNameSchema,
   /** Set if it never had a VM. `formerVm` is then its own name, with its project. */
@@ -210,7 +218,7 @@ export const storedVolumeSchema = z.strictObject({
       by: z.enum(['failover', 'restore']),
       /** Absent for a backup. */
       snapshot: snapshotIdSchema.optional(),
-      /** Wall clock of that data. */
+      /** Wall clock of the older data. The writes after this time are only in this volume. */
       afterMs: z.number(),
       /** Set if a failover has lost writes: the wall clock of the last one that may be among them. From command format 8 on. */
       untilMs: z.number().optional(),
@@ -243,11 +251,11 @@ export interface AttachedVolume extends HostVolume {
 /**
  * Longest label by file system: mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8). None for vfat, whose labels are upper case only.
  */
-const LABEL_CHARACTERS = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0, share: 0 } as const;
+const LABEL_LENGTH_MAX = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0, share: 0 } as const;
 
 /** The file system label of a volume; undefined when its name is too long for one. */
 export function fileSystemLabel(name: string, fsType: FileSystem): string | undefined {
-  return name.length <= LABEL_CHARACTERS[fsType] ? name : undefined;
+  return name.length <= LABEL_LENGTH_MAX[fsType] ? name : undefined;
 }
 
 /** Smallest size in MiB that mkfs.xfs (since xfsprogs 5.19) and mkfs.btrfs accept. */
@@ -259,12 +267,12 @@ export function tooSmall({
   sizeMib,
   fsType,
 }: Pick<HostVolume, 'name' | 'sizeMib' | 'fsType'>): string | undefined {
-  const least = SMALLEST_MIB[fsType] ?? 0;
-  return sizeMib >= least ? undefined : `volume ${name} has ${sizeMib}M, but ${fsType} needs at least ${least}M`;
+  const minMib = SMALLEST_MIB[fsType] ?? 0;
+  return sizeMib >= minMib ? undefined : `volume ${name} has ${sizeMib}M, but ${fsType} needs at least ${minMib}M`;
 }
 
 /** The volume with a new name. Its file system keeps the label that it was created with. */
-export function renamed<T extends VmVolume>(volume: T, name: string): T {
+export function renamedVolume<T extends VmVolume>(volume: T, name: string): T {
   const next: T = { ...volume, name, madeAs: volume.madeAs ?? volume.name };
   if (next.madeAs === name) delete next.madeAs;
   return next;
@@ -289,7 +297,7 @@ export function volumeUid(index: number, number: number): string {
 }
 
 /** The Raft index that created the volume. */
-export function madeAt(uid: string): number {
+export function createdIndexOf(uid: string): number {
   return Number(uid.slice(1, uid.indexOf('-')));
 }
 

@@ -93,7 +93,7 @@ export const WARNING_CODES = {
 /** What is wrong. */
 export type WarningCode = keyof typeof WARNING_CODES;
 
-/** Maximum number of warnings with one code that are named. One more warning stands for the rest. */
+/** Maximum number of warnings with one code that are listed individually. One further warning summarises the rest. */
 export const NAMED_MAX = 10;
 
 const kindSchema = z.enum([
@@ -117,6 +117,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
+  /** The kind of object that it is about. `follow` needs command format 7, and `key` format 8. */
   kind: since(8, 'refuse', since(7, 'refuse', kindSchema, ['follow']), ['key']),
   name: z.string().max(128),
   message: z.string(),

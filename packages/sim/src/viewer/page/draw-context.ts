@@ -3,10 +3,10 @@
  * violation.
  */
 import { drawRowLabel, FONT, fitText, type Scene, SMALL_FONT } from './scene.ts';
-import { lengthText, timeText } from './texts.ts';
+import { durationText, timeText } from './texts.ts';
 
 /** Possible distances between two time marks, in microseconds. */
-const STEPS = [1, 2, 5]
+const AXIS_STEPS_US = [1, 2, 5]
   .flatMap((digit) => Array.from({ length: 9 }, (_, power) => digit * 10 ** power))
   .concat([60, 120, 300, 600, 1_200, 3_600, 7_200].map((seconds) => seconds * 1_000_000));
 /** Minimum distance between two marks, in pixels. */
@@ -17,8 +17,8 @@ function badgesOf({ context, model, view }: Scene): { text: string; at: number; 
   const { verdict } = model.recording;
   if (verdict === undefined) return [];
   const { happenedUs, atUs, rule } = verdict;
-  const isLater = atUs - happenedUs > 1_000;
-  const moments = [{ at: happenedUs, text: rule }, ...(isLater ? [{ at: atUs, text: 'found' }] : [])];
+  const wasFoundLater = atUs - happenedUs > 1_000;
+  const moments = [{ at: happenedUs, text: rule }, ...(wasFoundLater ? [{ at: atUs, text: 'found' }] : [])];
   context.font = `600 ${FONT}`;
   return moments
     .filter(({ at }) => at >= view.from && at <= view.until)
@@ -28,13 +28,13 @@ function badgesOf({ context, model, view }: Scene): { text: string; at: number; 
     });
 }
 
-/** Time marks, and the phase of the run. */
+/** Draws the time marks, and the phases of the run. */
 export function drawAxis(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
-  const least = (view.span / layout.width) * MARK_GAP;
-  const step = STEPS.filter((one) => one >= least).sort((a, b) => a - b)[0] ?? view.span;
+  const minStepUs = (view.span / layout.width) * MARK_GAP;
+  const step = AXIS_STEPS_US.filter((one) => one >= minStepUs).sort((a, b) => a - b)[0] ?? view.span;
   const [begin, end] = model.recording.workUs;
-  const parts = [
+  const phases = [
     { text: 'set-up', from: 0, until: begin },
     { text: 'load and faults', from: begin, until: end },
     { text: 'rest: no more faults', from: end, until: model.recording.endUs },
@@ -42,21 +42,22 @@ export function drawAxis(scene: Scene): void {
   const badges = badgesOf(scene);
   context.textBaseline = 'middle';
   context.font = SMALL_FONT;
-  parts.forEach(({ text, from, until }, at) => {
+  phases.forEach(({ text, from, until }, at) => {
     if (until <= from || until < view.from || from > view.until) return;
     const left = Math.max(view.left, view.x(from));
     const right = Math.min(view.right, view.x(until));
+    // Shade the phases before and after the load.
     if (at !== 1) {
       context.fillStyle = palette.lane;
       context.fillRect(left, 0, right - left, layout.height);
     }
     context.fillStyle = palette.faint;
     context.fillRect(left, 0, 1, 14);
-    const badge = Math.min(...badges.map((one) => one.left).filter((place) => place > left), right);
-    fitText(context, text, left + 5, 8, badge - left - 8);
+    const textRight = Math.min(...badges.map((one) => one.left).filter((place) => place > left), right);
+    fitText(context, text, left + 5, 8, textRight - left - 8);
   });
   context.font = FONT;
-  let taken = 0;
+  let nextFreeX = 0;
   for (let at = Math.ceil(view.from / step) * step; at <= view.until; at += step) {
     const x = view.x(at);
     context.fillStyle = palette.grid;
@@ -64,14 +65,14 @@ export function drawAxis(scene: Scene): void {
     context.fillStyle = palette.ink;
     const text = timeText(at, step * 4);
     const width = context.measureText(text).width;
-    const place = Math.min(Math.max(view.left, x - width / 2), view.right - width);
-    if (place < taken) continue;
-    context.fillText(text, place, 24);
-    taken = place + width + 10;
+    const labelX = Math.min(Math.max(view.left, x - width / 2), view.right - width);
+    if (labelX < nextFreeX) continue;
+    context.fillText(text, labelX, 24);
+    nextFreeX = labelX + width + 10;
   }
 }
 
-/** Faults as spans, packed into rows. */
+/** Draws the faults as spans, packed into rows. */
 export function drawFaults(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count } = layout.faults;
@@ -79,37 +80,38 @@ export function drawFaults(scene: Scene): void {
   drawRowLabel(scene, 'faults', top + row / 2);
   context.font = SMALL_FONT;
   context.textBaseline = 'middle';
-  const ends = Array.from({ length: count }, () => view.left);
-  const order: number[] = [];
+  const lastLeftByRow = Array.from({ length: count }, () => view.left);
+  const visibleFaults: number[] = [];
   model.faults.forEach((fault, at) => {
-    if (fault.until >= view.from && fault.from <= view.until && (layout.faultRows[at] ?? 0) < count) order.push(at);
+    if (fault.until >= view.from && fault.from <= view.until && (layout.faultRows[at] ?? 0) < count)
+      visibleFaults.push(at);
   });
   // A text may extend to the next fault in its row.
   const nextInRow = new Map<number, number>();
-  const limits = new Map<number, number>();
-  for (const at of order.toReversed()) {
+  const textLimits = new Map<number, number>();
+  for (const at of visibleFaults.toReversed()) {
     const line = layout.faultRows[at] ?? 0;
-    limits.set(at, nextInRow.get(line) ?? view.right);
+    textLimits.set(at, nextInRow.get(line) ?? view.right);
     nextInRow.set(line, view.x(model.faults[at]?.from ?? 0));
   }
-  for (const at of order) {
+  for (const at of visibleFaults) {
     const fault = model.faults[at];
     if (fault === undefined) continue;
     const line = layout.faultRows[at] ?? 0;
     const y = top + line * row;
-    const left = Math.max(view.left, view.x(fault.from), ends[line] ?? 0);
+    const left = Math.max(view.left, view.x(fault.from), lastLeftByRow[line] ?? 0);
     const right = Math.max(left + 3, Math.min(view.right, view.x(fault.until)));
     context.fillStyle = fault.until > fault.from ? palette.faultBack : palette.fault;
     context.fillRect(left, y + 1, right - left, row - 3);
     context.fillStyle = palette.fault;
     context.fillRect(left, y + 1, 2, row - 3);
     context.fillStyle = palette.ink;
-    fitText(context, fault.text, left + 6, y + row / 2, (limits.get(at) ?? view.right) - left - 12);
-    ends[line] = left;
+    fitText(context, fault.text, left + 6, y + row / 2, (textLimits.get(at) ?? view.right) - left - 12);
+    lastLeftByRow[line] = left;
   }
 }
 
-/** Operations of clients, one row per client. */
+/** Draws the operations of clients, one row per client. */
 export function drawClients(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count, height } = layout.clients;
@@ -125,7 +127,7 @@ export function drawClients(scene: Scene): void {
   }
 }
 
-/** VMs and their hosts. */
+/** Draws when each VM ran, in the colour of its host. */
 export function drawVms(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count, height } = layout.vms;
@@ -140,7 +142,7 @@ export function drawVms(scene: Scene): void {
   }
 }
 
-/** The moment of the violation, and the moment when it was found, if that differs. */
+/** Marks the moment of the violation, and the moment when it was found, if that differs. */
 export function drawViolation(scene: Scene): void {
   const { context, view, layout, palette } = scene;
   for (const { at, text, left, width } of badgesOf(scene)) {
@@ -162,7 +164,7 @@ export function drawViolation(scene: Scene): void {
   }
 }
 
-/** The time at the pointer. */
+/** Draws a vertical line at the pointer, labelled with its time. */
 export function drawPointer({ context, view, layout, palette }: Scene, x: number): void {
   if (x < view.left || x > view.right) return;
   context.fillStyle = palette.faint;
@@ -189,13 +191,13 @@ export function drawSelection({ context, layout, palette, view }: Scene, from: n
   context.fillRect(left, 0, right - left, layout.height);
   context.globalAlpha = 1;
   context.font = FONT;
-  context.fillText(lengthText(view.time(right) - view.time(left)), left + 4, layout.height - 12);
+  context.fillText(durationText(view.time(right) - view.time(left)), left + 4, layout.height - 12);
 }
 
-/** A small overview of the run, with the visible part marked. */
+/** Draws a small overview of the whole run, with the visible part marked. */
 export function drawOverview(scene: Scene, height: number): void {
   const { context, model, view, layout, palette } = scene;
-  const scale = (us: number): number => layout.left + (us / view.endUs) * layout.width;
+  const xOf = (us: number): number => layout.left + (us / view.endUs) * layout.width;
   drawRowLabel(scene, 'whole run', height / 2);
   const columns = Math.max(1, Math.floor(layout.width / 2));
   const counts = new Float64Array(columns);
@@ -207,22 +209,22 @@ export function drawOverview(scene: Scene, height: number): void {
   const max = Math.max(1, ...counts);
   context.fillStyle = palette.kinds.heartbeats;
   counts.forEach((count, column) => {
-    const tall = (count / max) * (height - 22);
-    context.fillRect(layout.left + column * 2, height - 4 - tall, 2, tall);
+    const barHeight = (count / max) * (height - 22);
+    context.fillRect(layout.left + column * 2, height - 4 - barHeight, 2, barHeight);
   });
   for (const { from, until, host } of model.leaders) {
     context.fillStyle = palette.hosts[host % palette.hosts.length] ?? palette.faint;
-    context.fillRect(scale(from), 4, Math.max(1, scale(until) - scale(from) - 0.5), 5);
+    context.fillRect(xOf(from), 4, Math.max(1, xOf(until) - xOf(from) - 0.5), 5);
   }
   context.fillStyle = palette.fault;
-  for (const { from } of model.faults) context.fillRect(scale(from), 11, 1, 4);
+  for (const { from } of model.faults) context.fillRect(xOf(from), 11, 1, 4);
   const { verdict } = model.recording;
   if (verdict !== undefined) {
     context.fillStyle = palette.violation;
-    context.fillRect(scale(verdict.happenedUs) - 1, 2, 2.5, height - 4);
+    context.fillRect(xOf(verdict.happenedUs) - 1, 2, 2.5, height - 4);
   }
-  const left = scale(view.from);
-  const right = scale(view.until);
+  const left = xOf(view.from);
+  const right = xOf(view.until);
   context.fillStyle = palette.accent;
   context.globalAlpha = 0.16;
   context.fillRect(left, 1, Math.max(3, right - left), height - 2);

@@ -34,7 +34,7 @@ export function drawBands(scene: Scene): void {
       if (span.until < view.from || span.from > view.until) continue;
       drawRole(scene, span, lane.band.top, lane.band.height);
     }
-    drawStrips(scene, host, lane.band.top);
+    drawFaultStrips(scene, host, lane.band.top);
   });
 }
 
@@ -54,10 +54,11 @@ function drawRole({ context, view, layout, palette }: Scene, span: RoleSpan, top
   context.font = SMALL_FONT;
   context.textBaseline = 'middle';
   context.fillStyle = palette.onRoles[span.role] ?? palette.ink;
-  const short = span.term > 0 ? String(span.term) : '';
+  const termOnly = span.term > 0 ? String(span.term) : '';
   const fits = context.measureText(label).width <= width - 8;
-  if (fits || short === '') fitText(context, label, begin + 4, top + height / 2 + 0.5, width - 8);
-  else if (context.measureText(short).width <= width - 4) context.fillText(short, begin + 3, top + height / 2 + 0.5);
+  if (fits || termOnly === '') fitText(context, label, begin + 4, top + height / 2 + 0.5, width - 8);
+  else if (context.measureText(termOnly).width <= width - 4)
+    context.fillText(termOnly, begin + 3, top + height / 2 + 0.5);
 }
 
 /** Diagonal lines over an area. */
@@ -87,7 +88,7 @@ export function hatch(
 }
 
 /** Faults of one or two hosts, as a strip above their bands. */
-function drawStrips({ context, model, view, palette }: Scene, host: number, top: number): void {
+function drawFaultStrips({ context, model, view, palette }: Scene, host: number, top: number): void {
   context.fillStyle = palette.fault;
   for (const { from, until, hosts } of model.faults) {
     if (hosts.length > 2 || !hosts.includes(host) || until < view.from || from > view.until) continue;
@@ -121,10 +122,10 @@ export function drawDensity(scene: Scene): void {
   density.counts.forEach((hostCounts, host) => {
     const lane = layout.hosts[host];
     if (lane === undefined) return;
-    const floor = lane.top + lane.height - 4;
-    const maxHeight = floor - (lane.band.top + lane.band.height + 6);
+    const baseline = lane.top + lane.height - 4;
+    const maxHeight = baseline - (lane.band.top + lane.band.height + 6);
     for (let column = 0; column < count; column++) {
-      let y = floor;
+      let y = baseline;
       KINDS.forEach((kind, at) => {
         const value = hostCounts[column * KINDS.length + at] ?? 0;
         if (value === 0) return;
@@ -165,9 +166,9 @@ export function drawLeaders(scene: Scene): void {
     context.fillStyle = '#ffffff';
     context.textBaseline = 'middle';
     const name = model.recording.hosts[host] ?? '';
-    const long = `${name} · term ${term}`;
+    const fullLabel = `${name} · term ${term}`;
     const width = end - begin - 8;
-    if (context.measureText(long).width <= width) context.fillText(long, begin + 4, top + height / 2 + 0.5);
+    if (context.measureText(fullLabel).width <= width) context.fillText(fullLabel, begin + 4, top + height / 2 + 0.5);
     else fitText(context, `${name}·${term}`, begin + 4, top + height / 2 + 0.5, width);
   }
 }

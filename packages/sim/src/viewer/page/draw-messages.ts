@@ -10,7 +10,7 @@ const TEXTS_MAX = 60;
 const FATE_DELIVERED = FATES.indexOf('delivered');
 const FATE_DOUBLED = FATES.indexOf('doubled');
 
-/** Position of a message. */
+/** The position of a message's arrow. `row` is the message's row in the table of messages. */
 export interface Arrow {
   readonly row: number;
   readonly x0: number;
@@ -36,12 +36,12 @@ export function messagesInView({ model, view, isShown }: Scene): number[] | unde
 /** Returns the position of a message's arrow, which runs between the facing edges of the two hosts' role bars. */
 export function arrowOf({ model, view, layout }: Scene, row: number): Arrow | undefined {
   const { sent, from, to, fate } = model.tables.messages;
-  const a = layout.hosts[from[row] ?? 0]?.band;
-  const b = layout.hosts[to[row] ?? 0]?.band;
-  if (a === undefined || b === undefined) return undefined;
-  const isDown = b.top > a.top;
-  const y0 = isDown ? a.top + a.height : a.top;
-  const y1 = isDown ? b.top : b.top + b.height;
+  const senderBand = layout.hosts[from[row] ?? 0]?.band;
+  const receiverBand = layout.hosts[to[row] ?? 0]?.band;
+  if (senderBand === undefined || receiverBand === undefined) return undefined;
+  const pointsDown = receiverBand.top > senderBand.top;
+  const y0 = pointsDown ? senderBand.top + senderBand.height : senderBand.top;
+  const y1 = pointsDown ? receiverBand.top : receiverBand.top + receiverBand.height;
   const x0 = view.x(sent[row] ?? 0);
   const x1 = view.x(model.arrival(row));
   const arrives = fate[row] === FATE_DELIVERED || fate[row] === FATE_DOUBLED;
@@ -53,6 +53,7 @@ export function arrowOf({ model, view, layout }: Scene, row: number): Arrow | un
 export function drawArrows(scene: Scene, rows: readonly number[]): void {
   const { context, model, palette, view, layout } = scene;
   const withHeads = rows.length <= HEADS_MAX;
+  // The more arrows there are, the fainter they are drawn.
   const alpha = rows.length > 1_200 ? 0.4 : withHeads ? 0.9 : 0.55;
   context.lineWidth = rows.length > HEADS_MAX ? 0.8 : 1.1;
   context.save();
@@ -77,6 +78,7 @@ export function drawArrows(scene: Scene, rows: readonly number[]): void {
   context.restore();
 }
 
+/** Draws one arrow. A lost message is dashed, and has a cross in place of the head. */
 function drawArrow(context: CanvasRenderingContext2D, { x0, y0, x1, y1, arrives }: Arrow, withHead: boolean): void {
   context.setLineDash(arrives ? [] : [4, 3]);
   context.beginPath();
@@ -104,7 +106,7 @@ function drawArrow(context: CanvasRenderingContext2D, { x0, y0, x1, y1, arrives 
 /** Texts of messages next to their arrows, if there is room without overlap. */
 function drawTexts(scene: Scene, arrows: readonly Arrow[]): void {
   const { context, model, palette, view } = scene;
-  const taken: { left: number; right: number; top: number; bottom: number }[] = [];
+  const usedBoxes: { left: number; right: number; top: number; bottom: number }[] = [];
   context.font = SMALL_FONT;
   context.textBaseline = 'middle';
   for (const { row, x0, y0, x1, y1 } of arrows) {
@@ -115,11 +117,11 @@ function drawTexts(scene: Scene, arrows: readonly Arrow[]): void {
       const left = x0 + (x1 - x0) * share + 6;
       const y = y0 + (y1 - y0) * share;
       const box = { left: left - 2, right: left + width + 2, top: y - 7, bottom: y + 7 };
-      const isFree = taken.every(
+      const isFree = usedBoxes.every(
         (other) => other.right < box.left || other.left > box.right || other.bottom < box.top || other.top > box.bottom,
       );
       if (!isFree || box.left < view.left || box.right > view.right || overlapsBand(scene, y)) continue;
-      taken.push(box);
+      usedBoxes.push(box);
       context.fillStyle = palette.back;
       context.globalAlpha = 0.85;
       context.fillRect(box.left, box.top, box.right - box.left, 14);

@@ -7,10 +7,10 @@ import { countText } from './texts.ts';
 export class Finder {
   readonly #model: RunModel;
   /** All events. Computed at the first search. */
-  #all: readonly EventLine[] | undefined;
-  #text = '';
-  #found: readonly EventLine[] = [];
-  #place = -1;
+  #allEvents: readonly EventLine[] | undefined;
+  #query = '';
+  #matches: readonly EventLine[] = [];
+  #matchIndex = -1;
 
   constructor(model: RunModel) {
     this.#model = model;
@@ -18,14 +18,14 @@ export class Finder {
 
   /** The current match. */
   get current(): EventLine | undefined {
-    return this.#found[this.#place];
+    return this.#matches[this.#matchIndex];
   }
 
   /** The number of matches, and which one is current. */
   get note(): string {
-    if (this.#text === '') return '';
-    const count = this.#found.length;
-    return count === 0 ? 'nothing found' : `${countText(this.#place + 1)} of ${countText(count)}`;
+    if (this.#query === '') return '';
+    const count = this.#matches.length;
+    return count === 0 ? 'nothing found' : `${countText(this.#matchIndex + 1)} of ${countText(count)}`;
   }
 
   /**
@@ -34,22 +34,22 @@ export class Finder {
    */
   next(text: string, fromUs: number, isForward: boolean): EventLine | undefined {
     const wanted = text.trim().toLowerCase();
-    if (wanted !== this.#text) {
-      this.#text = wanted;
-      this.#found = wanted === '' ? [] : this.#lines().filter((line) => line.text.toLowerCase().includes(wanted));
-      const after = this.#found.findIndex(({ at }) => at >= fromUs);
-      const first = after < 0 ? this.#found.length : after;
-      this.#place = isForward ? first : first - 1;
-    } else this.#place += isForward ? 1 : -1;
-    const count = this.#found.length;
-    if (count > 0) this.#place = (this.#place + count) % count;
+    if (wanted !== this.#query) {
+      this.#query = wanted;
+      this.#matches = wanted === '' ? [] : this.#allLines().filter((line) => line.text.toLowerCase().includes(wanted));
+      const after = this.#matches.findIndex(({ at }) => at >= fromUs);
+      const first = after < 0 ? this.#matches.length : after;
+      this.#matchIndex = isForward ? first : first - 1;
+    } else this.#matchIndex += isForward ? 1 : -1;
+    const count = this.#matches.length;
+    if (count > 0) this.#matchIndex = (this.#matchIndex + count) % count;
     return this.current;
   }
 
-  #lines(): readonly EventLine[] {
+  #allLines(): readonly EventLine[] {
     const { tables, recording } = this.#model;
     const rows = Array.from(tables.messages.sent, (_, row) => row);
-    this.#all ??= eventsBetween(this.#model, 0, recording.endUs, rows, Infinity, Infinity).lines;
-    return this.#all;
+    this.#allEvents ??= eventsBetween(this.#model, 0, recording.endUs, rows, Infinity, Infinity).lines;
+    return this.#allEvents;
   }
 }

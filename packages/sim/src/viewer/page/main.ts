@@ -27,7 +27,7 @@ import { Viewport } from './viewport.ts';
 /** Visible time around a moment after a jump, in microseconds. */
 const AROUND_US = 400_000;
 /** Delay in ms before the side panel follows the view. */
-const SIDE_MS = 120;
+const SIDE_PANEL_DELAY_MS = 120;
 
 /** Decodes and decompresses the run that is embedded in this page. */
 async function readData(): Promise<Uint8Array> {
@@ -52,24 +52,26 @@ class Page {
   readonly #finder: Finder;
   readonly #lanes = canvasOf('lanes');
   readonly #overview = canvasOf('overview');
-  readonly #shown: Set<number>;
+  readonly #shownTypes: Set<number>;
   #isDark: boolean;
   #scene: Scene | undefined;
   /** The rows of the messages that are drawn as arrows. Undefined when there are too many. */
-  #rows: readonly number[] | undefined;
+  #arrowRows: readonly number[] | undefined;
   #pointer: { readonly x: number; readonly y: number } | undefined;
   /** The drag in progress. `chooses` is true when it selects a range to zoom into, and false when it pans. */
   #drag: { readonly x: number; readonly from: number; readonly until: number; readonly chooses: boolean } | undefined;
-  #moved = false;
+  /** Whether the pointer has moved since it was pressed, which distinguishes a drag from a click. */
+  #hasDragged = false;
+  /** The object whose tooltip a click has pinned, so that it stays visible. */
   #pinned: Picked | undefined;
-  #isPlanned = false;
+  #isRedrawScheduled = false;
   #sideTimer = 0;
 
   constructor(model: RunModel) {
     this.#model = model;
     this.#view = new Viewport(model.recording.endUs);
     this.#finder = new Finder(model);
-    this.#shown = new Set(model.recording.types.keys());
+    this.#shownTypes = new Set(model.recording.types.keys());
     this.#isDark = matchMedia('(prefers-color-scheme: dark)').matches;
     showFacts(model);
     this.#applyTheme();
@@ -80,10 +82,10 @@ class Page {
 
   /** Schedules a redraw. */
   plan(): void {
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
+    if (this.#isRedrawScheduled) return;
+    this.#isRedrawScheduled = true;
     requestAnimationFrame(() => {
-      this.#isPlanned = false;
+      this.#isRedrawScheduled = false;
       this.#draw();
     });
   }
@@ -100,7 +102,7 @@ class Page {
         this.#isDark = part === 'dark';
         this.#applyTheme();
       }
-      if (part === 'violation') this.#toViolation();
+      if (part === 'violation') this.#goToViolation();
     }
   }
 
@@ -113,7 +115,7 @@ class Page {
   }
 
   #showFilters(): void {
-    showFilters(this.#model, this.#shown, this.#isDark ? DARK : LIGHT, () => {
+    showFilters(this.#model, this.#shownTypes, this.#isDark ? DARK : LIGHT, () => {
       this.#showFilters();
       this.#pinned = undefined;
       this.plan();
@@ -121,16 +123,19 @@ class Page {
   }
 
   /** Matches a canvas's resolution to its size on the screen. Returns that size in CSS pixels. */
-  #fitCanvas(of: { canvas: HTMLCanvasElement; context: CanvasRenderingContext2D }): { width: number; height: number } {
-    const { width, height } = of.canvas.getBoundingClientRect();
+  #fitCanvas(surface: { canvas: HTMLCanvasElement; context: CanvasRenderingContext2D }): {
+    width: number;
+    height: number;
+  } {
+    const { width, height } = surface.canvas.getBoundingClientRect();
     const ratio = devicePixelRatio;
-    const wide = Math.round(width * ratio);
-    const tall = Math.round(height * ratio);
-    if (of.canvas.width !== wide || of.canvas.height !== tall) {
-      of.canvas.width = wide;
-      of.canvas.height = tall;
+    const pixelWidth = Math.round(width * ratio);
+    const pixelHeight = Math.round(height * ratio);
+    if (surface.canvas.width !== pixelWidth || surface.canvas.height !== pixelHeight) {
+      surface.canvas.width = pixelWidth;
+      surface.canvas.height = pixelHeight;
     }
-    of.context.setTransform(ratio, 0, 0, ratio, 0, 0);
+    surface.context.setTransform(ratio, 0, 0, ratio, 0, 0);
     return { width, height };
   }
 
@@ -145,21 +150,21 @@ class Page {
     this.#view.right = layout.left + layout.width;
     const palette = this.#isDark ? DARK : LIGHT;
     const marked = this.#pinned?.message;
-    const isShown = (type: number): boolean => this.#shown.has(type);
+    const isShown = (type: number): boolean => this.#shownTypes.has(type);
     const { context } = this.#lanes;
     const scene: Scene = { context, model: this.#model, view: this.#view, layout, palette, isShown, marked };
     this.#scene = scene;
     context.fillStyle = palette.back;
     context.fillRect(0, 0, width, height);
-    this.#rows = messagesInView(scene);
+    this.#arrowRows = messagesInView(scene);
     drawAxis(scene);
     drawFaults(scene);
     drawLeaders(scene);
     drawLaneBackground(scene);
-    if (this.#rows === undefined) drawDensity(scene);
-    else drawArrows(scene, this.#rows);
+    if (this.#arrowRows === undefined) drawDensity(scene);
+    else drawArrows(scene, this.#arrowRows);
     drawBands(scene);
-    if (this.#rows !== undefined) drawWrites(scene);
+    if (this.#arrowRows !== undefined) drawWrites(scene);
     drawClients(scene);
     drawVms(scene);
     drawViolation(scene);
@@ -170,7 +175,10 @@ class Page {
     this.#drawOverview(scene);
     this.#showTip(scene);
     clearTimeout(this.#sideTimer);
-    this.#sideTimer = setTimeout(() => showView(this.#model, this.#view, this.#rows, this.#finder.current), SIDE_MS);
+    this.#sideTimer = setTimeout(
+      () => showView(this.#model, this.#view, this.#arrowRows, this.#finder.current),
+      SIDE_PANEL_DELAY_MS,
+    );
   }
 
   #drawOverview(scene: Scene): void {
@@ -183,19 +191,21 @@ class Page {
 
   #showTip(scene: Scene): void {
     const tip = byId('tip');
-    const at = this.#pointer;
-    const picked = this.#pinned ?? (at && this.#drag === undefined ? pick(scene, at.x, at.y, this.#rows) : undefined);
+    const pointer = this.#pointer;
+    const picked =
+      this.#pinned ??
+      (pointer && this.#drag === undefined ? pick(scene, pointer.x, pointer.y, this.#arrowRows) : undefined);
     tip.hidden = picked === undefined;
     tip.classList.toggle('pinned', this.#pinned !== undefined);
     if (picked === undefined) return;
     tip.textContent = picked.text;
-    if (this.#pinned !== undefined && this.#pinnedAt !== undefined) this.#place(tip, this.#pinnedAt);
-    else if (at !== undefined) this.#place(tip, at);
+    if (this.#pinned !== undefined && this.#pinnedAt !== undefined) this.#positionTip(tip, this.#pinnedAt);
+    else if (pointer !== undefined) this.#positionTip(tip, pointer);
   }
 
   #pinnedAt: { readonly x: number; readonly y: number } | undefined;
 
-  #place(tip: HTMLElement, { x, y }: { readonly x: number; readonly y: number }): void {
+  #positionTip(tip: HTMLElement, { x, y }: { readonly x: number; readonly y: number }): void {
     const stage = this.#lanes.canvas.getBoundingClientRect();
     const left = x + 16 + tip.offsetWidth > stage.width ? x - tip.offsetWidth - 12 : x + 16;
     const top = y + 16 + tip.offsetHeight > stage.height ? y - tip.offsetHeight - 12 : y + 16;
@@ -203,7 +213,7 @@ class Page {
     tip.style.top = `${Math.max(2, top)}px`;
   }
 
-  #toViolation(): void {
+  #goToViolation(): void {
     const { verdict } = this.#model.recording;
     if (verdict === undefined) return;
     // Show a little more of the time before it than after it.
@@ -253,7 +263,7 @@ class Page {
   }
 
   /** Runs the action of a key. Returns whether the key has one. */
-  #key(key: string): boolean {
+  #runKeyAction(key: string): boolean {
     const actions: Readonly<Record<string, () => void>> = {
       ArrowLeft: () => this.#view.pan(-0.2),
       ArrowRight: () => this.#view.pan(0.2),
@@ -267,7 +277,7 @@ class Page {
       '-': () => this.#zoom(1 / 0.6),
       ArrowDown: () => this.#zoom(1 / 0.6),
       '0': () => this.#view.fit(),
-      v: () => this.#toViolation(),
+      v: () => this.#goToViolation(),
       n: () => this.#jumpLeader(true),
       p: () => this.#jumpLeader(false),
       f: () =>
@@ -306,7 +316,7 @@ class Page {
     for (const [id, key] of Object.entries(buttons)) {
       byId(id).addEventListener('click', () => {
         this.#pointer = undefined;
-        this.#key(key);
+        this.#runKeyAction(key);
         this.plan();
       });
     }
@@ -320,9 +330,9 @@ class Page {
         return;
       }
       // Buttons and lists keep the keys that they handle themselves.
-      const isElsewhere = target instanceof HTMLElement && target.closest('aside, summary') !== null;
-      if (isElsewhere && event.key.length > 1 && event.key !== 'Escape') return;
-      if (!this.#key(event.key)) return;
+      const isInPanel = target instanceof HTMLElement && target.closest('aside, summary') !== null;
+      if (isInPanel && event.key.length > 1 && event.key !== 'Escape') return;
+      if (!this.#runKeyAction(event.key)) return;
       event.preventDefault();
       this.plan();
     });
@@ -333,7 +343,7 @@ class Page {
   }
 
   #listenLanes(canvas: HTMLCanvasElement): void {
-    const placeOf = (event: MouseEvent): { x: number; y: number } => {
+    const positionOf = (event: MouseEvent): { x: number; y: number } => {
       const { left, top } = canvas.getBoundingClientRect();
       return { x: event.clientX - left, y: event.clientY - top };
     };
@@ -341,7 +351,7 @@ class Page {
       'wheel',
       (event) => {
         event.preventDefault();
-        this.#pointer = placeOf(event);
+        this.#pointer = positionOf(event);
         if (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY)) {
           this.#view.pan((event.deltaX || event.deltaY) / 1_000);
         } else this.#zoom(Math.exp(Math.max(-200, Math.min(200, event.deltaY)) / 300));
@@ -350,33 +360,34 @@ class Page {
       { passive: false },
     );
     canvas.addEventListener('pointerdown', (event) => {
-      const { x } = placeOf(event);
+      const { x } = positionOf(event);
       canvas.setPointerCapture(event.pointerId);
-      this.#moved = false;
+      this.#hasDragged = false;
       this.#drag = { x, from: this.#view.from, until: this.#view.until, chooses: event.shiftKey };
     });
     canvas.addEventListener('pointermove', (event) => {
-      this.#pointer = placeOf(event);
+      this.#pointer = positionOf(event);
       const drag = this.#drag;
-      if (drag !== undefined && Math.abs(this.#pointer.x - drag.x) > 3) this.#moved = true;
-      if (drag !== undefined && !drag.chooses && this.#moved) {
+      if (drag !== undefined && Math.abs(this.#pointer.x - drag.x) > 3) this.#hasDragged = true;
+      if (drag !== undefined && !drag.chooses && this.#hasDragged) {
         canvas.classList.add('dragging');
-        const by = ((drag.x - this.#pointer.x) / (this.#view.right - this.#view.left)) * (drag.until - drag.from);
-        this.#view.show(drag.from + by, drag.until + by);
+        const shiftUs = ((drag.x - this.#pointer.x) / (this.#view.right - this.#view.left)) * (drag.until - drag.from);
+        this.#view.show(drag.from + shiftUs, drag.until + shiftUs);
       }
       this.plan();
     });
     canvas.addEventListener('pointerup', (event) => {
-      const place = placeOf(event);
+      const position = positionOf(event);
       const drag = this.#drag;
       this.#drag = undefined;
       canvas.classList.remove('dragging');
-      if (drag?.chooses === true && this.#moved) {
-        const ends = [this.#view.time(drag.x), this.#view.time(place.x)];
+      if (drag?.chooses === true && this.#hasDragged) {
+        const ends = [this.#view.time(drag.x), this.#view.time(position.x)];
         this.#view.show(Math.min(...ends), Math.max(...ends));
-      } else if (!this.#moved && this.#scene !== undefined) {
-        this.#pinned = this.#pinned === undefined ? pick(this.#scene, place.x, place.y, this.#rows) : undefined;
-        this.#pinnedAt = place;
+      } else if (!this.#hasDragged && this.#scene !== undefined) {
+        this.#pinned =
+          this.#pinned === undefined ? pick(this.#scene, position.x, position.y, this.#arrowRows) : undefined;
+        this.#pinnedAt = position;
       }
       this.plan();
     });
@@ -386,13 +397,13 @@ class Page {
     });
     canvas.addEventListener('dblclick', (event) => {
       this.#pinned = undefined;
-      this.#pointer = placeOf(event);
+      this.#pointer = positionOf(event);
       this.#zoom(0.25);
     });
   }
 
   #listenOverview(canvas: HTMLCanvasElement): void {
-    const move = (event: PointerEvent): void => {
+    const centreOnPointer = (event: PointerEvent): void => {
       const share =
         (event.clientX - canvas.getBoundingClientRect().left - this.#view.left) / (this.#view.right - this.#view.left);
       const middle = share * this.#view.endUs;
@@ -402,10 +413,10 @@ class Page {
     };
     canvas.addEventListener('pointerdown', (event) => {
       canvas.setPointerCapture(event.pointerId);
-      move(event);
+      centreOnPointer(event);
     });
     canvas.addEventListener('pointermove', (event) => {
-      if (event.buttons === 1) move(event);
+      if (event.buttons === 1) centreOnPointer(event);
     });
   }
 }

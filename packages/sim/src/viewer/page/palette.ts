@@ -1,6 +1,6 @@
 /**
- * Colours with enough contrast on either background, and distinct for colour-blind readers too (after Okabe and Ito
- * 2008).
+ * Defines the viewer's colours. They have enough contrast on either background, and are distinct for colour-blind
+ * readers too (after Okabe and Ito 2008).
  */
 
 /** The topic of a message. */
@@ -8,14 +8,17 @@ export type MessageKind = 'entries' | 'heartbeats' | 'votes' | 'reads' | 'propos
 
 /** The colours of one theme. */
 export interface Palette {
+  /** The background of the page. */
   readonly back: string;
   readonly lane: string;
   readonly grid: string;
+  /** The colours of normal and of secondary text. */
   readonly ink: string;
   readonly faint: string;
   readonly accent: string;
   readonly violation: string;
   readonly fault: string;
+  /** The background of a fault's span. */
   readonly faultBack: string;
   /** In the order of `ROLES`. */
   readonly roles: readonly string[];
@@ -28,7 +31,7 @@ export interface Palette {
   readonly hosts: readonly string[];
 }
 
-const HOSTS = ['#3f7fbf', '#c97b1e', '#2f9273', '#a85f93', '#7c73c4', '#8f8a2f', '#b5533c', '#4d98a8'];
+const HOST_COLOURS = ['#3f7fbf', '#c97b1e', '#2f9273', '#a85f93', '#7c73c4', '#8f8a2f', '#b5533c', '#4d98a8'];
 
 /** Dark on light. */
 export const LIGHT: Palette = {
@@ -53,7 +56,7 @@ export const LIGHT: Palette = {
     other: '#4a5361',
   },
   outcomes: ['#2b9a66', '#c78f1a', '#c2476f', '#8e99a8', '#5b6675'],
-  hosts: HOSTS,
+  hosts: HOST_COLOURS,
 };
 
 /** Light on dark. */
@@ -79,7 +82,7 @@ export const DARK: Palette = {
     other: '#aab4c2',
   },
   outcomes: ['#4fc28a', '#e0b04a', '#f0809f', '#7d8896', '#aab4c2'],
-  hosts: HOSTS.map((colour) => colour),
+  hosts: HOST_COLOURS.map((colour) => colour),
 };
 
 /** The topic of a message type. */

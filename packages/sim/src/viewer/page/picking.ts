@@ -1,4 +1,4 @@
-/** Finds the object under the pointer. */
+/** Finds the object under the pointer in the viewer's timeline, and describes it for a tooltip. */
 import { arrowOf } from './draw-messages.ts';
 import type { Scene } from './scene.ts';
 import { lowerBound } from './search.ts';
@@ -12,7 +12,7 @@ export interface Picked {
 }
 
 /** Maximum distance in pixels between the pointer and an arrow. */
-const NEAR = 6;
+const PICK_DISTANCE = 6;
 
 /** The object at a position. `rows` are the messages drawn as arrows. */
 export function pick(scene: Scene, x: number, y: number, rows: readonly number[] | undefined): Picked | undefined {
@@ -20,12 +20,12 @@ export function pick(scene: Scene, x: number, y: number, rows: readonly number[]
   if (x < view.left || x > view.right) return undefined;
   const at = view.time(x);
   // The time that 2.5 pixels cover, so that thin objects can be hit too.
-  const slack = (view.span / layout.width) * 2.5;
+  const toleranceUs = (view.span / layout.width) * 2.5;
   const covers = ({ from, until }: { from: number; until: number }): boolean =>
-    from - slack <= at && at <= until + slack;
+    from - toleranceUs <= at && at <= until + toleranceUs;
   if (within(layout.faults, y)) {
     const line = Math.floor((y - layout.faults.top) / layout.faults.row);
-    const fault = model.faults.findLast((one, place) => layout.faultRows[place] === line && covers(one));
+    const fault = model.faults.findLast((one, index) => layout.faultRows[index] === line && covers(one));
     return fault === undefined ? undefined : { text: faultText(fault) };
   }
   if (within(layout.leader, y)) {
@@ -47,8 +47,8 @@ export function pick(scene: Scene, x: number, y: number, rows: readonly number[]
     return found === undefined ? undefined : { text: vmText(model, found) };
   }
   const host = layout.hosts.findIndex(({ band }) => y >= band.top - 3 && y <= band.top + band.height + 3);
-  if (host >= 0) return { text: [hostText(model, host, at), ...writesAt(scene, host, at, slack)].join('\n') };
-  const message = rows === undefined ? undefined : nearest(scene, rows, x, y);
+  if (host >= 0) return { text: [hostText(model, host, at), ...writesAt(scene, host, at, toleranceUs)].join('\n') };
+  const message = rows === undefined ? undefined : nearestMessage(scene, rows, x, y);
   if (message !== undefined) return { text: messageText(model, message), message };
   const lane = layout.hosts.findIndex((one) => within(one, y));
   return lane < 0 ? undefined : { text: hostText(model, lane, at) };
@@ -58,27 +58,29 @@ function within({ top, height }: { top: number; height: number }, y: number): bo
   return height > 0 && y >= top && y < top + height;
 }
 
-function writesAt({ model }: Scene, host: number, at: number, slack: number): string[] {
+/** Describes up to three disk writes of a host near a time. */
+function writesAt({ model }: Scene, host: number, at: number, toleranceUs: number): string[] {
   const { writes } = model.tables;
   const found: string[] = [];
-  const end = lowerBound(writes.at, at + slack);
-  for (let row = lowerBound(writes.at, at - slack); row < end && found.length < 3; row++) {
+  const end = lowerBound(writes.at, at + toleranceUs);
+  for (let row = lowerBound(writes.at, at - toleranceUs); row < end && found.length < 3; row++) {
     if (writes.host[row] === host) found.push(writeText(model, row));
   }
   return found;
 }
 
-function nearest(scene: Scene, rows: readonly number[], x: number, y: number): number | undefined {
+/** The row of the message whose arrow is nearest to a point, if one is close enough. */
+function nearestMessage(scene: Scene, rows: readonly number[], x: number, y: number): number | undefined {
   let best: number | undefined;
-  let bestDistance = NEAR;
+  let bestDistance = PICK_DISTANCE;
   for (const row of rows) {
     const arrow = arrowOf(scene, row);
     if (arrow === undefined) continue;
     const { x0, y0, x1, y1 } = arrow;
     const dx = x1 - x0;
     const dy = y1 - y0;
-    const length = dx * dx + dy * dy;
-    const share = length === 0 ? 0 : Math.max(0, Math.min(1, ((x - x0) * dx + (y - y0) * dy) / length));
+    const lengthSquared = dx * dx + dy * dy;
+    const share = lengthSquared === 0 ? 0 : Math.max(0, Math.min(1, ((x - x0) * dx + (y - y0) * dy) / lengthSquared));
     const distance = Math.hypot(x - (x0 + share * dx), y - (y0 + share * dy));
     if (distance >= bestDistance) continue;
     bestDistance = distance;

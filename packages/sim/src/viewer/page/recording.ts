@@ -46,9 +46,12 @@ export const COLUMNS: { readonly [Table in keyof Tables]: readonly (keyof Tables
 
 /** Roles of a host. */
 export const ROLES = ['down', 'starting', 'follower', 'preCandidate', 'candidate', 'leader'] as const;
-/** Fates of a message. `underway` messages had not arrived at the end of the run. */
+/**
+ * Fates of a message. `shed` messages were never sent, because the link was down or full. `underway` messages had not
+ * arrived at the end of the run.
+ */
 export const FATES = ['delivered', 'lost', 'shed', 'doubled', 'underway'] as const;
-/** Outcomes of an operation. */
+/** Outcomes of an operation. `none` means that it had no effect, and `open` that it had not ended. */
 export const OUTCOMES = ['done', 'refused', 'unknown', 'none', 'open'] as const;
 
 /** The violated rule and its story. */
@@ -72,11 +75,13 @@ export interface Recording {
   readonly command: string;
   readonly facts: readonly (readonly [name: string, value: string])[];
   readonly hosts: readonly string[];
+  /** The names of the message types. The tables refer to them, to `hosts` and to `texts` by index. */
   readonly types: readonly string[];
   readonly texts: readonly string[];
   readonly endUs: number;
   /** Start and end of load and faults. */
   readonly workUs: readonly [begin: number, end: number];
+  /** The length of a time slice in the table `density`. */
   readonly sliceUs: number;
   /** Number of messages in the run, and in the table. */
   readonly messages: { readonly all: number; readonly kept: number };
@@ -100,7 +105,7 @@ export function decodeRun(bytes: Uint8Array): RecordedRun {
   const text = new TextDecoder().decode(bytes.subarray(LENGTH_BYTES, LENGTH_BYTES + length));
   const { recording, rows }: { recording: Recording; rows: Record<keyof Tables, number> } = JSON.parse(text);
   let at = LENGTH_BYTES + length;
-  const next = (): number => {
+  const readVarint = (): number => {
     let value = 0;
     for (let unit = 1; ; unit *= 128) {
       const byte = bytes[at++];
@@ -109,31 +114,32 @@ export function decodeRun(bytes: Uint8Array): RecordedRun {
       if (byte < 128) return value;
     }
   };
-  const column = (count: number): number[] => {
+  const readColumn = (count: number): number[] => {
     const values: number[] = new Array(count);
     let last = 0;
     for (let row = 0; row < count; row++) {
-      const code = next();
+      const code = readVarint();
+      // Undo the zigzag encoding: even codes are positive differences, and odd ones negative.
       last += code % 2 === 0 ? code / 2 : -(code + 1) / 2;
       values[row] = last;
     }
     return values;
   };
-  const table = <Name extends string>(names: readonly Name[], count: number): Columns<Name> => {
+  const readTable = <Name extends string>(names: readonly Name[], count: number): Columns<Name> => {
     const columns: Partial<Record<Name, readonly number[]>> = {};
-    for (const name of names) columns[name] = column(count);
+    for (const name of names) columns[name] = readColumn(count);
     return columns as Columns<Name>;
   };
   const tables: Tables = {
-    messages: table(COLUMNS.messages, rows.messages),
-    density: table(COLUMNS.density, rows.density),
-    roles: table(COLUMNS.roles, rows.roles),
-    writes: table(COLUMNS.writes, rows.writes),
-    applies: table(COLUMNS.applies, rows.applies),
-    faults: table(COLUMNS.faults, rows.faults),
-    notes: table(COLUMNS.notes, rows.notes),
-    operations: table(COLUMNS.operations, rows.operations),
-    vms: table(COLUMNS.vms, rows.vms),
+    messages: readTable(COLUMNS.messages, rows.messages),
+    density: readTable(COLUMNS.density, rows.density),
+    roles: readTable(COLUMNS.roles, rows.roles),
+    writes: readTable(COLUMNS.writes, rows.writes),
+    applies: readTable(COLUMNS.applies, rows.applies),
+    faults: readTable(COLUMNS.faults, rows.faults),
+    notes: readTable(COLUMNS.notes, rows.notes),
+    operations: readTable(COLUMNS.operations, rows.operations),
+    vms: readTable(COLUMNS.vms, rows.vms),
   };
   return { recording, tables };
 }

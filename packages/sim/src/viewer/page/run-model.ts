@@ -36,8 +36,12 @@ const DOWN = ROLES.indexOf('down');
 const LEADER = ROLES.indexOf('leader');
 const UNDERWAY = FATES.indexOf('underway');
 /** Length of the line for a message that never arrived, in microseconds. */
-const STUB_US = 100_000;
+const UNARRIVED_LINE_US = 100_000;
 
+/**
+ * The recorded run with its tables converted to spans. Times are in microseconds, and hosts are indexes into
+ * `recording.hosts`.
+ */
 export class RunModel {
   readonly recording: Recording;
   readonly tables: Tables;
@@ -54,7 +58,7 @@ export class RunModel {
   /** Number of messages by type. */
   readonly typeCounts: readonly number[];
   /** The longest transit time of any message, in microseconds. */
-  readonly #longestUs: number;
+  readonly #longestTransitUs: number;
   readonly #appliesOf: readonly { readonly at: readonly number[]; readonly index: readonly number[] }[];
 
   constructor({ recording, tables }: RecordedRun) {
@@ -84,6 +88,7 @@ export class RunModel {
     this.clients = [...new Set(operations.client)].sort((a, b) => a - b);
     this.vms = vms.from.map((from, row) => ({
       from,
+      /** VMs are sampled once per second, so a span lasts until the next sample. */
       until: (vms.until[row] ?? from) + 1_000_000,
       host: vms.host[row] ?? 0,
       name: recording.texts[vms.name[row] ?? 0] ?? '',
@@ -95,31 +100,31 @@ export class RunModel {
       counts[type] = (counts[type] ?? 0) + (density.count[row] ?? 0);
     });
     this.typeCounts = counts;
-    let longest = STUB_US;
+    let longest = UNARRIVED_LINE_US;
     messages.flight.forEach((flight, row) => {
       if (messages.fate[row] !== UNDERWAY && flight > longest) longest = flight;
     });
-    this.#longestUs = longest;
-    const of = recording.hosts.map(() => ({ at: [] as number[], index: [] as number[] }));
+    this.#longestTransitUs = longest;
+    const appliesByHost = recording.hosts.map(() => ({ at: [] as number[], index: [] as number[] }));
     applies.at.forEach((at, row) => {
-      const mine = of[applies.host[row] ?? 0];
-      mine?.at.push(at);
-      mine?.index.push(applies.index[row] ?? 0);
+      const ofHost = appliesByHost[applies.host[row] ?? 0];
+      ofHost?.at.push(at);
+      ofHost?.index.push(applies.index[row] ?? 0);
     });
-    this.#appliesOf = of;
+    this.#appliesOf = appliesByHost;
   }
 
   /** Range of rows with messages that may be visible between two times: the first, and one past the last. */
   messagesBetween(from: number, until: number): readonly [first: number, end: number] {
     const { sent } = this.tables.messages;
-    return [lowerBound(sent, from - this.#longestUs), lowerBound(sent, until)];
+    return [lowerBound(sent, from - this.#longestTransitUs), lowerBound(sent, until)];
   }
 
   /** When a message arrived or was lost, or where its line ends. */
   arrival(row: number): number {
     const { sent, flight, fate } = this.tables.messages;
     const transitUs = flight[row] ?? 0;
-    return (sent[row] ?? 0) + (fate[row] === UNDERWAY ? Math.min(transitUs, STUB_US) : transitUs);
+    return (sent[row] ?? 0) + (fate[row] === UNDERWAY ? Math.min(transitUs, UNARRIVED_LINE_US) : transitUs);
   }
 
   /** The role of a host at a time. */
@@ -131,8 +136,8 @@ export class RunModel {
 
   /** The applied index of a host at a time. */
   appliedAt(host: number, at: number): number {
-    const mine = this.#appliesOf[host];
-    return mine === undefined ? 0 : (mine.index[lowerBound(mine.at, at + 1) - 1] ?? 0);
+    const ofHost = this.#appliesOf[host];
+    return ofHost === undefined ? 0 : (ofHost.index[lowerBound(ofHost.at, at + 1) - 1] ?? 0);
   }
 
   /** Number of messages sent between two times, in whole slices. */
@@ -146,6 +151,7 @@ export class RunModel {
   }
 }
 
+/** Whether a bit is set. It divides because bit operators only handle 32 bits. Higher bits than 50 count as bit 50. */
 function hasBit(bits: number, bit: number): boolean {
   return Math.floor(bits / 2 ** Math.min(bit, 50)) % 2 === 1;
 }
@@ -185,8 +191,8 @@ export class DensityColumns {
     const end = lowerBound(density.slice, Math.ceil(until / sliceUs));
     for (let row = lowerBound(density.slice, Math.floor(from / sliceUs)); row < end; row++) {
       const type = density.type[row] ?? 0;
-      const mine = this.counts[density.from[row] ?? 0];
-      if (mine === undefined || !isShown(type)) continue;
+      const ofHost = this.counts[density.from[row] ?? 0];
+      if (ofHost === undefined || !isShown(type)) continue;
       const kind = KINDS.indexOf(model.kinds[type] ?? 'other');
       // A slice may be wider than a column. Then spread its messages over all columns that it covers.
       const begin = ((density.slice[row] ?? 0) * sliceUs - from) / perColumn;
@@ -194,15 +200,15 @@ export class DensityColumns {
       const count = density.count[row] ?? 0;
       for (let column = Math.max(0, Math.floor(begin)); column < Math.min(columns, finish); column++) {
         const share = (Math.min(column + 1, finish) - Math.max(column, begin)) / (finish - begin);
-        const place = column * KINDS.length + kind;
-        mine[place] = (mine[place] ?? 0) + count * share;
+        const cell = column * KINDS.length + kind;
+        ofHost[cell] = (ofHost[cell] ?? 0) + count * share;
       }
     }
     let max = 0;
-    for (const mine of this.counts) {
+    for (const ofHost of this.counts) {
       for (let column = 0; column < columns; column++) {
         let sum = 0;
-        for (let kind = 0; kind < KINDS.length; kind++) sum += mine[column * KINDS.length + kind] ?? 0;
+        for (let kind = 0; kind < KINDS.length; kind++) sum += ofHost[column * KINDS.length + kind] ?? 0;
         max = Math.max(max, sum);
       }
     }

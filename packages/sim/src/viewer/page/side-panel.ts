@@ -3,7 +3,7 @@ import { type EventLine, eventsBetween } from './events-in-view.ts';
 import { KINDS, type Palette } from './palette.ts';
 import { OUTCOMES, ROLES, type RunOutcome } from './recording.ts';
 import type { RunModel } from './run-model.ts';
-import { countText, lengthText, timeText } from './texts.ts';
+import { countText, durationText, timeText } from './texts.ts';
 import type { Viewport } from './viewport.ts';
 
 /** Maximum number of lines in the event list. */
@@ -17,16 +17,16 @@ export function byId(id: string): HTMLElement {
 }
 
 function element(name: string, text: string, className = ''): HTMLElement {
-  const made = document.createElement(name);
-  made.textContent = text;
-  if (className !== '') made.className = className;
-  return made;
+  const node = document.createElement(name);
+  node.textContent = text;
+  if (className !== '') node.className = className;
+  return node;
 }
 
 function swatch(colour: string): HTMLElement {
-  const made = element('i', '', 'swatch');
-  made.style.background = colour;
-  return made;
+  const node = element('i', '', 'swatch');
+  node.style.background = colour;
+  return node;
 }
 
 /**
@@ -75,20 +75,20 @@ function showStory({ rule, message, happenedUs, sections }: RunOutcome): void {
 /** The legend of colours. */
 export function showLegend({ recording }: RunModel, palette: Palette): void {
   const item = (colour: string, text: string): HTMLElement => {
-    const made = element('span', '');
-    made.append(swatch(colour), text);
-    return made;
+    const node = element('span', '');
+    node.append(swatch(colour), text);
+    return node;
   };
-  const operations = ['answered', 'refused', 'unknown', 'no effect', 'still open'];
-  const isMany = recording.hosts.length > palette.hosts.length;
+  const outcomeLabels = ['answered', 'refused', 'unknown', 'no effect', 'still open'];
+  const repeatsColours = recording.hosts.length > palette.hosts.length;
   byId('legend').replaceChildren(
     element('h3', 'Hosts'),
     ...ROLES.map((role, at) => item(palette.roles[at] ?? '', role)),
     element('h3', 'Leader and VMs'),
     ...recording.hosts.slice(0, palette.hosts.length).map((name, at) => item(palette.hosts[at] ?? '', name)),
-    ...(isMany ? [element('span', 'repeated for more hosts')] : []),
+    ...(repeatsColours ? [element('span', 'repeated for more hosts')] : []),
     element('h3', 'Clients'),
-    ...OUTCOMES.map((_, at) => item(palette.outcomes[at] ?? '', operations[at] ?? '')),
+    ...OUTCOMES.map((_, at) => item(palette.outcomes[at] ?? '', outcomeLabels[at] ?? '')),
     element('h3', 'Else'),
     item(palette.fault, 'fault (above a band: on that host)'),
     item(palette.kinds.votes, 'vote written to disk (below a band)'),
@@ -128,7 +128,10 @@ export function showFilters(model: RunModel, shown: Set<number>, palette: Palett
   buttons[focused]?.focus();
 }
 
-/** The visible events as text, with `found` marked. */
+/**
+ * Lists the visible events as text, with `found` marked. `rows` are the messages drawn as arrows, or undefined if there
+ * are too many.
+ */
 export function showView(
   model: RunModel,
   view: Viewport,
@@ -138,7 +141,7 @@ export function showView(
   const { kept, all } = model.recording.messages;
   const sent = model.sentBetween(view.from, view.until);
   const note = [
-    `${timeText(view.from, view.span)} to ${timeText(view.until, view.span)}: ${lengthText(Math.round(view.span))}.`,
+    `${timeText(view.from, view.span)} to ${timeText(view.until, view.span)}: ${durationText(Math.round(view.span))}.`,
   ];
   note.push(
     rows === undefined

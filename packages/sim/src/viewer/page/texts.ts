@@ -9,7 +9,7 @@ export function timeText(us: number, spanUs = 0): string {
 }
 
 /** A duration. */
-export function lengthText(us: number): string {
+export function durationText(us: number): string {
   const seconds = Math.round(us / 1_000_000);
   if (seconds >= 60) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
   if (us >= 1_000_000) return `${(us / 1_000_000).toFixed(us >= 10_000_000 ? 0 : 1)} s`;
@@ -26,6 +26,7 @@ function entries(count: number): string {
   return count === 1 ? '1 entry' : `${count} entries`;
 }
 
+/** Describes the content of a message. `contentOf` in `recorder.ts` defines what `a` and `b` hold for each type. */
 export function messageContent(model: RunModel, row: number): string {
   const { messages } = model.tables;
   const type = model.recording.types[messages.type[row] ?? 0] ?? '';
@@ -64,7 +65,7 @@ export function messageText(model: RunModel, row: number): string {
   const { hosts } = model.recording;
   const fate = FATES[messages.fate[row] ?? 0] ?? 'delivered';
   const route = `${hosts[messages.from[row] ?? 0]} → ${hosts[messages.to[row] ?? 0]}`;
-  const flight = lengthText(messages.flight[row] ?? 0);
+  const flight = durationText(messages.flight[row] ?? 0);
   const arrivalTexts = { delivered: `arrives after ${flight}`, doubled: `a duplicate, arrives after ${flight}` };
   const fateText = fate === 'delivered' || fate === 'doubled' ? arrivalTexts[fate] : fate;
   return `${route}: ${messageContent(model, row)}\nsent ${timeText(messages.sent[row] ?? 0)}, ${fateText}`;
@@ -76,26 +77,26 @@ export function hostText(model: RunModel, host: number, at: number): string {
   const name = model.recording.hosts[host] ?? '';
   if (span === undefined) return `${name}: not there yet`;
   const role = ROLES[span.role] ?? '';
-  const during = `from ${timeText(span.from)} for ${lengthText(span.until - span.from)}`;
+  const during = `from ${timeText(span.from)} for ${durationText(span.until - span.from)}`;
   if (role === 'down') return `${name}: down ${during}`;
   return `${name}: ${role}${span.term > 0 ? ` in term ${span.term}` : ''} ${during}\napplied ${model.appliedAt(host, at)}`;
 }
 
 export function leaderText(model: RunModel, { host, term, from, until }: RoleSpan): string {
-  return `${model.recording.hosts[host]} leads in term ${term}\nfrom ${timeText(from)} for ${lengthText(until - from)}`;
+  return `${model.recording.hosts[host]} leads in term ${term}\nfrom ${timeText(from)} for ${durationText(until - from)}`;
 }
 
 export function faultText({ text, from, until }: FaultSpan): string {
-  return `${text}\nat ${timeText(from)}${until > from ? `, lasts ${lengthText(until - from)}` : ''}`;
+  return `${text}\nat ${timeText(from)}${until > from ? `, lasts ${durationText(until - from)}` : ''}`;
 }
 
 export function operationText({ client, asked, answered, host, outcome, from, until }: OperationSpan): string {
-  const how = OUTCOMES[outcome] === 'open' ? 'no answer' : `${answered}${host === undefined ? '' : ` by ${host}`}`;
-  return `client ${client}: ${asked}\n${how}\nasked ${timeText(from)}, ${lengthText(until - from)}`;
+  const answer = OUTCOMES[outcome] === 'open' ? 'no answer' : `${answered}${host === undefined ? '' : ` by ${host}`}`;
+  return `client ${client}: ${asked}\n${answer}\nasked ${timeText(from)}, ${durationText(until - from)}`;
 }
 
 export function vmText(model: RunModel, { name, host, from, until }: VmSpan): string {
-  return `VM ${name} runs on ${model.recording.hosts[host]}\nfrom ${timeText(from)} for ${lengthText(until - from)} (checked once a second)`;
+  return `VM ${name} runs on ${model.recording.hosts[host]}\nfrom ${timeText(from)} for ${durationText(until - from)} (checked once a second)`;
 }
 
 /** A write to a host's disk. */

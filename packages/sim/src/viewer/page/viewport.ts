@@ -1,7 +1,7 @@
 /** The visible part of a run, and the conversion between times and positions. */
 
 /** Shortest visible part in microseconds. */
-const SHORTEST_US = 200;
+const MIN_SPAN_US = 200;
 
 /** The visible part. Times are in microseconds, positions in CSS pixels. */
 export class Viewport {
@@ -13,7 +13,7 @@ export class Viewport {
   #until: number;
 
   constructor(endUs: number) {
-    this.endUs = Math.max(SHORTEST_US, endUs);
+    this.endUs = Math.max(MIN_SPAN_US, endUs);
     this.#from = 0;
     this.#until = this.endUs;
   }
@@ -42,14 +42,14 @@ export class Viewport {
 
   /** Shows the time from `from` to `until`, limited to the run. */
   show(from: number, until: number): void {
-    const span = Math.min(this.endUs, Math.max(SHORTEST_US, until - from));
+    const span = Math.min(this.endUs, Math.max(MIN_SPAN_US, until - from));
     this.#from = Math.min(Math.max(0, from), this.endUs - span);
     this.#until = this.#from + span;
   }
 
   /** Shows `factor` times as much time. The time at `anchor` keeps its position. */
   zoom(factor: number, anchor: number): void {
-    const span = Math.min(this.endUs, Math.max(SHORTEST_US, this.span * factor));
+    const span = Math.min(this.endUs, Math.max(MIN_SPAN_US, this.span * factor));
     const share = (anchor - this.#from) / this.span;
     const from = anchor - share * span;
     this.show(from, from + span);

@@ -9,20 +9,22 @@ interface Mapping {
   epoch: number;
   isFormatted: boolean;
   client: string | undefined;
+  /** The client that this host has last shut out. */
   shutOut?: string;
 }
 
 /** Ceph and its clients. */
 export class CephModel implements EngineModel {
-  readonly #around: Surroundings;
+  readonly #machines: Surroundings;
+  /** The numbers of the writes in each image, by name. */
   readonly #images = new Map<string, Set<number>>();
   readonly #sizes = new Map<string, number>();
-  readonly #shutOut = new Set<string>();
+  readonly #blocklist = new Set<string>();
   #mappings: Mapping[] = [];
-  #clients = 0;
+  #clientCount = 0;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
+  constructor(machines: Surroundings) {
+    this.#machines = machines;
   }
 
   #find(hostId: number, name: string): Mapping | undefined {
@@ -30,8 +32,8 @@ export class CephModel implements EngineModel {
   }
 
   /** Whether the mapping has a client that is not shut out and can reach Ceph. */
-  #isServed({ hostId, client }: Mapping): boolean {
-    return client !== undefined && !this.#shutOut.has(client) && this.#around.reaches(hostId);
+  #hasWorkingClient({ hostId, client }: Mapping): boolean {
+    return client !== undefined && !this.#blocklist.has(client) && this.#machines.reaches(hostId);
   }
 
   inspect(hostId: number): ObservedMirror[] {
@@ -50,30 +52,32 @@ export class CephModel implements EngineModel {
 
   act(hostId: number, action: MirrorAction): 'done' | 'failed' | 'waits' {
     const { name } = action.mirror;
-    const before = this.#find(hostId, name);
+    const existing = this.#find(hostId, name);
     // The tools of Ceph wait for its monitors.
-    if (!this.#around.reaches(hostId)) return 'waits';
-    if (action.type === 'format') return this.#format(before);
+    if (!this.#machines.reaches(hostId)) return 'waits';
+    if (action.type === 'format') return this.#format(existing);
     if (action.type === 'grow' || (action.type === 'open' && !this.#images.has(name)))
       this.#sizes.set(name, action.mirror.sizeMib);
     if (action.type === 'shutOut') {
-      this.#shutOut.add(action.client);
-      if (before !== undefined) before.shutOut = action.client;
+      this.#blocklist.add(action.client);
+      if (existing !== undefined) existing.shutOut = action.client;
     }
-    if (action.type === 'close' && !action.isTakenOver && this.#around.isBusy(hostId, name)) return 'failed';
+    // A device that is in use cannot be closed, unless its guest will never resume (`isTakenOver`).
+    if (action.type === 'close' && !action.isTakenOver && this.#machines.isBusy(hostId, name)) return 'failed';
     if (action.type !== 'open' && action.type !== 'close' && action.type !== 'remove') return 'done';
-    this.#mappings = this.#mappings.filter((one) => one !== before);
+    // `open`, `close` and `remove` all drop the old mapping. Only `open` then creates a new one.
+    this.#mappings = this.#mappings.filter((one) => one !== existing);
     if (action.type !== 'open') return action.type === 'remove' ? this.#remove(name) : 'done';
-    for (const former of action.formerClients ?? []) this.#shutOut.add(former);
+    for (const former of action.formerClients ?? []) this.#blocklist.add(former);
     if (action.isNew && !this.#images.has(name)) this.#images.set(name, new Set());
-    const client = this.#images.has(name) ? `10.77.0.${hostId}:0/${++this.#clients}` : undefined;
-    this.#mappings.push({ hostId, name, epoch: action.epoch, isFormatted: before?.isFormatted ?? false, client });
+    const client = this.#images.has(name) ? `10.77.0.${hostId}:0/${++this.#clientCount}` : undefined;
+    this.#mappings.push({ hostId, name, epoch: action.epoch, isFormatted: existing?.isFormatted ?? false, client });
     return client === undefined ? 'failed' : 'done';
   }
 
   #format(mapping: Mapping | undefined): 'done' | 'failed' {
     if (mapping?.isFormatted === true) return 'done';
-    if (mapping === undefined || !this.#isServed(mapping)) return 'failed';
+    if (mapping === undefined || !this.#hasWorkingClient(mapping)) return 'failed';
     this.#images.get(mapping.name)?.clear();
     mapping.isFormatted = true;
     return 'done';
@@ -81,7 +85,7 @@ export class CephModel implements EngineModel {
 
   /** Deletes the image, unless a client still watches it. Ceph refuses that. */
   #remove(name: string): 'done' | 'failed' {
-    if (this.#images.has(name) && this.#mappings.some((one) => one.name === name && this.#isServed(one)))
+    if (this.#images.has(name) && this.#mappings.some((one) => one.name === name && this.#hasWorkingClient(one)))
       return 'failed';
     this.#images.delete(name);
     return 'done';
@@ -90,7 +94,7 @@ export class CephModel implements EngineModel {
   write(hostId: number, name: string, id: number): 'acknowledged' | 'held' {
     const mapping = this.#find(hostId, name);
     const image = this.#images.get(name);
-    if (mapping === undefined || image === undefined || !this.#isServed(mapping)) return 'held';
+    if (mapping === undefined || image === undefined || !this.#hasWorkingClient(mapping)) return 'held';
     image.add(id);
     return 'acknowledged';
   }
@@ -101,7 +105,7 @@ export class CephModel implements EngineModel {
 
   reaches(hostId: number, _other: number, name: string): boolean {
     const client = this.#find(hostId, name)?.client;
-    return client !== undefined && !this.#shutOut.has(client);
+    return client !== undefined && !this.#blocklist.has(client);
   }
 
   data(_hostId: number, name: string): ReadonlySet<number> {

@@ -9,7 +9,7 @@ import { TORN } from '../pool-disk.ts';
 import type { EngineModel } from './engine.ts';
 
 /** Number of writes in one attempt. */
-const PIECES = 6;
+const WRITES_PER_ATTEMPT = 6;
 
 /**
  * An attempt in progress. Each yield takes some simulated time. The return value says whether everything was written.
@@ -33,13 +33,16 @@ export interface ContentScene {
   written(hostId: number, name: string): void;
 }
 
+/** Tracks the attempts to fill mirrors, the stamps, and the last acknowledged write of each mirror. */
 export class MirrorContents {
+  /** Undefined unless the run has images or snapshots on mirrors. */
   scene: ContentScene | undefined;
   readonly #engines: () => Readonly<Record<MirrorEngine, EngineModel>>;
   /** The content of each attempt. */
   readonly #attempts: number[] = [];
   /** The names of the mirrors that each host has stamped as completely filled, by host id. */
   readonly #stamps = new Map<number, Set<string>>();
+  /** The attempt in progress for each `format` action. */
   readonly #formats = new WeakMap<MirrorAction, Filling>();
   readonly #acknowledged = new Map<string, number>();
 
@@ -51,7 +54,7 @@ export class MirrorContents {
    * Returns the mirrors that the engines found on a machine, with `isFormatted` set for the stamped ones. Forgets the
    * stamps of mirrors that are gone, since a stamp is deleted with its mirror's directory.
    */
-  stamped(hostId: number, found: readonly ObservedMirror[]): ObservedMirror[] {
+  withStamps(hostId: number, found: readonly ObservedMirror[]): ObservedMirror[] {
     const stamps = this.#stamps.get(hostId);
     for (const name of stamps ?? []) if (!found.some((one) => one.name === name)) stamps?.delete(name);
     return found.map((one) => (stamps?.has(one.name) ? { ...one, isFormatted: true } : one));
@@ -83,14 +86,16 @@ export class MirrorContents {
         if (data === undefined) return undefined;
         sync(name);
         const last = Math.max(0, ...data);
-        return last === 0 || this.#firstIn(data) === TORN ? this.#firstIn(data) : last;
+        // The content is the number of the guest's last write. It is the initial content if no guest has written, or if
+        // that content is incomplete.
+        return last === 0 || this.#initialContentIn(data) === TORN ? this.#initialContentIn(data) : last;
       },
     };
   }
 
   /** Returns the mirror's initial content, below the writes of guests, as a machine finds it. */
   first(hostId: number, name: string): number {
-    return this.#firstIn(this.#find(hostId, name)?.engine.data(hostId, name) ?? new Set());
+    return this.#initialContentIn(this.#find(hostId, name)?.engine.data(hostId, name) ?? new Set());
   }
 
   /** Records that a guest has seen this write acknowledged. */
@@ -106,11 +111,12 @@ export class MirrorContents {
   /**
    * Returns the content of the last attempt in `data`: 0 without an attempt, and `TORN` if that attempt is incomplete.
    */
-  #firstIn(data: ReadonlySet<number>): number {
+  #initialContentIn(data: ReadonlySet<number>): number {
     const last = -Math.min(0, ...data);
     if (last === 0) return 0;
-    const attempt = Math.floor((last - 1) / PIECES);
-    for (let piece = 1; piece <= PIECES; piece++) if (!data.has(-(attempt * PIECES + piece))) return TORN;
+    const attempt = Math.floor((last - 1) / WRITES_PER_ATTEMPT);
+    for (let piece = 1; piece <= WRITES_PER_ATTEMPT; piece++)
+      if (!data.has(-(attempt * WRITES_PER_ATTEMPT + piece))) return TORN;
     return this.#attempts[attempt] ?? TORN;
   }
 
@@ -127,15 +133,19 @@ export class MirrorContents {
     this.#stamps.set(hostId, (this.#stamps.get(hostId) ?? new Set<string>()).add(name));
   }
 
+  /**
+   * Writes one attempt, piece by piece, unless the mirror is already stamped. It fails if the mirror has another epoch
+   * than `epoch`, or is closed or reopened meanwhile.
+   */
   *#write(hostId: number, name: string, content: number, epoch?: number): Filling {
     if (this.#stamps.get(hostId)?.has(name)) return true;
-    const held = this.#find(hostId, name)?.found;
-    if (held === undefined || held.epoch !== (epoch ?? held.epoch)) return false;
-    const before = (this.#attempts.push(content) - 1) * PIECES;
-    for (let piece = 1; piece <= PIECES; ) {
+    const atStart = this.#find(hostId, name)?.found;
+    if (atStart === undefined || atStart.epoch !== (epoch ?? atStart.epoch)) return false;
+    const writesBefore = (this.#attempts.push(content) - 1) * WRITES_PER_ATTEMPT;
+    for (let piece = 1; piece <= WRITES_PER_ATTEMPT; ) {
       const { engine, found } = this.#find(hostId, name) ?? {};
-      if (!found?.isOpen || found.epoch !== held.epoch || found.client !== held.client) return false;
-      const result = engine?.write(hostId, name, -(before + piece));
+      if (!found?.isOpen || found.epoch !== atStart.epoch || found.client !== atStart.client) return false;
+      const result = engine?.write(hostId, name, -(writesBefore + piece));
       if (result !== 'held') this.scene?.written(hostId, name);
       if (result === 'acknowledged') piece++;
       yield;

@@ -2,6 +2,7 @@
 
 /** One such block. */
 export interface Difference {
+  /** The block's offset in the image, in MiB. */
   readonly mib: number;
   /** Whether a comparison has found it. The next resynchronisation then copies it. */
   isMarked: boolean;

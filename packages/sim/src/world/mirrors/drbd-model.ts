@@ -1,8 +1,11 @@
 /**
- * A model of DRBD with protocol C and `fencing resource-and-stonith`. It has what the rules of n3x rely on: frozen
- * primaries, the fence-peer handler, the direction of a resynchronisation, split brains, two primaries, failed disks and
- * comparisons. A resynchronisation copies only the blocks that DRBD knows to differ.
- * `tests/hosts/machine/mirrors/drbd-rules.test.ts` asks the real DRBD for these rules.
+ * A model of DRBD with protocol C and `fencing resource-and-stonith`: a write is acknowledged once both hosts have it,
+ * and a primary that loses its peer freezes until its fence-peer handler lets it continue alone.
+ *
+ * The model has what the rules of n3x rely on: frozen primaries, the fence-peer handler, the direction of a
+ * resynchronisation, split brains, two primaries, failed disks and comparisons. A resynchronisation copies only the
+ * blocks that DRBD knows to differ. `tests/hosts/machine/mirrors/drbd-rules.test.ts` asks the real DRBD for these
+ * rules.
  */
 import type { Random } from '@n3x/core/base/random';
 import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
@@ -10,14 +13,17 @@ import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror }
 import { type Difference, Differences } from './differences.ts';
 import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';
 
-/** Mean times in ms until one side notices a broken connection, finds its peer, and has copied an image. */
+/** Mean time in ms until one side notices a broken connection. */
 const NOTICE_MS = 1_500;
-const MEET_MS = 1_000;
+/** Mean time in ms until a searching side finds its peer. */
+const FIND_PEER_MS = 1_000;
+/** Mean time in ms for copying or comparing an image. */
 const COPY_MS = 700;
 
 /** The state of a DRBD resource in a host's kernel. It is lost when the power fails. */
-interface Kernel {
+interface KernelState {
   setup: DrbdSetup;
+  /** `alone`: it does not look for its peer. */
   link: 'alone' | 'searching' | 'connected';
   isPrimary: boolean;
   isFrozen: boolean;
@@ -31,35 +37,44 @@ interface Kernel {
   isDetached?: boolean;
   /** Set if it has lost a write of its guest. The guest repeats its flush, which succeeds once the image is attached again. */
   hasLostWrites?: boolean;
-  /** The range that DRBD was asked to compare. A lost connection ends the comparison early. */
+  /**
+   * The range that DRBD was asked to compare. Its stage becomes `whole` when it has finished, and `cut` if a lost
+   * connection ends it early.
+   */
   comparison?: { readonly fromMib: number; readonly toMib?: number; stage: 'runs' | 'whole' | 'cut' };
   /** The other end. It may not have noticed yet that the connection is broken. */
   peer: Image | undefined;
 }
 
+/** One host's copy of a mirror, with DRBD's metadata. */
 interface Image {
   readonly hostId: number;
   readonly name: string;
+  /** The numbers of the writes that it holds. */
   data: Set<number>;
+  /**
+   * Whether its data is complete. False while it is blank, is the target of a resynchronisation, or has missed a write.
+   */
   isWhole: boolean;
   /** Whether the image has begun a new generation of data without its peer. */
   wasAlone: boolean;
+  /** Whether n3xd has granted the fence-peer handler's request to continue without the peer. */
   isPeerOutdated: boolean;
   epoch: number;
   isFormatted: boolean;
-  /**
-   * Sizes in MiB, in this order: of the file, of the part of the file up to the end of DRBD's metadata, and of the
-   * device.
-   */
+  /** Size of the file in MiB. */
   fileMib: number;
+  /** MiB of the file up to the end of DRBD's metadata. A power cut shrinks the file to this size. */
   usedMib: number;
+  /** Size of the device in MiB. */
   sizeMib: number;
-  kernel: Kernel | undefined;
+  /** Undefined while the resource is down. */
+  kernel: KernelState | undefined;
 }
 
-type Up = Image & { readonly kernel: Kernel };
+type UpImage = Image & { readonly kernel: KernelState };
 
-function isUp(image: Image | undefined): image is Up {
+function isUp(image: Image | undefined): image is UpImage {
   return image?.kernel !== undefined;
 }
 
@@ -67,7 +82,7 @@ function isUp(image: Image | undefined): image is Up {
  * Returns the source of the resynchronisation between two images. Returns undefined if they need none, and `split` if
  * DRBD cannot decide.
  */
-function sourceOf(a: Up, b: Up): Up | 'split' | undefined {
+function resyncSource(a: UpImage, b: UpImage): UpImage | 'split' | undefined {
   if (a.isWhole !== b.isWhole) return a.isWhole ? a : b;
   if (!a.isWhole) return undefined;
   if (a.wasAlone && b.wasAlone) {
@@ -83,7 +98,7 @@ function sourceOf(a: Up, b: Up): Up | 'split' | undefined {
  * Negotiates the size: both sides move their metadata to the end of their files, and the device gets the size of the
  * smaller file.
  */
-function agreeOnSize(a: Up, b: Up): void {
+function agreeOnSize(a: UpImage, b: UpImage): void {
   for (const one of [a, b]) {
     one.usedMib = one.fileMib;
     one.sizeMib = Math.min(a.fileMib, b.fileMib);
@@ -93,15 +108,15 @@ function agreeOnSize(a: Up, b: Up): void {
 /** DRBD on all hosts. */
 export class DrbdModel implements EngineModel {
   #images: Image[] = [];
-  readonly #around: Surroundings;
+  readonly #machines: Surroundings;
   readonly #random: Random;
   /** The promotions that have already run the fence-peer handler. */
-  readonly #asked = new WeakSet<MirrorAction>();
+  readonly #promotionsThatAsked = new WeakSet<MirrorAction>();
   readonly #differences = new Differences<Image>();
-  #asks = 0;
+  #askCount = 0;
 
-  constructor(around: Surroundings, random: Random) {
-    this.#around = around;
+  constructor(machines: Surroundings, random: Random) {
+    this.#machines = machines;
     this.#random = random;
   }
 
@@ -110,22 +125,26 @@ export class DrbdModel implements EngineModel {
   }
 
   /** The peer, if the connection really works. */
-  #peerOf(image: Up): Up | undefined {
+  #peerOf(image: UpImage): UpImage | undefined {
     const { peer } = image.kernel;
     return isUp(peer) && peer.kernel.peer === image ? peer : undefined;
   }
 
-  #linkOf({ kernel, isWhole }: Up): ObservedDrbd['link'] {
+  /**
+   * Returns the state of the link. While connected, it says whether both images are complete (`equal`), one (`unequal`)
+   * or neither (`blank`).
+   */
+  #linkOf({ kernel, isWhole }: UpImage): ObservedDrbd['link'] {
     if (kernel.link !== 'connected') return kernel.link;
     if (isWhole !== kernel.peer?.isWhole) return 'unequal';
     return isWhole ? 'equal' : 'blank';
   }
 
-  #isComparing(image: Up): boolean {
+  #isComparing(image: UpImage): boolean {
     return [image, this.#peerOf(image)].some((one) => one?.kernel.comparison?.stage === 'runs');
   }
 
-  #comparisonOf(image: Up): Pick<ObservedDrbd, 'isComparing' | 'hasCompared' | 'differingKib'> {
+  #comparisonOf(image: UpImage): Pick<ObservedDrbd, 'isComparing' | 'hasCompared' | 'differingKib'> {
     const { comparison, isPrimary } = image.kernel;
     // A side that has not yet noticed the loss of its peer still reports the marked differences.
     const peerId = this.#linkOf(image) === 'equal' ? image.kernel.peer?.hostId : undefined;
@@ -180,12 +199,12 @@ export class DrbdModel implements EngineModel {
         const { name, epoch, isFormatted, isWhole } = image;
         if (!isUp(image)) return { name, pool: 'drbd', epoch, isFormatted, isOpen: false };
         const { setup, isPrimary, ask, allowsSecond } = image.kernel;
-        const role = this.#peerOf(image)?.kernel.isPrimary === true && ({ isPeerOpen: true } as const);
-        const second = allowsSecond && ({ allowsSecond } as const);
+        const peerRole = this.#peerOf(image)?.kernel.isPrimary === true && ({ isPeerOpen: true } as const);
+        const twoPrimaries = allowsSecond && ({ allowsSecond } as const);
         const drbd = {
           setup,
-          ...role,
-          ...second,
+          ...peerRole,
+          ...twoPrimaries,
           imageMib: drbdImageMib(image.fileMib),
           disk: image.kernel.isDetached ? 'failed' : isWhole ? 'good' : 'partial',
           link: this.#linkOf(image),
@@ -213,14 +232,15 @@ export class DrbdModel implements EngineModel {
     if (action.type === 'open') return this.#promote(image, action);
     if (action.type === 'close') return this.#demote(image, action.isTakenOver);
     if (action.type === 'format') return this.#format(image);
-    if (action.type === 'begin') return this.#begin(image);
+    if (action.type === 'begin') return this.#declareEqual(image);
     if (action.type === 'grow') return this.#grow(image);
     if (action.type === 'forbidSecond') return this.#allowSecond(image, false);
     if (action.type === 'compare') return this.#compare(image, action);
-    this.#change(image, action);
+    this.#applySimpleAction(image, action);
     return 'done';
   }
 
+  /** Creates a blank image unless there is one, and brings its resource up. */
   #setUp(hostId: number, { name, sizeMib }: MirrorRef, setup: DrbdSetup): 'done' | 'failed' {
     const blank = {
       data: new Set<number>(),
@@ -244,23 +264,28 @@ export class DrbdModel implements EngineModel {
       peer: undefined,
     };
     image.kernel ??= { setup, link: 'searching', ...idle };
-    if (image.kernel.setup.pairedAt !== setup.pairedAt) this.#break(image);
+    // A different `pairedAt` means that the log has chosen a new pair of hosts, so the old connection ends.
+    if (image.kernel.setup.pairedAt !== setup.pairedAt) this.#breakConnection(image);
     if (image.kernel.link === 'alone') image.kernel.link = 'searching';
     image.kernel.setup = setup;
     image.kernel.isDetached = false;
     return isUp(image) ? this.#allowSecond(image, false) : 'failed';
   }
 
-  #allowSecond(image: Up, isAllowed: boolean): 'done' | 'failed' {
+  /**
+   * Sets `allow-two-primaries` on both ends. Fails if the image stands alone, or if it would forbid two existing
+   * primaries.
+   */
+  #allowSecond(image: UpImage, isAllowed: boolean): 'done' | 'failed' {
     const peer = this.#peerOf(image);
-    const areTwo = image.kernel.isPrimary && peer?.kernel.isPrimary === true;
-    if (image.kernel.link === 'alone' || (areTwo && !isAllowed)) return 'failed';
+    const areBothPrimary = image.kernel.isPrimary && peer?.kernel.isPrimary === true;
+    if (image.kernel.link === 'alone' || (areBothPrimary && !isAllowed)) return 'failed';
     for (const one of peer === undefined ? [image] : [image, peer]) one.kernel.allowsSecond = isAllowed;
     return 'done';
   }
 
   /** Grows the device. Without a link, DRBD keeps the size that both sides had agreed on. */
-  #grow(image: Up): 'done' | 'failed' {
+  #grow(image: UpImage): 'done' | 'failed' {
     const peer = this.#peerOf(image);
     if (!image.kernel.isPrimary || peer?.isWhole === false || this.#isComparing(image)) return 'failed';
     image.usedMib = image.fileMib;
@@ -268,7 +293,7 @@ export class DrbdModel implements EngineModel {
     return 'done';
   }
 
-  #compare(image: Up, part: { readonly fromMib: number; readonly toMib?: number }): 'done' | 'failed' {
+  #compare(image: UpImage, part: { readonly fromMib: number; readonly toMib?: number }): 'done' | 'failed' {
     if (this.#peerOf(image)?.isWhole !== true || !image.isWhole || this.#isComparing(image)) return 'failed';
     image.kernel.comparison = { ...part, stage: 'runs' };
     return 'done';
@@ -276,13 +301,14 @@ export class DrbdModel implements EngineModel {
 
   #remove(image: Image | undefined): 'done' | 'failed' {
     if (image === undefined) return 'done';
-    if (this.#around.isBusy(image.hostId, image.name)) return 'failed';
-    this.#break(image);
+    if (this.#machines.isBusy(image.hostId, image.name)) return 'failed';
+    this.#breakConnection(image);
     this.#images = this.#images.filter((one) => one !== image);
     return 'done';
   }
 
-  #begin(image: Up): 'done' | 'failed' {
+  /** Declares two blank, connected images equal. */
+  #declareEqual(image: UpImage): 'done' | 'failed' {
     const peer = this.#peerOf(image);
     if (peer === undefined) return 'failed';
     image.isWhole = true;
@@ -290,7 +316,7 @@ export class DrbdModel implements EngineModel {
     return 'done';
   }
 
-  #format(image: Up): 'done' | 'failed' | 'waits' {
+  #format(image: UpImage): 'done' | 'failed' | 'waits' {
     if (image.isFormatted) return 'done';
     if (!image.kernel.isPrimary) return 'failed';
     if (image.kernel.isFrozen) return 'waits';
@@ -300,34 +326,37 @@ export class DrbdModel implements EngineModel {
   }
 
   /**
-   * Makes the image secondary, which fails while it is frozen or in use. With `letsGo`, it is unfrozen first, so writes
+   * Makes the image secondary, which fails while it is frozen or in use. With `unfreezesFirst`, it is unfrozen first, so writes
    * are acknowledged again, even to a guest that still runs and keeps the device open.
    */
-  #demote(image: Up, letsGo: boolean): 'done' | 'failed' {
+  #demote(image: UpImage, unfreezesFirst: boolean): 'done' | 'failed' {
     const { kernel, hostId, name } = image;
-    if (letsGo && kernel.isFrozen) {
+    if (unfreezesFirst && kernel.isFrozen) {
       image.wasAlone = true;
       kernel.isFrozen = false;
     }
-    if (kernel.isFrozen || this.#around.isBusy(hostId, name)) return 'failed';
+    if (kernel.isFrozen || this.#machines.isBusy(hostId, name)) return 'failed';
     kernel.isPrimary = false;
     kernel.hasLostWrites = false;
     return 'done';
   }
 
-  #change(image: Up, action: MirrorAction): void {
+  /** Performs the actions that cannot fail. */
+  #applySimpleAction(image: UpImage, action: MirrorAction): void {
     const { kernel } = image;
     if (action.type === 'enlarge') image.fileMib = Math.max(image.fileMib, action.mirror.sizeMib);
     if (action.type === 'stamp') image.epoch = action.epoch;
     if (action.type === 'disconnect' || action.type === 'repair') {
-      this.#break(image);
+      this.#breakConnection(image);
       this.#loseConnection(kernel, 'alone');
     }
+    // A repair must copy from this host to its peer, so this image counts as the newer one.
     if (action.type === 'repair' && !kernel.isPrimary) image.wasAlone = true;
     if (action.type === 'connect' && kernel.link === 'alone') {
       kernel.link = 'searching';
       kernel.discards = action.discards;
     }
+    // n3xd answers the fence-peer handler. A grant lets the image continue without its peer.
     if (action.type === 'answer' && kernel.ask === action.ask) {
       kernel.ask = undefined;
       if (!action.isGranted || kernel.link === 'connected') return;
@@ -337,7 +366,11 @@ export class DrbdModel implements EngineModel {
     }
   }
 
-  #promote(image: Up, action: Extract<MirrorAction, { type: 'open' }>): 'done' | 'failed' | 'waits' {
+  /**
+   * Makes the image primary. Without a connection it first runs the fence-peer handler, and succeeds only if n3xd
+   * grants that request.
+   */
+  #promote(image: UpImage, action: Extract<MirrorAction, { type: 'open' }>): 'done' | 'failed' | 'waits' {
     const { kernel } = image;
     image.epoch = action.epoch;
     if (kernel.isPrimary) return 'done';
@@ -348,9 +381,9 @@ export class DrbdModel implements EngineModel {
       return 'failed';
     if (kernel.link !== 'connected' && !image.isPeerOutdated) {
       if (kernel.ask !== undefined) return 'waits';
-      if (this.#asked.has(action)) return 'failed';
-      this.#asked.add(action);
-      kernel.ask = `ask-${++this.#asks}`;
+      if (this.#promotionsThatAsked.has(action)) return 'failed';
+      this.#promotionsThatAsked.add(action);
+      kernel.ask = `ask-${++this.#askCount}`;
       return 'waits';
     }
     image.wasAlone ||= kernel.link !== 'connected';
@@ -392,7 +425,7 @@ export class DrbdModel implements EngineModel {
     const copied: string[] = [];
     for (const image of this.#images.filter(isUp)) {
       this.#advanceLink(image);
-      if (image.kernel.isFrozen) image.kernel.ask ??= `ask-${++this.#asks}`;
+      if (image.kernel.isFrozen) image.kernel.ask ??= `ask-${++this.#askCount}`;
       const peer = this.#peerOf(image);
       const { comparison, isDetached } = image.kernel;
       if (peer !== undefined && comparison?.stage === 'runs' && this.#isDue(COPY_MS)) {
@@ -400,6 +433,7 @@ export class DrbdModel implements EngineModel {
         comparison.stage = 'whole';
       }
       if (peer?.kernel.isDetached === true) continue;
+      // Resynchronise only an incomplete, attached image from a complete peer.
       if (peer?.isWhole !== true || image.isWhole || isDetached || !this.#isDue(COPY_MS)) continue;
       this.#differences.copy(image, peer);
       image.data = new Set(peer.data);
@@ -420,13 +454,13 @@ export class DrbdModel implements EngineModel {
    * Advances the image's connection by one step: breaks it if the peer is unreachable, notices a break, or finds the
    * peer again.
    */
-  #advanceLink(image: Up): void {
+  #advanceLink(image: UpImage): void {
     const { kernel, name } = image;
     const peer = this.#peerOf(image);
     if (peer !== undefined) {
-      if (!this.#around.reaches(image.hostId, peer.hostId)) this.#break(image);
+      if (!this.#machines.reaches(image.hostId, peer.hostId)) this.#breakConnection(image);
     } else if (kernel.link === 'connected' && this.#isDue(NOTICE_MS)) this.#loseConnection(kernel, 'searching');
-    else if (kernel.link === 'searching' && this.#isDue(MEET_MS)) {
+    else if (kernel.link === 'searching' && this.#isDue(FIND_PEER_MS)) {
       const { pairedAt } = kernel.setup;
       const other = this.#images.find(
         (one) => one !== image && one.name === name && one.kernel?.setup.pairedAt === pairedAt,
@@ -438,14 +472,14 @@ export class DrbdModel implements EngineModel {
   /**
    * Records that one side has noticed the loss of its connection. A primary freezes and runs the fence-peer handler.
    */
-  #loseConnection(kernel: Kernel, link: Kernel['link']): void {
+  #loseConnection(kernel: KernelState, link: KernelState['link']): void {
     kernel.link = link;
     kernel.allowsSecond &&= link !== 'alone';
     kernel.peer = undefined;
     if (kernel.comparison?.stage === 'runs') kernel.comparison.stage = 'cut';
     if (kernel.isPrimary) {
       kernel.isFrozen = true;
-      kernel.ask = `ask-${++this.#asks}`;
+      kernel.ask = `ask-${++this.#askCount}`;
     }
   }
 
@@ -453,19 +487,21 @@ export class DrbdModel implements EngineModel {
    * Performs DRBD's handshake between two searching sides. They connect and start any resynchronisation, or refuse each
    * other and stand alone.
    */
-  #handshake(a: Up, b: Up): void {
-    if (!this.#around.reaches(a.hostId, b.hostId)) return;
-    const areTwo = a.kernel.isPrimary && b.kernel.isPrimary;
+  #handshake(a: UpImage, b: UpImage): void {
+    if (!this.#machines.reaches(a.hostId, b.hostId)) return;
+    const areBothPrimary = a.kernel.isPrimary && b.kernel.isPrimary;
     const fits = Math.min(a.fileMib, b.fileMib) >= Math.max(a.sizeMib, b.sizeMib);
-    const isSame = a.kernel.allowsSecond === b.kernel.allowsSecond && fits;
-    // Two primaries that have only waited send their open writes again.
-    if (areTwo && isSame && a.kernel.allowsSecond && !a.wasAlone && !b.wasAlone) {
+    const areCompatible = a.kernel.allowsSecond === b.kernel.allowsSecond && fits;
+    // If both are primary and neither has continued alone, they send their open writes again, so both end up with all
+    // writes.
+    if (areBothPrimary && areCompatible && a.kernel.allowsSecond && !a.wasAlone && !b.wasAlone) {
       for (const id of b.data) a.data.add(id);
       b.data = new Set(a.data);
     }
-    const source = sourceOf(a, b);
+    const source = resyncSource(a, b);
     const target = source === a ? b : source === b ? a : undefined;
-    const isRefused = !isSame || source === 'split' || target?.kernel.isPrimary || (areTwo && !a.kernel.allowsSecond);
+    const isRefused =
+      !areCompatible || source === 'split' || target?.kernel.isPrimary || (areBothPrimary && !a.kernel.allowsSecond);
     for (const [one, other] of [
       [a, b],
       [b, a],
@@ -487,7 +523,7 @@ export class DrbdModel implements EngineModel {
   }
 
   /** Breaks a connection. Each side notices that only later, and keeps the last known state of its peer until then. */
-  #break(image: Image): void {
+  #breakConnection(image: Image): void {
     const peer = isUp(image) ? this.#peerOf(image) : undefined;
     if (!isUp(image) || peer === undefined) return;
     image.kernel.peer = { ...peer, kernel: undefined };
@@ -496,7 +532,7 @@ export class DrbdModel implements EngineModel {
 
   powerOff(hostId: number, isDiskLost: boolean): void {
     for (const image of this.#images.filter((one) => one.hostId === hostId)) {
-      this.#break(image);
+      this.#breakConnection(image);
       image.kernel = undefined;
       image.fileMib = image.usedMib;
     }

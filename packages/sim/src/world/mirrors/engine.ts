@@ -17,6 +17,7 @@ export interface Surroundings {
 
 /** A model of an engine on all hosts. */
 export interface EngineModel {
+  /** Returns the mirrors of this engine on a host. */
   inspect(hostId: number): ObservedMirror[];
   /** `waits`: the action has not ended, and must be called again. */
   act(hostId: number, action: MirrorAction): 'done' | 'failed' | 'waits';
@@ -34,7 +35,7 @@ export interface EngineModel {
    * incomplete.
    */
   data(hostId: number, name: string): ReadonlySet<number> | undefined;
-  /** The names of the images that are on no host. */
+  /** The names of the images that are on no host, because Ceph holds them. */
   shared(): string[];
   /** Runs one step of the engine's background work. Returns the names of the mirrors that it has copied. */
   work(): string[];

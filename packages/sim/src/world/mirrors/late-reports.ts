@@ -9,7 +9,7 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { DriverTime } from '../driver-parts.ts';
 
 /** One in this many reports is late, by at most `LATE_MS`. */
-const ONE_OF = 5;
+const LATE_ONE_IN = 5;
 const LATE_MS = 15_000;
 
 /** The types of the commands that a message proposes. */
@@ -26,7 +26,7 @@ function isAboutMirrors(sent: PeerMessage): boolean {
   return types.length > 0 && types.every((type) => type.startsWith('mirror'));
 }
 
-/** A transport that holds some of these reports back while `isOn`. */
+/** Wraps a transport so that it delays some reports about mirrors while `isOn` returns true. */
 export function withLateReports(
   inner: TransportPort,
   time: DriverTime,
@@ -36,7 +36,7 @@ export function withLateReports(
   return {
     setPeers: (...peers) => inner.setPeers(...peers),
     send: (to, message) => {
-      if (isOn() && isAboutMirrors(message) && random.below(ONE_OF) === 0)
+      if (isOn() && isAboutMirrors(message) && random.below(LATE_ONE_IN) === 0)
         time.after(random.below(LATE_MS), () => inner.send(to, message));
       else inner.send(to, message);
     },

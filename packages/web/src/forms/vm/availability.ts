@@ -4,11 +4,12 @@ import type { Flags, Form } from '../form.ts';
 import { subjectName, subjectOf, updateStep } from './update.ts';
 
 /** `vm update --failover`, with `--max-loss` for a VM whose disks are on one host. */
-export async function switchAvailability(shown: VmView, isWanted: boolean): Promise<Form> {
-  const opened = await subjectOf(shown);
-  const { spec } = opened;
-  const { volumes = [] } = opened.vm ?? shown;
+export async function switchAvailability(shownVm: VmView, isWanted: boolean): Promise<Form> {
+  const subject = await subjectOf(shownVm);
+  const { spec } = subject;
+  const { volumes = [] } = subject.vm ?? shownVm;
   const needsReplicas = spec.disposable !== true && volumes.some(({ mirror }) => mirror === undefined);
+  // Turning it on also frees a VM that must run on one host. Turning it off also removes the limit on data loss.
   const flagsFor = (maxLoss = 'DURATION'): Flags =>
     isWanted
       ? {
@@ -19,7 +20,7 @@ export async function switchAvailability(shown: VmView, isWanted: boolean): Prom
       : { failover: 'off', ...(spec.maxLossSeconds !== undefined && { maxLoss: 'none' }) };
   const verb = isWanted ? 'Turn on' : 'Turn off';
   return {
-    title: `${verb} high availability for ${subjectName(opened)}`,
+    title: `${verb} high availability for ${subjectName(subject)}`,
     submit: verb,
     intro: isWanted
       ? `If its host dies, another host starts it.${needsReplicas ? ' For that, n3x keeps copying its disks to another host.' : ''}`
@@ -35,6 +36,6 @@ export async function switchAvailability(shown: VmView, isWanted: boolean): Prom
           hint: 'A failover may lose the writes of up to this much time. If the copy is older, the VM waits for you.',
         },
     ],
-    steps: async ({ maxLoss }) => [updateStep(await subjectOf(shown), flagsFor(maxLoss))],
+    steps: async ({ maxLoss }) => [updateStep(await subjectOf(shownVm), flagsFor(maxLoss))],
   };
 }

@@ -11,11 +11,11 @@ import { cardOption } from './lists.ts';
 import { rereadVm } from './update.ts';
 
 /** Returns one network choice for each NIC of the source VM, and one for an additional NIC. */
-async function cardFields({ source }: VmView['spec']): Promise<Field[]> {
+async function nicFields({ source }: VmView['spec']): Promise<Field[]> {
   if (source.kind === 'flake') return [];
-  const own = source.interfaces.map(cardOption);
-  const options: Option[] = [...new Map([...(await networkOptions()), ...own]), ['', 'None']];
-  return [...own, undefined].map((card, at) => ({
+  const currentNics = source.interfaces.map(cardOption);
+  const options: Option[] = [...new Map([...(await networkOptions()), ...currentNics]), ['', 'None']];
+  return [...currentNics, undefined].map((card, at) => ({
     name: `card${at}`,
     label: `Network ${at + 1}`,
     options,
@@ -35,14 +35,14 @@ async function snapshotField(vm: string): Promise<Field | false> {
 /** `vm clone`. */
 export async function cloneVm(shown: VmView): Promise<Form> {
   const { name, project, spec } = await rereadVm(shown);
-  const [cards, data] = await Promise.all([cardFields(spec), snapshotField(name)]);
+  const [cards, snapshotChoice] = await Promise.all([nicFields(spec), snapshotField(name)]);
   return {
     title: `Clone ${name}`,
     submit: 'Clone',
     intro: 'The clone gets its own MACs, addresses and host ports.',
     fields: ({ snapshot }) => [
       NAME,
-      data,
+      snapshotChoice,
       hostField('host'),
       ...cards,
       !snapshot && QUIESCE,
@@ -51,6 +51,7 @@ export async function cloneVm(shown: VmView): Promise<Form> {
     steps: ({ name: to = 'NAME', snapshot, host, quiesce, start, ...values }) => {
       const chosen = cards.flatMap((card) => values[card.name] ?? []);
       const isChanged = cards.some((card) => (values[card.name] ?? '') !== card.initial);
+      // Pass `--net` only if the user has changed a NIC.
       const net = isChanged ? (chosen.length > 0 ? chosen : ['none']) : undefined;
       const flags = { snapshot, host, quiesce: checked(quiesce), start: start ? undefined : false };
       return [
@@ -72,7 +73,7 @@ export async function cloneVm(shown: VmView): Promise<Form> {
 /** `image create --from-vm`. */
 export async function makeTemplate(shown: VmView): Promise<Form> {
   const { name: vm, project, power, volumes = [] } = await rereadVm(shown);
-  const data = await snapshotField(vm);
+  const snapshotChoice = await snapshotField(vm);
   const disks = volumes.filter((one) => !isMachineVolume(one)).map((one) => one.name);
   return {
     title: `Make a template of ${vm}`,
@@ -81,7 +82,7 @@ export async function makeTemplate(shown: VmView): Promise<Form> {
     fields: ({ snapshot }) => [
       { ...NAME, label: 'Name of the image' },
       disks.length > 1 && { name: 'disk', label: 'Disk', options: optionsOf(disks), short: true },
-      data,
+      snapshotChoice,
       !snapshot && power === 'running' && QUIESCE,
     ],
     steps: ({ name: given = 'NAME', disk, snapshot, quiesce }) => {

@@ -40,6 +40,7 @@ const HINTS: Values = {
 /** The passwords that can be typed at a guest's login with a US keyboard layout. */
 const TYPABLE = /^[ -~]{1,128}$/;
 
+/** The fields that choose what the VM is made from. `from` is one of `SOURCES`. */
 function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], isos: Option[]): (Field | false)[] {
   const pick = (label: string, known: Option[]): Field => ({
     name: from,
@@ -75,6 +76,10 @@ async function homeNetwork(): Promise<string | undefined> {
   return home && `network=${home.name}`;
 }
 
+/**
+ * The fields for the guest's size, network and login. `link` is the chosen network. A flake defines all of these
+ * itself.
+ */
 function guestFields(
   { from = 'image', os, link, password }: Values,
   networks: Option[],
@@ -110,14 +115,14 @@ function guestFields(
 
 /** The step that creates the VM. Its last parameter returns the full name of an image in the VM's project. */
 function createStep(name: string, flags: Flags, values: Values, inProject: (image: string) => string): Step {
-  const requestOf = async (given: Flags) => {
+  const requestOf = async (requestFlags: Flags) => {
     checkPassword(values);
     if (values.password && !TYPABLE.test(values.password))
       throw new UsageError('the password may have up to 128 characters of a US keyboard, which the guest expects');
-    const wanted = given.image && inProject(localImageName(String(given.image)));
-    const image = wanted ? (await call('listImages', {})).items.find((one) => one.name === wanted) : undefined;
-    const all = withMachine({ ...given, start: given.start !== false }, image);
-    const request = await vmRequest(name, all, NO_FILES, (ref) => call('getVolume', { params: { ref } }));
+    const imageName = requestFlags.image && inProject(localImageName(String(requestFlags.image)));
+    const image = imageName ? (await call('listImages', {})).items.find((one) => one.name === imageName) : undefined;
+    const completedFlags = withMachine({ ...requestFlags, start: requestFlags.start !== false }, image);
+    const request = await vmRequest(name, completedFlags, NO_FILES, (ref) => call('getVolume', { params: { ref } }));
     const disk = request.spec.source.kind === 'inline' ? request.spec.source.volumes?.[0] : undefined;
     if (disk?.image) enlargeDisk(disk, values, image?.content?.bytes);
     return request;
@@ -128,13 +133,13 @@ function createStep(name: string, flags: Flags, values: Values, inProject: (imag
       const { items } = await call('listVms', { query: LOCAL }, signal);
       if (items.some((one) => one.name === name)) throw new UsageError(`there is a VM ${name}: choose another name`);
       // A file to upload is not an image yet, so the dry run uses the same VM with an empty disk.
-      const blank = {
+      const emptyDiskFlags = {
         image: undefined,
         iso: undefined,
         boot: 'disk',
         ...(flags.image && { disk: flags.disk ?? '10G', cloudInit: flags.cloudInit ?? 'on' }),
       };
-      const body = await requestOf(values.file ? { ...flags, ...blank } : flags);
+      const body = await requestOf(values.file ? { ...flags, ...emptyDiskFlags } : flags);
       const {
         vm,
         notes = [],
@@ -142,13 +147,13 @@ function createStep(name: string, flags: Flags, values: Values, inProject: (imag
       } = await sendWithFlagErrors(body, () => call('createVm', { body, dryRun: true }, signal));
       const { choice, summary } = await call('planVm', { body }, signal);
       const { source } = vm.spec;
-      const place = `Placement: ${summary}`;
+      const placementText = `Placement: ${summary}`;
       return {
         effects: [
-          ...(choice ? [place] : []),
+          ...(choice ? [placementText] : []),
           ...(source.kind === 'inline' ? [`The guest ${filesText(source, noteCodes, 'a disk')}.`] : []),
         ],
-        warnings: [...(choice ? [] : [place]), ...notes],
+        warnings: [...(choice ? [] : [placementText]), ...notes],
       };
     },
     run: async ({ signal }) => {
@@ -166,11 +171,13 @@ export async function createVm(): Promise<Form> {
     networkOptions(),
     homeNetwork(),
   ]);
-  let last: { password: string; hash: Promise<string> } | undefined;
+  let cachedHash: { password: string; hash: Promise<string> } | undefined;
+  // Hashes the password, once for each value. While the password is not valid yet, it returns a placeholder for the
+  // displayed command.
   const hashOf = ({ password, again }: Values) => {
     if (password === undefined || password !== again || !TYPABLE.test(password)) return password && 'HASH';
-    if (last?.password !== password) last = { password, hash: hashPassword(password, newSalt()) };
-    return last.hash;
+    if (cachedHash?.password !== password) cachedHash = { password, hash: hashPassword(password, newSalt()) };
+    return cachedHash.hash;
   };
   return {
     title: 'Create a VM',
@@ -179,7 +186,7 @@ export async function createVm(): Promise<Form> {
       const { from } = entered;
       const known = (type: 'disk' | 'iso') => imageOptions(images.items, project.of(entered), type);
       const start: Field = { name: 'start', label: 'Start it now', type: 'check', initial: 'true' };
-      const own = [
+      const mainFields = [
         NAME,
         project.field,
         ...sourceFields(entered, known('disk'), known('iso')),
@@ -187,13 +194,16 @@ export async function createVm(): Promise<Form> {
         start,
       ];
       // The network choice replaces the field for `--net`.
-      const taken = ['net', ...own.flatMap((field) => (field ? field.name : []))];
-      return [...own, ...otherFields(taken, from === 'flake' || from === 'nixos' ? from : 'own')];
+      const taken = ['net', ...mainFields.flatMap((field) => (field ? field.name : []))];
+      // For `otherFields`, `mainFields` means an image-based VM.
+      return [...mainFields, ...otherFields(taken, from === 'flake' || from === 'nixos' ? from : 'own')];
     },
     steps: async (values, file) => {
       const { from = 'image', link = OTHER, sshKey, start } = values;
       const inProject = (image: string) => project.named(values, image);
       const uploaded = values.file && nameOfFile(values.file);
+      // The name of the image or flake: that of the uploaded file, or the chosen one, or a placeholder while there is
+      // none.
       const source = uploaded ?? (values[from] === OTHER ? undefined : values[from]) ?? from.toUpperCase();
       const flags = {
         ...vmFlags({ ...values, [from]: source, ...(link !== OTHER && link !== 'user' && { net: link }) }),

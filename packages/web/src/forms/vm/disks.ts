@@ -8,7 +8,7 @@ import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { bootOf } from '@n3x/core/model/vm/vm';
-import { isExcluded } from '@n3x/core/model/volume/protection';
+import { isExcludedFromBackups } from '@n3x/core/model/volume/protection';
 import { smallDiskNotes } from '@n3x/core/model/volume/root-disk';
 import { DEFAULT_POOL, type VmVolume } from '@n3x/core/model/volume/volume';
 import { call, LOCAL } from '../../api/client.ts';
@@ -24,7 +24,10 @@ function busField({ spec }: VmView, initial?: string): Field | false {
   return options !== undefined && { name: 'bus', label: 'Bus', options, initial };
 }
 
-/** The mount point. An image-based guest needs cloud-init for it. */
+/**
+ * The field for the mount point. An image-based guest needs cloud-init to mount a disk, so without that there is no
+ * field.
+ */
 function mountField({ spec }: VmView, initial?: string): Field | false {
   const boot = bootOf(spec.source);
   const hint = boot
@@ -59,15 +62,18 @@ export function createDiskStep(vm: string, text: string): Step {
 /** Adds an empty disk. */
 export async function addDisk(vm: VmView): Promise<Form> {
   const { items } = await call('listPools', { query: LOCAL });
+  // Offer the pools of the VM's host, or those of all hosts if it has none.
   const pools = new Set(items.filter(({ host }) => host === (vm.hostName ?? host)).map(({ name }) => name));
   const isImageBased = bootOf(vm.spec.source) !== undefined;
-  const taken = (vm.volumes ?? []).map(({ name }) => name);
-  const free = ['data', ...taken.map((_, at) => `data${at + 2}`)].find((name) => !taken.includes(name));
+  const takenNames = (vm.volumes ?? []).map(({ name }) => name);
+  const suggestedName = ['data', ...takenNames.map((_, at) => `data${at + 2}`)].find(
+    (name) => !takenNames.includes(name),
+  );
   return {
     title: `Add a disk to ${vm.name}`,
     submit: 'Add',
     fields: ({ mount }) => [
-      { ...NAME, initial: free },
+      { ...NAME, initial: suggestedName },
       { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G', hasDiskSize: true },
       pools.size > 1 && {
         name: 'pool',
@@ -86,8 +92,9 @@ export async function addDisk(vm: VmView): Promise<Form> {
       { name: 'keep', label: 'Keep it when the VM is deleted', type: 'check' },
     ],
     steps: ({ name = 'NAME', size = 'SIZE', pool, mount, fs = 'none', bus, keep }) => {
-      const given = { name, size, mount, fs: fs !== 'ext4' && fs, pool: pool !== DEFAULT_POOL && pool, bus };
-      const parts = Object.entries(given).flatMap(([key, value]) => (value ? `${key}=${value}` : []));
+      // Leave out the file system and the pool if they are the defaults.
+      const settings = { name, size, mount, fs: fs !== 'ext4' && fs, pool: pool !== DEFAULT_POOL && pool, bus };
+      const parts = Object.entries(settings).flatMap(([key, value]) => (value ? `${key}=${value}` : []));
       return [createDiskStep(vm.name, [...parts, ...(keep ? ['keep'] : [])].join())];
     },
   };
@@ -114,6 +121,7 @@ export function editDisk(vm: VmView, name: string): Form {
     disrupts: true,
     fields: () => [boot ? buses : mountField(vm, disk.mountPoint), whenField(vm)],
     steps: async ({ bus, mount, when }) => {
+      // If the user has not changed the bus, keep the disk's own setting, which may be absent.
       const chosen = DISK_BUSES.find((one) => one === bus && one !== buses.initial) ?? disk.bus;
       const text = volumeText(boot ? { ...disk, bus: chosen } : { ...disk, mountPoint: mount });
       return [await itemStep(vm, 'volume', position, text, when)];
@@ -219,7 +227,7 @@ export const diskBackups = (disk: VmVolume): Form => ({
         ['on', 'Included'],
         ['off', 'Excluded'],
       ],
-      initial: isExcluded(disk) ? 'off' : 'on',
+      initial: isExcludedFromBackups(disk) ? 'off' : 'on',
       hint: 'A restore in place leaves an excluded disk alone. A new VM gets an empty one.',
     },
   ],

@@ -1,6 +1,6 @@
 /** The forms that change settings of a VM. Each field shows the present value, and only a changed one becomes a flag. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
-import { driveTexts, presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { currentFlagTexts, driveTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { type BOOT_NAMES, bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -18,7 +18,7 @@ import { labelOf } from './labels.ts';
 import { changedMeanwhile, flagsNamed, type Subject, subjectName, subjectOf, updateStep, whenField } from './update.ts';
 
 /** The rows of the tab Hardware, with the flags of each. */
-const PARTS = {
+const HARDWARE_ROWS = {
   Processors: ['vcpu', 'cpu'],
   Memory: ['memory'],
   Firmware: ['firmware', 'tpm'],
@@ -28,7 +28,7 @@ const PARTS = {
   'Card model': ['nic', 'netQueues'],
 } as const;
 /** A row of the tab Hardware. */
-export type Part = keyof typeof PARTS;
+export type Part = keyof typeof HARDWARE_ROWS;
 
 /**
  * The flags that the Edit form omits: the lists of the Hardware tab, and the zone, which is one of the required labels.
@@ -47,6 +47,7 @@ function ordersAfter(first: readonly Device[]): Device[][] {
   ]);
 }
 
+/** The field of a flag. The firmware and the boot order get choices with readable names. */
 function fieldOf(flag: VmFlag, spec: VmSpec): Field {
   const { hint: _, ...plain } = flagField(flag, spec);
   if (flag.name === 'firmware') return { ...plain, options: FIRMWARES.map((one) => [one, FIRMWARE_NAMES[one]]) };
@@ -59,6 +60,7 @@ function fieldOf(flag: VmFlag, spec: VmSpec): Field {
 /** Returns the flag that removes a setting. */
 function removalFlag({ name, usage, long, removes }: VmFlag): Flags {
   if (name === 'sshKey') return { ssh: false };
+  // A flag without an argument is removed by its `--no-` form.
   if (usage === long) return { [name]: false };
   return vmFlags({ [name]: removes[0] ?? 'none' });
 }
@@ -68,10 +70,11 @@ function removalFlag({ name, usage, long, removes }: VmFlag): Flags {
  * `present` is the spec now. Throws if somebody else has changed one of those settings in between.
  */
 function changedFlags(fields: readonly Field[], values: Values, opened: VmSpec, present: VmSpec): Flags {
-  const first = valuesOf(fields, {});
+  const initialValues = valuesOf(fields, {});
   let flags: Flags = {};
-  for (const flag of VM_FLAGS.filter(({ name }) => values[name] !== first[name])) {
-    if (!same(presentTexts(opened, flag), presentTexts(present, flag))) throw changedMeanwhile(`"${labelOf(flag)}"`);
+  for (const flag of VM_FLAGS.filter(({ name }) => values[name] !== initialValues[name])) {
+    if (!same(currentFlagTexts(opened, flag), currentFlagTexts(present, flag)))
+      throw changedMeanwhile(`"${labelOf(flag)}"`);
     const text = values[flag.name];
     flags = { ...flags, ...(text === undefined ? removalFlag(flag) : vmFlags({ [flag.name]: text })) };
   }
@@ -89,21 +92,22 @@ function withMachineVolumes({ vm, spec }: Subject, { firmware, tpm }: Values, up
   );
   if (missing.length === 0) return [update];
   const flags = { firmware, tpm: tpm !== undefined };
-  const later: Step = {
+  // Creating the volumes changes the VM, so this step reads it again when it runs.
+  const deferredUpdate: Step = {
     line: updateStep({ name: vm.name, generation: vm.generation, spec, vm }, flags).line,
     dryRun: async () => ({ effects: ['The firmware changes once the VM has those volumes for its state.'] }),
     run: async (running) => updateStep(await subjectOf(vm), flags).run(running),
   };
   return [
     ...missing.map(({ name, sizeMib }) => createDiskStep(vm.name, `name=${name},size=${sizeMib}M,fs=none`)),
-    later,
+    deferredUpdate,
   ];
 }
 
 /** `vm update` for one row of the tab Hardware. */
 export async function editPart(vm: VmView, part: Part): Promise<Form> {
   const opened = await subjectOf(vm);
-  const fields = flagsNamed(...PARTS[part])
+  const fields = flagsNamed(...HARDWARE_ROWS[part])
     .filter((flag) => takes(guestOf(opened.spec), flag))
     .map((flag) => fieldOf(flag, opened.spec));
   return {
@@ -158,9 +162,10 @@ export async function editVm(vm: VmView): Promise<Form> {
   const guest = guestOf(spec);
   // The page cannot send a file again, so a new list of modules would lose it.
   const hasFiles = source.kind === 'inline' && source.modules.some(({ kind }) => kind === 'text');
-  const hardware = guest === 'flake' ? [] : Object.values(PARTS).flat();
+  const hardware = guest === 'flake' ? [] : Object.values(HARDWARE_ROWS).flat();
   const fields: Field[] = [
     ...flagsNamed(...(guest === 'flake' ? ['flake'] : []), ...MAIN_FIELDS).map((flag) => flagField(flag, spec)),
+    // An image-based VM (`own`) has nothing to rebuild.
     ...(guest === 'own'
       ? []
       : [{ name: 'rebuild', label: 'Build it again from the newest sources', type: 'check' } as const]),

@@ -1,6 +1,6 @@
 /** Turns the flags of a VM into form fields. A new row in n3xctl's flag table appears in the forms automatically. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
-import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { currentFlagTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { USER_NETWORK } from '@n3x/cli/sdk/texts/attachment-text';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
@@ -32,15 +32,17 @@ export const guestOf = ({ source }: VmSpec): Guest =>
 
 /** Whether the flag applies to this kind of guest. */
 export function takes(guest: Guest, { name, long, path, inline }: VmFlag): boolean {
-  const only = path[1] === 'boot' ? 'own' : (ONLY_FOR[name] ?? guest);
-  return !long.startsWith('--no-') && only === guest && !(inline && guest === 'flake');
+  const requiredGuest = path[1] === 'boot' ? 'own' : (ONLY_FOR[name] ?? guest);
+  // A flag that describes the guest (`inline`) cannot change a VM with its own flake.
+  return !long.startsWith('--no-') && requiredGuest === guest && !(inline && guest === 'flake');
 }
 
 /** The field of a flag. With a spec, it begins with the present setting. */
 export function flagField(flag: VmFlag, spec?: VmSpec): Field {
   const { name, long, usage, form, removes } = flag;
+  // A flag without an argument becomes a checkbox.
   const isCheck = usage === long;
-  const initial = spec && presentTexts(spec, flag).join('\n');
+  const initial = spec && currentFlagTexts(spec, flag).join('\n');
   const mayBeEmpty = !initial || removes.length > 0 || isCheck || form.repeats === true;
   const choices = form.choices?.concat(form.unlisted?.filter((word) => word === initial) ?? []);
   return {
@@ -69,6 +71,7 @@ export function vmFlags(values: Values): Flags {
   return Object.fromEntries(
     VM_FLAGS.filter(({ name }) => values[name]).map(({ name, usage, long, form }) => [
       name,
+      // A flag without an argument gets `true`.
       usage === long || (form.repeats ? linesOf(values[name]) : values[name]),
     ]),
   );

@@ -2,7 +2,7 @@
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 
 /** By flag: its label, and a hint if its help in n3xctl names other flags or files. */
-const WORDS: Readonly<Record<string, readonly [label: string, hint?: string]>> = {
+const FLAG_TEXTS: Readonly<Record<string, readonly [label: string, hint?: string]>> = {
   flake: ['Flake reference', 'like github:me/vms#web'],
   vcpu: ['vCPUs', 'the number of virtual processors'],
   memory: ['Memory', 'like 512M or 4G'],
@@ -75,12 +75,12 @@ const WORDS: Readonly<Record<string, readonly [label: string, hint?: string]>> =
   stopTimeout: ['Time limit of the shutdown'],
 };
 
-const capital = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
 /** The label of a flag. A flag without an entry gets its name in words. */
 export const labelOf = ({ name, long }: VmFlag): string =>
-  WORDS[name]?.[0] ?? capital(long.slice(2).replaceAll('-', ' '));
+  FLAG_TEXTS[name]?.[0] ?? capitalise(long.slice(2).replaceAll('-', ' '));
 
 /** The hint below its field. */
 export const hintOf = ({ name, help, form }: VmFlag): string =>
-  `${WORDS[name]?.[1] ?? help}${form.repeats ? '; one per line' : ''}`;
+  `${FLAG_TEXTS[name]?.[1] ?? help}${form.repeats ? '; one per line' : ''}`;

@@ -5,9 +5,9 @@
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { namesMac, parseInterfaces } from '@n3x/cli/sdk/requests/network';
 import { changedSpec } from '@n3x/cli/sdk/requests/vm-change';
-import { interfaceText, presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { currentFlagTexts, interfaceText } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
-import { cardPlace } from '@n3x/cli/sdk/texts/attachment-text';
+import { nicConnectionText } from '@n3x/cli/sdk/texts/attachment-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
@@ -34,8 +34,12 @@ export type List = keyof typeof NOUNS;
 /** The value of the option "Other…", which reveals a further field. No network can have this name. */
 const OTHER = '+';
 
+/**
+ * The current items of a list, as arguments of its flag. Only `device` is read by its path: the other lists have their
+ * own formatters.
+ */
 const textsOf = ({ spec }: Pick<Subject, 'spec'>, name: List) =>
-  presentTexts(spec, { name, path: name === 'device' ? ['source', 'devices'] : [] });
+  currentFlagTexts(spec, { name, path: name === 'device' ? ['source', 'devices'] : [] });
 
 /**
  * Adds `mac=auto` to the NICs without `mac=`, if any earlier NIC had a fixed MAC. Otherwise n3xctl would give them the
@@ -49,7 +53,7 @@ function withOwnMacs(before: readonly string[], texts: readonly string[]): reado
  * Throws if removing the NIC at `at` would cost another NIC its MAC and address. Of two NICs on the same network, n3xd
  * keeps those of the first.
  */
-function checkRemovedCard(before: readonly string[], at: number): void {
+function assertNicRemovable(before: readonly string[], at: number): void {
   const cards = parseInterfaces('--net', before);
   if (pairInterfaces(cards, cards.toSpliced(at, 1)).includes(at))
     throw new UsageError(
@@ -85,25 +89,33 @@ export async function itemStep(vm: VmView, list: List, position?: number, text?:
   const present = await subjectOf(vm, when);
   const before = textsOf(present, list);
   const shown = position === undefined ? undefined : textsOf(vm, list)[position];
+  // Find the item in the current list, where it may have moved since the page showed it.
   const at =
     position === undefined ? before.length : before[position] === shown ? position : before.indexOf(shown ?? '');
   if (at < 0) throw changedMeanwhile(`this ${NOUNS[list]}`);
-  const repeated = before.length > 0 && changedSpec(present.spec, present.name, { [list]: before }, NO_FILES);
-  if (repeated && !same(await checkedSpec(repeated), present.spec))
+  // Check that resending the whole list unchanged gives the same spec.
+  const resentSpec = before.length > 0 && changedSpec(present.spec, present.name, { [list]: before }, NO_FILES);
+  if (resentSpec && !same(await checkedSpec(resentSpec), present.spec))
     throw new UsageError(
       `a ${NOUNS[list]} has a setting that this form would lose: use \`n3xctl vm edit ${present.name}\``,
     );
-  if (list === 'net' && text === undefined) checkRemovedCard(before, at);
+  if (list === 'net' && text === undefined) assertNicRemovable(before, at);
   const texts = before.toSpliced(at, 1, ...(text === undefined ? [] : [text]));
   const all = list === 'net' ? withOwnMacs(before, texts) : texts;
-  const whole = { [list]: all.length > 0 ? all : ['none'] };
-  const edit = position === undefined ? editFlags('add', list, text) : !text && editFlags('remove', list, before[at]);
+  const wholeListFlags = { [list]: all.length > 0 ? all : ['none'] };
+  const singleItemFlags =
+    position === undefined ? editFlags('add', list, text) : !text && editFlags('remove', list, before[at]);
   // Use the shorter flag only if it has the same result: `--add-NAME` skips an item that matches an existing one, and
   // `--remove-NAME` removes all matches.
-  const isSame = edit && same(await specWith(present, edit), await specWith(present, whole));
-  return updateStep(present, isSame ? edit : whole);
+  const isSame =
+    singleItemFlags && same(await specWith(present, singleItemFlags), await specWith(present, wholeListFlags));
+  return updateStep(present, isSame ? singleItemFlags : wholeListFlags);
 }
 
+/**
+ * Builds a form that adds an item, or changes the one at `position`. `textOf` turns the values into the flag's
+ * argument.
+ */
 async function itemForm(
   vm: VmView,
   list: List,
@@ -137,8 +149,8 @@ export async function removeItem(vm: VmView, list: List, position: number, what:
 
 /** A card without its MAC and its addresses, as a choice. */
 export function cardOption(card: Interface): Option {
-  const own = /,(?:mac|address)=[^,]+/g;
-  return [interfaceText(card).replace(own, ''), cardPlace(card)];
+  const macOrAddress = /,(?:mac|address)=[^,]+/g;
+  return [interfaceText(card).replace(macOrAddress, ''), nicConnectionText(card)];
 }
 
 const addressField = (...fixed: readonly (string | undefined)[]): Field => ({
@@ -156,11 +168,11 @@ export async function editCard(vm: VmView, position?: number): Promise<Form> {
   const { source } = (position === undefined ? await subjectOf(vm) : vm).spec;
   const cards = source.kind === 'inline' ? source.interfaces : [];
   const card = cards[position ?? -1];
-  const places = new Map([...(await networkOptions()), ...(card ? [cardOption(card)] : [])]);
-  const unused = [...places.keys()].find((place) => !cards.some((one) => cardOption(one)[0] === place));
+  const networks = new Map([...(await networkOptions()), ...(card ? [cardOption(card)] : [])]);
+  const unused = [...networks.keys()].find((place) => !cards.some((one) => cardOption(one)[0] === place));
   const initial = card ? cardOption(card)[0] : (unused ?? OTHER);
   const fields = ({ link = initial }: Values): (Field | false)[] => [
-    { name: 'link', label: 'Network', options: [...places, [OTHER, 'Other…']], initial },
+    { name: 'link', label: 'Network', options: [...networks, [OTHER, 'Other…']], initial },
     link === OTHER && {
       name: 'net',
       label: 'Network or bridge',
@@ -190,8 +202,8 @@ export function reserveAddress(vm: VmView): Promise<Form> {
 export function editPort(vm: VmView, position?: number): Promise<Form> {
   const { source } = vm.spec;
   const port = source.kind === 'inline' ? source.forwards[position ?? -1] : undefined;
-  const wasOfCluster = port?.clusterPort === undefined ? '' : 'true';
-  const fields = ({ cluster = wasOfCluster }: Values): Field[] => [
+  const initialCluster = port?.clusterPort === undefined ? '' : 'true';
+  const fields = ({ cluster = initialCluster }: Values): Field[] => [
     { name: 'guest', label: 'Guest port', required: true, short: true, initial: port?.guestPort.toString() },
     {
       name: 'outer',
@@ -214,7 +226,7 @@ export function editPort(vm: VmView, position?: number): Promise<Form> {
       name: 'cluster',
       label: 'On the virtual IP of the cluster',
       type: 'check',
-      initial: wasOfCluster,
+      initial: initialCluster,
       hint: 'The address then stays the same when the VM moves.',
     },
   ];
@@ -228,8 +240,11 @@ export function editPort(vm: VmView, position?: number): Promise<Form> {
   );
 }
 
-/** A choice among the devices or folders of the VM's project that it does not have yet. */
-async function deviceField(vm: VmView, isFolder: boolean, own?: string): Promise<Field> {
+/**
+ * A choice among the devices or folders of the VM's project that it does not have yet. The last argument is the one
+ * being edited, which is offered too.
+ */
+async function deviceField(vm: VmView, isFolder: boolean, current?: string): Promise<Field> {
   const { source } = (await subjectOf(vm)).spec;
   const { devices = [], shares = [] } = source.kind === 'inline' ? source : {};
   const taken = [...devices, ...shares.map(({ name }) => name)];
@@ -239,7 +254,7 @@ async function deviceField(vm: VmView, isFolder: boolean, own?: string): Promise
         projects.includes(vm.project) && (type === 'folder') === isFolder && !taken.includes(name),
     )
     .map(({ name }) => name);
-  const names = own === undefined ? free : [own, ...free];
+  const names = current === undefined ? free : [current, ...free];
   return {
     name: 'name',
     label: isFolder ? 'Folder' : 'Device',

@@ -6,10 +6,10 @@
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
-import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
+import { currentFlagTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
 import { checkedSpec } from '@n3x/cli/sdk/requests/vm-request';
-import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
+import { nicAddresses, nicConnectionText, portText } from '@n3x/cli/sdk/texts/attachment-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
@@ -75,16 +75,18 @@ function settingTexts({ spec, vm }: Pick<Subject, 'spec' | 'vm'>, flag: VmFlag):
   const { source } = spec;
   if (source.kind === 'inline' && flag.name === 'forward')
     return (vm ? wantedPorts(vm) : source.forwards).map(portText);
-  if (source.kind !== 'inline' || flag.name !== 'net') return presentTexts(spec, flag);
+  if (source.kind !== 'inline' || flag.name !== 'net') return currentFlagTexts(spec, flag);
   return source.interfaces.map((card, at) => {
-    const given = vm ? [...cardAddresses(vm, at), vm.allocation.macs[at]].filter(Boolean) : [];
-    return given.length === 0 ? cardPlace(card) : `${cardPlace(card)} (${given.join(', ')})`;
+    const allocated = vm ? [...nicAddresses(vm, at), vm.allocation.macs[at]].filter(Boolean) : [];
+    return allocated.length === 0 ? nicConnectionText(card) : `${nicConnectionText(card)} (${allocated.join(', ')})`;
   });
 }
 
 /** Lists the settings that differ between two specs, for the dry run. */
 function effectsOf(before: Subject, after: Pick<Subject, 'spec' | 'vm'>): Findings {
-  const changed = VM_FLAGS.filter((flag) => !same(presentTexts(before.spec, flag), presentTexts(after.spec, flag)));
+  const changed = VM_FLAGS.filter(
+    (flag) => !same(currentFlagTexts(before.spec, flag), currentFlagTexts(after.spec, flag)),
+  );
   const effects = changed.flatMap((flag) => {
     const label = flag.name === 'volume' ? 'Disks' : labelOf(flag);
     const old = settingTexts(before, flag);
@@ -114,15 +116,16 @@ export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step
     ? commandLine('vm restart', [name])
     : commandLine('vm update', [name], { ...flags, rebuild, atNextStart });
   const params = { name };
-  const next = async () => {
-    const asked = await checkedSpec(changedSpec(present, name, flags, NO_FILES));
-    return { ...asked, ...(vm?.assignment !== null && (await keptFailover(present, asked))) };
+  // Builds the new spec. A VM that has a host, or a set, keeps its failover mode.
+  const newSpec = async () => {
+    const requested = await checkedSpec(changedSpec(present, name, flags, NO_FILES));
+    return { ...requested, ...(vm?.assignment !== null && (await keptFailover(present, requested))) };
   };
   if (vm === undefined) {
-    const input = async () => ({ params, body: { template: await next(), rebuild, ifGeneration } });
+    const input = async () => ({ params, body: { template: await newSpec(), rebuild, ifGeneration } });
     return step(line, 'updateSet', input, ({ set }) => effectsOf(subject, { spec: set.template }));
   }
-  const input = async () => ({ params, body: { spec: await next(), rebuild, when, ifGeneration } as const });
+  const input = async () => ({ params, body: { spec: await newSpec(), rebuild, when, ifGeneration } as const });
   return step(line, 'updateVm', input, (answer) => {
     const after = asWanted(answer.vm);
     return effectsOf(subject, { spec: after.spec, vm: after });

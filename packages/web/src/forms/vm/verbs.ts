@@ -1,4 +1,4 @@
-/** The short forms of one VM. */
+/** The small forms for one VM: migrating it, taking and restoring a snapshot, and editing its notes. */
 import { parseAnnotations } from '@n3x/cli/sdk/requests/annotations';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';

@@ -14,15 +14,18 @@ const cardsOf = ({ source }: VmSpec) => (source.kind === 'inline' ? source.inter
 export function asWanted(vm: VmView): VmView {
   const { pending, allocation, seenAddresses } = vm;
   if (pending === undefined) return vm;
-  const pairs = pairInterfaces(cardsOf(vm.spec), cardsOf(pending.spec));
-  const moved = <T extends { position: number }>(all: readonly T[] = []): T[] =>
-    all.flatMap((one) => (pairs.includes(one.position) ? { ...one, position: pairs.indexOf(one.position) } : []));
-  const macs = pairs.map((from) => allocation.macs[from ?? -1] ?? '');
+  // For each NIC of the pending spec, the position of the same NIC in the current spec, if any.
+  const oldPositions = pairInterfaces(cardsOf(vm.spec), cardsOf(pending.spec));
+  const atNewPositions = <T extends { position: number }>(all: readonly T[] = []): T[] =>
+    all.flatMap((one) =>
+      oldPositions.includes(one.position) ? { ...one, position: oldPositions.indexOf(one.position) } : [],
+    );
+  const macs = oldPositions.map((from) => allocation.macs[from ?? -1] ?? '');
   return {
     ...vm,
     spec: pending.spec,
-    allocation: { ...allocation, macs, addresses: moved(allocation.addresses) },
-    seenAddresses: moved(seenAddresses),
+    allocation: { ...allocation, macs, addresses: atNewPositions(allocation.addresses) },
+    seenAddresses: atNewPositions(seenAddresses),
   };
 }
 
@@ -31,7 +34,7 @@ export function asWanted(vm: VmView): VmView {
  */
 export function wantedPorts({ spec: { source }, ports, pending }: VmView): readonly Forward[] {
   if (source.kind !== 'inline' || !pending?.fields.includes('source.forwards')) return ports;
-  const isAlike = (one: Forward, other: Forward) =>
+  const isSameGuestPort = (one: Forward, other: Forward) =>
     one.protocol === other.protocol && one.guestPort === other.guestPort;
-  return source.forwards.map((one) => ({ hostPort: ports.find((old) => isAlike(one, old))?.hostPort, ...one }));
+  return source.forwards.map((one) => ({ hostPort: ports.find((old) => isSameGuestPort(one, old))?.hostPort, ...one }));
 }

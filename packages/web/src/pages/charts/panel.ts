@@ -9,11 +9,11 @@ import { Chart, momentText } from '../../parts/chart.ts';
 import { box, choice, dim, type View } from '../../parts/elements.ts';
 import { type Resource, SUBJECTS, type Values } from './subjects.ts';
 
-const LIVE_MS = 2000;
+const LIVE_POLL_MS = 2000;
 const LIVE_SPAN_MS = 300_000;
 /** A longer pause between two live samples is a gap, as when the tab was hidden. */
 const LIVE_GAP_MS = 15_000;
-const HISTORY_MS = 30_000;
+const HISTORY_POLL_MS = 30_000;
 
 /** The time spans: their name in the URL, their label, and their length in seconds. The first needs no history. */
 const SPANS = [
@@ -56,10 +56,14 @@ function usePolled<T>(
   return state?.key === key ? state.reading : {};
 }
 
+/**
+ * Appends a sample and drops the points that are too old. After a long pause, it first adds an empty point, which the
+ * chart draws as a gap.
+ */
 function withLiveSample(points: readonly Point[], values: Values): Point[] {
   const atMs = Date.now();
   const lastMs = points.at(-1)?.atMs ?? atMs;
-  const gap = atMs - lastMs > LIVE_GAP_MS ? [{ atMs: lastMs + LIVE_MS, samples: 0, average: {}, peak: {} }] : [];
+  const gap = atMs - lastMs > LIVE_GAP_MS ? [{ atMs: lastMs + LIVE_POLL_MS, samples: 0, average: {}, peak: {} }] : [];
   const sample = { atMs, samples: Object.keys(values).length > 0 ? 1 : 0, average: values, peak: values };
   return [...points.filter((one) => one.atMs < atMs && one.atMs > atMs - LIVE_SPAN_MS), ...gap, sample];
 }
@@ -67,8 +71,11 @@ function withLiveSample(points: readonly Point[], values: Values): Point[] {
 interface CardProps {
   readonly resource: Resource;
   readonly series: Series;
+  /** The current values. */
   readonly present: Values;
+  /** The time under the mouse pointer, which all charts share. */
   readonly pointedMs: number | undefined;
+  /** Sets `pointedMs`. */
   point(atMs: number | undefined): void;
 }
 
@@ -84,10 +91,10 @@ function resourceCard({ resource, series, present, pointedMs, point }: CardProps
     const value = (pointed?.average ?? present)[metric];
     const peak = pointed?.peak[metric];
     const summary = summaryOf(curves[at] ?? []);
-    const ofSpan =
+    const spanText =
       summary &&
       `average ${format(summary.average)}, peak ${format(summary.peak)}${summary.peak > 0 ? ` at ${momentText(summary.peakAtMs)}` : ''}`;
-    const ofStep = peak === undefined ? undefined : `peak ${format(peak)}`;
+    const pointText = peak === undefined ? undefined : `peak ${format(peak)}`;
     return box(
       `line line-${at}`,
       box(
@@ -97,7 +104,7 @@ function resourceCard({ resource, series, present, pointedMs, point }: CardProps
         name && h('i', null),
         dim(name ?? remark),
       ),
-      dim((pointed ? ofStep : ofSpan) ?? 'not measured'),
+      dim((pointed ? pointText : spanText) ?? 'not measured'),
     );
   });
   return h(
@@ -128,32 +135,33 @@ function legend({ stepSeconds }: Series): string {
 /** A chart for each resource, and a choice of the span. */
 export function UsagePanel({ kind, name, isOff = false }: UsageProps): View {
   const subject = SUBJECTS[kind];
-  const [asked, choose] = useParameter('usage');
+  const [requestedSpan, setSpan] = useParameter('usage');
   const [pointedMs, point] = useState<number | undefined>(undefined);
   const spans = SPANS.filter(([, , seconds]) => seconds > 0 || !isOff);
-  const [span, label, seconds] = spans.find(([value]) => value === asked) ?? SPANS[1];
+  const [span, label, seconds] = spans.find(([value]) => value === requestedSpan) ?? SPANS[1];
   const live = usePolled<Point[]>(
     `${kind}/${name}/${isOff}`,
     isOff ? null : async (signal, last = []) => withLiveSample(last, await subject.measure(name, signal)),
-    LIVE_MS,
+    LIVE_POLL_MS,
   );
-  const past = usePolled(
+  const history = usePolled(
     `${kind}/${name}/${seconds}`,
     seconds === 0 ? null : (signal) => subject.read(name, seconds, signal),
-    HISTORY_MS,
+    HISTORY_POLL_MS,
   );
-  const series = seconds === 0 ? live.data && { stepSeconds: LIVE_MS / 1000, points: live.data } : past.data;
+  const series = seconds === 0 ? live.data && { stepSeconds: LIVE_POLL_MS / 1000, points: live.data } : history.data;
+  // The current values are those of the last live sample, unless the last poll failed.
   const present = (live.problem === undefined && live.data?.at(-1)?.average) || {};
   const problems = [
     live.problem && `The present usage is unknown: ${live.problem.message}`,
-    past.problem && `The history is unknown: ${past.problem.message}`,
-    ...(past.data?.problems ?? []).map((problem) => `The history is incomplete: ${problem}`),
+    history.problem && `The history is unknown: ${history.problem.message}`,
+    ...(history.data?.problems ?? []).map((problem) => `The history is incomplete: ${problem}`),
   ];
-  const isLoading = series === undefined && (seconds === 0 ? live : past).problem === undefined;
-  const isUnused = isOff && series?.points.every(({ samples }) => samples === 0);
-  const resources = [...subject.resources({ ...past.data?.sizes, ...present }), ...(past.data?.pools ?? [])];
-  const shared = { series: series ?? { stepSeconds: 60, points: [] }, present, pointedMs, point };
-  const cards = resources.map((resource) => resourceCard({ resource, ...shared, ...resource.own }));
+  const isLoading = series === undefined && (seconds === 0 ? live : history).problem === undefined;
+  const isOffWithoutSamples = isOff && series?.points.every(({ samples }) => samples === 0);
+  const resources = [...subject.resources({ ...history.data?.sizes, ...present }), ...(history.data?.pools ?? [])];
+  const commonProps = { series: series ?? { stepSeconds: 60, points: [] }, present, pointedMs, point };
+  const cards = resources.map((resource) => resourceCard({ resource, ...commonProps, ...resource.own }));
   return h(
     'section',
     { class: 'usage', 'aria-label': 'Usage', 'aria-busy': isLoading },
@@ -161,16 +169,16 @@ export function UsagePanel({ kind, name, isOff = false }: UsageProps): View {
       'header',
       null,
       h('h2', null, 'Usage'),
-      series && dim(isUnused ? `No figures in the last ${label.toLowerCase()}.` : legend(series)),
+      series && dim(isOffWithoutSamples ? `No figures in the last ${label.toLowerCase()}.` : legend(series)),
       choice(
         'Span of the charts',
         spans.map(([value, text]) => [value, text]),
         span,
-        choose,
+        setSpan,
       ),
     ),
     problems.map((problem) => problem && h('p', null, dim(problem))),
-    // Empty charts hold the layout while another span loads.
-    (series ? !isUnused : !isOff) && box('figures', cards),
+    // While a span loads, empty charts hold the layout, unless the VM is off.
+    (series ? !isOffWithoutSamples : !isOff) && box('figures', cards),
   );
 }

@@ -12,8 +12,9 @@ export interface Resource {
   readonly title: string;
   /** Its lines, each with a name if there are several. */
   readonly lines: readonly (readonly [Metric, string?])[];
-  /** The value axis reaches at least this far. */
+  /** The value that the top of the axis shows at least, such as the capacity. */
   readonly full: number;
+  /** Text after the value of a line that has no name, such as `of 4 vCPUs`. */
   readonly remark?: string | undefined;
   /** A current value that is shown first and has no line in the chart, with its remark. */
   readonly lead?: readonly [value: number, remark: string] | undefined;
@@ -25,19 +26,23 @@ export interface Resource {
 /** The usage history of a subject. `sizes` are the metrics that give its capacity, such as its vCPUs. */
 export interface UsageHistory extends Series {
   readonly sizes: Values;
+  /** One chart for each pool of a host. Empty for a VM. */
   readonly pools: readonly Resource[];
+  /** Why the history is incomplete. */
   readonly problems: readonly string[];
 }
 
 interface Subject {
   /** The present values. None while a VM has no process. */
   measure(name: string, signal: AbortSignal): Promise<Values>;
+  /** Reads the history of the last `seconds`. */
   read(name: string, seconds: number, signal: AbortSignal): Promise<UsageHistory>;
+  /** Defines the charts, scaled to these capacities. */
   resources(sizes: Values): Resource[];
 }
 
 /** The value axis of a rate reaches at least this many bytes per second. */
-const RATE_FULL = 65_536;
+const RATE_AXIS_MIN = 65_536;
 /** A pool's values count as current for this many seconds. */
 const RECENT_SECONDS = 180;
 const perSecond = (value: number): string => `${bytes(value)}/s`;
@@ -46,13 +51,14 @@ const perSecond = (value: number): string => `${bytes(value)}/s`;
 const latest = (series: Series | undefined): Values =>
   series?.points.findLast(({ samples }) => samples > 0)?.average ?? {};
 
-function cpu(cpus: number | undefined, noun: string): Resource {
+function cpuChart(cpus: number | undefined, noun: string): Resource {
   const full = cpus || 1;
   const remark = cpus ? `of ${count(Math.round(cpus), noun)}` : undefined;
   return { title: 'CPU', lines: [['busyCpus']], full, remark, format: (busy) => `${Math.round((100 * busy) / full)}%` };
 }
 
-function space(title: string, metric: Metric, size: number | undefined): Resource {
+/** Defines a chart of used bytes out of `size`. */
+function bytesChart(title: string, metric: Metric, size: number | undefined): Resource {
   return {
     title,
     lines: [[metric]],
@@ -85,9 +91,9 @@ const vm: Subject = {
     return { ...past, sizes: { vcpu: past.vcpu, memoryMib: past.memoryMib }, pools: [] };
   },
   resources: ({ vcpu, memoryMib = 0, guestMemoryBytes }) => [
-    cpu(vcpu, 'vCPU'),
+    cpuChart(vcpu, 'vCPU'),
     {
-      ...space('Memory', 'memoryBytes', memoryMib * 2 ** 20),
+      ...bytesChart('Memory', 'memoryBytes', memoryMib * 2 ** 20),
       lines: [['memoryBytes', 'on its host']],
       lead: guestMemoryBytes === undefined ? undefined : [guestMemoryBytes, `of ${bytes(memoryMib * 2 ** 20)}`],
     },
@@ -97,7 +103,7 @@ const vm: Subject = {
         ['diskReadBytesPerSecond', 'read'],
         ['diskWrittenBytesPerSecond', 'written'],
       ],
-      full: RATE_FULL,
+      full: RATE_AXIS_MIN,
       format: perSecond,
     },
     {
@@ -106,7 +112,7 @@ const vm: Subject = {
         ['networkReceivedBytesPerSecond', 'in'],
         ['networkSentBytesPerSecond', 'out'],
       ],
-      full: RATE_FULL,
+      full: RATE_AXIS_MIN,
       format: perSecond,
     },
   ],
@@ -118,19 +124,21 @@ const host: Subject = {
     return values;
   },
   async read(name, seconds, signal) {
-    const ask = (span: number) => call('getHostUsageHistory', { params: { name }, query: { seconds: span } }, signal);
-    // The average of a long step would hide that a pool has just filled up.
-    const [past, recent] = await Promise.all([ask(seconds), ask(RECENT_SECONDS)]);
+    const readSpan = (span: number) =>
+      call('getHostUsageHistory', { params: { name }, query: { seconds: span } }, signal);
+    // The current value of a pool comes from a second, short span, because the average over a long step would hide that
+    // the pool has just filled up.
+    const [past, recent] = await Promise.all([readSpan(seconds), readSpan(RECENT_SECONDS)]);
     const pools = past.pools.map((series) => {
       const present = latest(recent.pools.find((one) => one.name === series.name));
       const size = present['sizeBytes'] ?? latest(series)['sizeBytes'];
-      return { ...space(`Pool ${series.name}`, 'usedBytes', size), own: { series, present } };
+      return { ...bytesChart(`Pool ${series.name}`, 'usedBytes', size), own: { series, present } };
     });
     return { ...past, sizes: latest(past), pools };
   },
   resources: ({ cpus, memoryTotalBytes }) => [
-    cpu(cpus, 'CPU'),
-    space('Memory', 'memoryBytes', memoryTotalBytes),
+    cpuChart(cpus, 'CPU'),
+    bytesChart('Memory', 'memoryBytes', memoryTotalBytes),
     { title: 'Load', lines: [['load']], full: cpus || 1, remark: 'over one minute', format: (load) => load.toFixed(1) },
   ],
 };

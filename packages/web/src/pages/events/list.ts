@@ -10,11 +10,12 @@ import { badge, box, button, card, choice, dim, search, type View } from '../../
 import { loaded, page } from '../../parts/page.ts';
 import { formatNumber, matcher } from '../../parts/words.ts';
 import { Past } from './past.ts';
-import { eventTable, SEVERITIES } from './table.ts';
+import { eventTable, SEVERITY_TONES } from './table.ts';
 
 /** The maximum number of events that the cluster keeps. */
 const EVENTS_MAX = 4096;
 const PAGE_ROWS = 50;
+/** Maximum number of coloured marks on the slider. With more steps, neighbours share the mark of their worst event. */
 const MARKS_MAX = 200;
 
 const MOMENT = new Intl.DateTimeFormat('en', {
@@ -28,7 +29,7 @@ const MOMENT = new Intl.DateTimeFormat('en', {
 
 /** The most severe event of each group. */
 function worstOf(groups: ReadonlyMap<number, ClusterEvent[]>): [number, ClusterEvent][] {
-  const rank = ({ severity }: ClusterEvent) => Object.keys(SEVERITIES).indexOf(severity);
+  const rank = ({ severity }: ClusterEvent) => Object.keys(SEVERITY_TONES).indexOf(severity);
   return [...groups].map(([key, group]) => [key, group.reduce((a, b) => (rank(b) > rank(a) ? b : a))]);
 }
 
@@ -37,6 +38,7 @@ function slider(events: readonly ClusterEvent[], at: number | undefined, setAt: 
   const steps = worstOf(Map.groupBy(events, ({ index }) => index)).map(([, event]) => event);
   const position = at === undefined ? steps.length : steps.findLastIndex(({ index }) => index <= at);
   const event = steps[position];
+  // Without an event at this position, the slider is either at its end, or before the oldest event.
   const text = event
     ? `${MOMENT.format(event.atMs)} · ${event.about.kind} ${event.about.name}: ${event.reason}`
     : at === undefined
@@ -44,7 +46,7 @@ function slider(events: readonly ClusterEvent[], at: number | undefined, setAt: 
       : `Index ${at}`;
   const slots = Math.min(MARKS_MAX, steps.length);
   const marks = worstOf(Map.groupBy(steps, (_, step) => Math.floor((step * slots) / steps.length))).map(
-    ([slot, { severity }]) => h('i', { class: SEVERITIES[severity], style: { left: `${(100 * slot) / slots}%` } }),
+    ([slot, { severity }]) => h('i', { class: SEVERITY_TONES[severity], style: { left: `${(100 * slot) / slots}%` } }),
   );
   const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
     setAt(String(steps[currentTarget.valueAsNumber]?.index ?? ''));
@@ -67,7 +69,8 @@ function slider(events: readonly ClusterEvent[], at: number | undefined, setAt: 
   );
 }
 
-function Search({ events, time }: { events: readonly ClusterEvent[]; time(event: ClusterEvent): View }): View {
+/** Renders the event table with its filters, the newest event first. `time` draws the first cell of a row. */
+function FilteredEvents({ events, time }: { events: readonly ClusterEvent[]; time(event: ClusterEvent): View }): View {
   const [words, setWords] = useParameter('q');
   const [only, setOnly] = useParameter('only');
   const [limit, setLimit] = useState(PAGE_ROWS);
@@ -103,18 +106,19 @@ function Search({ events, time }: { events: readonly ClusterEvent[]; time(event:
 }
 
 export function EventsPage(): View {
-  const [written, setAt] = useParameter('at');
-  const at = /^\d{1,15}$/.test(written) ? Number(written) : undefined;
+  const [atParameter, setAt] = useParameter('at');
+  const at = /^\d{1,15}$/.test(atParameter) ? Number(atParameter) : undefined;
   const reading = useRead('listEvents', { query: { ...LOCAL, limit: EVENTS_MAX } }, ['event']);
   const history = useRead('getHistory', {}, ['event']);
-  const isKept = ({ index }: ClusterEvent) => history.data !== undefined && index >= history.data.oldest.index;
-  const travel = (index: number) => {
+  // Whether n3xd still has the cluster's state at the index of this event.
+  const isInHistory = ({ index }: ClusterEvent) => history.data !== undefined && index >= history.data.oldest.index;
+  const goToIndex = (index: number) => {
     setAt(String(index));
     scrollTo(0, 0);
   };
   const time = (event: ClusterEvent) => {
     const text = h('time', null, MOMENT.format(event.atMs));
-    return isKept(event) ? button(text, () => travel(event.index), 'inline') : dim(text);
+    return isInHistory(event) ? button(text, () => goToIndex(event.index), 'inline') : dim(text);
   };
   return page(
     {
@@ -127,7 +131,7 @@ export function EventsPage(): View {
         'Go back in time',
         at === undefined ? dim('Drag the slider') : button('Back to now', () => setAt('')),
         loaded(history, ({ oldest }) => [
-          slider(items.filter(isKept), at, setAt),
+          slider(items.filter(isInHistory), at, setAt),
           box(
             'remark',
             `The history reaches back to ${MOMENT.format(oldest.atMs)}. n3xd keeps it in memory, so it begins again after a restart.`,
@@ -135,7 +139,7 @@ export function EventsPage(): View {
         ]),
       ),
       at !== undefined && h(Past, { at }),
-      h(Search, { events: items.filter(({ index }) => at === undefined || index <= at), time }),
+      h(FilteredEvents, { events: items.filter(({ index }) => at === undefined || index <= at), time }),
     ]),
   );
 }

@@ -15,16 +15,17 @@ import { table } from '../../parts/table.ts';
 import { hostMemoryTable } from '../host/rooms.ts';
 
 /** Debounce time in ms: the slider must rest this long before n3xd is asked. */
-const REST_MS = 120;
+const DEBOUNCE_MS = 120;
 
+/** The VMs and hosts at the log index `at`. */
 interface Moment {
   readonly at: number;
   readonly vms: readonly VmBrief[];
   readonly hosts: readonly HostView[];
 }
 
-async function momentAt(at: number, signal: AbortSignal): Promise<Moment> {
-  await new Promise((resolve) => setTimeout(resolve, REST_MS));
+async function loadMoment(at: number, signal: AbortSignal): Promise<Moment> {
+  await new Promise((resolve) => setTimeout(resolve, DEBOUNCE_MS));
   const [listed, hosts] = await Promise.all([
     listVmBriefs(signal, at),
     seesCluster() ? call('listHosts', { query: { ...LOCAL, at } }, signal) : { items: [] },
@@ -32,7 +33,8 @@ async function momentAt(at: number, signal: AbortSignal): Promise<Moment> {
   return { at, vms: listed.items, hosts: hosts.items };
 }
 
-function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View {
+/** Renders the VMs that were created or deleted since then, or that have another phase or host now. */
+function changedVmsTable(past: readonly VmBrief[], present: readonly VmBrief[]): View {
   const byName = (all: readonly VmBrief[]) => new Map(all.map((vm) => [vm.name, vm]));
   const before = byName(past);
   const now = byName(present);
@@ -60,14 +62,14 @@ function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View
 export function Past({ at }: { at: number }): View {
   const [reading, setReading] = useState<Reading<Moment>>({});
   const { data: present = [] } = useCell(vms);
-  useEffect(() => watch((signal) => momentAt(at, signal), [], setReading).stop, [at]);
+  useEffect(() => watch((signal) => loadMoment(at, signal), [], setReading).stop, [at]);
   return loaded(reading, (moment) =>
     h(
       'div',
       { class: 'stack', 'aria-busy': moment.at !== at },
       moment.hosts.length > 0 &&
         card('Hosts then', dim(`at index ${moment.at}`), hostMemoryTable(moment.hosts, moment.vms)),
-      card('VMs that have changed since', null, comparison(moment.vms, present)),
+      card('VMs that have changed since', null, changedVmsTable(moment.vms, present)),
     ),
   );
 }

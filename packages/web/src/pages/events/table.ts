@@ -7,8 +7,8 @@ import { objectLink } from '../../parts/objects.ts';
 import { empty, loaded } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
 
-/** The tone of each severity. */
-export const SEVERITIES = { info: 'quiet', warning: 'warn', error: 'bad' } as const;
+/** The tone (the colour of a badge) of each severity, from the least to the most severe. */
+export const SEVERITY_TONES = { info: 'quiet', warning: 'warn', error: 'bad' } as const;
 
 /** Draws events in the given order. `time` draws the first cell. */
 export function eventTable(
@@ -33,7 +33,7 @@ export function eventTable(
       {
         head: 'Event',
         classes: 'plain',
-        cell: ({ severity, reason }) => (severity === 'info' ? reason : badge(SEVERITIES[severity], reason)),
+        cell: ({ severity, reason }) => (severity === 'info' ? reason : badge(SEVERITY_TONES[severity], reason)),
       },
       {
         head: 'Message',

@@ -36,11 +36,13 @@ import { Usage } from '../usage.ts';
 import { useVmColumns } from '../vm/columns.ts';
 import { Doctor, Leftovers } from './findings.ts';
 
-const MOVES = { moving: 'busy', waiting: 'quiet', stuck: 'warn' } as const;
+/** The badge colour for each state of a VM during a drain. */
+const MOVE_TONES = { moving: 'busy', waiting: 'quiet', stuck: 'warn' } as const;
 
 function actions({ name, drain, cordonedSinceMs, reachable }: HostView): View {
   const names = [name];
   const params = { name };
+  // The value that the button sets: the opposite of the host's present state.
   const cordoned = cordonedSinceMs === undefined;
   return [
     reachable && h('a', { class: 'button', href: `/whatif?host=${name}` }, 'What if it died now?'),
@@ -58,7 +60,7 @@ function actions({ name, drain, cordonedSinceMs, reachable }: HostView): View {
   ];
 }
 
-function Drain({ name }: { name: string }): View {
+function DrainCard({ name }: { name: string }): View {
   return loaded(
     useRead('getDrain', { params: { name }, query: LOCAL }, ['vm', 'host']),
     ({ drain, moved, vms: rows, volumes }) =>
@@ -72,7 +74,7 @@ function Drain({ name }: { name: string }): View {
           empty: h('p', null, 'No VM is left on this host.'),
           columns: [
             { head: 'VM', cell: (one) => objectLink('vm', one.name) },
-            { head: 'State', cell: (one) => badge(MOVES[one.state], one.state) },
+            { head: 'State', cell: (one) => badge(MOVE_TONES[one.state], one.state) },
             { head: 'To', cell: (one) => objectLink('host', one.to) },
             { head: 'Why', classes: 'prose', cell: (one) => one.text },
           ],
@@ -82,7 +84,7 @@ function Drain({ name }: { name: string }): View {
   );
 }
 
-function Guests({ name }: { name: string }): View {
+function HostVmsCard({ name }: { name: string }): View {
   const reading = useCell(vms);
   const rows = useMemo(() => reading.data?.filter((vm) => vm.hostName === name) ?? [], [reading, name]);
   const columns = useVmColumns(rows, name);
@@ -97,7 +99,8 @@ function Guests({ name }: { name: string }): View {
 
 function overview(host: HostView): View {
   const { name, facts, used, capacity, reserved } = host;
-  const pools = host.pools.map((pool) => [
+  // A field for each pool: its failure, or else why it is degraded, or else its usage.
+  const poolFields = host.pools.map((pool) => [
     `Pool ${pool.name}`,
     (pool.failure && `failed: ${pool.failure.message}`) ??
       (pool.health?.degraded && `degraded: ${pool.health.degraded}`) ??
@@ -111,7 +114,7 @@ function overview(host: HostView): View {
           absenceText(host) ?? `The leader does not reach ${name}`,
           'VMs that may fail over restart on other hosts. The others wait for this host.',
         ),
-    host.drain && h(Drain, { name }),
+    host.drain && h(DrainCard, { name }),
     box(
       'columns',
       card(
@@ -120,7 +123,7 @@ function overview(host: HostView): View {
         fields({
           vCPU: meter(used.vcpu, capacity.vcpu),
           Memory: meter(used.memoryMib, capacity.memoryMib, roughSizeMib),
-          ...Object.fromEntries(pools),
+          ...Object.fromEntries(poolFields),
           Reserved: `${count(reserved.vcpu, 'vCPU')} and ${roughSizeMib(reserved.memoryMib)} for the host itself`,
         }),
       ),
@@ -138,7 +141,7 @@ function overview(host: HostView): View {
         }),
       ),
     ),
-    h(Guests, { name }),
+    h(HostVmsCard, { name }),
     h(LastEvents, { about: { kind: 'host', name } }),
   ];
 }

@@ -10,17 +10,17 @@ import { empty, loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
 import { bytes } from '../../parts/words.ts';
 
-/** The tone of each status, in display order: the worst first. */
-const STATUSES = { bad: 'bad', warn: 'warn', unknown: 'quiet', ok: 'good' } as const;
+/** The badge colour of each status, in display order: the worst first. */
+const STATUS_TONES = { bad: 'bad', warn: 'warn', unknown: 'quiet', ok: 'good' } as const;
 
 function Findings({ name }: { name: string }): View {
   return loaded(useRead('examineHost', { params: { name }, timeoutMs: 30_000 }, []), ({ findings, atMs }) => [
     table({
       label: 'Findings',
       id: (one) => one.id,
-      rows: Object.keys(STATUSES).flatMap((status) => findings.filter((one) => one.status === status)),
+      rows: Object.keys(STATUS_TONES).flatMap((status) => findings.filter((one) => one.status === status)),
       columns: [
-        { head: 'Result', cell: (one) => badge(STATUSES[one.status], one.status) },
+        { head: 'Result', cell: (one) => badge(STATUS_TONES[one.status], one.status) },
         { head: 'Check', classes: 'plain', cell: (one) => code(one.id) },
         { head: 'Finding', classes: 'prose', cell: (one) => [box('', one.message), one.remedy && command(one.remedy)] },
       ],
@@ -34,13 +34,17 @@ function Findings({ name }: { name: string }): View {
   ]);
 }
 
-/** The findings of doctor. The checks take seconds, so they are repeated only on request. */
+/**
+ * The results of the host's self-checks, as `n3xctl doctor` shows them. The checks take seconds, so they are repeated
+ * only on request.
+ */
 export function Doctor({ name }: { name: string }): View {
-  const [run, setRun] = useState(0);
+  // A new key remounts the findings, which runs the checks again.
+  const [runCount, setRunCount] = useState(0);
   return card(
     'Findings',
-    button('Check again', () => setRun(run + 1)),
-    h(Findings, { name, key: run }),
+    button('Check again', () => setRunCount(runCount + 1)),
+    h(Findings, { name, key: runCount }),
   );
 }
 
@@ -48,7 +52,7 @@ export function Doctor({ name }: { name: string }): View {
 export function Leftovers({ name }: { name: string }): View {
   const params = { name };
   const [adopted, setAdopted] = useState<readonly string[]>([]);
-  const adopt = (vm: string) =>
+  const adoptButton = (vm: string) =>
     action({
       label: 'Adopt',
       needs: 'host.adopt',
@@ -74,7 +78,7 @@ export function Leftovers({ name }: { name: string }): View {
             { head: 'Name', cell: (one) => one.name },
             { head: 'State', cell: (one) => (one.pid === null ? badge('quiet', 'stopped') : badge('good', 'running')) },
             { head: 'Origin', classes: 'prose', cell: (one) => one.reason || one.leftBy || code(one.flake) },
-            { head: 'Action', cell: (one) => one.adoptable && adopt(one.name) },
+            { head: 'Action', cell: (one) => one.adoptable && adoptButton(one.name) },
           ],
         }),
       ),
@@ -82,6 +86,8 @@ export function Leftovers({ name }: { name: string }): View {
     card(
       'Leftovers',
       null,
+      // `items` are the remains of deleted microVMs. `setAside` are files that n3x did not make, and kept when it
+      // removed a VM or a volume. `left` are volumes of another cluster or host, or that the cluster has forgotten.
       loaded(useRead('listOrphans', { params }, []), ({ items, left = [], setAside = [] }) => [
         table({
           label: 'Leftovers',

@@ -12,6 +12,7 @@ import { onDemand } from '../../parts/on-demand.ts';
 import { page } from '../../parts/page.ts';
 
 const NewMachines = onDemand<object>(null, async () => (await import('../later/pages.ts')).NewMachines);
+/** A label that was set through the API (`ownLabels`) overrides the one from the host's configuration file. */
 const zoneOf = (host: HostView) => host.ownLabels?.['zone'] ?? host.settings.labels['zone'] ?? '';
 
 export function HostsPage(): View {

@@ -1,29 +1,37 @@
-/** Draws each host's memory as a bar (a "room") with one block per VM. */
+/** Draws each host's memory as a bar with one block per VM. The CSS class of the bar is `room`. */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
 import { badge, box, dim, type View } from '../../parts/elements.ts';
-import { hostState, objectLink, PHASES } from '../../parts/objects.ts';
+import { hostState, objectLink, PHASE_TONES } from '../../parts/objects.ts';
 import { table } from '../../parts/table.ts';
 import { formatNumber } from '../../parts/words.ts';
 
 /** A host with more VMs than this gets one block per phase instead of one per VM. */
 const BLOCKS_MAX = 24;
-/** A block with a smaller share has no room for text, and is too small for a link. */
-const LABEL_SHARE = 0.09;
+/** A block with a smaller share of the bar has no room for text, and is too small for a link. */
+const LABELLED_SHARE_MIN = 0.09;
 
 function memoryBar({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View {
-  const single = vms.length <= BLOCKS_MAX;
-  const blocks = [...Map.groupBy(vms, (vm) => (single ? vm.name : vm.phase))].map(([key, group]) => {
+  const isBlockPerVm = vms.length <= BLOCKS_MAX;
+  const blocks = [...Map.groupBy(vms, (vm) => (isBlockPerVm ? vm.name : vm.phase))].map(([key, group]) => {
     const phase = group[0]?.phase ?? 'stopped';
     const mib = group.reduce((sum, vm) => sum + vm.memoryMib, 0);
     const share = mib / Math.max(1, capacity.memoryMib, used.memoryMib);
-    const text = single ? key : `${group.length} ${phase}`;
-    const title = `${text}${single ? `, ${phase}` : ''}, ${roughSizeMib(mib)}`;
-    const attributes = { key, title, 'aria-label': title, class: PHASES[phase], style: { width: `${100 * share}%` } };
-    const href = single ? `/vms/${key}` : `/vms?q=host=${name}&state=${phase}`;
-    return share < LABEL_SHARE ? h('span', { ...attributes, role: 'img' }) : h('a', { ...attributes, href }, text);
+    const text = isBlockPerVm ? key : `${group.length} ${phase}`;
+    const title = `${text}${isBlockPerVm ? `, ${phase}` : ''}, ${roughSizeMib(mib)}`;
+    const attributes = {
+      key,
+      title,
+      'aria-label': title,
+      class: PHASE_TONES[phase],
+      style: { width: `${100 * share}%` },
+    };
+    const href = isBlockPerVm ? `/vms/${key}` : `/vms?q=host=${name}&state=${phase}`;
+    return share < LABELLED_SHARE_MIN
+      ? h('span', { ...attributes, role: 'img' })
+      : h('a', { ...attributes, href }, text);
   });
   return box('room', blocks);
 }

@@ -24,7 +24,11 @@ function gapWarnings(line: Line): string[] {
   return line.type === 'warning' ? [line.message] : [];
 }
 
-function parsed(text: string) {
+/**
+ * Splits the answer, which has one JSON object per line, into the table's rows (last first) and the warnings about
+ * gaps.
+ */
+function parseAnswer(text: string) {
   const lines = text
     .split('\n')
     .filter(Boolean)
@@ -42,13 +46,14 @@ export function AuditPage(): View {
   const [only, setOnly] = useParameter('only');
   const [chosen, choose] = useParameter('project');
   const [limit, setLimit] = useState(LINES);
-  const [round, setRound] = useState(0);
+  const [refreshCount, setRefreshCount] = useState(0);
+  // The projects whose audit log the user may read. An empty name means the whole cluster.
   const scopes = governedProjects();
   const project = chosen || scopes[0] || undefined;
   const query = { project, limit, refused: only === 'refused' };
   const reading = useWatched(
-    JSON.stringify([query, round]),
-    async (signal) => parsed(await (await send('getAudit', { query }, signal)).text()),
+    JSON.stringify([query, refreshCount]),
+    async (signal) => parseAnswer(await (await send('getAudit', { query }, signal)).text()),
     [],
   );
   const { gaps = [], hasMore } = reading.data ?? {};
@@ -73,7 +78,7 @@ export function AuditPage(): View {
           project ?? '',
           choose,
         ),
-      button('Refresh', () => setRound(round + 1)),
+      button('Refresh', () => setRefreshCount(refreshCount + 1)),
       hasMore && limit < LINES_MAX && button('Load earlier lines', () => setLimit(LINES_MAX)),
     ),
     gaps.length > 0 && notice('warn', 'Lines may be missing', ...gaps),

@@ -22,7 +22,7 @@ import { type FileLocation, filesAddress } from '../files-button.ts';
  * emulate it.
  */
 const timeoutMs = 600_000;
-const ROWS = 250;
+const ROWS_PER_PAGE = 250;
 /**
  * Maximum size of a download. A download needs the session's header, so the page fetches it, and holds all of it in
  * memory before saving it.
@@ -31,14 +31,15 @@ const BYTES_MAX = 2 ** 30;
 /** Time in ms that the browser gets to begin saving. */
 const SAVE_MS = 60_000;
 
-async function fetchWhole(
+/** Downloads a file or a directory into memory. Throws if it has more than {@link BYTES_MAX} bytes. */
+async function downloadToBlob(
   query: FileLocation,
-  expected: number,
+  expectedBytes: number,
   controller: AbortController,
-  progress: (bytes: number) => void,
+  onProgress: (bytes: number) => void,
 ): Promise<Blob> {
   const tooLarge = new N3xError('N3X_REFUSED', 'it has over 1 GiB: use "n3xctl backup get"');
-  if (expected > BYTES_MAX) throw tooLarge;
+  if (expectedBytes > BYTES_MAX) throw tooLarge;
   const answer = await send('getBackupFile', { timeoutMs, query }, controller.signal);
   const parts: BlobPart[] = [];
   let bytes = 0;
@@ -47,7 +48,7 @@ async function fetchWhole(
       bytes += chunk.length;
       if (bytes > BYTES_MAX) throw tooLarge;
       parts.push(chunk.slice());
-      progress(bytes);
+      onProgress(bytes);
     }
   } catch (error) {
     // Ask n3xd why the download broke off. That request rejects with the real error.
@@ -58,7 +59,11 @@ async function fetchWhole(
   return new Blob(parts, { type: 'application/octet-stream' });
 }
 
-function Download({ place, file }: { place: FileLocation; file: GuestFile }): View {
+/**
+ * The button that downloads the file at `place`, or the directory as a tar file. A second click cancels the download.
+ */
+function DownloadButton({ place, file }: { place: FileLocation; file: GuestFile }): View {
+  // The bytes received so far. Undefined while no download runs.
   const [bytes, setBytes] = useState<number>();
   const name = `${place.path.split('/').at(-1) || 'files'}${file.type === 'directory' ? '.tar' : ''}`;
   const running = useRef<AbortController | null>(null);
@@ -70,7 +75,7 @@ function Download({ place, file }: { place: FileLocation; file: GuestFile }): Vi
     running.current = controller;
     setBytes(0);
     try {
-      const href = URL.createObjectURL(await fetchWhole(place, file.bytes, controller, setBytes));
+      const href = URL.createObjectURL(await downloadToBlob(place, file.bytes, controller, setBytes));
       Object.assign(document.createElement('a'), { href, download: name }).click();
       setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
     } catch (error) {
@@ -98,13 +103,15 @@ function breadcrumbs(place: FileLocation): View {
   return h('nav', { class: 'actions', 'aria-label': 'Path' }, links);
 }
 
-function directory(place: FileLocation, { files, total }: BackupFiles, offset: number): View {
-  const inside = ({ name }: GuestFile): FileLocation => ({
+function directoryTable(place: FileLocation, { files, total }: BackupFiles, offset: number): View {
+  const locationOf = ({ name }: GuestFile): FileLocation => ({
     ...place,
     path: `${place.path.replace(/\/$/, '')}/${name}`,
   });
   const nameCell = (one: GuestFile) =>
-    one.type === 'directory' || one.type === 'link' ? link(filesAddress(inside(one)), fileName(one)) : fileName(one);
+    one.type === 'directory' || one.type === 'link'
+      ? link(filesAddress(locationOf(one)), fileName(one))
+      : fileName(one);
   return [
     table({
       label: 'Files',
@@ -116,32 +123,35 @@ function directory(place: FileLocation, { files, total }: BackupFiles, offset: n
         { head: 'Name', classes: 'prose', cell: nameCell },
         { head: 'Size', cell: (one) => (one.type === 'file' ? formatBytes(one.bytes) : dim(one.type)) },
         { head: 'Modified', cell: (one) => age(one.modifiedAtMs, ' ago') },
-        actionColumn<GuestFile>((file) => h(Download, { place: inside(file), file })),
+        actionColumn<GuestFile>((file) => h(DownloadButton, { place: locationOf(file), file })),
       ],
     }),
-    total > ROWS &&
+    total > ROWS_PER_PAGE &&
       box(
         'actions',
         dim(`${offset + 1} to ${offset + files.length} of ${total}`),
-        offset > 0 && link(filesAddress({ ...place, offset: Math.max(0, offset - ROWS) }), 'Previous'),
-        offset + ROWS < total && link(filesAddress({ ...place, offset: offset + ROWS }), 'Next'),
+        offset > 0 && link(filesAddress({ ...place, offset: Math.max(0, offset - ROWS_PER_PAGE) }), 'Previous'),
+        offset + ROWS_PER_PAGE < total && link(filesAddress({ ...place, offset: offset + ROWS_PER_PAGE }), 'Next'),
       ),
   ];
 }
 
 function content(place: FileLocation, list: BackupFiles, offset: number): View {
   const { file, filesystems, notes } = list;
-  const views = filesystems.map((one): [string, View] => [one.name, filesystemText(one)]);
+  const filesystemOptions = filesystems.map((one): [string, View] => [one.name, filesystemText(one)]);
   const choose = (filesystem: string) => go(filesAddress({ ...place, filesystem, path: '/' }));
   return [
     notes.map((note) => notice('warn', 'Files may be missing', note)),
     card(
       `In ${sourceText(list)}`,
-      h(Download, { place, file }),
-      views.length > 1 &&
-        box('toolbar', choice('File system', [['', 'As in the guest'], ...views], place.filesystem ?? '', choose)),
+      h(DownloadButton, { place, file }),
+      filesystemOptions.length > 1 &&
+        box(
+          'toolbar',
+          choice('File system', [['', 'As in the guest'], ...filesystemOptions], place.filesystem ?? '', choose),
+        ),
       file.type === 'directory'
-        ? directory(place, list, offset)
+        ? directoryTable(place, list, offset)
         : h('p', null, `${file.name}, ${formatBytes(file.bytes)}`),
     ),
   ];
@@ -150,15 +160,26 @@ function content(place: FileLocation, list: BackupFiles, offset: number): View {
 /** The page. `name` is the id of a backup, or the VM of a snapshot. */
 export function BackupFilesPage({ name }: { name: string }): View {
   const { searchParams } = useCell(address);
-  const given = (parameter: string) => searchParams.get(parameter) ?? undefined;
-  const flags = { target: given('target'), snapshot: given('snapshot'), filesystem: given('filesystem') };
-  const place = { ...flags, backup: name, path: given('path') ?? '/' };
-  const offset = Number(given('offset') ?? 0);
-  const reading = useRead('listBackupFiles', { timeoutMs, query: { ...place, offset, limit: ROWS } }, []);
-  const words = Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, value]));
+  const queryParameter = (parameter: string) => searchParams.get(parameter) ?? undefined;
+  const flags = {
+    target: queryParameter('target'),
+    snapshot: queryParameter('snapshot'),
+    filesystem: queryParameter('filesystem'),
+  };
+  const place = { ...flags, backup: name, path: queryParameter('path') ?? '/' };
+  const offset = Number(queryParameter('offset') ?? 0);
+  const reading = useRead('listBackupFiles', { timeoutMs, query: { ...place, offset, limit: ROWS_PER_PAGE } }, []);
+  const flagArguments = Object.entries(flags).flatMap(([flag, value]) =>
+    value === undefined ? [] : [`--${flag}`, value],
+  );
+  // A full backup id has 64 characters. The command shows only the first 8.
   const backup = name.length === 64 ? name.slice(0, 8) : name;
   return page(
-    { title: 'Files', parent: ['/backups', 'Backups'], command: ctl('backup files', backup, place.path, ...words) },
+    {
+      title: 'Files',
+      parent: ['/backups', 'Backups'],
+      command: ctl('backup files', backup, place.path, ...flagArguments),
+    },
     breadcrumbs(place),
     loaded(reading, (list) => content({ ...place, ...list.source }, list, offset)),
   );

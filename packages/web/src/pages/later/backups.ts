@@ -1,10 +1,13 @@
-/** Backups with their jobs, schedules and targets. */
+/**
+ * The page and the VM tab for backups, with their jobs, their schedules and their targets (the repositories that store
+ * them).
+ */
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { clusterText, jobVm, keepText, maintenanceText, progressText } from '@n3x/cli/sdk/texts/backup-summary';
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
-import { call, LOCAL, PATIENT } from '../../api/client.ts';
+import { call, LOCAL, LONG_TIMEOUT } from '../../api/client.ts';
 import { useRead, useWatched } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
@@ -20,13 +23,13 @@ import { formButton } from '../form-button.ts';
 /** Maximum number of ended jobs in the table. */
 const JOBS_SHOWN = 5;
 
-const addTarget = (primary: boolean) =>
+const addTargetButton = (primary: boolean) =>
   formButton({ label: 'Add target', needs: 'backuptarget.add', primary, form: (forms) => forms.addTarget() });
 
 function backupActions(one: BackupView): View {
   const target = projectTarget(one.vm);
   const names = [one.id.slice(0, 8)];
-  const input = { ...PATIENT, body: { backup: one.id, target: one.target } };
+  const input = { ...LONG_TIMEOUT, body: { backup: one.id, target: one.target } };
   return [
     formButton({ label: 'Restore', needs: 'backup.restore', target, form: (forms) => forms.restoreBackup(one) }),
     filesButton(one.vm, input.body),
@@ -50,10 +53,10 @@ function backupActions(one: BackupView): View {
  * The table of stored backups. Each listing runs restic, so it is reloaded only when `version` changes, and not for the
  * progress of a job.
  */
-function Stored({ vm, version }: { vm: string | undefined; version: string }): View {
+function StoredBackups({ vm, version }: { vm: string | undefined; version: string }): View {
   const reading = useWatched(
     version,
-    (signal) => call('listBackups', { ...PATIENT, query: { ...LOCAL, vm } }, signal),
+    (signal) => call('listBackups', { ...LONG_TIMEOUT, query: { ...LOCAL, vm } }, signal),
     [],
   );
   return [
@@ -78,6 +81,7 @@ function Stored({ vm, version }: { vm: string | undefined; version: string }): V
   ];
 }
 
+/** Lists the last jobs, newest first, and any older ones that still run. */
 function jobsCard(jobs: readonly JobView[]): View {
   const rows = jobs.toReversed().filter(({ endedAtMs }, at) => endedAtMs === undefined || at < JOBS_SHOWN);
   return (
@@ -118,6 +122,7 @@ function timesCell({ settings, nextAtMs }: ScheduleView): View {
   return [some(settings.at), ' ', dim(settings.timeZone), box('dim', `next in ${formatSpan(nextAtMs - Date.now())}`)];
 }
 
+/** Describes the copy, the checks and the tests that follow the backups of a schedule. */
 function maintenanceCell(schedule: ScheduleView): View {
   return schedule.followUps?.map((one) =>
     box('dim', one.problem ? badge('bad', one.type) : one.type, ' ', maintenanceText(schedule, one, Date.now())),
@@ -180,7 +185,7 @@ function Schedules({ vm, targets }: { vm: string | undefined; targets: readonly 
 function targetsCard(rows: readonly TargetView[]): View {
   return card(
     'Targets',
-    addTarget(false),
+    addTargetButton(false),
     table({
       label: 'Targets',
       rows,
@@ -208,16 +213,16 @@ function targetsCard(rows: readonly TargetView[]): View {
 
 /** The backups of one VM, or all. */
 export function Backups({ vm }: { vm: string | undefined }): View {
-  const work = useRead('listBackupJobs', { query: LOCAL }, ['backup', 'clock']);
+  const jobsReading = useRead('listBackupJobs', { query: LOCAL }, ['backup', 'clock']);
   return loaded(useRead('listBackupTargets', { query: LOCAL }, ['backuptarget']), ({ items }) => {
     const targets = items.map(({ name }) => name);
     if (targets.length === 0)
       return card(
         'Targets',
-        addTarget(true),
+        addTargetButton(true),
         empty('No backup target yet', 'Backups need a place, such as a NAS or a bucket. An admin adds it once.'),
       );
-    return loaded(work, ({ items: all, warnings = [] }) => {
+    return loaded(jobsReading, ({ items: all, warnings = [] }) => {
       const jobs = all.filter((job) => vm === undefined || job.vm === vm);
       return [
         vm === undefined
@@ -235,7 +240,8 @@ export function Backups({ vm }: { vm: string | undefined }): View {
         h(Schedules, { vm, targets }),
         vm === undefined && targetsCard(items),
         jobsCard(jobs),
-        h(Stored, { vm, version: [targets, jobs.flatMap((job) => job.endedAtMs ?? [])].join() }),
+        // The version changes when a job ends or the targets change.
+        h(StoredBackups, { vm, version: [targets, jobs.flatMap((job) => job.endedAtMs ?? [])].join() }),
       ];
     });
   });

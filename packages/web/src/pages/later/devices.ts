@@ -17,12 +17,16 @@ import { empty, loaded, page, prose } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { formButton } from '../form-button.ts';
 
+/**
+ * The card with the hardware of the chosen host. Hardware that cannot be passed through (`refusal` says why) comes
+ * last.
+ */
 function Hardware({ hosts }: { hosts: readonly string[] }): View {
   const [chosen, choose] = useParameter('host');
   const name = chosen || (hosts[0] ?? '');
   const reading = useRead('listHostDevices', { params: { name } }, ['device', 'clock']);
   const { data } = reading;
-  const add = (label: string, one?: HardwareView) =>
+  const addButton = (label: string, one?: HardwareView) =>
     data && formButton({ label, needs: 'device.create', form: (forms) => forms.addDevice(data, one) });
   const onChange = ({ currentTarget }: { currentTarget: HTMLSelectElement }) => choose(currentTarget.value);
   return [
@@ -36,7 +40,7 @@ function Hardware({ hosts }: { hosts: readonly string[] }): View {
           { 'aria-label': 'Host', value: name, onChange },
           hosts.map((host) => h('option', { value: host }, host)),
         ),
-        add('Share a folder'),
+        addButton('Share a folder'),
       ),
       loaded(reading, ({ items }) =>
         table({
@@ -50,7 +54,8 @@ function Hardware({ hosts }: { hosts: readonly string[] }): View {
             { head: 'Id', cell: (one) => code(one.id) },
             { head: 'Device', cell: (one) => one.device },
             { head: 'Description', classes: 'prose', cell: (one) => [one.description, box('dim', one.refusal)] },
-            actionColumn<HardwareView>((one) => (one.device ?? one.refusal) === null && add('Add', one)),
+            // Offer Add only for hardware that belongs to no device yet, and that can be passed through.
+            actionColumn<HardwareView>((one) => (one.device ?? one.refusal) === null && addButton('Add', one)),
           ],
         }),
       ),

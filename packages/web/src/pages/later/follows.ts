@@ -1,6 +1,9 @@
 /**
  * The page that lists the follows, and the detail page of one follow. A follow keeps hosts and collections at the
  * newest commit of a Git branch.
+ *
+ * Its `change` is the pending commit, which is planned or being deployed. A host or an object has `drift` if it differs
+ * from its commit, and is `behind` while it lags behind a commit.
  */
 import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import {
@@ -44,7 +47,8 @@ const STATES: Readonly<Record<FollowView['state'], readonly [Tone, title: string
   blocked: ['bad', 'The follow is blocked'],
   paused: ['warn', 'The follow is paused'],
 };
-const RESULTS: Partial<Record<Outcome['result'], Tone>> = { deployed: 'good', replaced: 'quiet' };
+/** The badge colour for each result of a commit. All other results are failures. */
+const RESULT_TONES: Partial<Record<Outcome['result'], Tone>> = { deployed: 'good', replaced: 'quiet' };
 
 /** Returns the badge colour. A deployed commit has a message only if part of it was left out, so that is a warning. */
 const toneOf = ({ state, message }: FollowView): Tone => (state === 'current' && message ? 'warn' : STATES[state][0]);
@@ -98,25 +102,26 @@ function approveButton(follow: FollowDetail): View {
 function actions(follow: FollowDetail): View {
   const { name, state, change } = follow;
   const params = { name };
-  const when = (isOffered: boolean) => ({ needs: 'follow.steer', names: isOffered ? [name] : [] });
-  const effect = change
+  // A button without names is not shown.
+  const offeredIf = (isOffered: boolean) => ({ needs: 'follow.steer', names: isOffered ? [name] : [] });
+  const resumeEffect = change
     ? ['Commit ', commitId(change.commit), change.hasBegun ? ' goes on.' : ' is planned again, and loses any approval.']
     : 'This deploys the head of the branch, also if it has failed before, and undoes changes by hand.';
   return [
     approveButton(follow),
-    action({ ...when(state !== 'paused'), label: 'Pause', run: () => call('pauseFollow', { params }) }),
+    action({ ...offeredIf(state !== 'paused'), label: 'Pause', run: () => call('pauseFollow', { params }) }),
     action({
-      ...when(state === 'paused' || state === 'failed' || state === 'current'),
+      ...offeredIf(state === 'paused' || state === 'failed' || state === 'current'),
       label: 'Resume',
       ...(state !== 'paused' && { caption: 'Deploy again' }),
-      confirm: { verb: 'follow resume', effect: h('p', null, effect) },
+      confirm: { verb: 'follow resume', effect: h('p', null, resumeEffect) },
       run: () => call('resumeFollow', { params }),
     }),
   ];
 }
 
 /** Describes the window for reboots and restarts, and when it next opens or closes. */
-function windowOf({ settings: { window }, opening }: FollowView): View {
+function windowText({ settings: { window }, opening }: FollowView): View {
   if (window === undefined) return 'none, so reboots and restarts do not wait';
   const { days, from, until, timeZone } = window;
   const hours = `${days.length === 7 ? 'Every day' : days.join(', ')} from ${from} to ${until} ${timeZone}`;
@@ -132,11 +137,11 @@ function windowOf({ settings: { window }, opening }: FollowView): View {
 
 function branchCard(follow: FollowDetail): View {
   const { settings, deployed, change, key, hosts, objects } = follow;
-  const drifted = (rows: readonly { drift: string | null }[], noun: string) => {
+  const driftCount = (rows: readonly { drift: string | null }[], noun: string) => {
     const { length } = rows.filter(({ drift }) => drift !== null);
     return length === 0 ? [] : [count(length, noun)];
   };
-  const drift = [...drifted(hosts, 'host'), ...drifted(objects, 'object')].join(' and ');
+  const drift = [...driftCount(hosts, 'host'), ...driftCount(objects, 'object')].join(' and ');
   return card(
     'Branch',
     null,
@@ -146,7 +151,7 @@ function branchCard(follow: FollowDetail): View {
       Pending: change && [commitWithSubject(change), ' ', dim('for ', age(change.sinceMs))],
       Rollout: objectLink('rollout', change?.rollout),
       Drift: drift && badge('warn', drift),
-      Window: windowOf(follow),
+      Window: windowText(follow),
       'A failure': rollbackText(settings),
       Signers: signersText(settings),
       Key: key ?? badge('bad', 'revoked'),
@@ -155,7 +160,7 @@ function branchCard(follow: FollowDetail): View {
 }
 
 /** The columns that the tables of hosts and of objects share. */
-function sharedColumns<Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] {
+function sharedColumns<Row extends FollowedHost | FollowedObject>(pendingText: (row: Row) => string): Column<Row>[] {
   return [
     { head: 'Commit', cell: (one) => commitId(one.commit) },
     {
@@ -163,7 +168,7 @@ function sharedColumns<Row extends FollowedHost | FollowedObject>(pending: (row:
       classes: 'prose',
       cell: (one) =>
         (one.pending || one.drift || one.behind) && [
-          box('', pending(one)),
+          box('', pendingText(one)),
           one.drift && box('', badge('warn', 'drift'), ' ', one.drift),
           one.behind &&
             box('', badge('warn', 'behind'), ' ', dim('for ', age(one.behind.sinceMs)), ' ', prose(one.behind.message)),
@@ -215,6 +220,10 @@ function hostAndObjectCards({ hosts, objects }: FollowDetail): View {
   ];
 }
 
+/**
+ * Lists the notes of the pending commit, and of the last commit that had any. A note is a consequence of a commit for
+ * one object.
+ */
 function notes({ notes: rows = [] }: FollowDetail): View {
   if (rows.length === 0) return null;
   return card(
@@ -234,7 +243,7 @@ function notes({ notes: rows = [] }: FollowDetail): View {
   );
 }
 
-function commits({ outcomes }: FollowView): View {
+function commitsTable({ outcomes }: FollowView): View {
   return table({
     label: 'Last commits',
     rows: outcomes.toReversed(),
@@ -242,7 +251,7 @@ function commits({ outcomes }: FollowView): View {
     empty: h('p', null, dim('No commit has ended yet.')),
     columns: [
       { head: 'Commit', cell: (one) => commitId(one.commit) },
-      { head: 'Result', cell: ({ result }) => badge(RESULTS[result] ?? 'bad', result) },
+      { head: 'Result', cell: ({ result }) => badge(RESULT_TONES[result] ?? 'bad', result) },
       { head: 'When', cell: (one) => age(one.atMs, ' ago') },
       { head: 'Subject', classes: 'prose', cell: (one) => [one.subject, box('dim', prose(one.message))] },
     ],
@@ -266,7 +275,7 @@ export function FollowPage({ name }: { name: string }): View {
       branchCard(follow),
       notes(follow),
       hostAndObjectCards(follow),
-      card('Last commits', null, commits(follow)),
+      card('Last commits', null, commitsTable(follow)),
       h(LastEvents, { about: { kind: 'follow', name } }),
     ]),
   );

@@ -1,6 +1,6 @@
 /** The Hardware tab of a VM: each part with its value, and the buttons that open the forms to change it. */
 
-import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
+import { nicAddresses, nicConnectionText, portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { bootOrderText, FIRMWARE_NAMES } from '@n3x/cli/sdk/texts/machine-text';
 import { cpuText } from '@n3x/cli/sdk/texts/move-text';
@@ -37,7 +37,7 @@ const removeButton = (vm: VmView, list: List, position: number, what: string): V
   updateButton(vm, 'Remove', what, (forms) => forms.removeItem(vm, list, position, what));
 
 /** Shows a main value, followed by dimmed details. Empty details are left out. */
-function detailed(first: View, ...others: readonly View[]): View {
+function withDetails(first: View, ...others: readonly View[]): View {
   return box('details', h('span', null, first), ...others.filter(Boolean).map((one) => dim(one)));
 }
 
@@ -78,10 +78,11 @@ function systemRows(vm: VmView, source: InlineSource): Row[] {
   const { boot, hypervisor, diskCache, diskMibPerSecond, diskIops } = source;
   const row = (part: Part, first: View, ...others: View[]): Row => [
     part,
-    detailed(first, ...others, pendingMark(vm, PART_FIELDS[part])),
+    withDetails(first, ...others, pendingMark(vm, PART_FIELDS[part])),
     updateButton(vm, 'Edit', part, (forms) => forms.editPart(vm, part)),
   ];
   const isQemu = hypervisor === 'qemu';
+  // An empty drive has `null` as its image.
   const images = (boot?.cdroms ?? []).flatMap((image) => (image === null ? [] : [objectLink('image', image)]));
   const rows: (Row | false | undefined)[] = [
     row('Processors', count(vm.spec.vcpu, 'vCPU'), cpuText(vm)),
@@ -112,7 +113,8 @@ function systemRows(vm: VmView, source: InlineSource): Row[] {
   return rows.filter((one) => one !== false && one !== undefined);
 }
 
-function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
+/** The Disks section. The volumes for UEFI variables and the TPM get a row without buttons. */
+function disksSection(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
   const target = { project: vm.project };
   const isOutsideSet = vm.memberOf === undefined;
   const rows = (vm.volumes ?? []).map((disk): Row => {
@@ -122,7 +124,7 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
     const about = `disk ${name}`;
     return [
       name,
-      detailed(
+      withDetails(
         volumeSize(disk),
         mountPoint ? `${fsType} at ${mountPoint}` : !boot && 'not mounted',
         bus,
@@ -161,12 +163,12 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
 }
 
 /** The VM's former disks. They take space until somebody deletes them. */
-function Detached({ vm }: { vm: VmView }): View {
+function DetachedDisks({ vm }: { vm: VmView }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume']);
   const target = { project: vm.project };
   const rowOf = (disk: VolumeView): Row => [
     `${disk.name} (${disk.uid})`,
-    detailed(
+    withDetails(
       volumeSize(disk),
       `pool ${disk.pool} on ${disk.host}`,
       disk.replaced && `replaced by a ${disk.replaced.by}`,
@@ -193,18 +195,20 @@ function Detached({ vm }: { vm: VmView }): View {
       }),
     ],
   ];
-  const own = data?.items.filter((one) => one.state === 'kept' && one.formerVm === vm.name && !one.standalone) ?? [];
-  return own.length > 0 && section('Detached disks', null, own.map(rowOf));
+  // A standalone volume never had a VM, and has its own name in `formerVm`.
+  const formerDisks =
+    data?.items.filter((one) => one.state === 'kept' && one.formerVm === vm.name && !one.standalone) ?? [];
+  return formerDisks.length > 0 && section('Detached disks', null, formerDisks.map(rowOf));
 }
 
-function networkCards(vm: VmView, { interfaces }: InlineSource): View {
+function networksSection(vm: VmView, { interfaces }: InlineSource): View {
   const rows = interfaces.map((one, at): Row => {
     const about = `card ${at + 1}`;
     return [
       `Card ${at + 1}`,
-      detailed(
-        cardPlace(one),
-        code(cardAddresses(vm, at).join(', ')),
+      withDetails(
+        nicConnectionText(one),
+        code(nicAddresses(vm, at).join(', ')),
         vm.allocation.macs[at] ? code(vm.allocation.macs[at]) : 'from the next start',
       ),
       [updateButton(vm, 'Edit', about, (forms) => forms.editCard(vm, at)), removeButton(vm, 'net', at, about)],
@@ -214,19 +218,20 @@ function networkCards(vm: VmView, { interfaces }: InlineSource): View {
   return section('Networks', add, rows, 'The guest has no network card.');
 }
 
-function ports(vm: VmView, { forwards }: InlineSource): View {
+function portsSection(vm: VmView, { forwards }: InlineSource): View {
   const rows = wantedPorts(vm).map((one, at): Row => {
     const { hostPort, clusterPort, guestPort, protocol } = one;
     const about = `port ${portText(one)}`;
     const kind = `${protocol.toUpperCase()} port`;
-    const outer = clusterPort
+    // The port that clients connect to: on the virtual IP, or else on the VM's host.
+    const outerPortText = clusterPort
       ? `${kind} ${clusterPort} of the virtual IP`
       : `${hostPort === undefined ? `A free ${kind}` : `${kind} ${hostPort}`} of ${vm.hostName ?? 'its host'}`;
     const isAutomatic = !clusterPort && forwards[at]?.hostPort === undefined;
     return [
       portText(one),
-      detailed(
-        `${outer} leads to port ${guestPort} of the guest`,
+      withDetails(
+        `${outerPortText} leads to port ${guestPort} of the guest`,
         isAutomatic && 'chosen by n3x',
         !vm.ports.some((old) => portText(old) === portText(one)) && 'from the next start',
       ),
@@ -267,8 +272,8 @@ function flakeHardware(
   const { evaluated } = vm.status;
   const { vcpu, memoryMib } = evaluated ?? vm.spec;
   const remark = evaluated === undefined && 'reserved until its first build';
-  const reserved = networks.map(({ network }, at): Row => {
-    const addresses = cardAddresses(vm, at).join(', ');
+  const addressRows = networks.map(({ network }, at): Row => {
+    const addresses = nicAddresses(vm, at).join(', ');
     return [`${at + 1}: ${network}`, code(addresses), removeButton(vm, 'network', at, `the address in ${network}`)];
   });
   return [
@@ -280,19 +285,20 @@ function flakeHardware(
       ),
     ),
     section('System', null, [
-      ['Processors', detailed(count(vcpu, 'vCPU'), remark)],
-      ['Memory', detailed(roughSizeMib(memoryMib), remark)],
+      ['Processors', withDetails(count(vcpu, 'vCPU'), remark)],
+      ['Memory', withDetails(roughSizeMib(memoryMib), remark)],
     ]),
     section(
       'Reserved addresses',
       updateButton(vm, 'Reserve address', '', (forms) => forms.reserveAddress(vm)),
-      reserved,
+      addressRows,
     ),
   ];
 }
 
 /** Shows the hardware as it will be once the pending changes take effect. */
 export function Hardware({ vm: present }: { vm: VmView }): View {
+  // Replace the VM's spec with its pending one.
   const vm = asWanted(present);
   const { memberOf, collection, spec } = vm;
   const { source } = spec;
@@ -316,10 +322,10 @@ export function Hardware({ vm: present }: { vm: VmView }): View {
       ? flakeHardware(vm, source)
       : [
           section('System', null, systemRows(vm, source)),
-          disks(vm, source),
-          h(Detached, { vm }),
-          networkCards(vm, source),
-          ports(vm, source),
+          disksSection(vm, source),
+          h(DetachedDisks, { vm }),
+          networksSection(vm, source),
+          portsSection(vm, source),
           source.hypervisor === 'qemu' && devices(vm, source),
         ],
   );

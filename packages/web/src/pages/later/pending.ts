@@ -8,9 +8,13 @@ import { box, card, dim, notice, type View } from '../../parts/elements.ts';
 import { prose } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 
+/**
+ * A pending change, or a new disk (`volume`). A change waits for the VM's next `start`, or with `fence` only until the
+ * host confirms it.
+ */
 type Row = Omit<PendingChange, 'waitsFor'> & { readonly waitsFor: PendingChange['waitsFor'] | 'volume' };
 
-const partOf = ({ name, flag }: Row) => (flag ? labelOf(flag) : name);
+const partLabel = ({ name, flag }: Row) => (flag ? labelOf(flag) : name);
 
 /**
  * Drops the named pending changes, or all if `changes` is empty, like `vm revert`. It fetches the newest spec first, so
@@ -69,7 +73,7 @@ export function Pending({ vm }: { vm: VmView }): View {
       id: (row) => row.name,
       empty: null,
       columns: [
-        { head: 'Part', classes: 'part', cell: partOf },
+        { head: 'Part', classes: 'part', cell: partLabel },
         {
           head: 'Change',
           classes: 'prose',
@@ -81,7 +85,7 @@ export function Pending({ vm }: { vm: VmView }): View {
         actionColumn<Row>(
           (row) =>
             row.waitsFor !== 'volume' &&
-            dropButton(`Drop the change of ${row.name} of`, 'Drop', [row.name], partOf(row)),
+            dropButton(`Drop the change of ${row.name} of`, 'Drop', [row.name], partLabel(row)),
         ),
       ],
     }),

@@ -19,6 +19,7 @@ import { formButton } from '../form-button.ts';
 function userActions(user: User): View {
   const names = [user.name];
   const params = { name: user.name };
+  // The value that the button sets: the opposite of the user's present state.
   const disabled = !user.disabled;
   return [
     formButton({

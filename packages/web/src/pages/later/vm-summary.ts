@@ -28,23 +28,24 @@ const REPORTED_MAX = 2;
 
 const tabLink = ({ name }: VmView, which: string, text: View) => link(`/vms/${name}?tab=${which}`, text);
 const nonBreakingPortText = (port: VmView['ports'][number]) => portText(port).replaceAll(' ', '\u00a0');
-const remark = (...children: View[]) => box('dim', ...children);
+const dimLine = (...children: View[]) => box('dim', ...children);
 
+/** Shows the addresses that the cluster knows, or else those that the guest reports, and then the forwarded ports. */
 function addresses({ vm, guest }: SummaryProps): View {
   const { spec, ports, hostName } = vm;
-  const cards = spec.source.kind === 'inline' ? spec.source.interfaces : undefined;
-  const hasOnlyNat = cards?.every(({ type }) => type === 'user') === true;
+  const networkCards = spec.source.kind === 'inline' ? spec.source.interfaces : undefined;
+  const hasOnlyNat = networkCards?.every(({ type }) => type === 'user') === true;
   const known = addressTexts(vm);
   const reported = (hasOnlyNat ? [] : (guest?.addresses ?? [])).flatMap(({ address }) =>
     BEHIND_NAT.test(address) ? [] : address,
   );
   const shown = known.length > 0 ? known : reported.slice(0, REPORTED_MAX);
-  const none = cards?.length === 0 ? 'no network' : hasOnlyNat ? 'none, behind NAT' : 'not known yet';
+  const noAddressText = networkCards?.length === 0 ? 'no network' : hasOnlyNat ? 'none, behind NAT' : 'not known yet';
   return [
-    shown.length === 0 ? box('', none) : shown.map((address) => box('', h('code', null, address))),
-    known.length === 0 && shown.length > 0 && remark('reported by the guest'),
+    shown.length === 0 ? box('', noAddressText) : shown.map((address) => box('', h('code', null, address))),
+    known.length === 0 && shown.length > 0 && dimLine('reported by the guest'),
     ports.length > 0 &&
-      remark(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(nonBreakingPortText).join(', ')}`),
+      dimLine(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(nonBreakingPortText).join(', ')}`),
     hasOnlyNat && ports.length === 0 && box('', tabLink(vm, 'hardware', 'Add a network or a port')),
   ];
 }
@@ -53,15 +54,16 @@ function lastBackup(vm: VmView): View {
   const { good = [], failure } = vm.backups ?? {};
   const [newest] = good.toSorted((a, b) => b.atMs - a.atMs);
   const state = vm.copies?.backup?.state;
-  const trouble = failure ? 'the last one failed' : state === 'late' && 'late';
+  const warningText = failure ? 'the last one failed' : state === 'late' && 'late';
   return [
     box(
       '',
       tabLink(vm, 'backups', newest ? age(newest.atMs, ' ago') : 'never'),
       ' ',
-      trouble && badge('warn', trouble),
+      warningText && badge('warn', warningText),
     ),
-    remark(
+    dimLine(
+      // The state `unplanned` means that no schedule backs up the VM.
       [newest && `in ${newest.target}`, (state ?? 'unplanned') === 'unplanned' && 'no schedule']
         .filter(Boolean)
         .join(', '),
@@ -92,8 +94,8 @@ function failoverOutlook(vm: VmView): View {
 function availability(vm: VmView): View {
   const { name, pending } = vm;
   // For a running guest, failover takes effect only once the host confirms its fencing watchdog.
-  const isArming = pending?.fields.includes('failover') === true && pending.spec.failover === 'restart';
-  const isOn = isArming || isHighlyAvailable(vm);
+  const isTurningOn = pending?.fields.includes('failover') === true && pending.spec.failover === 'restart';
+  const isOn = isTurningOn || isHighlyAvailable(vm);
   const state = isOn ? failoverOutlook(vm) : 'if its host dies, it waits for that host';
   return [
     box(
@@ -105,19 +107,20 @@ function availability(vm: VmView): View {
         target: { name },
         form: (forms) => forms.switchAvailability(vm, !isOn),
       }),
-      isArming ? 'turning on' : isOn ? 'on' : 'off',
+      isTurningOn ? 'turning on' : isOn ? 'on' : 'off',
     ),
-    remark(isArming ? 'its host has not confirmed this yet' : state),
+    dimLine(isTurningOn ? 'its host has not confirmed this yet' : state),
   ];
 }
 
+/** Shows the memory in use if the guest reports it, and otherwise only the size. */
 function memory({ vm, guest }: SummaryProps): View {
   const { memoryMib } = vm.status.evaluated ?? vm.spec;
   if (!guest?.memory) return roughSizeMib(vm.power === 'stopped' ? vm.spec.memoryMib : memoryMib);
   const { totalBytes, freeBytes } = guest.memory;
   return [
     meter(totalBytes - freeBytes, memoryMib * 2 ** 20, bytes),
-    remark(`${bytes(freeBytes)} free, as reported by the guest`),
+    dimLine(`${bytes(freeBytes)} free, as reported by the guest`),
   ];
 }
 

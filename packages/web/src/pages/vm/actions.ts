@@ -10,29 +10,30 @@ import { action } from '../../parts/action.ts';
 import { box, type View } from '../../parts/elements.ts';
 import { formButton } from '../form-button.ts';
 
-type Subject = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'> &
+type ActionVm = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'> &
   Pick<VmView, 'pending'>;
 
 /**
  * Returns the buttons for `vms`. Each button acts only on the VMs that it can change. `deleted` is called after a
  * deletion, and `more` is inserted before Delete.
  */
-export function vmActions(vms: readonly Subject[], deleted: () => void, more?: View): View {
+export function vmActions(vms: readonly ActionVm[], deleted: () => void, more?: View): View {
   const [first] = vms;
   if (first === undefined) return null;
-  const alone = vms.length === 1;
-  const target = { project: first.project, ...(alone ? { name: first.name } : {}) };
-  const appliesTo = (fits: (vm: Subject) => boolean) => ({
+  const isSingleVm = vms.length === 1;
+  const target = { project: first.project, ...(isSingleVm ? { name: first.name } : {}) };
+  const appliesTo = (fits: (vm: ActionVm) => boolean) => ({
     names: vms.filter(fits).map(({ name }) => name),
     noun: 'VM',
     target,
   });
-  const guest = alone ? 'The guest' : 'Each guest';
-  const appliesPending = alone && first.pending !== undefined && first.pending.problem === undefined;
+  const guestPhrase = isSingleVm ? 'The guest' : 'Each guest';
+  const appliesPending = isSingleVm && first.pending !== undefined && first.pending.problem === undefined;
   // Builds the confirmation for an action that shuts the guest down, which also applies its pending changes.
+  // `foretells` hides the note in the response that would say the same again.
   const shutdownConfirm = (effect: string) =>
     ({
-      effect: `${guest} ${effect}${appliesPending ? ' Its pending changes take effect.' : ''}`,
+      effect: `${guestPhrase} ${effect}${appliesPending ? ' Its pending changes take effect.' : ''}`,
       foretells: appliesPending ? 'PendingTaken' : undefined,
     }) as const;
   return [
@@ -78,7 +79,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
         },
         run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
       }),
-      alone &&
+      isSingleVm &&
         first.hostName !== null &&
         first.movingTo === undefined &&
         first.phase !== 'lost' &&
@@ -95,7 +96,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
         needs: 'vm.delete',
         confirm: {
           verb: 'vm delete',
-          effect: `${guest} stops. n3x deletes it, and the data on all volumes that you do not keep. You cannot undo this.`,
+          effect: `${guestPhrase} stops. n3x deletes it, and the data on all volumes that you do not keep. You cannot undo this.`,
           option: ['Keep the volumes', '--keep-volumes'],
           danger: true,
         },
@@ -107,10 +108,10 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
 }
 
 /** The buttons on the page of a VM. On a phone, the rarely used ones are hidden behind a More button. */
-export function VmActionBar({ vm, more, deleted }: { vm: Subject; more: View; deleted(): void }): View {
+export function VmActionBar({ vm, more, deleted }: { vm: ActionVm; more: View; deleted(): void }): View {
   const [isOpen, setOpen] = useState(false);
   // A user who may not restart the VM has too few buttons to need the More button.
-  const folds = useMay('vm.restart', { project: vm.project, name: vm.name });
+  const hasMoreButton = useMay('vm.restart', { project: vm.project, name: vm.name });
   const toggle = { type: 'button', class: 'unfold', 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) } as const;
-  return box('actions', vmActions([vm], deleted, more), folds && h('button', toggle, isOpen ? 'Less' : 'More'));
+  return box('actions', vmActions([vm], deleted, more), hasMoreButton && h('button', toggle, isOpen ? 'Less' : 'More'));
 }

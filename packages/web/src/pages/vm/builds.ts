@@ -10,14 +10,18 @@ import { age, badge, box, code, dim, type View } from '../../parts/elements.ts';
 import { loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
 
-const OUTCOMES = { pending: 'busy', ready: 'good', failed: 'bad', replaced: 'quiet' } as const;
+const OUTCOME_TONES = { pending: 'busy', ready: 'good', failed: 'bad', replaced: 'quiet' } as const;
 
-function changes({ spec, restores, message, runner }: RevisionView, before: RevisionView | undefined): View {
-  const found = before === undefined ? [] : differences(before.spec, spec);
+/**
+ * Describes a build: its differences from the build `before`, its message and, unless the VM is image-based, its
+ * runner.
+ */
+function changesCell({ spec, restores, message, runner }: RevisionView, before: RevisionView | undefined): View {
+  const specChanges = before === undefined ? [] : differences(before.spec, spec);
   return [
     restores !== undefined && box('', `Restores generation ${restores}`),
-    found.length === 0 && box('', before === undefined ? 'The oldest known build' : 'The same spec, built again'),
-    found.map((one) =>
+    specChanges.length === 0 && box('', before === undefined ? 'The oldest known build' : 'The same spec, built again'),
+    specChanges.map((one) =>
       box('', h('code', null, `${one.path}: `, h('del', null, shown(one.old)), ' → ', h('ins', null, shown(one.new)))),
     ),
     box('', message),
@@ -28,7 +32,7 @@ function changes({ spec, restores, message, runner }: RevisionView, before: Revi
 /** The table of builds, newest first. */
 export function Builds({ vm: { name, project } }: { vm: VmView }): View {
   const reading = useRead('getVmHistory', { params: { name }, query: LOCAL }, [`vm/${name}`]);
-  const rollBack = (to: number) =>
+  const rollBackButton = (to: number) =>
     action({
       label: 'Roll back',
       needs: 'vm.rollback',
@@ -49,10 +53,10 @@ export function Builds({ vm: { name, project } }: { vm: VmView }): View {
         id: (one) => one.generation,
         columns: [
           { head: 'Generation', cell: (one) => [one.generation, one.current && dim(' current')] },
-          { head: 'Outcome', cell: (one) => badge(OUTCOMES[one.outcome], one.outcome) },
+          { head: 'Outcome', cell: (one) => badge(OUTCOME_TONES[one.outcome], one.outcome) },
           { head: 'Age', cell: (one) => age(one.atMs) },
-          { head: 'Changes', classes: 'prose', cell: (one) => changes(one, items[items.indexOf(one) - 1]) },
-          { head: 'Action', cell: (one) => !one.current && one.outcome === 'ready' && rollBack(one.generation) },
+          { head: 'Changes', classes: 'prose', cell: (one) => changesCell(one, items[items.indexOf(one) - 1]) },
+          { head: 'Action', cell: (one) => !one.current && one.outcome === 'ready' && rollBackButton(one.generation) },
         ],
       }),
     ),

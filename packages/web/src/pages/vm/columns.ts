@@ -31,7 +31,8 @@ function backupCell({ backup }: VmBrief): View {
   return backup && (backup.atMs === null ? dim('never') : age(backup.atMs, ' ago'));
 }
 
-function why({ movingTo, move, message }: VmBrief): string {
+/** The Why cell: the VM's migration if it has one, and otherwise its message. */
+function whyCell({ movingTo, move, message }: VmBrief): string {
   return movingTo ? `moves to ${movingTo}${move?.text ? `: ${move.text}` : ''}` : message;
 }
 
@@ -41,8 +42,8 @@ function why({ movingTo, move, message }: VmBrief): string {
 export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmBrief>[] {
   const { data, problem } = useRead('getUsage', all.length > MEASURED_MAX ? null : { query: { host } }, ['clock']);
   const usage = useMemo(() => new Map(problem ? [] : data?.items.map((one) => [one.name, one])), [data, problem]);
-  const used = (vm: VmBrief): VmUsage | undefined => (vm.phase === 'stopped' ? undefined : usage.get(vm.name));
-  const busyCores = (vm: VmBrief) => used(vm)?.perSecond.cpuSeconds ?? undefined;
+  const usageOf = (vm: VmBrief): VmUsage | undefined => (vm.phase === 'stopped' ? undefined : usage.get(vm.name));
+  const busyCores = (vm: VmBrief) => usageOf(vm)?.perSecond.cpuSeconds ?? undefined;
   const cpu = (vm: VmBrief): View => {
     const cores = busyCores(vm);
     return cores === undefined
@@ -50,13 +51,14 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       : [`${Math.round((100 * cores) / vm.vcpu)}%`, dim(` of ${vm.vcpu}`)];
   };
   const memory = (vm: VmBrief): View => {
-    const { memoryBytes, guestMemoryBytes } = used(vm) ?? {};
+    const { memoryBytes, guestMemoryBytes } = usageOf(vm) ?? {};
     const size = roughSizeMib(vm.memoryMib);
     if (memoryBytes === undefined) return dim(size);
     const title = `It has ${size}, and takes ${bytes(memoryBytes)} on its host, with its hypervisor`;
     if (guestMemoryBytes === undefined) return h('span', { title }, bytes(memoryBytes), dim(' on host'));
     return h('span', { title }, bytes(guestMemoryBytes), dim(` of ${size}`));
   };
+  // Whether any VM has addresses or ports (`reach`), and whether any has labels.
   const has = useMemo(() => ({ reach: all.some(addressesAndPorts), labels: all.some(labelsText) }), [all]);
   const columns: (Column<VmBrief> | false)[] = [
     { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
@@ -68,13 +70,13 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       cell: (vm) => objectLink('host', vm.hostName),
       sort: (vm) => vm.hostName ?? '',
     },
-    // VMs without usage data sort last, by their size.
+    // The busiest VM sorts first. VMs without usage data sort last, the largest of them first.
     { head: 'CPU', classes: 'number share minor', cell: cpu, sort: (vm) => -(busyCores(vm) ?? -1 / vm.vcpu) },
     {
       head: 'Memory',
       classes: 'number amount minor',
       cell: memory,
-      sort: (vm) => -(used(vm)?.guestMemoryBytes ?? used(vm)?.memoryBytes ?? -1 / vm.memoryMib),
+      sort: (vm) => -(usageOf(vm)?.guestMemoryBytes ?? usageOf(vm)?.memoryBytes ?? -1 / vm.memoryMib),
     },
     has.reach && { head: 'Addresses, ports', classes: 'address lines minor', cell: addressesAndPorts },
     has.labels && { head: 'Labels', classes: 'lines minor', cell: labelsText },
@@ -82,9 +84,10 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       head: 'Backup',
       classes: 'backup minor',
       cell: backupCell,
+      /** VMs that were never backed up sort first, and those with nothing to back up last. */
       sort: (vm) => vm.backup?.atMs ?? (vm.backup ? 0 : Number.MAX_VALUE),
     },
-    { head: 'Why', classes: 'prose below', cell: why },
+    { head: 'Why', classes: 'prose below', cell: whyCell },
   ];
   return columns.filter((one) => one !== false);
 }

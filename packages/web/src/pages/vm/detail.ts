@@ -36,7 +36,7 @@ import {
   type View,
 } from '../../parts/elements.ts';
 import { Log, TAIL } from '../../parts/log.ts';
-import { objectLink, PHASES, vmBadge } from '../../parts/objects.ts';
+import { objectLink, PHASE_TONES, vmBadge } from '../../parts/objects.ts';
 import { onDemand } from '../../parts/on-demand.ts';
 import { empty, loaded, page, prose } from '../../parts/page.ts';
 import { useTabs } from '../../parts/tabs.ts';
@@ -61,9 +61,10 @@ const Hardware = onDemand<{ vm: VmView }>(null, async () => (await import('../la
 const Pending = onDemand<{ vm: VmView }>(null, async () => (await import('../later/pending.ts')).Pending);
 const Backups = onDemand<{ vm: string }>(null, async () => (await import('../later/pages.ts')).Backups);
 
+/** Whether the VM's hypervisor runs. It does not yet while the VM waits for the VMs that it starts after. */
 const hasProcess = ({ phase, status }: VmView) =>
   ['starting', 'running', 'unhealthy', 'stopping'].includes(phase) && status.reason !== WAITS_FOR_VM;
-const usage = (vm: VmView) => h(Usage, { kind: 'vm', name: vm.name, isOff: !hasProcess(vm) });
+const usageCharts = (vm: VmView) => h(Usage, { kind: 'vm', name: vm.name, isOff: !hasProcess(vm) });
 
 /** Shows the progress of a live migration, which copies the disks first and then the memory. */
 function moveMeter({ moving }: VmView): View {
@@ -110,21 +111,22 @@ function startsAfter({ name, spec }: VmView): View {
 }
 
 /**
- * The notices about the VM's state: the reason for its phase, pending changes, moves, and problems with quotas, mirrors
- * and copies.
+ * The notices about the VM's state: the reason for its phase, pending changes, moves, and problems with quotas,
+ * mirrors, backups and other regular copies.
  */
 function stateNotices(vm: VmView): View {
   const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
-  const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
-  const lacksPart = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
+  const logKind = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
+  // With these reasons, something that the VM needs is missing. The notice is then a warning in any phase.
+  const isPartMissing = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
   const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
   return [
     status.message &&
       notice(
-        lacksPart ? 'warn' : PHASES[phase],
+        isPartMissing ? 'warn' : PHASE_TONES[phase],
         `${name} ${phase === 'failed' ? 'has' : 'is'} ${phase}`,
-        box('reason', lacksPart ? prose(status.message) : status.message),
-        hasLog && link(`/vms/${name}?tab=logs&log=${log}`, `Read the ${log} log`),
+        box('reason', isPartMissing ? prose(status.message) : status.message),
+        hasLog && link(`/vms/${name}?tab=logs&log=${logKind}`, `Read the ${logKind} log`),
       ),
     vm.pending && h(Pending, { vm }),
     movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm), moveMeter(vm)),
@@ -152,13 +154,14 @@ function Overview({ vm }: { vm: VmView }): View {
   const guest = useRead('getVmGuest', hasProcess(vm) ? { params: { name } } : null, [`vm/${name}`, 'clock']).data
     ?.guest;
   const { vcpu, memoryMib } = status.evaluated ?? spec;
+  // The notes have their own card. It is near the top if there are notes, and otherwise near the end.
   const { notes: _, ...annotations } = vm.annotations ?? {};
   return [
     stateNotices(vm),
     vm.phase === 'pending' && h(Placement, { vm }),
     h(Summary, { vm, guest }),
     vm.annotations?.notes !== undefined && notesCard(vm),
-    usage(vm),
+    usageCharts(vm),
     box(
       'columns',
       card(
@@ -211,18 +214,21 @@ function Overview({ vm }: { vm: VmView }): View {
 }
 
 function consoleTab(vm: VmView): View {
-  const none = empty('The guest does not run', `${vm.name} is ${vm.phase}. The console opens when it starts.`);
+  const placeholder = empty('The guest does not run', `${vm.name} is ${vm.phase}. The console opens when it starts.`);
   const remark = box(
     'remark',
     'The serial console is a text terminal on the serial port of the guest. It needs no network.',
   );
-  return [box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : none, remark), usage(vm)];
+  return [
+    box('card', hasProcess(vm) ? h(Console, { name: vm.name, key: vm.status.pid }) : placeholder, remark),
+    usageCharts(vm),
+  ];
 }
 
 function screenTab(vm: VmView): View {
-  const none = empty('This VM has no VNC console', 'Nix builds its guest. Use its serial console.');
+  const placeholder = empty('This VM has no VNC console', 'Nix builds its guest. Use its serial console.');
   const remark = box('remark', 'The VNC console is the monitor, keyboard and mouse of the guest. It needs no network.');
-  return box('card', hasScreen(vm.spec) ? [h(Screen, { vm, runs: hasProcess(vm) }), remark] : none);
+  return box('card', hasScreen(vm.spec) ? [h(Screen, { vm, runs: hasProcess(vm) }), remark] : placeholder);
 }
 
 export function VmPage({ name }: { name: string }): View {
@@ -230,7 +236,7 @@ export function VmPage({ name }: { name: string }): View {
   const { data } = reading;
   const [log, setLog] = useParameter('log');
   const kind = log === 'build' ? log : 'console';
-  const logs = ({ hostName, phase }: VmView) => {
+  const logView = ({ hostName, phase }: VmView) => {
     if (hostName === null) return empty('No logs yet', 'A VM has logs once it has a host.');
     const controls = choice(
       'Kind of log',
@@ -258,7 +264,7 @@ export function VmPage({ name }: { name: string }): View {
     {
       title: 'Logs',
       command: ctl(kind === 'build' ? 'vm logs --build' : 'vm logs -f', name),
-      draw: (vm) => box('card', logs(vm)),
+      draw: (vm) => box('card', logView(vm)),
     },
     {
       title: 'Snapshots',

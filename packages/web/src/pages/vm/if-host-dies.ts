@@ -13,6 +13,7 @@ export function ifHostDies(vm: DataPlaces & Pick<VmView, 'failover'>): string {
   if (maxLossSeconds !== undefined) {
     return `it continues from its replica, if that is at most ${formatSpan(maxLossSeconds * 1000)} old`;
   }
+  // Data on the host can make the VM wait for that host even with `--failover restart`.
   return volumesWaitText(vm) ?? (vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host');
 }
 

@@ -9,7 +9,7 @@ import { useCell } from '../../live/cell.ts';
 import { vms } from '../../live/vms.ts';
 import { ctl } from '../../parts/command.ts';
 import { box, button, choice, dim, search, type View } from '../../parts/elements.ts';
-import { PHASES } from '../../parts/objects.ts';
+import { PHASE_TONES } from '../../parts/objects.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
 import { count, formatNumber } from '../../parts/words.ts';
@@ -37,12 +37,12 @@ export const noVms = (): View =>
  */
 function predicateOf(word: string): (vm: VmBrief) => boolean {
   const [key = '', value] = word.split(/=(.*)/);
-  const part = word.toLowerCase();
+  const lowerCaseWord = word.toLowerCase();
   if (value === undefined)
     return (vm) =>
       `${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.message} ${vm.addresses ?? ''} ${labelsText(vm)}`
         .toLowerCase()
-        .includes(part);
+        .includes(lowerCaseWord);
   const field = key === 'host' ? 'hostName' : key === 'project' || key === 'set' ? key : undefined;
   return (vm) => (field === undefined ? vm.labels[key] : vm[field]) === value;
 }
@@ -56,8 +56,8 @@ function FilterableList({ all }: { all: readonly VmBrief[] }): View {
     const tests = words.split(/\s+/).filter(Boolean).map(predicateOf);
     return all.filter((vm) => tests.every((test) => test(vm)));
   }, [all, words]);
-  const groups = useMemo(() => Map.groupBy(found, (vm): string => vm.phase), [found]);
-  const rows = phase === '' ? found : (groups.get(phase) ?? []);
+  const byPhase = useMemo(() => Map.groupBy(found, (vm): string => vm.phase), [found]);
+  const rows = phase === '' ? found : (byPhase.get(phase) ?? []);
   // An action never reaches a VM that the filter hides.
   const selected = rows.filter(({ uid }) => uids.has(uid));
   const clear = () => setUids(new Set());
@@ -67,7 +67,7 @@ function FilterableList({ all }: { all: readonly VmBrief[] }): View {
     setUids(next);
   };
   const isAllSelected = selected.length === rows.length;
-  const check: Column<VmBrief> = {
+  const checkboxColumn: Column<VmBrief> = {
     classes: 'check',
     head: h('input', {
       type: 'checkbox',
@@ -85,21 +85,22 @@ function FilterableList({ all }: { all: readonly VmBrief[] }): View {
       }),
   };
   const columns = useVmColumns(all);
-  const options = ['', ...Object.keys(PHASES).filter((one) => groups.has(one) || one === phase)].map(
+  // Offer "all", each phase that occurs, and the chosen phase, each with its number of VMs.
+  const phaseOptions = ['', ...Object.keys(PHASE_TONES).filter((one) => byPhase.has(one) || one === phase)].map(
     (one) =>
-      [one, [one || 'all', ' ', dim(formatNumber((one === '' ? found : groups.get(one))?.length ?? 0))]] as const,
+      [one, [one || 'all', ' ', dim(formatNumber((one === '' ? found : byPhase.get(one))?.length ?? 0))]] as const,
   );
   return [
     box(
       'toolbar',
       search('Filter by name, host=n1 or a label', words, setWords),
-      choice('State', options, phase, setPhase),
+      choice('State', phaseOptions, phase, setPhase),
     ),
     table({
       label: 'VMs',
       long: true,
       filter: `${phase} ${words}`,
-      columns: session.readOnly ? columns : [check, ...columns],
+      columns: session.readOnly ? columns : [checkboxColumn, ...columns],
       rows,
       id: (vm) => vm.name,
       empty: empty('No VM matches', 'Change the filter or the state.'),

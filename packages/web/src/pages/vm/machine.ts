@@ -12,6 +12,7 @@ import { objectLink } from '../../parts/objects.ts';
  */
 export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
+  // A field for each place where the VM has data, which says what protects it.
   const data = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));
   if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`), ...data };
   const { boot } = source;

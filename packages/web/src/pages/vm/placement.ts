@@ -17,6 +17,7 @@ const HOSTS_SHOWN = 24;
 /** How one host was judged: whether the VM fits, the rules that exclude the host, and its score. */
 type HostRating = PlacementView['hosts'][number];
 
+/** The button that places a VM without a host on `host`, or else migrates the VM there. */
 function moveButton(host: string, { name, project, hostName }: VmView): View {
   const subject = { names: [name], target: { project, name } };
   const input = { params: { name }, body: { host } };
@@ -42,17 +43,23 @@ function moveButton(host: string, { name, project, hostName }: VmView): View {
   });
 }
 
-function column({ host, here, fits, rules, score, parts }: HostRating, view: PlacementView, vm: VmView): View {
+/**
+ * Renders the rating of one host. `here` means that the VM is assigned to it, and `parts` are the components of its
+ * score.
+ */
+function hostColumn({ host, here, fits, rules, score, parts }: HostRating, view: PlacementView, vm: VmView): View {
   const isNow = view.asOf === 'now';
+  // The view of now marks the VM's host, or else the host that it would get. The view of the decision marks the host
+  // that was chosen then.
   const chosen = host === (isNow ? (view.host ?? view.choice) : view.choice);
-  const word = !chosen ? 'fits' : isNow && here ? 'is here' : 'chosen';
+  const badgeText = !chosen ? 'fits' : isNow && here ? 'is here' : 'chosen';
   return h(
     'li',
     { key: host, class: chosen && fits ? 'chosen' : '' },
     box(
       'between',
       h('h3', null, objectLink('host', host)),
-      fits ? badge(chosen ? 'good' : 'quiet', word) : badge('bad', 'ruled out'),
+      fits ? badge(chosen ? 'good' : 'quiet', badgeText) : badge('bad', 'ruled out'),
     ),
     rules.map(({ text, remedy }) =>
       box('', h('p', null, text), remedy && h('p', { class: 'dim' }, `What helps: ${remedy}`)),
@@ -91,7 +98,7 @@ export function Placement({ vm }: { vm: VmView }): View {
   const [asOf, setAsOf] = useState<PlacementView['asOf']>('now');
   const [limit, setLimit] = useState(HOSTS_SHOWN);
   const reading = useRead('explainVm', { params: { name: vm.name }, query: { ...LOCAL, asOf } }, ['vm', 'host']);
-  const times = choice(
+  const timeChoice = choice(
     'Time',
     [
       ['now', 'Now'],
@@ -102,15 +109,16 @@ export function Placement({ vm }: { vm: VmView }): View {
   );
   return card(
     vm.hostName === null ? 'Why it has no host' : `Why it is on ${vm.hostName}`,
-    times,
+    timeChoice,
     loaded(reading, (view) => [
       box(
         'stack',
+        // Leave out the summary if it repeats the VM's status message.
         !(vm.status.message && view.summary.includes(vm.status.message)) && h('p', null, `${vm.name} ${view.summary}`),
         h(
           'ul',
           { class: 'opinions', 'aria-label': 'Hosts' },
-          view.hosts.slice(0, limit).map((opinion) => column(opinion, view, vm)),
+          view.hosts.slice(0, limit).map((rating) => hostColumn(rating, view, vm)),
         ),
         view.hosts.length > limit && button(`Show all ${view.hosts.length} hosts`, () => setLimit(view.hosts.length)),
         view.notes?.map((note) => dim(note)),

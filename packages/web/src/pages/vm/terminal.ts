@@ -7,7 +7,7 @@ import { guestSocket } from '../../api/guest-socket.ts';
 import { badge, box, button, dim, type Tone, type View } from '../../parts/elements.ts';
 
 /** Maximum number of bytes in one frame. A paste may be longer. */
-const FRAME_MAX = 16_384;
+const FRAME_BYTES_MAX = 16_384;
 
 // xterm.js creates style elements, and has no option for the nonce that the content security policy demands.
 const nonce = document.querySelector<HTMLElement>('[nonce]')?.nonce ?? '';
@@ -24,10 +24,11 @@ type State = readonly [Tone, string, string];
 
 /** Connects `terminal` to the serial console of the VM `name`. Returns a function that disconnects it. */
 function attach(terminal: Terminal, name: string, show: (state: State) => void): () => void {
-  let reason = 'The connection has ended.';
+  let closeReason = 'The connection has ended.';
+  // The server says whether the console takes `input`, and which `others` use it.
   const socket = guestSocket('openVmConsole', name, ({ input, others, error }) => {
     terminal.options.disableStdin = input !== true;
-    if (error !== undefined) reason = error.message;
+    if (error !== undefined) closeReason = error.message;
     else if (input && others) show(['busy', 'shared', `You share this console with: ${others}. Ctrl-] leaves it.`]);
     else if (input) show(['good', 'connected', 'Press Enter for a prompt. Ctrl-] leaves the console.']);
     else
@@ -37,15 +38,15 @@ function attach(terminal: Terminal, name: string, show: (state: State) => void):
         'This console takes no input. Log in with n3xctl vm ssh. Ctrl-] leaves the console.',
       ]);
   });
-  socket.onclose = () => show(['bad', 'closed', reason]);
+  socket.onclose = () => show(['bad', 'closed', closeReason]);
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => terminal.write(new Uint8Array(data));
-  const typing = terminal.onData((text) => {
+  const inputListener = terminal.onData((text) => {
     if (socket.readyState !== WebSocket.OPEN) return;
     const typed = new TextEncoder().encode(text);
-    for (let at = 0; at < typed.length; at += FRAME_MAX) socket.send(typed.subarray(at, at + FRAME_MAX));
+    for (let at = 0; at < typed.length; at += FRAME_BYTES_MAX) socket.send(typed.subarray(at, at + FRAME_BYTES_MAX));
   });
   return () => {
-    typing.dispose();
+    inputListener.dispose();
     socket.onclose = null;
     socket.close();
   };
@@ -77,13 +78,13 @@ export function Console({ name }: { name: string }): View {
       if (leaves) document.querySelector<HTMLElement>('.tabs [aria-current=page]')?.focus();
       return !leaves;
     });
-    const sizes = new ResizeObserver(() => fit.fit());
-    sizes.observe(ref.current);
+    const resizeObserver = new ResizeObserver(() => fit.fit());
+    resizeObserver.observe(ref.current);
     terminal.focus();
     const detach = attach(terminal, name, setState);
     return () => {
       detach();
-      sizes.disconnect();
+      resizeObserver.disconnect();
       terminal.dispose();
     };
   }, [name, attempt]);

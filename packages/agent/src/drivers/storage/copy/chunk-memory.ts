@@ -7,21 +7,21 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 /** Bytes of chunks after which young objects are collected. */
-const COLLECT_BYTES = 4 * 1_048_576;
+const COLLECT_EVERY_BYTES = 4 * 1_048_576;
 
 let collect: ((options: { readonly type: 'minor' }) => void) | undefined;
 let passedBytes = 0;
 
-/** Counts the bytes that any copy has transferred, and runs a minor garbage collection after each `COLLECT_BYTES`. */
+/** Counts the bytes that any copy has transferred, and runs a minor garbage collection after each `COLLECT_EVERY_BYTES`. */
 export function countTransferred(bytes: number): void {
   passedBytes += bytes;
-  if (passedBytes < COLLECT_BYTES) return;
+  if (passedBytes < COLLECT_EVERY_BYTES) return;
   passedBytes = 0;
-  collect ??= youngCollector();
+  collect ??= createMinorCollector();
   collect({ type: 'minor' });
 }
 
-function youngCollector(): (options: { readonly type: 'minor' }) => void {
+function createMinorCollector(): (options: { readonly type: 'minor' }) => void {
   // V8 exposes `gc` only in contexts created after this call.
   setFlagsFromString('--expose-gc');
   const found: unknown = runInNewContext('gc');

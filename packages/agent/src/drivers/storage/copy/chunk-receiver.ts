@@ -5,7 +5,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
-import { bytesToFill } from '../pools/pool-driver.ts';
+import { usableFreeBytes } from '../pools/pool-driver.ts';
 import {
   CHUNK_BYTES,
   type CopyFrame,
@@ -14,7 +14,7 @@ import {
   decodeCopyFrame,
   digestOf,
   encodeCopyFrame,
-  HOLES_AT_ONCE,
+  HOLES_PER_YIELD,
   overallHash,
   zeroDigest,
 } from './copy-frames.ts';
@@ -26,7 +26,9 @@ export interface ChunkReceiving {
   readonly link: CopyLink;
   readonly image: CopyImage;
   readonly volume: HostVolume;
+  /** The log index at which the volume's move to this host began. */
   readonly move: number;
+  /** Called each time that more of the copy is durable. */
   readonly onDurable: () => void;
 }
 
@@ -35,15 +37,16 @@ export async function receiveChunks(receiving: ChunkReceiving): Promise<boolean>
   const { link, image, volume, move, onDurable } = receiving;
   const next = async (): Promise<CopyFrame> => decodeCopyFrame(await link.next());
   await image.resume();
+  // `have` is the number of chunks that earlier attempts have stored.
   const { have } = image;
   await link.send(encodeCopyFrame({ kind: 'request', request: { uid: volume.uid, move, have } }));
   const first = await next();
   if (first.kind !== 'header') throw link.broken(`it begins with "${first.kind}"`);
   const { header } = first;
-  if (!image.continues(header)) return false;
+  if (!image.canContinueFrom(header)) return false;
   // The number of holes in the rest is unknown, so assume the worst.
   const needed = Math.min(header.usedBytes, header.imageBytes - have * CHUNK_BYTES);
-  requirePoolSpace(link.what, volume.pool, await bytesToFill(image.driver), needed);
+  requirePoolSpace(link.what, volume.pool, await usableFreeBytes(image.driver), needed);
   await image.begin(header);
   onDurable();
   const overall = overallHash();
@@ -79,17 +82,17 @@ async function receiveChunk(
   frame: CopyFrame,
   chunk: number,
   length: number,
-  isHere: boolean,
+  isAlreadyStored: boolean,
 ): Promise<Uint8Array | undefined> {
-  if (frame.kind === 'same' && isHere) {
+  if (frame.kind === 'same' && isAlreadyStored) {
     const digest = digestOf(await image.read(chunk));
     return digest.equals(frame.digest) ? digest : undefined;
   }
-  if (frame.kind === 'zero' && !isHere) {
-    if (chunk % HOLES_AT_ONCE === 0) await setImmediate();
+  if (frame.kind === 'zero' && !isAlreadyStored) {
+    if (chunk % HOLES_PER_YIELD === 0) await setImmediate();
     return zeroDigest(length);
   }
-  if (frame.kind !== 'data' || isHere) throw link.broken(`unexpected "${frame.kind}" for chunk ${chunk}`);
+  if (frame.kind !== 'data' || isAlreadyStored) throw link.broken(`unexpected "${frame.kind}" for chunk ${chunk}`);
   if (frame.chunk.length !== length) throw link.broken(`chunk ${chunk} has ${frame.chunk.length} bytes`);
   const digest = digestOf(frame.chunk);
   if (!digest.equals(frame.digest)) throw link.broken(`chunk ${chunk} does not match its digest`);

@@ -7,16 +7,16 @@ import type { Duplex } from 'node:stream';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { countTransferred } from './chunk-memory.ts';
-import { framed } from './copy-frames.ts';
-import { pagedBuffer } from './image-file.ts';
+import { encodeFrame } from './copy-frames.ts';
+import { pageAlignedBuffer } from './image-file.ts';
 
 /** Idle time limit in ms for either side. */
-export const IDLE_MS = 30_000;
+export const IDLE_TIMEOUT_MS = 30_000;
 /** Unread frames and bytes at which the stream is paused. */
 const QUEUED_FRAMES = 16;
 const QUEUED_BYTES = 4 * 1_048_576;
 /** Kind of the empty keep-alive frame, which only says that its sender is still working. */
-const BUSY = 15;
+const KEEP_ALIVE_KIND = 15;
 
 /** A payload at the start of a buffer. */
 interface Frame {
@@ -42,17 +42,17 @@ export class CopyChannel {
   /** The buffer of the payload that `next` returned last. The caller may use it until the next call. */
   #lent: Buffer | undefined;
   /** What follows the queue: the end of the stream, or an error. */
-  #last: 'end' | Error | undefined;
+  #ending: 'end' | Error | undefined;
   #wake: (() => void) | undefined;
   /** The time limits of pending operations. */
   readonly #timers = new Set<NodeJS.Timeout>();
 
   /** `maxBytes` bounds the payloads that are accepted. */
-  constructor(duplex: Duplex, maxBytes: number, idleMs = IDLE_MS) {
+  constructor(duplex: Duplex, maxBytes: number, idleMs = IDLE_TIMEOUT_MS) {
     this.#duplex = duplex;
     this.#maxBytes = maxBytes;
     this.#idleMs = idleMs;
-    duplex.on('data', (piece: Uint8Array) => this.#take(piece));
+    duplex.on('data', (piece: Uint8Array) => this.#receiveBytes(piece));
     duplex.on('end', () => this.#finish(this.#filled === 0 && this.#filling === this.#header ? 'end' : truncated()));
     duplex.on('error', (error) => this.#finish(error));
     duplex.on('close', () => {
@@ -78,8 +78,8 @@ export class CopyChannel {
       this.#lent = frame?.buffer;
       if (!this.#isFull() && this.#duplex.isPaused()) this.#duplex.resume();
       if (frame !== undefined) return frame.buffer.subarray(0, frame.length);
-      if (this.#last === 'end') return undefined;
-      if (this.#last !== undefined) throw this.#last;
+      if (this.#ending === 'end') return undefined;
+      if (this.#ending !== undefined) throw this.#ending;
       await this.#withIdleLimit(new Promise<void>((resolve) => (this.#wake = resolve)));
     }
   }
@@ -100,10 +100,11 @@ export class CopyChannel {
    * limit.
    */
   async during<T>(work: Promise<T>): Promise<T> {
-    const tell = (): void => {
-      if (this.#duplex.writable && this.#duplex.writableLength === 0) this.#duplex.write(framed(BUSY, Buffer.of()));
+    const sendKeepAlive = (): void => {
+      if (this.#duplex.writable && this.#duplex.writableLength === 0)
+        this.#duplex.write(encodeFrame(KEEP_ALIVE_KIND, Buffer.of()));
     };
-    const timer = setInterval(tell, this.#idleMs / 4);
+    const timer = setInterval(sendKeepAlive, this.#idleMs / 4);
     try {
       return await work;
     } finally {
@@ -141,21 +142,21 @@ export class CopyChannel {
   }
 
   /** Copies incoming bytes into frames. The stream may reuse its buffer afterwards. */
-  #take(piece: Uint8Array): void {
+  #receiveBytes(piece: Uint8Array): void {
     if (!(this.#duplex instanceof Socket)) countTransferred(piece.length);
-    for (let at = 0; at < piece.length && this.#last === undefined; ) {
+    for (let at = 0; at < piece.length && this.#ending === undefined; ) {
       const part = piece.subarray(at, at + this.#filling.length - this.#filled);
       this.#filling.buffer.set(part, this.#filled);
       at += part.length;
       this.#filled += part.length;
       if (this.#filled < this.#filling.length) return;
       this.#filled = 0;
-      if (this.#filling === this.#header) this.#begin(this.#header.buffer.readUInt32BE());
-      else this.#complete();
+      if (this.#filling === this.#header) this.#beginPayload(this.#header.buffer.readUInt32BE());
+      else this.#completeFrame();
     }
   }
 
-  #begin(length: number): void {
+  #beginPayload(length: number): void {
     if (length === 0) this.#finish(new WireError('emptyFrame', 'the frame is empty'));
     else if (length > this.#maxBytes) {
       this.#finish(new WireError('oversizedFrame', `the frame has ${length} bytes; the limit is ${this.#maxBytes}`));
@@ -163,16 +164,16 @@ export class CopyChannel {
       const spare = this.#spare.pop();
       // Page-align the byte after the frame's kind, where image data begins, so that it can be written with direct I/O.
       this.#filling = {
-        buffer: spare !== undefined && spare.length >= length ? spare : pagedBuffer(length, 1),
+        buffer: spare !== undefined && spare.length >= length ? spare : pageAlignedBuffer(length, 1),
         length,
       };
     }
   }
 
-  #complete(): void {
+  #completeFrame(): void {
     const frame = this.#filling;
     this.#filling = this.#header;
-    if (frame.buffer[0] === BUSY) {
+    if (frame.buffer[0] === KEEP_ALIVE_KIND) {
       this.#spare.push(frame.buffer);
       for (const timer of this.#timers) timer.refresh();
       return;
@@ -188,7 +189,7 @@ export class CopyChannel {
   }
 
   #finish(last: 'end' | Error): void {
-    this.#last ??= last;
+    this.#ending ??= last;
     this.#wake?.();
   }
 

@@ -21,7 +21,7 @@ import { z } from 'zod';
 /** Bytes in a chunk. The last chunk of an image may be shorter. */
 export const CHUNK_BYTES = 256 * 1024;
 /** Number of consecutive holes after which other tasks get a turn, since holes involve no waiting. */
-export const HOLES_AT_ONCE = 64;
+export const HOLES_PER_YIELD = 64;
 export const DIGEST_BYTES = 32;
 /** Longest payload of a frame from the source. */
 export const MAX_COPY_FRAME_BYTES = 1 + DIGEST_BYTES + CHUNK_BYTES;
@@ -113,12 +113,12 @@ export function zeroDigest(length: number): Buffer {
   const known = zeroDigests.get(length);
   if (known !== undefined) return known;
   const digest = digestOf(ZEROS.subarray(0, length));
-  // An image has at most two of them: for a whole chunk, and for its last one.
+  // Limit the cache. One image needs at most two entries: for a whole chunk, and for its last one.
   if (zeroDigests.size < 64) zeroDigests.set(length, digest);
   return digest;
 }
 
-/** Computes the digest of all digests. */
+/** Creates the hash for the digest of all chunks' digests. */
 export function overallHash(): Hash {
   return createHash('sha256');
 }
@@ -150,17 +150,17 @@ export class ChunkBuffer {
 export function encodeCopyFrame(frame: CopyFrame): Uint8Array {
   switch (frame.kind) {
     case 'request':
-      return framed(KIND.request, json(frame.request));
+      return encodeFrame(KIND.request, json(frame.request));
     case 'header':
-      return framed(KIND.header, json(frame.header));
+      return encodeFrame(KIND.header, json(frame.header));
     case 'refusal':
-      return framed(KIND.refusal, json(frame.refusal));
+      return encodeFrame(KIND.refusal, json(frame.refusal));
     case 'zero':
-      return framed(KIND.zero, new Uint8Array());
+      return encodeFrame(KIND.zero, new Uint8Array());
     case 'same':
-      return framed(KIND.same, frame.digest);
+      return encodeFrame(KIND.same, frame.digest);
     case 'end':
-      return framed(KIND.end, frame.digest);
+      return encodeFrame(KIND.end, frame.digest);
     case 'data': {
       const buffer = new ChunkBuffer(frame.chunk.length);
       buffer.chunk.set(frame.chunk);
@@ -199,8 +199,8 @@ export function decodeCopyFrame(payload: Uint8Array): CopyFrame {
   }
 }
 
-/** A frame with its length. */
-export function framed(kind: number, body: Uint8Array): Uint8Array {
+/** Builds a frame: its length, the byte for its kind, and the body. */
+export function encodeFrame(kind: number, body: Uint8Array): Uint8Array {
   const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + 1 + body.length);
   bytes.writeUInt32BE(1 + body.length, 0);
   bytes[FRAME_HEADER_BYTES] = kind;

@@ -12,8 +12,8 @@ export interface VolumeSource {
   /** Its name, for messages. */
   readonly name: string;
   /**
-   * Opens a stream to its volume server. `hasRanges` is false for an older n3xd, which copies only by chunks. Rejects
-   * when the host is unreachable.
+   * Opens a stream to its volume server. `hasRanges` says that the host can copy by ranges (range-frames.ts). It is
+   * false for an older n3xd, which copies only by chunks. Rejects when the host is unreachable.
    */
   open(): Promise<{ readonly duplex: Duplex; readonly hasRanges: boolean }>;
 }

@@ -1,6 +1,6 @@
 /**
- * `receipt.json`, next to an image that came from another host. It records the progress of the copy, its base (the
- * local snapshot that it started from), and when its data was last compared with the source.
+ * Reads and writes `receipt.json`, next to an image that came from another host. It records the progress of the copy,
+ * its base (the local snapshot that it started from), and when its data was last compared with the source.
  */
 
 import { join } from 'node:path';
@@ -17,16 +17,17 @@ const WEEK_MS = 7 * 24 * 3_600_000;
 /**
  * By kind of copy: the maximum age in ms of the last complete comparison of a base with its source. With an older base,
  * the copy compares all data.
- * - A replica never does, because each round compares a slice.
- * - A move deletes the original, so its snapshot (`beforeMove`) is always compared, while the VM still runs.
- * - The rest of the move, for which the VM waits, relies on that comparison.
+ * - A replica has no such limit, because each of its rounds compares one slice of the image.
+ * - A move of a VM deletes the original. So the snapshot that is sent ahead (`beforeMove`) is always compared in full,
+ *   while the VM still runs.
+ * - The rest of the move (`move`), for which the VM waits, relies on that comparison.
  */
 export const TRUST_MS = { replica: Infinity, snapshot: WEEK_MS, beforeMove: 0, move: 24 * 3_600_000 } as const;
 /**
  * Maximum number of copies until the whole image has been compared, even if the clock stands still. It is a week of one
  * replica per minute.
  */
-const COMPARE_COPIES = 10_080;
+const COPIES_PER_FULL_COMPARISON = 10_080;
 
 const receiptSchema = z.object({
   format: z.literal(1),
@@ -69,8 +70,9 @@ export async function removeReceipt(directory: string): Promise<void> {
 /** Whether a base was compared with its source recently. A snapshot that this host took itself never was. */
 export function isRecent(receipt: Receipt | undefined, nowMs: number, trustMs: number): boolean {
   const compared = receipt?.compared;
+  // For a replica, any earlier comparison is enough.
   if (compared === undefined || trustMs === TRUST_MS.replica) return compared !== undefined;
-  return Math.abs(nowMs - compared.atMs) < trustMs && compared.copies < COMPARE_COPIES;
+  return Math.abs(nowMs - compared.atMs) < trustMs && compared.copies < COPIES_PER_FULL_COMPARISON;
 }
 
 /** The progress of comparing an image with its source. */
@@ -82,11 +84,18 @@ export type Compared = NonNullable<Receipt['compared']>;
  */
 export function dueSlice({ atMs, slices }: Compared, imageBytes: number, nowMs: number): ByteRange {
   const { sinceMs = atMs, doneBytes: offset = 0 } = slices ?? {};
-  const due = Math.max(offset + imageBytes / COMPARE_COPIES, (imageBytes * Math.abs(nowMs - sinceMs)) / WEEK_MS);
-  return { offset, length: Math.min(imageBytes, Math.ceil(due / BLOCK_BYTES) * BLOCK_BYTES) - offset };
+  // The slice ends where the time since the start of this comparison requires, but covers at least one copy's share.
+  const endOffset = Math.max(
+    offset + imageBytes / COPIES_PER_FULL_COMPARISON,
+    (imageBytes * Math.abs(nowMs - sinceMs)) / WEEK_MS,
+  );
+  return { offset, length: Math.min(imageBytes, Math.ceil(endOffset / BLOCK_BYTES) * BLOCK_BYTES) - offset };
 }
 
-/** Returns the progress after one more copy, which has compared the bytes up to `doneBytes`. */
+/**
+ * Returns the progress after one more copy, which has compared the bytes up to `doneBytes`. At the end of the image,
+ * all data counts as compared since this comparison began, and the next one starts.
+ */
 export function afterSlice(before: Compared, doneBytes: number, imageBytes: number, nowMs: number): Compared {
   const sinceMs = before.slices?.sinceMs ?? before.atMs;
   if (doneBytes >= imageBytes) return { atMs: sinceMs, copies: 0, slices: { sinceMs: nowMs, doneBytes: 0 } };

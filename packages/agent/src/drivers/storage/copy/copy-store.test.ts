@@ -92,9 +92,9 @@ t.test('a copy goes on where it is durable, and what is beyond is cut off', asyn
   const again = await here.openCopy();
   t.equal(again.have, 2);
   t.notOk(again.isWhole);
-  t.ok(again.continues(HEADER));
+  t.ok(again.canContinueFrom(HEADER));
   for (const other of [{ epoch: 8 }, { imageBytes: 5 }, { name: 'x' }, { sizeMib: 2 }, { fsType: 'xfs' as const }]) {
-    t.notOk(again.continues({ ...HEADER, ...other }), JSON.stringify(other));
+    t.notOk(again.canContinueFrom({ ...HEADER, ...other }), JSON.stringify(other));
   }
   t.same(await again.read(0), chunk('a'));
   t.same(await again.read(1), Buffer.alloc(CHUNK_BYTES), 'a hole');

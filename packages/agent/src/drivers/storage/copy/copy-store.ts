@@ -1,5 +1,5 @@
 /**
- * Volume copies in progress, and finished copies that were not accepted:
+ * Keeps volume copies that are in progress, and finished copies that the cluster has not accepted as the volume:
  *
  *     <pool>/.<uid>.copy/volume.img   the image in its full length; chunks of zeros are holes
  *     <pool>/.<uid>.copy/copy.json    the source, and how much of the copy is durable
@@ -19,7 +19,7 @@ import type { PoolDriver } from '../pools/pool-driver.ts';
 import { CHUNK_BYTES, type CopyHeader, chunkLength, chunksOf } from './copy-frames.ts';
 import { removeReceipt } from './copy-receipt.ts';
 import { ImageFile } from './image-file.ts';
-import { common, span } from './ranges.ts';
+import { intersect, span } from './ranges.ts';
 
 /** Name of the record in a copy's directory. */
 export const COPY_FILE = 'copy.json';
@@ -67,6 +67,7 @@ export interface CopyPlace {
   readonly directory: string;
   readonly driver: PoolDriver;
   readonly uid: string;
+  /** The log index at which the volume's move began. */
   readonly move: number;
   /** Marks the directory with its creator. */
   readonly sign: (directory: string) => Promise<void>;
@@ -133,7 +134,7 @@ export class CopyImage {
   }
 
   /** Whether the source's image can continue this copy. An empty copy can always continue. */
-  continues(header: CopyFacts): boolean {
+  canContinueFrom(header: CopyFacts): boolean {
     const record = this.#record;
     if (record === undefined) return true;
     const { name, sizeMib, fsType, epoch, imageBytes } = header;
@@ -178,20 +179,20 @@ export class CopyImage {
     if (((await driver.size(directory))?.bytes ?? 0) < record.imageBytes) return await this.clear();
     await removeReceipt(directory);
     this.#file = await ImageFile.open(this, 'r+');
-    const rest = common(span(record.chunks * CHUNK_BYTES, record.imageBytes), await driver.data(directory));
+    const rest = intersect(span(record.chunks * CHUNK_BYTES, record.imageBytes), await driver.data(directory));
     await this.#file.zero(rest, undefined, CHUNK_BYTES);
   }
 
   /** The bytes of an existing chunk. */
   async read(chunk: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafe(chunkLength(this.#begun().imageBytes, chunk));
-    await this.#opened().read([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
+    const bytes = Buffer.allocUnsafe(chunkLength(this.#requireRecord().imageBytes, chunk));
+    await this.#requireFile().read([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
     return bytes;
   }
 
   /** Writes a chunk. */
   async write(chunk: number, bytes: Uint8Array): Promise<void> {
-    await this.#opened().write([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
+    await this.#requireFile().write([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
     this.#unsyncedBytes += bytes.length;
   }
 
@@ -204,13 +205,13 @@ export class CopyImage {
   async sync(chunks: number): Promise<void> {
     await this.#file?.sync();
     this.#unsyncedBytes = 0;
-    await this.#write({ ...this.#begun(), chunks });
+    await this.#write({ ...this.#requireRecord(), chunks });
   }
 
   /** Marks the copy as complete and compared. Durable when it resolves. */
   async finish(): Promise<void> {
     await this.#file?.sync();
-    const record = this.#begun();
+    const record = this.#requireRecord();
     await this.#write({ ...record, chunks: chunksOf(record.imageBytes), isWhole: true });
     // A VM will write to the image, so the receipt would not stay true.
     await removeReceipt(this.directory);
@@ -227,12 +228,12 @@ export class CopyImage {
     this.#record = record;
   }
 
-  #begun(): CopyRecord {
+  #requireRecord(): CopyRecord {
     if (this.#record === undefined) throw new Error('the copy has not begun');
     return this.#record;
   }
 
-  #opened(): ImageFile {
+  #requireFile(): ImageFile {
     if (this.#file === undefined) throw new Error('the copy is not open');
     return this.#file;
   }

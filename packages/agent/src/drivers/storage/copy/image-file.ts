@@ -8,7 +8,7 @@ import { Slots } from '../../../base/slots.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
 import { CHUNK_BYTES, isZero } from './copy-frames.ts';
-import { cut, union } from './ranges.ts';
+import { cutAtMultiples, union } from './ranges.ts';
 
 type PoolSlots = Readonly<Record<'transfers' | 'syncs', Slots>>;
 
@@ -18,20 +18,20 @@ type PoolSlots = Readonly<Record<'transfers' | 'syncs', Slots>>;
  */
 const POOL_SLOTS = new WeakMap<PooledImage['driver'], PoolSlots>();
 /** Smallest range that is worth starting a program to free it. */
-const HOLE_BYTES = 1_048_576;
+const HOLE_MIN_BYTES = 1_048_576;
 const HOLE_TIMEOUT_MS = 600_000;
 const DROP_TIMEOUT_MS = 60_000;
 /** Direct writes need memory, offsets and lengths that are multiples of this (open(2), O_DIRECT). */
 const PAGE_BYTES = 4_096;
 /** Smallest write that bypasses the page cache. For smaller ones, waiting for the disk takes too long. */
-const DIRECT_BYTES = 256 * 1_024;
+const DIRECT_MIN_BYTES = 256 * 1_024;
 
 /**
  * Allocates a buffer whose byte `at` is page-aligned, so that the data from there on can be written with direct I/O.
  * Small buffers are not aligned.
  */
-export function pagedBuffer(length: number, at: number): Buffer {
-  if (length < DIRECT_BYTES) return Buffer.allocUnsafe(length);
+export function pageAlignedBuffer(length: number, at: number): Buffer {
+  if (length < DIRECT_MIN_BYTES) return Buffer.allocUnsafe(length);
   // V8 takes whole pages from the kernel for a buffer that can be resized.
   const pages = new ArrayBuffer(PAGE_BYTES + length, { maxByteLength: PAGE_BYTES + length });
   return Buffer.from(pages, PAGE_BYTES - at, length);
@@ -54,6 +54,7 @@ export class ImageFile implements ImageReader {
   /** The same image without the page cache. That saves a copy, and leaves the cache to the guests. */
   readonly #direct: FileHandle | undefined;
   readonly #slots: PoolSlots;
+  /** These three flags become false once their way has failed, so that it is not tried again. */
   #writesDirectly = true;
   #makesHoles = true;
   #discards = true;
@@ -69,6 +70,7 @@ export class ImageFile implements ImageReader {
   static open(image: PooledImage, flags: 'r'): Promise<ImageReader>;
   static open(image: PooledImage, flags: 'r+'): Promise<ImageFile>;
   static async open({ driver, directory, view }: PooledImage, flags: 'r' | 'r+'): Promise<ImageReader> {
+    // A view is the picture of a running guest's disk at one moment. It has no file in the pool.
     if (view !== undefined && flags === 'r') return await view.open();
     const path = await driver.open(directory);
     const file = await open(path, flags);
@@ -82,7 +84,7 @@ export class ImageFile implements ImageReader {
 
   /** Reads the ranges into `bytes`, back to back. Rejects when the image ends before them. */
   read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
-    return this.#each(ranges, async (at, length, offset) => {
+    return this.#transferAll(ranges, async (at, length, offset) => {
       const { bytesRead } = await this.#file.read(bytes, at, length, offset);
       if (bytesRead === 0) throw new Error(`${this.#path}: the image ends early`);
       return bytesRead;
@@ -91,9 +93,9 @@ export class ImageFile implements ImageReader {
 
   /** Writes consecutive parts of `bytes` into the ranges. */
   write(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
-    return this.#each(ranges, async (at, length, offset) => {
-      const isPaged = [bytes.byteOffset + at, length, offset].every((number) => number % PAGE_BYTES === 0);
-      if (this.#direct !== undefined && this.#writesDirectly && isPaged && length >= DIRECT_BYTES) {
+    return this.#transferAll(ranges, async (at, length, offset) => {
+      const isPageAligned = [bytes.byteOffset + at, length, offset].every((number) => number % PAGE_BYTES === 0);
+      if (this.#direct !== undefined && this.#writesDirectly && isPageAligned && length >= DIRECT_MIN_BYTES) {
         try {
           return (await this.#direct.write(bytes, at, length, offset)).bytesWritten;
         } catch (error) {
@@ -106,15 +108,15 @@ export class ImageFile implements ImageReader {
   }
 
   /** Makes ranges read as zeros. Ranges of `holeBytes` or more become holes, if the pool has holes. */
-  async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_BYTES): Promise<void> {
+  async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_MIN_BYTES): Promise<void> {
     let buffer: Buffer | undefined;
     for (const range of union(ranges, [])) {
       if (range.length >= holeBytes) {
         if (await this.#punch(range)) continue;
         await this.#discard(range);
       }
-      buffer ??= pagedBuffer(CHUNK_BYTES, 0);
-      for (const piece of cut([range], CHUNK_BYTES)) {
+      buffer ??= pageAlignedBuffer(CHUNK_BYTES, 0);
+      for (const piece of cutAtMultiples([range], CHUNK_BYTES)) {
         signal?.throwIfAborted();
         const bytes = buffer.subarray(0, piece.length);
         await this.read([piece], bytes);
@@ -156,7 +158,11 @@ export class ImageFile implements ImageReader {
       (await exec(argv, { env: toolEnvironment(), timeoutMs: HOLE_TIMEOUT_MS })).code === 0;
   }
 
-  #each(
+  /**
+   * Calls `transfer` until all bytes of the ranges are done. It gets a position in the buffer, a length, and an offset
+   * in the image, and returns the number of bytes that it has moved.
+   */
+  #transferAll(
     ranges: readonly ByteRange[],
     transfer: (at: number, length: number, offset: number) => Promise<number>,
   ): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * A received image as its base and the changes since then. A clone of the base would cost in proportion to its extents, and
- * fragment it further. A layer costs only its changes.
+ * Stores a received image as a layer: its base (an older snapshot on this host), and the changes since then. A clone of
+ * the base would cost in proportion to its extents, and fragment it further. A layer costs only its changes.
  *
  *     lower/volume.img   a hard link to the image of the base
  *     upper/volume.img   the changed blocks
@@ -17,7 +17,7 @@ import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
 import { type ByteRange, IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
 import { ImageFile } from './image-file.ts';
-import { common, cut, span, union, without } from './ranges.ts';
+import { cutAtMultiples, intersect, span, union, without } from './ranges.ts';
 
 const LAYER_FILE = 'layer.json';
 /** `clone` is used only while flattening, for a clone of a base that is still in use. */
@@ -81,13 +81,17 @@ export async function removeLayer(directory: string): Promise<void> {
   }
 }
 
-/** Turns a complete layer into a sealed image. It can be repeated after a crash, and does nothing to any other image. */
+/**
+ * Turns a complete layer into a plain image, which is sealed like a snapshot. It can be repeated after a crash, and
+ * does nothing to any other image.
+ */
 export async function flatten(image: PooledImage): Promise<void> {
   const layer = await readLayer(image);
   if (layer === undefined) return;
   const { driver } = image;
   const lower = inFolder(image, 'lower');
   if (await exists(fileOf(lower))) {
+    // A second link means that the base still exists. It must not change, so write into a clone of it.
     if ((await lstat(fileOf(lower))).nlink > 1) {
       const clone = inFolder(image, 'clone');
       await mkdir(clone.directory, { recursive: true });
@@ -111,7 +115,7 @@ async function applyLayer({ written, zeros }: Layer, upper: PooledImage, lower: 
   await using to = await ImageFile.open(lower, 'r+');
   await to.zero(zeros);
   const buffer = Buffer.allocUnsafe(PIECE_BYTES);
-  for (const piece of cut(written, PIECE_BYTES)) {
+  for (const piece of cutAtMultiples(written, PIECE_BYTES)) {
     await from.read([piece], buffer);
     await to.write([piece], buffer);
   }
@@ -126,7 +130,7 @@ export class LayerFile implements ImageReader {
   readonly #lowerBytes: number;
   #layer: Layer;
   /** Ranges that were written, and are not yet merged into `#layer`. */
-  #fresh: ByteRange[] = [];
+  #unmergedWrites: ByteRange[] = [];
 
   private constructor(image: PooledImage, layer: Layer, upper: ImageFile, lower: ImageReader, lowerBytes: number) {
     this.#image = image;
@@ -149,33 +153,33 @@ export class LayerFile implements ImageReader {
   }
 
   async read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
-    const { written, zeros } = this.#sorted();
+    const { written, zeros } = this.#mergeWrites();
     let at = 0;
     for (const range of union(ranges, [])) {
       const into = ({ offset, length }: ByteRange) =>
         bytes.subarray(at + offset - range.offset, at + offset - range.offset + length);
       into(range).fill(0);
-      const old = common(without(without([range], written), zeros), span(0, this.#lowerBytes));
-      for (const part of old) await this.#lower.read([part], into(part));
-      for (const part of common([range], written)) await this.#upper.read([part], into(part));
+      const fromBase = intersect(without(without([range], written), zeros), span(0, this.#lowerBytes));
+      for (const part of fromBase) await this.#lower.read([part], into(part));
+      for (const part of intersect([range], written)) await this.#upper.read([part], into(part));
       at += range.length;
     }
   }
 
   async write(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
     await this.#upper.write(ranges, bytes);
-    this.#fresh.push(...ranges);
+    this.#unmergedWrites.push(...ranges);
   }
 
   async zero(ranges: readonly ByteRange[]): Promise<void> {
     if (ranges.length === 0) return;
-    const { written, zeros } = this.#sorted();
+    const { written, zeros } = this.#mergeWrites();
     const sorted = union(ranges, []);
     this.#layer = { ...this.#layer, written: without(written, sorted), zeros: union(zeros, sorted) };
   }
 
   async sync(): Promise<void> {
-    const layer = this.#sorted();
+    const layer = this.#mergeWrites();
     await this.#upper.sync();
     await writeLayer(this.#image, layer);
   }
@@ -185,9 +189,9 @@ export class LayerFile implements ImageReader {
   }
 
   /** Merges the recently written ranges into the layer's sorted lists, and returns the layer. */
-  #sorted(): Layer {
-    if (this.#fresh.length === 0) return this.#layer;
-    const fresh = union(this.#fresh.splice(0), []);
+  #mergeWrites(): Layer {
+    if (this.#unmergedWrites.length === 0) return this.#layer;
+    const fresh = union(this.#unmergedWrites.splice(0), []);
     const { written, zeros } = this.#layer;
     this.#layer = { ...this.#layer, written: union(written, fresh), zeros: without(zeros, fresh) };
     return this.#layer;

@@ -23,6 +23,10 @@ async function sizeOf({ view, driver, directory }: PooledImage) {
   return view ?? (await driver.size(directory));
 }
 
+/**
+ * Returns the ranges in which the image differs from the base. Undefined if neither their pool nor the image's view
+ * (the picture of a running guest's disk) can tell.
+ */
 async function changesOf(
   image: PooledImage,
   base: PooledImage,
@@ -34,8 +38,9 @@ async function changesOf(
 }
 
 /**
- * Surveys an image. With `readsOnlyChanges` and few known changes, it may skip the search for holes: `data` then covers
- * the whole image. Rejects if the image is missing.
+ * Surveys an image. If it comes from a running guest, the caller reads only changes (`readsOnlyChanges`), and few
+ * changes are known, the search for holes is skipped: `data` then covers the whole image. Rejects if the image is
+ * missing.
  */
 export async function surveyImage(
   image: PooledImage,
@@ -47,11 +52,12 @@ export async function surveyImage(
   const { bytes = 0, usedBytes = 0 } = (await sizeOf(image)) ?? {};
   if (bytes === 0) throw new Error('the image is missing or empty');
   const baseBytes = base && (await sizeOf(base))?.bytes;
-  const isBased = base !== undefined && baseBytes !== undefined && baseBytes <= bytes;
+  const hasUsableBase = base !== undefined && baseBytes !== undefined && baseBytes <= bytes;
   // The base may be dropped at any moment. Everything is compared then, which is only slower.
-  const changes = isBased ? await changesOf(image, base, signal).catch(() => undefined) : undefined;
-  const isFew = readsOnlyChanges && view !== undefined && changes !== undefined && bytesIn(changes) < FEW_CHANGES_BYTES;
+  const changes = hasUsableBase ? await changesOf(image, base, signal).catch(() => undefined) : undefined;
+  const skipsHoleSearch =
+    readsOnlyChanges && view !== undefined && changes !== undefined && bytesIn(changes) < FEW_CHANGES_BYTES;
   // Ask for the data after the changes: ZFS then knows it without reading the image again.
-  const data = isFew ? span(0, bytes) : await (view?.data() ?? driver.data(directory, signal));
-  return { bytes, usedBytes, data, ...(isBased && { base: { bytes: baseBytes, changes } }) };
+  const data = skipsHoleSearch ? span(0, bytes) : await (view?.data() ?? driver.data(directory, signal));
+  return { bytes, usedBytes, data, ...(hasUsableBase && { base: { bytes: baseBytes, changes } }) };
 }

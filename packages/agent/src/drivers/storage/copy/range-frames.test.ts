@@ -1,11 +1,19 @@
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import t from 'tap';
-import { BLOCK_BYTES, BlocksBuffer, decodeBlocks, decodeRead, encodeRead, tagOf, VERDICT } from './range-frames.ts';
+import {
+  BLOCK_BYTES,
+  BlocksBuffer,
+  decodeBlocks,
+  decodeRead,
+  encodeRead,
+  keyedDigest,
+  VERDICT,
+} from './range-frames.ts';
 
 const KEY = Buffer.alloc(16, 7);
 const payloadOf = (frame: Uint8Array): Buffer => Buffer.from(frame.subarray(FRAME_HEADER_BYTES));
 const BLOCKS = [
-  { offset: 0, length: 3, digest: tagOf(KEY, Buffer.from('abc')) },
+  { offset: 0, length: 3, digest: keyedDigest(KEY, Buffer.from('abc')) },
   { offset: 3, length: 5 },
   { offset: 2 ** 45, length: 2 },
 ];

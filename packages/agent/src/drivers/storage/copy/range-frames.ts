@@ -1,12 +1,13 @@
 /**
- * The messages of a copy by ranges. The target asks, and the source answers each question, in order:
+ * The messages of a copy by ranges. The target asks (left), and the source answers each question (right), in order:
  *
  *     open    JSON: which image, and its base     facts    JSON: its size, and what is known about its changes
  *     map     JSON: an offset                     ranges   JSON: data and changes in the next part of the image
  *     read    blocks, with the target's digests   blocks   the bytes that differ, a verdict per block, and a digest
  *     close                                       closed   the source still allows the copy, and nothing has changed
  *
- * The source may send the refusal of copy-frames.ts at any time. Both sides send `busy` while they work on their disks.
+ * The base is an older snapshot that the target has. The source may send the refusal of copy-frames.ts at any time.
+ * Both sides send keep-alive frames while they work on their disks.
  */
 import { createCipheriv } from 'node:crypto';
 import { imageIdSchema } from '@n3x/core/model/image/image';
@@ -15,7 +16,7 @@ import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { z } from 'zod';
 import type { ByteRange } from '../pools/pool-driver.ts';
-import { copyHeaderSchema, framed, parse } from './copy-frames.ts';
+import { copyHeaderSchema, encodeFrame, parse } from './copy-frames.ts';
 import { endOf } from './ranges.ts';
 
 /** Maximum number of bytes in a block, the unit of comparisons. */
@@ -27,14 +28,14 @@ export const READ_BLOCKS = 256;
 /** Maximum number of ranges in each list of one answer. */
 export const MAP_RANGES = 2_048;
 /** Bytes of a digest, and of the key for digests. */
-export const TAG_BYTES = 16;
+export const BLOCK_DIGEST_BYTES = 16;
 
 /** Size of a block's entry in a `read`: offset, length, whether a digest follows, and the digest. */
-const ENTRY_BYTES = 6 + 4 + 1 + TAG_BYTES;
+const ENTRY_BYTES = 6 + 4 + 1 + BLOCK_DIGEST_BYTES;
 /** Longest payload from the target. */
 export const MAX_QUESTION_BYTES = 1 + READ_BLOCKS * ENTRY_BYTES;
 /** Longest payload from the source. */
-export const MAX_ANSWER_BYTES = 1 + READ_BYTES + READ_BLOCKS + TAG_BYTES;
+export const MAX_ANSWER_BYTES = 1 + READ_BYTES + READ_BLOCKS + BLOCK_DIGEST_BYTES;
 
 /** The first byte of each payload. The kinds of copy-frames.ts are lower. */
 export const KIND = {
@@ -58,6 +59,10 @@ const rangesSchema = z.array(z.object({ offset: bytesSchema, length: bytesSchema
 
 const SCHEMAS = {
   open: z.object({
+    /**
+     * One volume of a snapshot; or a volume that moves, with the log index at which the move began; or an image of the
+     * cluster.
+     */
     image: z.union([
       partRefSchema,
       z.object({ uid: volumeUidSchema, move: z.int().min(1) }),
@@ -68,13 +73,13 @@ const SCHEMAS = {
     /** Set if the target will read only the changes since that snapshot, provided that the source knows them. */
     trustsBase: z.literal(true).optional(),
     /** Key for the digests of this stream. */
-    key: z.hex().length(2 * TAG_BYTES),
+    key: z.hex().length(2 * BLOCK_DIGEST_BYTES),
   }),
   facts: z.object({
     imageBytes: copyHeaderSchema.shape.imageBytes,
     /** Bytes that a full copy takes at most. */
     usedBytes: bytesSchema,
-    /** Present for a volume. */
+    /** What the volume's `stamp.json` says about it. Absent unless the image is a volume. */
     stamp: z.object(copyHeaderSchema.shape).pick({ name: true, sizeMib: true, fsType: true, epoch: true }).optional(),
     /** Present when the source has the base too. `changedBytes` is absent when its pool cannot tell the changes. */
     base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
@@ -83,7 +88,10 @@ const SCHEMAS = {
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),
   closed: z.object({}),
-  /** In place of `open`: the stream belongs to a live migration. The source repeats this if it agrees. */
+  /**
+   * In place of `open`: the stream belongs to a live migration. `move` is the log index at which that began, and
+   * `purpose` says which of its streams this is. The source repeats this message if it agrees.
+   */
   live: z.object({ vm: z.string(), move: z.int(), purpose: z.string() }),
 };
 type Messages = { [Kind in keyof typeof SCHEMAS]: z.infer<(typeof SCHEMAS)[Kind]> };
@@ -106,16 +114,16 @@ export interface Block extends ByteRange {
 
 /** Encodes a JSON message, including its length. */
 export function encode<Kind extends keyof Messages>(kind: Kind, message: Messages[Kind]): Uint8Array {
-  return framed(KIND[kind], Buffer.from(JSON.stringify(message)));
+  return encodeFrame(KIND[kind], Buffer.from(JSON.stringify(message)));
 }
 
 /** Decodes a JSON message of this kind. Throws {@link WireError} for anything else. */
 export function decode<Kind extends keyof Messages>(kind: Kind, payload: Uint8Array): Messages[Kind] {
-  expect(kind, payload);
+  assertKind(kind, payload);
   return parse(PARSERS[kind], payload.subarray(1));
 }
 
-function expect(kind: keyof typeof KIND, payload: Uint8Array): void {
+function assertKind(kind: keyof typeof KIND, payload: Uint8Array): void {
   if (payload[0] === KIND[kind]) return;
   throw new WireError('unknownType', `a message of kind ${payload[0]} came in place of "${kind}"`);
 }
@@ -138,7 +146,7 @@ const NONCE = Buffer.alloc(12);
  * random for each stream and chosen after the data, so no guest can write two blocks with the same digest. It does not
  * authenticate anything: the transport does.
  */
-export function tagOf(key: Uint8Array, ...parts: readonly Uint8Array[]): Buffer {
+export function keyedDigest(key: Uint8Array, ...parts: readonly Uint8Array[]): Buffer {
   const cipher = createCipheriv('aes-128-gcm', key, NONCE);
   for (const part of parts) cipher.setAAD(part);
   cipher.final();
@@ -152,12 +160,12 @@ export function encodeRead(blocks: readonly Block[]): Uint8Array {
     const at = body.writeUInt32BE(length, body.writeUIntBE(offset, index * ENTRY_BYTES, 6));
     if (digest !== undefined) body.set(digest, body.writeUInt8(1, at));
   }
-  return framed(KIND.read, body);
+  return encodeFrame(KIND.read, body);
 }
 
 /** Decodes a `read`. Digests are views of the payload. Throws {@link WireError}. */
 export function decodeRead(payload: Buffer, imageBytes: number): Block[] {
-  expect('read', payload);
+  assertKind('read', payload);
   if ((payload.length - 1) % ENTRY_BYTES !== 0) throw new WireError('malformed', 'a list of blocks is cut off');
   const blocks: Block[] = [];
   let bytes = 0;
@@ -184,9 +192,9 @@ export class BlocksBuffer {
   frame(key: Uint8Array, question: Uint8Array, bytes: number, verdicts: readonly number[]): Uint8Array {
     const end = bytes + verdicts.length;
     this.data.set(verdicts, bytes);
-    this.data.set(tagOf(key, question, this.data.subarray(0, end)), end);
-    this.#frame.writeUInt8(KIND.blocks, this.#frame.writeUInt32BE(1 + end + TAG_BYTES));
-    return this.#frame.subarray(0, FRAME_HEADER_BYTES + 1 + end + TAG_BYTES);
+    this.data.set(keyedDigest(key, question, this.data.subarray(0, end)), end);
+    this.#frame.writeUInt8(KIND.blocks, this.#frame.writeUInt32BE(1 + end + BLOCK_DIGEST_BYTES));
+    return this.#frame.subarray(0, FRAME_HEADER_BYTES + 1 + end + BLOCK_DIGEST_BYTES);
   }
 }
 
@@ -200,16 +208,17 @@ export interface BlocksAnswer {
 
 /** Checks and decodes the answer to a `read` of `blocks`. Throws {@link WireError}. */
 export function decodeBlocks(key: Uint8Array, blocks: readonly Block[], payload: Buffer): BlocksAnswer {
-  expect('blocks', payload);
-  const body = payload.subarray(1, -TAG_BYTES);
+  assertKind('blocks', payload);
+  const body = payload.subarray(1, -BLOCK_DIGEST_BYTES);
   const wrong = (what: string) => new WireError('malformed', `the data at ${blocks[0]?.offset} ${what}`);
-  const digest = tagOf(key, encodeRead(blocks).subarray(FRAME_HEADER_BYTES), body);
-  if (!digest.equals(payload.subarray(-TAG_BYTES))) throw wrong('does not match its digest');
+  const digest = keyedDigest(key, encodeRead(blocks).subarray(FRAME_HEADER_BYTES), body);
+  if (!digest.equals(payload.subarray(-BLOCK_DIGEST_BYTES))) throw wrong('does not match its digest');
   const verdicts = body.subarray(body.length - blocks.length);
-  const having = (verdict: number) => blocks.filter((_, index) => verdicts[index] === verdict);
-  const zeros = having(VERDICT.zero);
-  const sent = having(VERDICT.data);
-  const same = having(VERDICT.same).filter((block) => block.digest !== undefined);
+  const blocksWithVerdict = (verdict: number) => blocks.filter((_, index) => verdicts[index] === verdict);
+  const zeros = blocksWithVerdict(VERDICT.zero);
+  const sent = blocksWithVerdict(VERDICT.data);
+  // The source may say `same` only of a block whose digest it was given.
+  const same = blocksWithVerdict(VERDICT.same).filter((block) => block.digest !== undefined);
   const length = sent.reduce((sum, block) => sum + block.length, 0);
   if (zeros.length + sent.length + same.length !== blocks.length || length + blocks.length !== body.length) {
     throw wrong('is not what was asked for');

@@ -1,7 +1,10 @@
-/** Plans which ranges the target of a copy must zero, request and compare in one part of an image. */
+/**
+ * Plans which ranges the target of a copy must zero, request and compare in one part of an image. The source describes
+ * each part in a map: where it has data, and what has changed since the base (an older snapshot that both hosts have).
+ */
 import type { ByteRange } from '../pools/pool-driver.ts';
 import { BLOCK_BYTES, type ImageMap, READ_BLOCKS, READ_BYTES } from './range-frames.ts';
-import { bytesIn, common, cut, endOf, span, union, without } from './ranges.ts';
+import { bytesIn, cutAtMultiples, endOf, intersect, span, union, without } from './ranges.ts';
 
 /** Number of unchanged blocks that are compared anyway, in each part. */
 const SAMPLES = 16;
@@ -30,15 +33,17 @@ export interface Plan {
 
 /** Plans the part that begins at `offset`. */
 export function planOf(offset: number, map: ImageMap, { data, trustedBytes, doneBytes }: TargetState): Plan {
-  const unsure = span(Math.max(offset, trustedBytes), map.end);
-  const scope = union(map.changes, unsure);
-  const read = common(scope, map.data);
-  const likely = union(unsure, span(offset, Math.min(doneBytes, map.end)));
+  const untrusted = span(Math.max(offset, trustedBytes), map.end);
+  const mayDiffer = union(map.changes, untrusted);
+  const read = intersect(mayDiffer, map.data);
+  // Where the target may already have the right data: outside the trusted part, and where an earlier attempt has
+  // written.
+  const mayBeEqual = union(untrusted, span(offset, Math.min(doneBytes, map.end)));
   return {
-    zero: common(without(scope, map.data), data),
+    zero: intersect(without(mayDiffer, map.data), data),
     read,
-    compare: common(common(likely, read), data),
-    samples: samplesOf(without(map.data, scope)),
+    compare: intersect(intersect(mayBeEqual, read), data),
+    samples: samplesOf(without(map.data, mayDiffer)),
   };
 }
 
@@ -56,10 +61,10 @@ function samplesOf(ranges: readonly ByteRange[]): ByteRange[] {
 }
 
 /** Cuts ranges into blocks, and groups the blocks so that each group fits into one `read` request. */
-export function* questionsOf(ranges: readonly ByteRange[]): Generator<ByteRange[]> {
+export function* splitIntoReads(ranges: readonly ByteRange[]): Generator<ByteRange[]> {
   let blocks: ByteRange[] = [];
   let bytes: number = 0;
-  for (const block of cut(ranges, BLOCK_BYTES)) {
+  for (const block of cutAtMultiples(ranges, BLOCK_BYTES)) {
     if (blocks.length === READ_BLOCKS || bytes + block.length > READ_BYTES) {
       yield blocks;
       blocks = [];

@@ -1,6 +1,8 @@
 /**
  * The target's side of a copy by ranges: it makes an image equal to the source's. The image begins empty, as a clone of
- * the base or a layer on it, or as an earlier attempt left it. Only the source's list of changes is ever taken on trust.
+ * the base (an older state of it on this host), as a layer of changes on that base, or as an earlier attempt left it.
+ * Only the source's list of changes is ever taken on trust. A receipt next to the image records the progress
+ * (copy-receipt.ts).
  */
 
 import { randomBytes } from 'node:crypto';
@@ -10,7 +12,7 @@ import { WireError } from '@n3x/core/wire/wire-error';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode } from '../../../base/files.ts';
 import type { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { type ByteRange, bytesToFill } from '../pools/pool-driver.ts';
+import { type ByteRange, usableFreeBytes } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { type CopyLink, requirePoolSpace } from './copy-link.ts';
 import {
@@ -26,6 +28,7 @@ import {
 import { ImageFile } from './image-file.ts';
 import { createLayer, isLayer, LayerFile, receivedSize, removeLayer } from './image-layer.ts';
 import {
+  BLOCK_DIGEST_BYTES,
   type Block,
   type BlocksAnswer,
   checkRanges,
@@ -34,30 +37,31 @@ import {
   encode,
   encodeRead,
   type ImageFacts,
+  keyedDigest,
   type Opening,
   READ_BYTES,
-  TAG_BYTES,
-  tagOf,
 } from './range-frames.ts';
-import { endOfAll, planOf, questionsOf, type TargetState } from './range-plan.ts';
-import { bytesIn, common, span, without } from './ranges.ts';
+import { endOfAll, planOf, splitIntoReads, type TargetState } from './range-plan.ts';
+import { bytesIn, intersect, span, without } from './ranges.ts';
 
 /** Maximum number of unanswered `read` requests. Pipelining them keeps both disks and the link busy. */
 const READS_IN_FLIGHT = 8;
 /** Bytes written between two syncs. At most twice as much is not durable, so other syncs on the disk stay short. */
-const DURABLE_BYTES = 64 * 1_048_576;
+const SYNC_EVERY_BYTES = 64 * 1_048_576;
 /** Time in ms after which progress is made durable anyway. */
-const DURABLE_MS = 5_000;
+const SYNC_EVERY_MS = 5_000;
 /**
  * Maximum size of the changes in a layer (image-layer.ts). They are written again when the layer is flattened, and a
  * failover waits for that.
  */
-const LAYER_BYTES = 1_073_741_824;
+const LAYER_BYTES_MAX = 1_073_741_824;
 
 /** Everything that receiving needs. */
 export interface Receiving {
   readonly link: CopyLink;
+  /** Which image to ask the source for. */
   readonly wanted: Opening['image'];
+  /** Where it is written on this host. */
   readonly image: PooledImage;
   /** Name of the image's pool, for messages. */
   readonly pool: string;
@@ -68,11 +72,20 @@ export interface Receiving {
    * free space.
    */
   readonly admissions?: KeyedQueue | undefined;
-  /** An older state of the image on this host. With `isSimilar`, it may have changed since that snapshot. */
+  /**
+   * An older state of the image on this host. `ref` names its snapshot. With `isSimilar`, it may have changed since
+   * that snapshot.
+   */
   readonly base?: (PooledImage & { readonly ref: PartRef; readonly isSimilar?: true }) | undefined;
-  /** For a replica: the time in ms that it may spend on comparing a slice. Its image may become a layer. */
+  /**
+   * Set for a replica: the time in ms that it may spend on comparing the next slice of the image with the source. Only
+   * then may the image become a layer.
+   */
   readonly compareMs?: number | undefined;
-  /** One of `TRUST_MS`. A few samples of the unchanged data are compared in any case. */
+  /**
+   * The maximum age in ms of the base's last complete comparison, for the base to be trusted; one of `TRUST_MS`. A few
+   * samples of the unchanged data are compared in any case.
+   */
   readonly trustMs: number;
   /** Called with the source's first answer. The image's directory must exist when it resolves. */
   begin?(facts: ImageFacts): Promise<void>;
@@ -90,7 +103,10 @@ export interface Received {
   readonly imageBytes: number;
   /** Bytes of data that came over the link. */
   readonly sentBytes: number;
-  /** `full`: without a base. `changes`: by the source's list. `compared`: by the digests of all data. */
+  /**
+   * How the data to send was found. `full`: all of it, without a base. `changes`: by the source's list. `compared`: by
+   * the digests of all data.
+   */
   readonly way: 'full' | 'changes' | 'compared';
   /** Set when the two hosts had different data in their base. The new image is right nevertheless. */
   readonly baseDiffered?: true;
@@ -104,7 +120,7 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   const { link, wanted, image, pool } = receiving;
   // Only the same pool can clone the base.
   const base = receiving.base?.driver === image.driver ? receiving.base : undefined;
-  const key = randomBytes(TAG_BYTES);
+  const key = randomBytes(BLOCK_DIGEST_BYTES);
   const trusted = await trustedComparison(base, receiving.trustMs);
   const opening = { image: wanted, base: base?.ref, key: key.toString('hex') };
   await link.send(encode('open', { ...opening, ...(trusted && { trustsBase: true }) }));
@@ -120,7 +136,9 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
     const code = errorCode(error);
     // A thin pool that is full reports only an error of the disk.
     const isFull =
-      code === 'EIO' ? (await bytesToFill(image.driver)) < DURABLE_BYTES : code === 'ENOSPC' || code === 'EDQUOT';
+      code === 'EIO'
+        ? (await usableFreeBytes(image.driver)) < SYNC_EVERY_BYTES
+        : code === 'ENOSPC' || code === 'EDQUOT';
     if (!isFull) throw error;
     const message = `pool ${pool} of this host became full during the copy of ${link.what}: free some space there`;
     throw new DriverFailure('DiskFull', message, true, error);
@@ -156,12 +174,12 @@ export function logReceived(
  * unknown. A pool with a reserve must then still have some space above it.
  */
 async function checkFreeSpace({ link, pool, image, reserveBytes = 0 }: Receiving, bytes: number): Promise<void> {
-  const freeBytes = await bytesToFill(image.driver);
+  const freeBytes = await usableFreeBytes(image.driver);
   requirePoolSpace(link.what, pool, freeBytes, reserveBytes > 0 ? Math.max(1, bytes) : bytes, reserveBytes);
 }
 
 /** Bytes that an image takes if it begins as a clone of `base`. Without instant snapshots, that clone is a full copy. */
-async function bytesFrom({ driver, directory }: PooledImage, facts: ImageFacts): Promise<number> {
+async function bytesNeededForClone({ driver, directory }: PooledImage, facts: ImageFacts): Promise<number> {
   if ((await driver.abilities()).snapshots !== 'copy') return facts.base?.changedBytes ?? 0;
   return Math.max(facts.usedBytes, (await driver.size(directory))?.usedBytes ?? 0);
 }
@@ -183,21 +201,22 @@ async function prepare(receiving: Receiving, facts: ImageFacts, isTrusted: boole
   await removeReceipt(directory);
   await removeLayer(directory);
   await driver.remove(directory);
-  const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
-  await checkFreeSpace(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
+  const usableBase =
+    facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
+  await checkFreeSpace(receiving, usableBase === undefined ? usedBytes : await bytesNeededForClone(usableBase, facts));
   // Layers need instant snapshots: a layer may have to clone its base later, when nobody checks the free space for a
   // full copy.
   const mayLayer =
     isTrusted &&
     receiving.compareMs !== undefined &&
-    (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES &&
+    (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES_MAX &&
     (await driver.abilities()).snapshots === 'instant';
-  if (from === undefined) await driver.create(directory, imageBytes);
-  else if (!(mayLayer && (await createLayer(from, image, imageBytes)))) {
-    await driver.clone({ from: from.directory, to: directory, isInUse: from.isSimilar === true });
+  if (usableBase === undefined) await driver.create(directory, imageBytes);
+  else if (!(mayLayer && (await createLayer(usableBase, image, imageBytes)))) {
+    await driver.clone({ from: usableBase.directory, to: directory, isInUse: usableBase.isSimilar === true });
     await driver.grow(directory, imageBytes);
   }
-  const receipt = { format: 1, imageBytes, base: from?.ref, doneBytes: 0 } as const;
+  const receipt = { format: 1, imageBytes, base: usableBase?.ref, doneBytes: 0 } as const;
   await writeReceipt(directory, receipt);
   return receipt;
 }
@@ -217,11 +236,11 @@ class Transfer {
   readonly #buffer = Buffer.allocUnsafe(READ_BYTES);
   #receipt: Receipt;
   /** The image is written up to here. */
-  #reached = 0;
+  #writtenUpTo = 0;
   #sentBytes = 0;
   #baseDiffered = false;
   #syncing: Promise<void> = Promise.resolve();
-  #synced = { sentBytes: 0, atMs: performance.now() };
+  #lastSync = { sentBytes: 0, atMs: performance.now() };
 
   constructor(receiving: Receiving, key: Uint8Array, facts: ImageFacts, receipt: Receipt, file: ImageFile | LayerFile) {
     this.#receiving = receiving;
@@ -231,17 +250,21 @@ class Transfer {
     this.#file = file;
   }
 
-  /** `trusted` has the comparisons of the base, if it counts as equal to the source's. */
+  /**
+   * Copies the image, and writes its final receipt. `trusted` is the base's comparison record, if the base counts as
+   * equal to the source's.
+   */
   async run(trusted: Compared | undefined): Promise<Received> {
     const { link, image } = this.#receiving;
     const { imageBytes } = this.#facts;
-    const began = this.#receipt.base;
+    const startedFromBase = this.#receipt.base;
     const sharedBytes = await this.#sharedBytes();
-    let kept: Compared | undefined;
+    let keptComparison: Compared | undefined;
     try {
-      if (trusted !== undefined && sharedBytes > 0 && (await this.#pass(sharedBytes, true)))
-        kept = await this.#compareSlice(trusted);
-      if (kept === undefined) await this.#pass(sharedBytes, false);
+      // First try to copy only the changes. If the base is not trusted or proves to differ, compare all data instead.
+      if (trusted !== undefined && sharedBytes > 0 && (await this.#copyAllParts(sharedBytes, true)))
+        keptComparison = await this.#compareSlice(trusted);
+      if (keptComparison === undefined) await this.#copyAllParts(sharedBytes, false);
       await link.send(encode('close', {}));
       decode('closed', await link.next());
     } catch (error) {
@@ -253,9 +276,9 @@ class Transfer {
     await link.close();
     await this.#syncing;
     await this.#flush();
-    const compared = kept ?? { atMs: Date.now(), copies: 0 };
+    const compared = keptComparison ?? { atMs: Date.now(), copies: 0 };
     await writeReceipt(image.directory, { ...this.#receipt, doneBytes: imageBytes, compared });
-    const way = kept !== undefined ? 'changes' : began === undefined ? 'full' : 'compared';
+    const way = keptComparison !== undefined ? 'changes' : startedFromBase === undefined ? 'full' : 'compared';
     return { imageBytes, sentBytes: this.#sentBytes, way, ...(this.#baseDiffered ? { baseDiffered: true } : {}) };
   }
 
@@ -265,45 +288,46 @@ class Transfer {
    */
   async #sharedBytes(): Promise<number> {
     const { base } = this.#receiving;
-    const began = this.#receipt.base;
-    const theirs = this.#facts.base;
-    if (base === undefined || base.isSimilar === true || theirs?.changedBytes === undefined) return 0;
-    if (began?.snapshot !== base.ref.snapshot || began.uid !== base.ref.uid) return 0;
-    return Math.min(theirs.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
+    const startedFromBase = this.#receipt.base;
+    const sourceBase = this.#facts.base;
+    if (base === undefined || base.isSimilar === true || sourceBase?.changedBytes === undefined) return 0;
+    if (startedFromBase?.snapshot !== base.ref.snapshot || startedFromBase.uid !== base.ref.uid) return 0;
+    return Math.min(sourceBase.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
   }
 
   /**
    * Copies the whole image, part by part. Returns false if it trusts the base, and a sample shows that the base
    * differs.
    */
-  async #pass(sharedBytes: number, isTrusted: boolean): Promise<boolean> {
+  async #copyAllParts(sharedBytes: number, isTrusted: boolean): Promise<boolean> {
     const { link, image } = this.#receiving;
     const { imageBytes } = this.#facts;
     const trustedBytes = isTrusted ? sharedBytes : 0;
     // Holes hardly matter if only the changes are copied, and ZFS would read the whole image to find them.
     const skipsHoles = trustedBytes === imageBytes || (await isLayer(image.directory));
     const data = skipsHoles ? span(0, imageBytes) : await link.during(image.driver.data(image.directory, link.signal));
-    const holding: TargetState = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
-    for (let offset = 0; offset < imageBytes; offset = this.#reached) {
+    const targetState: TargetState = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
+    for (let offset = 0; offset < imageBytes; offset = this.#writtenUpTo) {
       await link.send(encode('map', { offset }));
       const map = decode('ranges', await link.next());
       checkRanges([{ offset, length: map.end - offset }], offset, imageBytes);
       for (const ranges of [map.data, map.changes]) checkRanges(ranges, offset, map.end);
-      const plan = planOf(offset, map, holding);
+      const plan = planOf(offset, map, targetState);
       const unchanged = without(span(offset, Math.min(map.end, sharedBytes)), map.changes);
-      const notice = ({ zeros, sent }: BlocksAnswer): void => {
+      // If a block differs that the source says is unchanged, the two hosts have different data in their base.
+      const checkBase = ({ zeros, sent }: BlocksAnswer): void => {
         this.#baseDiffered ||= [...zeros, ...sent].some(
-          (block) => block.digest !== undefined && bytesIn(common([block], unchanged)) === block.length,
+          (block) => block.digest !== undefined && bytesIn(intersect([block], unchanged)) === block.length,
         );
       };
-      await this.#ask(plan.samples, plan.samples, notice);
-      if (isTrusted && this.#baseDiffered) return await this.#distrust();
+      await this.#requestRanges(plan.samples, plan.samples, checkBase);
+      if (isTrusted && this.#baseDiffered) return await this.#distrustBase();
       await link.during(this.#file.zero(plan.zero, link.signal));
-      await this.#ask(plan.read, plan.compare, async (answer, blocks) => {
-        notice(answer);
+      await this.#requestRanges(plan.read, plan.compare, async (answer, blocks) => {
+        checkBase(answer);
         const { sent, bytes } = answer;
         await Promise.all([this.#file.write(sent, bytes), this.#receiving.onData?.(sent, bytes)]);
-        await this.#file.zero(common(answer.zeros, data));
+        await this.#file.zero(intersect(answer.zeros, data));
         await this.#advance(endOfAll(blocks));
       });
       await this.#advance(map.end);
@@ -322,18 +346,18 @@ class Transfer {
     const slice = dueSlice(before, imageBytes, Date.now());
     const deadline = performance.now() + compareMs;
     let doneBytes = slice.offset;
-    const notice = ({ zeros, sent }: BlocksAnswer, blocks: readonly Block[]): void => {
+    const checkSlice = ({ zeros, sent }: BlocksAnswer, blocks: readonly Block[]): void => {
       this.#baseDiffered ||= zeros.length + sent.length > 0;
       doneBytes = endOfAll(blocks);
     };
-    await this.#ask([slice], [slice], notice, () => this.#baseDiffered || performance.now() > deadline);
+    await this.#requestRanges([slice], [slice], checkSlice, () => this.#baseDiffered || performance.now() > deadline);
     if (!this.#baseDiffered) return afterSlice(before, doneBytes, imageBytes, Date.now());
-    await this.#distrust();
+    await this.#distrustBase();
     return undefined;
   }
 
   /** Removes the base from the receipt, so that no later attempt trusts it either. */
-  async #distrust(): Promise<false> {
+  async #distrustBase(): Promise<false> {
     await this.#syncing;
     this.#receipt = { ...this.#receipt, base: undefined };
     await writeReceipt(this.#receiving.image.directory, this.#receipt);
@@ -341,25 +365,26 @@ class Transfer {
   }
 
   /** Asks for ranges, with digests for the blocks that touch `compare`, and passes each answer to `take`, until `isOver`. */
-  async #ask(
+  async #requestRanges(
     ranges: readonly ByteRange[],
     compare: readonly ByteRange[],
     take: (answer: BlocksAnswer, blocks: readonly Block[]) => Promise<void> | void,
     isOver?: () => boolean,
   ): Promise<void> {
     const { link } = this.#receiving;
-    const open: Block[][] = [];
+    const unanswered: Block[][] = [];
+    // Takes answers until only this many requests are unanswered.
     const receive = async (left: number): Promise<void> => {
-      for (const blocks of open.splice(0, Math.max(0, open.length - left))) {
+      for (const blocks of unanswered.splice(0, Math.max(0, unanswered.length - left))) {
         const answer = decodeBlocks(this.#key, blocks, await link.next());
         this.#sentBytes += answer.bytes.length;
         await take(answer, blocks);
       }
     };
-    for (const question of questionsOf(ranges)) {
+    for (const question of splitIntoReads(ranges)) {
       const blocks = await this.#withDigests(question, compare);
       await link.send(encodeRead(blocks));
-      open.push(blocks);
+      unanswered.push(blocks);
       await receive(READS_IN_FLIGHT - 1);
       if (isOver?.() === true) break;
     }
@@ -367,29 +392,29 @@ class Transfer {
   }
 
   async #withDigests(blocks: ByteRange[], compare: readonly ByteRange[]): Promise<Block[]> {
-    const known = new Set(blocks.filter((block) => common([block], compare).length > 0));
-    if (known.size === 0) return blocks;
-    await this.#file.read([...known], this.#buffer);
+    const blocksToCompare = new Set(blocks.filter((block) => intersect([block], compare).length > 0));
+    if (blocksToCompare.size === 0) return blocks;
+    await this.#file.read([...blocksToCompare], this.#buffer);
     let at = 0;
     return blocks.map((block) => {
-      if (!known.has(block)) return block;
+      if (!blocksToCompare.has(block)) return block;
       at += block.length;
-      return { ...block, digest: tagOf(this.#key, this.#buffer.subarray(at - block.length, at)) };
+      return { ...block, digest: keyedDigest(this.#key, this.#buffer.subarray(at - block.length, at)) };
     });
   }
 
   /** Notes progress. Now and then it starts a sync, which runs while the next data arrives. */
   async #advance(reached: number): Promise<void> {
-    this.#reached = reached;
-    const { sentBytes, atMs } = this.#synced;
-    if (this.#sentBytes - sentBytes < DURABLE_BYTES && performance.now() - atMs < DURABLE_MS) return;
+    this.#writtenUpTo = reached;
+    const { sentBytes, atMs } = this.#lastSync;
+    if (this.#sentBytes - sentBytes < SYNC_EVERY_BYTES && performance.now() - atMs < SYNC_EVERY_MS) return;
     await this.#receiving.link.during(this.#syncing);
     // Check the free space again: guests and other copies use it too, and the source may not have known how much has
     // changed.
-    const isLimited =
+    const mustCheckSpace =
       (this.#receiving.reserveBytes ?? 0) > 0 && this.#sentBytes > sentBytes && reached < this.#facts.imageBytes;
-    if (isLimited) await checkFreeSpace(this.#receiving, 0);
-    this.#synced = { sentBytes: this.#sentBytes, atMs: performance.now() };
+    if (mustCheckSpace) await checkFreeSpace(this.#receiving, 0);
+    this.#lastSync = { sentBytes: this.#sentBytes, atMs: performance.now() };
     this.#syncing = this.#sync();
     // Its failure is handled by whoever waits for it next.
     this.#syncing.catch(() => undefined);
@@ -405,8 +430,9 @@ class Transfer {
     }
   }
 
+  /** Makes the written data durable, and records that progress in the receipt. */
   async #sync(): Promise<void> {
-    const doneBytes = this.#reached;
+    const doneBytes = this.#writtenUpTo;
     await this.#flush();
     if (doneBytes <= this.#receipt.doneBytes) return;
     this.#receipt = { ...this.#receipt, doneBytes };

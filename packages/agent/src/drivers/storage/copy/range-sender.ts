@@ -16,16 +16,17 @@ import {
   type ImageFacts,
   type ImageMap,
   KIND,
+  keyedDigest,
   MAP_RANGES,
-  tagOf,
   VERDICT,
 } from './range-frames.ts';
-import { bytesIn, common, firstAfter, span } from './ranges.ts';
+import { bytesIn, firstAfter, intersect, span } from './ranges.ts';
 
 /** An image that a host may read. */
 export interface Sending {
   readonly channel: CopyChannel;
   readonly image: PooledImage;
+  /** What the volume's `stamp.json` says about it. Absent unless the image is a volume. */
   readonly stamp?: ImageFacts['stamp'];
   /** Speed limit for the data that is sent. */
   readonly pace: Pace;
@@ -41,8 +42,9 @@ interface ImageOffer {
 }
 
 /**
- * Answers the target's requests until it has everything. Of `base`, it reveals only its size and where it differs from
- * the image.
+ * Answers the target's requests until it has everything. `key` is the key for this stream's digests. `base` is an older
+ * snapshot that the target has too. Of that, it reveals only its size and where it differs from the image. With
+ * `trustsBase`, the target will read only those changes.
  */
 export async function sendRanges(
   sending: Sending,
@@ -52,7 +54,7 @@ export async function sendRanges(
 ): Promise<void> {
   const { channel, pace } = sending;
   await using file = await channel.during(ImageFile.open(sending.image, 'r'));
-  const survey = await channel.during(surveyOf(sending, base, trustsBase));
+  const survey = await channel.during(prepareOffer(sending, base, trustsBase));
   await channel.send(encode('facts', survey.facts));
   // One buffer is filled from the disk while the other one is sent.
   let buffer = new BlocksBuffer();
@@ -63,6 +65,7 @@ export async function sendRanges(
     if (question === undefined) throw new Error('the reader has disconnected');
     await sending.check(question[0] === KIND.close);
     if (question[0] === KIND.close) {
+      // If the data came from a view of a running guest's disk, confirm that the view has stayed valid.
       await channel.during(Promise.resolve(sending.image.view?.confirm()));
       return await channel.send(encode('closed', {}));
     }
@@ -83,7 +86,7 @@ export async function sendRanges(
   }
 }
 
-async function surveyOf(
+async function prepareOffer(
   { channel, image, stamp }: Sending,
   base: PooledImage | undefined,
   trustsBase: boolean,
@@ -91,15 +94,16 @@ async function surveyOf(
   const { bytes, usedBytes, data, base: found } = await surveyImage(image, base, trustsBase, channel.over);
   const facts = { imageBytes: bytes, usedBytes: Math.min(usedBytes, bytesIn(data)), stamp };
   if (found === undefined) return { facts, data, changes: [] };
-  const changedBytes = found.changes?.reduce((sum, range) => sum + bytesIn(common([range], data)), 0);
+  const changedBytes = found.changes?.reduce((sum, range) => sum + bytesIn(intersect([range], data)), 0);
   return { facts: { ...facts, base: { bytes: found.bytes, changedBytes } }, data, changes: found.changes ?? [] };
 }
 
 /** As much of the image from `offset` on as fits into one answer. */
 function mapOf({ facts, data, changes }: ImageOffer, offset: number): ImageMap {
+  // For each list: where its first range begins that no longer fits.
   const limits = [data, changes].map((ranges) => ranges[firstAfter(ranges, offset) + MAP_RANGES]?.offset ?? Infinity);
   const end = Math.min(facts.imageBytes, ...limits);
-  return { end, data: common(span(offset, end), data), changes: common(span(offset, end), changes) };
+  return { end, data: intersect(span(offset, end), data), changes: intersect(span(offset, end), changes) };
 }
 
 /** Decides which blocks are sent, and moves their bytes to the start of `data`. */
@@ -110,7 +114,7 @@ function decideBlocks(key: Uint8Array, blocks: readonly Block[], data: Buffer): 
     const start = at;
     at += length;
     const block = data.subarray(start, at);
-    if (digest !== undefined && tagOf(key, block).equals(digest)) return VERDICT.same;
+    if (digest !== undefined && keyedDigest(key, block).equals(digest)) return VERDICT.same;
     if (isZero(block)) return VERDICT.zero;
     if (start > bytes) data.copyWithin(bytes, start, at);
     bytes += length;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import { checkRanges } from './range-frames.ts';
-import { bytesIn, common, cut, union, without } from './ranges.ts';
+import { bytesIn, cutAtMultiples, intersect, union, without } from './ranges.ts';
 
 /** Sorted lists, also with ranges that touch. */
 const lists = fc.array(fc.tuple(fc.nat(4), fc.integer({ min: 1, max: 6 })), { maxLength: 8 }).map((steps) => {
@@ -25,9 +25,9 @@ t.test('operations on ranges agree with those on sets of bytes', async (t) => {
       const b = new Set(bytesOf(other));
       const is = (ranges: ByteRange[], set: Set<number>) =>
         `${bytesOf(ranges)}` === `${[...set].sort((x, y) => x - y)}`;
-      const pieces = [...cut(one, 4)];
+      const pieces = [...cutAtMultiples(one, 4)];
       return (
-        is(common(one, other), new Set([...a].filter((byte) => b.has(byte)))) &&
+        is(intersect(one, other), new Set([...a].filter((byte) => b.has(byte)))) &&
         is(without(one, other), new Set([...a].filter((byte) => !b.has(byte)))) &&
         is(union(one, other), new Set([...a, ...b])) &&
         is(pieces, a) &&

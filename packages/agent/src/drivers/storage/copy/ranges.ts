@@ -32,7 +32,7 @@ export function firstAfter(ranges: Ranges, offset: number): number {
 }
 
 /** The bytes that are in both lists. It is fast when `few` is the shorter list. */
-export function common(few: Ranges, many: Ranges): ByteRange[] {
+export function intersect(few: Ranges, many: Ranges): ByteRange[] {
   const found: ByteRange[] = [];
   for (const range of few) {
     for (let at = firstAfter(many, range.offset); ; at += 1) {
@@ -49,7 +49,7 @@ export function without(ranges: Ranges, others: Ranges): ByteRange[] {
   const found: ByteRange[] = [];
   for (const range of ranges) {
     let at = range.offset;
-    for (const other of common([range], others)) {
+    for (const other of intersect([range], others)) {
       found.push(...span(at, other.offset));
       at = endOf(other);
     }
@@ -70,7 +70,7 @@ export function union(one: Ranges, other: Ranges): ByteRange[] {
 }
 
 /** Cuts ranges at every multiple of `bytes`. */
-export function* cut(ranges: Ranges, bytes: number): Generator<ByteRange> {
+export function* cutAtMultiples(ranges: Ranges, bytes: number): Generator<ByteRange> {
   for (const range of ranges) {
     for (let offset = range.offset; offset < endOf(range); ) {
       const end = Math.min(endOf(range), (Math.floor(offset / bytes) + 1) * bytes);

@@ -1,7 +1,7 @@
 /**
- * Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share. A
- * volume is "declared" if the guest's configuration names it, and not the VM's spec. Its "place" is that path in the
- * VM's directory.
+ * Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share (a
+ * folder that the guest sees). A volume is "declared" if the guest's configuration names it, and not the VM's spec. Its
+ * "place" is that path in the VM's directory.
  */
 import { basename, dirname } from 'node:path';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
@@ -20,7 +20,10 @@ import { hasFailed, mountPointOf, mustGrow, runShare, shareMountAt, type VmHost 
 import { placeOf } from '../volumes/volume-places.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 
-/** The folder in a VM's directory in which a release prepares its copy. Only root can enter it. */
+/**
+ * The folder in a VM's directory in which a release, which turns a volume back into a plain file or folder, prepares
+ * its copy. Only root can enter it.
+ */
 export const STAGING = '.n3x-release';
 
 /** Deletes what an interrupted release has copied. */
@@ -88,7 +91,7 @@ export async function detachDeclared(host: VmHost, name: string, kept: readonly 
  * Clears the path of a place for `volume`, and returns the absolute path. Data there is moved aside, unless it is the
  * volume's own file.
  */
-export async function freePlace(layout: Layout, name: string, place: string, volume: FoundVolume): Promise<string> {
+export async function clearPlace(layout: Layout, name: string, place: string, volume: FoundVolume): Promise<string> {
   const path = await guardedPath(layout, name, place);
   const found = await unlessMissing(lstat(path));
   if (found === undefined) return path;
@@ -101,6 +104,7 @@ export async function freePlace(layout: Layout, name: string, place: string, vol
     );
   const image = await stat(volume.image);
   if ((found.dev === image.dev && found.ino === image.ino) || (await isVolumeLink(path))) await unlink(path);
+  // Move anything else aside, except an empty folder.
   else if (!found.isDirectory() || !(await removeIfEmpty(path)))
     await setEntryAside(layout.directory(name), place, name);
   return path;
@@ -120,16 +124,19 @@ async function removeIfEmpty(directory: string): Promise<boolean> {
 
 async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch: number): Promise<void> {
   await mkdir(path, 0o700);
-  // Data from another host or from a backup gets a whole check before the kernel reads it.
-  const work = volume.epoch === epoch ? 'mount' : 'check-and-mount';
-  await runShare(host, (await mustGrow(volume.image, volume.bytes)) ? 'grow-and-mount' : work, [volume.image, path]);
+  // Data from another host or from a backup has another epoch. It gets a whole check before the kernel reads it.
+  const mountAction = volume.epoch === epoch ? 'mount' : 'check-and-mount';
+  await runShare(host, (await mustGrow(volume.image, volume.bytes)) ? 'grow-and-mount' : mountAction, [
+    volume.image,
+    path,
+  ]);
 }
 
 /**
  * Whether a share is still mounted exactly as a start would mount it, so that the mount can stay. A process of the host
  * may be blocking an unmount.
  */
-async function isReady(volume: FoundVolume, path: string): Promise<boolean> {
+async function canStayMounted(volume: FoundVolume, path: string): Promise<boolean> {
   const mount = await shareMountAt(path);
   if (mount === undefined || (await mountPointOf(volume.image)) !== path) return false;
   return !(await hasFailed(mount)) && !(await mustGrow(volume.image, volume.bytes));
@@ -151,21 +158,22 @@ export async function attachDeclared(host: VmHost, store: VolumeStore, vm: Drive
   const { layout } = host;
   const { name, epoch } = vm;
   const volumes = [];
-  const kept: string[] = [];
+  const stillMounted: string[] = [];
   for (const volume of vm.volumes ?? []) {
     const { declared } = volume;
     if (declared === undefined) continue;
     const found = await findDeclared(store, volume, name);
     const isShare = volume.fsType === 'share';
     volumes.push({ uid: volume.uid, name: volume.name, declared, isShare, found });
-    if (isShare && (await isReady(found, await hostPath(layout, name, declared.path)))) kept.push(declared.path);
+    if (isShare && (await canStayMounted(found, await hostPath(layout, name, declared.path))))
+      stillMounted.push(declared.path);
   }
-  await detachDeclared(host, name, kept);
+  await detachDeclared(host, name, stillMounted);
   await changePlacesRecord(layout, name, { attached: volumes.map(({ found: _, ...attached }) => attached) });
   for (const { declared, isShare, found } of volumes) {
-    if (kept.includes(declared.path)) continue;
+    if (stillMounted.includes(declared.path)) continue;
     await store.openForRunner(found);
-    const path = await freePlace(layout, name, declared.path, found);
+    const path = await clearPlace(layout, name, declared.path, found);
     await (isShare ? mountShare(host, found, path, epoch) : replaceLink(path, found.image));
   }
 }

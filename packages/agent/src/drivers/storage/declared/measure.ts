@@ -1,4 +1,7 @@
-/** Checks and measures the images and shares that are to become volumes. Their guest may be running. */
+/**
+ * Checks and measures the places that are to become volumes. A place is an image or a shared folder in a VM's
+ * directory. Its guest may be running.
+ */
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
 import { lstat } from '../../../base/disk.ts';
@@ -7,12 +10,18 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
 import { bindMountOf } from '../../../base/mounts.ts';
 import type { Layout } from '../../microvm/layout.ts';
-import { hostPath, missingMount, mountOf, otherUser, separateMount } from '../../microvm/place-state.ts';
+import {
+  findMissingMount,
+  findSeparateMount,
+  findVmSharingPlace,
+  hostPath,
+  mountOf,
+} from '../../microvm/place-state.ts';
 import { readPlacesRecord } from '../../microvm/places-file.ts';
 import { SHARE_BYTES_PER_INODE } from '../pools/file-system.ts';
 
 const MIB = 1_048_576;
-const MEASURE_MS = 3_600_000;
+const MEASURE_TIMEOUT_MS = 3_600_000;
 /** Unit of `st_blocks`: stat(2). */
 const BLOCK_BYTES = 512;
 /** The assumed maximum compression ratio of a file system. If the real one is higher, the copy runs out of space. */
@@ -20,25 +29,33 @@ const COMPRESSION_MAX = 20;
 
 type Place = Pick<DataPlace, 'type' | 'path'>;
 
+/** Returns why a place cannot become a volume, with advice. Undefined if it can. */
 async function problemOf(layout: Layout, name: string, { type, path }: Place): Promise<string | undefined> {
   const full = await hostPath(layout, name, path);
-  const seenOn = (await readPlacesRecord(layout, name)).seen.find((one) => one.path === path)?.mount ?? '';
-  const unmounted = seenOn.length > (await mountOf(full)).length ? seenOn : await missingMount(full);
+  // The mount point on which the place was last seen. If that is deeper than its present one, a file system is missing.
+  const lastMountPoint = (await readPlacesRecord(layout, name)).seen.find((one) => one.path === path)?.mount ?? '';
+  const unmounted =
+    lastMountPoint.length > (await mountOf(full)).length ? lastMountPoint : await findMissingMount(full);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
-  const others = `name only the other paths after \`n3xctl volume adopt ${name}\``;
-  const mount = await separateMount(layout, name, path);
+  const skipAdvice = `name only the other paths after \`n3xctl volume adopt ${name}\``;
+  const mount = await findSeparateMount(layout, name, path);
   if (mount !== undefined)
-    return `has the separate file system ${mount}: replace that by a plain folder with its files, or ${others}`;
+    return `has the separate file system ${mount}: replace that by a plain folder with its files, or ${skipAdvice}`;
   const bound = await bindMountOf(full);
   if (bound !== undefined)
-    return `is also mounted at ${bound}, which would keep the old files: unmount that, or ${others}`;
-  const user = await otherUser(layout, name, path);
-  if (user !== undefined) return `is also used by the microVM ${user}: change its configuration, or ${others}`;
+    return `is also mounted at ${bound}, which would keep the old files: unmount that, or ${skipAdvice}`;
+  const otherVm = await findVmSharingPlace(layout, name, path);
+  if (otherVm !== undefined)
+    return `is also used by the microVM ${otherVm}: change its configuration, or ${skipAdvice}`;
   const found = await unlessMissing(lstat(full));
-  if (found === undefined) return `does not exist: start the VM once, or ${others}`;
+  if (found === undefined) return `does not exist: start the VM once, or ${skipAdvice}`;
   if (type === 'share' ? found.isDirectory() : found.isFile()) return undefined;
-  const is = found.isSymbolicLink() ? 'a link' : found.isBlockDevice() ? 'a block device' : 'of another file type';
-  return `is ${is}: stop the VM and put the data itself at ${full}, or ${others}`;
+  const fileKind = found.isSymbolicLink()
+    ? 'a link'
+    : found.isBlockDevice()
+      ? 'a block device'
+      : 'of another file type';
+  return `is ${fileKind}: stop the VM and put the data itself at ${full}, or ${skipAdvice}`;
 }
 
 /** Rejects with `NotAdoptable` unless a place is a plain file or folder in its VM's directory. */
@@ -55,7 +72,7 @@ export async function checkAdoptable(layout: Layout, name: string, place: Place)
 async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<number> {
   const result = await exec(['du', '--summarize', unit, '--', folder], {
     env: toolEnvironment(),
-    timeoutMs: MEASURE_MS,
+    timeoutMs: MEASURE_TIMEOUT_MS,
   });
   const sum = Number.parseInt(result.stdout, 10);
   if (Number.isFinite(sum)) return sum;
@@ -65,7 +82,7 @@ async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<numb
 /** Estimates the holes in a folder's large files: the bytes of their length that no compression would explain. */
 async function holeBytes(folder: string): Promise<number> {
   const argv = ['find', folder, '-type', 'f', '-size', '+64M', '-printf', '%i %s %b\\n'] as const;
-  const { stdout } = await exec(argv, { env: toolEnvironment(), timeoutMs: MEASURE_MS });
+  const { stdout } = await exec(argv, { env: toolEnvironment(), timeoutMs: MEASURE_TIMEOUT_MS });
   let sum = 0;
   // du counts a file with several names once.
   for (const line of new Set(stdout.match(/^\d+ \d+ \d+$/gm))) {

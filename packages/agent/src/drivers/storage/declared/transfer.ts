@@ -1,5 +1,6 @@
 /**
- * Turns an image or a share in a VM's directory into a volume (adopt), and back (release). Neither changes the source.
+ * Turns a place (an image or a shared folder in a VM's directory) into a volume (adopt), and back (release). Neither
+ * changes the source.
  */
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
@@ -15,10 +16,10 @@ import { openRegular } from '../../../base/guarded-files.ts';
 import { guardedPath } from '../../microvm/place-state.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
-import { bytesToFill, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, type PoolDriver, usableFreeBytes } from '../pools/pool-driver.ts';
 import { COPY_MS, runShare, type VmHost } from '../volumes/share-mounts.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
-import { freePlace, removeStaging, STAGING, unmountShares } from './attach.ts';
+import { clearPlace, removeStaging, STAGING, unmountShares } from './attach.ts';
 import { checkAdoptable, contentBytes } from './measure.ts';
 
 const MIB = 1_048_576;
@@ -65,9 +66,14 @@ async function tryReflink(from: string, to: string): Promise<boolean> {
  * Copies into an existing image that reads as zeros. Between files it first tries a reflink. Only a real copy checks
  * the free space.
  */
-async function copyImage(from: string, to: string, isToDevice: boolean, needRoom: () => Promise<void>): Promise<void> {
+async function copyImage(
+  from: string,
+  to: string,
+  isToDevice: boolean,
+  assertRoom: () => Promise<void>,
+): Promise<void> {
   if (isToDevice || !(await tryReflink(from, to))) {
-    await needRoom();
+    await assertRoom();
     const { code, stderr, spawnError } = isToDevice
       ? await run('dd', `if=${from}`, `of=${to}`, 'bs=64K', 'conv=sparse,notrunc,nocreat', 'status=none')
       : await run('cp', '--sparse=always', '--', from, to);
@@ -78,7 +84,7 @@ async function copyImage(from: string, to: string, isToDevice: boolean, needRoom
 }
 
 async function checkPoolRoom(driver: PoolDriver, bytes: number): Promise<void> {
-  checkFreeSpace('the pool', await bytesToFill(driver), bytes);
+  checkFreeSpace('the pool', await usableFreeBytes(driver), bytes);
 }
 
 async function adoptImage(path: string, driver: PoolDriver, directory: string, bytes: number): Promise<void> {
@@ -92,6 +98,7 @@ async function adoptImage(path: string, driver: PoolDriver, directory: string, b
     await closeToOthers(image);
   } else {
     await driver.create(directory, bytes);
+    // Copy from the open file, because its path may be replaced meanwhile.
     const opened = `/proc/${process.pid}/fd/${source.file.fd}`;
     await copyImage(opened, await driver.open(directory), !isFile, () => checkPoolRoom(driver, blocks * BLOCK_BYTES));
   }
@@ -140,19 +147,19 @@ async function copyOut(
   copy: string,
 ): Promise<void> {
   const image = await driver.open(directory);
-  const needRoom = async (): Promise<void> => {
+  const assertRoom = async (): Promise<void> => {
     const { bavail, bsize } = await statfs(dirname(copy));
     checkFreeSpace(dirname(dirname(copy)), bavail * bsize, usedBytes);
   };
   if (stamp.fsType === 'share') {
-    await needRoom();
+    await assertRoom();
     const mountPoint = `${copy}.mount`;
     for (const folder of [copy, mountPoint]) await mkdir(folder);
     return await runShare(host, 'copy-out', [image, copy, mountPoint]);
   }
   if (driver instanceof DirectoryPool && (await lstat(image)).isFile() && (await tryHardLink(image, copy))) return;
   await writeFile(copy, '', { flag: 'wx', mode: CLOSED_MODE });
-  await copyImage(image, copy, false, needRoom);
+  await copyImage(image, copy, false, assertRoom);
   await host.layout.own(copy);
 }
 
@@ -166,6 +173,7 @@ export async function releasePlace(
   assert(volume.declared !== undefined, 'only a declared volume is released');
   const found = await store.find(volume);
   if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
+  // The volume's `stamp.json` shows that an earlier attempt has finished this release.
   if (found.stamp.released === transfer) return;
   await unmountShares(host, vm);
   await removeStaging(layout, vm);
@@ -173,7 +181,7 @@ export async function releasePlace(
   try {
     const copy = layout.path(vm, `${STAGING}/data`);
     await copyOut(host, found, copy);
-    const path = await freePlace(layout, vm, volume.declared.path, found);
+    const path = await clearPlace(layout, vm, volume.declared.path, found);
     await rename(copy, path);
     await syncDirectory(dirname(path));
   } finally {

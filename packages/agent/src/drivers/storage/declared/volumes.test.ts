@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import t from 'tap';
-import { refuseMounts } from '../../../base/mounts.ts';
+import { assertNoMounts } from '../../../base/mounts.ts';
 import { LoopStore } from '../pools/blocks/test-loop-store.ts';
 import { mountPointOf } from '../volumes/share-mounts.ts';
 import { hasMountedShare, shareProblem } from './attach.ts';
@@ -173,7 +173,7 @@ await t.test('files that the host has mounted elsewhere are neither taken over n
   const host = await DataHost.create(t, { vms: 'ext4' });
   host.sh(`mkdir ${host.root}/sync; mount --bind persist/db ${host.root}/sync`);
   await t.rejects(host.adopt(SHARE), { message: /is also mounted at \S+\/sync, which would keep the old files/ });
-  await t.rejects(refuseMounts(host.directory), { message: /still mounted at \S+\/sync: unmount that first/ });
+  await t.rejects(assertNoMounts(host.directory), { message: /still mounted at \S+\/sync: unmount that first/ });
   host.sh(`umount ${host.root}/sync`);
   await t.resolves(host.adopt(SHARE));
 });

@@ -21,8 +21,8 @@ import type { ImageSink, ImageStore } from './image-store.ts';
  * actions when n3xd ends.
  */
 const POLL_MS = 10_000;
-const PROGRESS_MS = 500;
-const CLOSE_MS = 2_000;
+const PROGRESS_INTERVAL_MS = 500;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 export interface ImageDriverOptions {
   readonly store: ImageStore;
@@ -31,12 +31,13 @@ export interface ImageDriverOptions {
   readonly member: MemberView;
   /** The host to copy an image from. */
   readonly source: (hostId: number) => VolumeSource;
-  /** Writes the backup of an image. Absent on a host that has no backups. */
+  /** Reads the backup of an image, and writes its data to `sink`. Absent on a host that has no backups. */
   readonly readBackup?: (
     action: Extract<ImageAction, { type: 'restore' }>,
     sink: ImageSink,
   ) => Promise<void> | undefined;
   readonly journal: JournalPort;
+  /** Passes a result or a report to the host's loop. */
   readonly deliver: (input: ImageInput) => void;
 }
 
@@ -62,13 +63,13 @@ export class ImageDriver implements ImagePort {
     this.#options = options;
   }
 
-  /** Starts to watch, or reports again for a new receiver. */
+  /** Starts to watch. If it already does, it reports all images again, as a new member needs. */
   observeAgain(): void {
     if (!this.#watcher.isStopped) void this.#watcher.start();
   }
 
   perform(token: number, action: ImageAction): void {
-    // The next daemon will do it.
+    // n3xd is stopping. The next one will perform the action.
     if (this.#watcher.isStopped) return;
     const { id } = action;
     const running = { id, abort: new AbortController() };
@@ -81,8 +82,8 @@ export class ImageDriver implements ImagePort {
       );
       this.#running.delete(running);
       // An abort or a missing program says nothing about the source, so another attempt or host may succeed.
-      const isOfHost = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
-      const reported = isOfHost ? { ...outcome, retriable: true } : outcome;
+      const isLocalFailure = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
+      const reported = isLocalFailure ? { ...outcome, retriable: true } : outcome;
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.#watcher.observe();
       if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: reported });
@@ -98,9 +99,10 @@ export class ImageDriver implements ImagePort {
   /** Stops reporting and aborts running work. It does not wait long for a disk that hangs. */
   async close(): Promise<void> {
     void this.#watcher.stop();
-    await Promise.race([this.abortWork(), sleep(CLOSE_MS, undefined, { ref: false })]);
+    await Promise.race([this.abortWork(), sleep(CLOSE_TIMEOUT_MS, undefined, { ref: false })]);
   }
 
+  /** Whether the cluster knows the image, and still waits for its content. */
   #isPending(id: string): boolean {
     const member = this.#options.member();
     const image = member && imageFor(member.state, member.hostId, id);
@@ -110,8 +112,8 @@ export class ImageDriver implements ImagePort {
   #act(token: number, action: ImageAction, signal: AbortSignal): Promise<void> {
     if (action.type === 'drop') return this.#options.store.drop(action.id);
     const from = action.type === 'make' ? action.source.type : action.type;
-    const lane = from === 'url' || from === 'catalogue' || from === 'restore' ? 'download' : from;
-    return this.#slots[lane].run(() => this.#fill(token, action, signal), signal);
+    const slotKind = from === 'url' || from === 'catalogue' || from === 'restore' ? 'download' : from;
+    return this.#slots[slotKind].run(() => this.#fill(token, action, signal), signal);
   }
 
   async #fill(token: number, action: Exclude<ImageAction, { type: 'drop' }>, signal: AbortSignal): Promise<void> {
@@ -120,8 +122,8 @@ export class ImageDriver implements ImagePort {
     const place = await store.begin(id, pool);
     if (place.content !== undefined) return;
     let latest: ImageProgress | undefined;
-    const tell = (): void => latest && deliver({ type: 'imageMoved', token, progress: latest });
-    const timer = setInterval(tell, PROGRESS_MS);
+    const reportProgress = (): void => latest && deliver({ type: 'imageMoved', token, progress: latest });
+    const timer = setInterval(reportProgress, PROGRESS_INTERVAL_MS);
     const onProgress = (progress: ImageProgress): void => {
       latest = progress;
     };
@@ -139,7 +141,7 @@ export class ImageDriver implements ImagePort {
       await store.finish(place, content);
     } catch (error) {
       // Report the last progress, because the reconciler keeps retrying as long as attempts get further.
-      if (!signal.aborted) tell();
+      if (!signal.aborted) reportProgress();
       throw error;
     } finally {
       clearInterval(timer);

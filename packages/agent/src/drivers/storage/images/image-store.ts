@@ -25,20 +25,22 @@ import { findOwner } from '../../../base/owner.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { removeReceipt } from '../copy/copy-receipt.ts';
 import { clearInPool } from '../pools/own-files.ts';
-import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
-import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
+import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
 
-const FOLDER = 'images';
+const IMAGES_FOLDER = 'images';
 /** The folder for downloads and conversions, in the directory of an image. */
 export const INTAKE = 'intake';
 const RECORD_FILE = 'image.json';
+/** The name of an image's directory. It captures the id. */
 const ENTRY = /^(i\d{1,16}-\d{1,6})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
 
 /** The directory of an image. */
 export interface ImagePlace extends ObservedImage, PooledImage {
+  /** Whether this host has created it, in its present cluster. */
   readonly isOwn: boolean;
 }
 
@@ -110,10 +112,10 @@ export class ImageStore {
    * whole already.
    */
   async begin(id: string, pool: string): Promise<ImagePlace> {
-    const folder = join(await this.#volumes.poolToFill(pool), FOLDER);
+    const folder = join(await this.#volumes.preparePool(pool), IMAGES_FOLDER);
     const earlier = (await this.#placesIn(pool, id)).find(({ isOwn }) => isOwn);
     if (earlier !== undefined) {
-      if (earlier.content === undefined) await this.#unrecord(earlier.directory);
+      if (earlier.content === undefined) await this.#removeRecord(earlier.directory);
       return earlier;
     }
     await mkdir(folder, { recursive: true });
@@ -133,9 +135,13 @@ export class ImageStore {
     return { id, pool, directory, driver: this.#volumes.driver(pool), isOwn: true };
   }
 
-  /** Makes an image whole. Its data must be durable. */
+  /**
+   * Seals an image and marks it as whole. Its data must be durable. Other directories of this host for the same image
+   * are deleted.
+   */
   async finish({ id, driver, directory }: ImagePlace, content: ImageContent): Promise<void> {
-    // Remove the receipt first, because a fetch could not continue in a sealed image.
+    // Remove the receipt (the progress of a copy from another host) first, because a fetch could not continue in a
+    // sealed image.
     await removeReceipt(directory);
     await driver.seal(directory);
     await writeFileAtomically(join(directory, RECORD_FILE), `${JSON.stringify(content)}\n`, 0o644);
@@ -151,7 +157,7 @@ export class ImageStore {
 
   /** Deletes one directory. Its `n3x-host.json` is removed last, so that the remains always have an owner. */
   async erase(pool: string, directory: string): Promise<void> {
-    await this.#unrecord(directory);
+    await this.#removeRecord(directory);
     await this.#volumes.driver(pool).remove(directory);
     await clearInPool(this.#volumes.pool(pool), directory, [INTAKE]);
     await syncDirectory(dirname(directory));
@@ -161,12 +167,12 @@ export class ImageStore {
    * Lists the images that another cluster or host left in the pools, and those that the cluster has forgotten in a
    * recovery.
    */
-  async left(): Promise<LeftVolume[]> {
+  async left(): Promise<LeftoverVolume[]> {
     const cluster = this.#member?.()?.state.cluster;
     return (await this.list())
       .filter(({ id, isOwn, mark }) => (isOwn ? isLostIndex(cluster, imageIndex(id)) : mark !== undefined))
       .map(({ pool, directory: path, mark, content, isOwn }) => ({
-        what: `${pool}/${FOLDER}/${basename(path)}`,
+        what: `${pool}/${IMAGES_FOLDER}/${basename(path)}`,
         pool,
         path,
         mark,
@@ -225,7 +231,7 @@ export class ImageStore {
    * attempt would fill the pool under its running guests.
    */
   async #withFreeSpace({ name, pool }: HostVolume, bytes: number, copy: () => Promise<void>): Promise<void> {
-    const freeBytes = await bytesToFill(this.#volumes.driver(pool));
+    const freeBytes = await usableFreeBytes(this.#volumes.driver(pool));
     const reserveBytes = (this.#volumes.pools.find((one) => one.name === pool)?.reserveMib ?? 0) * MIB;
     const keptBytes = [...this.#copies].reduce((sum, one) => sum + (one.pool === pool ? one.bytes : 0), reserveBytes);
     requirePoolSpace(`the image in volume ${name}`, pool, freeBytes, bytes, keptBytes);
@@ -234,18 +240,19 @@ export class ImageStore {
     await copy().finally(() => this.#copies.delete(running));
   }
 
-  async #unrecord(directory: string): Promise<void> {
+  async #removeRecord(directory: string): Promise<void> {
     await rm(join(directory, RECORD_FILE), { force: true });
     await syncDirectory(directory);
   }
 
   async #placesIn(pool: string, only: string | undefined): Promise<ImagePlace[]> {
     const { reads } = this.#volumes;
-    const folder = join(this.#volumes.pool(pool), FOLDER);
+    const folder = join(this.#volumes.pool(pool), IMAGES_FOLDER);
     const places: ImagePlace[] = [];
     for (const name of await reads.run(pool, () => namesIn(folder))) {
       const id = ENTRY.exec(name)?.[1];
       const directory = join(folder, name);
+      // With `only`, skip all other ids.
       if (id === undefined || id !== (only ?? id)) continue;
       const read = async (): Promise<ImagePlace> => {
         const mark = await readMark(directory);
@@ -253,7 +260,8 @@ export class ImageStore {
         const found = { id, pool, ...(mark && { mark }), ...(content && { content }) };
         return { ...found, directory, driver: this.#volumes.driver(pool), isOwn: await this.#marks.isOwn(directory) };
       };
-      // An unreadable image must not hide the others. The log then says that this host no longer finds it.
+      // Skip an unreadable image, so that it does not hide the others. The cluster then learns that this host no longer
+      // finds it.
       places.push(
         ...(await reads.run(pool, () =>
           read().then(

@@ -1,4 +1,7 @@
-/** Fills the directory of an image: from its source, from a snapshot, or from another host. Most daemons never load this. */
+/**
+ * Fills the directory of an image: from its source, from a snapshot, from a backup, or from another host. It is loaded
+ * on first use, which most daemons never reach.
+ */
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { ImageContent, ImageProgress } from '@n3x/core/model/image/image';
@@ -13,9 +16,9 @@ import { CopyLink, requirePoolSpace, type VolumeSource } from '../copy/copy-link
 import { readReceipt, removeReceipt } from '../copy/copy-receipt.ts';
 import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
-import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
-import { copyData, ImageDigest, measure, type OnRead } from './image-data.ts';
+import { copyData, ImageDigest, measureImage, type OnRead } from './image-data.ts';
 import { type ImagePlace, type ImageSink, INTAKE } from './image-store.ts';
 import { convertImage } from './intake/convert.ts';
 import { download } from './intake/download.ts';
@@ -30,9 +33,9 @@ const SPACE_CHECK_BYTES = 16 * MIB;
  */
 const COPY_SPACE_CHECK_BYTES = 64 * MIB;
 
-type Make = Extract<ImageAction, { type: 'make' }>;
+type MakeAction = Extract<ImageAction, { type: 'make' }>;
 /** An image that arrives as a file. */
-type FromFile = Make & { readonly source: { readonly type: 'url' | 'catalogue' | 'upload' } };
+type FromFile = MakeAction & { readonly source: { readonly type: 'url' | 'catalogue' | 'upload' } };
 
 /** What every way of filling an image needs. */
 export interface Work {
@@ -53,7 +56,8 @@ async function checkFreeSpace({ place, reserveBytes }: Work, bytes: number): Pro
   requirePoolSpace('the image', pool, bavail * bsize, Math.max(1, bytes), reserveBytes);
 }
 
-function addressOf(source: Extract<Make['source'], { type: 'url' | 'catalogue' }>) {
+/** Returns the URL of a download, and its checksum or the URL of a file with checksums. */
+function addressOf(source: Extract<MakeAction['source'], { type: 'url' | 'catalogue' }>) {
   if (source.type === 'url')
     return { url: source.url, checksum: source.sha256 ? { sha256: source.sha256 } : undefined };
   const entry = catalogueEntry(source.entry);
@@ -65,10 +69,10 @@ function addressOf(source: Extract<Make['source'], { type: 'url' | 'catalogue' }
  * Downloads the source or receives its upload into a file, and resolves with its SHA-256. It aborts before it would use
  * the space that is reserved for guests.
  */
-async function takeSource(work: Work, action: FromFile, to: string, client: Client): Promise<string> {
+async function takeSource(work: Work, action: FromFile, to: string, client: AwaitUpload): Promise<string> {
   const { source, limitMib } = action;
-  const full = new AbortController();
-  const signal = AbortSignal.any([work.signal, full.signal]);
+  const diskFull = new AbortController();
+  const signal = AbortSignal.any([work.signal, diskFull.signal]);
   const limitBytes = limitMib * MIB;
   let checkedBytes = Number.NEGATIVE_INFINITY;
   const onProgress = (bytes: number, totalBytes?: number): void => {
@@ -76,21 +80,21 @@ async function takeSource(work: Work, action: FromFile, to: string, client: Clie
     work.onProgress({ step, bytes, ...(totalBytes === undefined ? {} : { totalBytes }) });
     if (Math.abs(bytes - checkedBytes) < SPACE_CHECK_BYTES) return;
     checkedBytes = bytes;
-    checkFreeSpace(work, (totalBytes ?? bytes) - bytes).catch((error: unknown) => full.abort(error));
+    checkFreeSpace(work, (totalBytes ?? bytes) - bytes).catch((error: unknown) => diskFull.abort(error));
   };
   try {
     const common = { to, limitBytes, onProgress };
     if (source.type !== 'upload') return (await download({ ...common, ...addressOf(source), signal })).sha256;
     return await receiveUpload({ ...common, input: await client(signal), sha256: source.sha256 });
   } catch (error) {
-    if (!full.signal.aborted) throw error;
+    if (!diskFull.signal.aborted) throw error;
     await rm(to, { force: true });
-    throw full.signal.reason;
+    throw diskFull.signal.reason;
   }
 }
 
 /** Waits for the client of an upload, and returns its stream. The signal aborts that stream. */
-type Client = (signal: AbortSignal) => Promise<Readable>;
+type AwaitUpload = (signal: AbortSignal) => Promise<Readable>;
 
 /**
  * Copies a volume into the image. Guests and other copies also fill the pool meanwhile, so it aborts when only the
@@ -98,15 +102,15 @@ type Client = (signal: AbortSignal) => Promise<Readable>;
  */
 async function copyWithinReserve(work: Work, from: PooledImage, bytes: number, onRead: OnRead): Promise<void> {
   const { place, reserveBytes } = work;
-  const full = new AbortController();
+  const diskFull = new AbortController();
   let checkedBytes = 0;
-  await copyData(from, place, bytes, AbortSignal.any([work.signal, full.signal]), (offset) => {
+  await copyData(from, place, bytes, AbortSignal.any([work.signal, diskFull.signal]), (offset) => {
     onRead(offset);
     if (offset - checkedBytes < COPY_SPACE_CHECK_BYTES) return;
     checkedBytes = offset;
-    bytesToFill(place.driver)
+    usableFreeBytes(place.driver)
       .then((freeBytes) => requirePoolSpace('the image', place.pool, freeBytes, 1, reserveBytes))
-      .catch((error: unknown) => full.abort(error));
+      .catch((error: unknown) => diskFull.abort(error));
   });
 }
 
@@ -122,21 +126,28 @@ async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<
     throw new DriverFailure('VolumeMissing', 'its snapshot is not on the disks of this host', true);
   const { bytes } = size;
   const isClone = part.driver === driver && (await driver.abilities()).snapshots === 'instant';
+  // The progress covers one pass for the digest and, without a clone, another one for the copy.
   const passes = isClone ? 1 : 2;
-  const inPass = (pass: number) => (offset: number) =>
+  const progressInPass = (pass: number) => (offset: number) =>
     work.onProgress({ step: 'copying', bytes: Math.floor((pass * bytes + offset) / passes), totalBytes: bytes });
   await driver.remove(directory);
-  const measured = await measure(part, bytes, signal, inPass(0));
+  const measured = await measureImage(part, bytes, signal, progressInPass(0));
   const storedBytes = storedMib(bytes) * MIB;
   // A clone takes no space until the guest overwrites its blocks.
-  requirePoolSpace('the image', pool, await bytesToFill(driver), isClone ? 1 : measured.usedMib * MIB, reserveBytes);
+  requirePoolSpace(
+    'the image',
+    pool,
+    await usableFreeBytes(driver),
+    isClone ? 1 : measured.usedMib * MIB,
+    reserveBytes,
+  );
   try {
     if (isClone) {
       await driver.clone({ from: part.directory, to: directory });
       await driver.grow(directory, storedBytes);
     } else {
       await driver.create(directory, storedBytes);
-      await copyWithinReserve(work, part, bytes, inPass(1));
+      await copyWithinReserve(work, part, bytes, progressInPass(1));
     }
   } catch (error) {
     await driver.remove(directory);
@@ -148,23 +159,25 @@ async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<
 /** Makes the image from its source. After a failure, the part of a download stays for the next attempt. */
 export async function makeImage(
   work: Work,
-  action: Make,
+  action: MakeAction,
   snapshots: Pick<SnapshotImages, 'part'>,
-  client: Client,
+  client: AwaitUpload,
 ): Promise<ImageContent> {
   const { source } = action;
   if (source.type === 'snapshot') return await fromSnapshot(work, await snapshots.part(source));
   return await fromFile(work, { ...action, source }, client);
 }
 
-async function fromFile(work: Work, action: FromFile, client: Client): Promise<ImageContent> {
+/** Makes the image from a download or an upload: receives the file, converts it to a raw image, and stores that. */
+async function fromFile(work: Work, action: FromFile, client: AwaitUpload): Promise<ImageContent> {
   const { place, signal, reserveBytes } = work;
   const { driver, directory, pool } = place;
   const intake = join(directory, INTAKE);
   const input = join(intake, 'source');
-  const hasFiles = driver instanceof DirectoryPool;
-  // This sets the file system flags for images on the directory, and the converted file inherits them.
-  if (hasFiles) await driver.create(directory, 0);
+  const isDirectoryPool = driver instanceof DirectoryPool;
+  // Create an empty image only for its side effect: it sets the file system flags for images on the directory, and the
+  // converted file inherits them.
+  if (isDirectoryPool) await driver.create(directory, 0);
   await mkdir(intake, { recursive: true, mode: 0o700 });
   const sha256 = await takeSource(work, action, input, client);
   work.onProgress({ step: 'converting', bytes: 0 });
@@ -176,13 +189,14 @@ async function fromFile(work: Work, action: FromFile, client: Client): Promise<I
     signal,
     checkRoom: (bytes) => checkFreeSpace(work, bytes),
   });
-  const raw = hasFiles ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };
+  // In a directory pool, the converted file becomes the image. For any other pool, it is copied from the intake folder.
+  const raw = isDirectoryPool ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };
   await rename(path, join(raw.directory, IMAGE_FILE));
-  const measured = await measure(raw, found.bytes, signal);
+  const measured = await measureImage(raw, found.bytes, signal);
   const storedBytes = storedMib(found.bytes) * MIB;
-  if (hasFiles) await driver.grow(directory, storedBytes);
+  if (isDirectoryPool) await driver.grow(directory, storedBytes);
   else {
-    requirePoolSpace('the image', pool, await bytesToFill(driver), measured.usedMib * MIB, reserveBytes);
+    requirePoolSpace('the image', pool, await usableFreeBytes(driver), measured.usedMib * MIB, reserveBytes);
     await driver.create(directory, storedBytes);
     await copyData(raw, place, found.bytes, signal);
   }
@@ -203,14 +217,14 @@ export async function fetchImage(
   const onDurable = async (bytes: number) => onProgress({ step: 'copying', bytes, totalBytes: content.bytes });
   const began = performance.now();
   // A resumed copy receives only part of the data, so its digest comes from reading the image at the end.
-  const arriving = (await readReceipt(directory)) === undefined ? new ImageDigest(content.bytes) : undefined;
-  const onData = arriving?.add.bind(arriving);
+  const streamingDigest = (await readReceipt(directory)) === undefined ? new ImageDigest(content.bytes) : undefined;
+  const onData = streamingDigest?.add.bind(streamingDigest);
   const received = await CopyLink.use(`image ${id}`, { source, signal }, (link) =>
     receiveRanges({ link, image: place, pool, reserveBytes, onDurable, onData, wanted: { imageId: id }, trustMs: 0 }),
   );
   const isRight =
     received.imageBytes >= content.bytes &&
-    (await (arriving?.end() ?? measure(place, content.bytes, signal))).digest === content.digest;
+    (await (streamingDigest?.end() ?? measureImage(place, content.bytes, signal))).digest === content.digest;
   if (!isRight) {
     await removeReceipt(directory);
     await driver.remove(directory);
@@ -230,13 +244,13 @@ export async function restoreImage(
   const { pool, driver, directory } = place;
   await removeReceipt(directory);
   await driver.remove(directory);
-  requirePoolSpace('the image', pool, await bytesToFill(driver), usedMib * MIB, reserveBytes);
+  requirePoolSpace('the image', pool, await usableFreeBytes(driver), usedMib * MIB, reserveBytes);
   const storedBytes = storedMib(bytes) * MIB;
   const onWritten = (offset: number): void => onProgress({ step: 'downloading', bytes: offset, totalBytes: bytes });
   try {
     await driver.create(directory, storedBytes);
     await read({ path: await driver.open(directory), bytes: storedBytes, signal, onWritten });
-    if ((await measure(place, bytes, signal)).digest !== digest)
+    if ((await measureImage(place, bytes, signal)).digest !== digest)
       throw new DriverFailure(
         'ChecksumMismatch',
         'its backup has a different digest: run `n3xctl backup verify`',

@@ -1,6 +1,6 @@
 /**
- * Receives an upload. It comes in length-prefixed pieces and ends with an empty one, because a connection that ends
- * looks the same as one that breaks.
+ * Receives an uploaded image. It comes in length-prefixed pieces and ends with an empty one, because a connection that
+ * ends looks the same as one that breaks.
  */
 import { createHash } from 'node:crypto';
 import type { Readable } from 'node:stream';
@@ -9,7 +9,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { tooLarge } from './intake/refusals.ts';
 import { SparseFile } from './intake/sparse-file.ts';
 
-/** Time limit in ms for a client that sends nothing. It may be unpacking an archive. */
+/** Time limit in ms for a client that sends nothing. It is long, because the client may be unpacking an archive. */
 const IDLE_MS = 600_000;
 
 /** What to receive. */
@@ -17,6 +17,7 @@ export interface Receiving {
   readonly input: Readable;
   /** The file, in an existing directory. Zeros become holes. */
   readonly to: string;
+  /** The expected checksum, if there is one. */
   readonly sha256: string | undefined;
   readonly limitBytes: number;
   readonly onProgress: (bytes: number) => void;
@@ -25,24 +26,29 @@ export interface Receiving {
 /** Yields the bytes of the file, without the length prefixes. Rejects unless the final empty piece arrives. */
 async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   const idle = setTimeout(() => input.destroy(), IDLE_MS);
-  const header = Buffer.alloc(4);
-  let filled = 0;
-  let left = 0;
+  const lengthPrefix = Buffer.alloc(4);
+  let prefixBytesRead = 0;
+  let pieceBytesLeft = 0;
   let cause: unknown;
   try {
     for await (const chunk of input satisfies AsyncIterable<Buffer>) {
       idle.refresh();
       for (let at = 0; at < chunk.length; ) {
-        const part: Buffer = chunk.subarray(at, at + (left > 0 ? left : header.length - filled));
+        const part: Buffer = chunk.subarray(
+          at,
+          at + (pieceBytesLeft > 0 ? pieceBytesLeft : lengthPrefix.length - prefixBytesRead),
+        );
         at += part.length;
-        if (left > 0) {
-          left -= part.length;
+        if (pieceBytesLeft > 0) {
+          pieceBytesLeft -= part.length;
           yield part;
           continue;
         }
-        filled = (filled + part.copy(header, filled)) % header.length;
-        left = filled === 0 ? header.readUInt32BE() : 0;
-        if (filled === 0 && left === 0) return;
+        // This part belongs to a length prefix, which may be split across chunks. The count wraps to 0 when the prefix
+        // is complete.
+        prefixBytesRead = (prefixBytesRead + part.copy(lengthPrefix, prefixBytesRead)) % lengthPrefix.length;
+        pieceBytesLeft = prefixBytesRead === 0 ? lengthPrefix.readUInt32BE() : 0;
+        if (prefixBytesRead === 0 && pieceBytesLeft === 0) return;
       }
     }
   } catch (error) {
@@ -53,7 +59,10 @@ async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   throw new DriverFailure('ImageRefused', 'the upload broke off', false, cause);
 }
 
-/** Resolves with the SHA-256 of the file. The caller removes the file after a failure. */
+/**
+ * Writes the upload to its file, and resolves with its SHA-256. Rejects if that is not the expected one. The caller
+ * removes the file after a failure.
+ */
 export async function receiveUpload({ input, to, sha256, limitBytes, onProgress }: Receiving): Promise<string> {
   await using file = await open(to, 'w', 0o600);
   const hash = createHash('sha256');

@@ -1,9 +1,13 @@
-/** The configuration of one DRBD resource, as drbd.conf(5) describes it for the versions 8.4 and 9. */
+/**
+ * Generates the configuration of one DRBD resource, which mirrors one volume between two hosts. drbd.conf(5) describes
+ * the format for the versions 8.4 and 9.
+ */
 import type { DrbdSetup } from '@n3x/core/ports/mirrors';
 
 /**
- * drbdadm takes this name for its own host, whatever `uname -n` says (`set_me_in_resource` in drbd-utils). With the real
- * name, it would no longer know a resource after the host was renamed, and could neither promote nor thaw it.
+ * drbdadm takes this name for its own host, whatever `uname -n` says (`set_me_in_resource` in drbd-utils). With the
+ * real name, drbdadm would no longer know a resource after the host was renamed, and could neither make it primary nor
+ * resume its I/O.
  */
 const THIS_HOST = '_this_host';
 
@@ -15,7 +19,7 @@ export interface ResourceFile {
   readonly version: 8 | 9;
   /** The block device with the image. */
   readonly disk: string;
-  /** The command line of the fence-peer handler. */
+  /** The command line of the fence-peer handler, which DRBD runs to ask whether it may write without its peer. */
   readonly handler: string;
 }
 
@@ -31,7 +35,7 @@ function quoted(text: string): string {
 export function resourceText({ name, setup, version, disk, handler }: ResourceFile): string {
   const { minor, port, node, pairedAt } = setup;
   const fencing = 'fencing resource-and-stonith;';
-  const on = (host: string, id: number, address: string): string[] =>
+  const hostSection = (host: string, id: number, address: string): string[] =>
     section(`on ${quoted(host)}`, [
       ...(version === 9 ? [`node-id ${id};`] : []),
       address.includes(':') ? `address ipv6 [${address}]:${port};` : `address ipv4 ${address}:${port};`,
@@ -61,11 +65,12 @@ export function resourceText({ name, setup, version, disk, handler }: ResourceFi
       ...['ping-int 3;', 'ping-timeout 20;', 'connect-int 3;', 'max-buffers 8000;'],
       // Two ends that differ in this setting do not connect, so it is only set once all hosts support it.
       ...(setup.compares === true ? ['verify-alg sha256;'] : []),
-      // The value is not really secret. It keeps a former peer from being mistaken for the current one.
+      // The value is not really secret. `pairedAt` differs for each pairing of two hosts, which keeps a former peer
+      // from being mistaken for the current one.
       ...['cram-hmac-alg sha256;', `shared-secret "${name}-${pairedAt}";`],
     ]),
-    ...on(THIS_HOST, node, setup.address),
-    ...on(peerName, 1 - node, setup.peerAddress),
+    ...hostSection(THIS_HOST, node, setup.address),
+    ...hostSection(peerName, 1 - node, setup.peerAddress),
     ...(version === 9 ? section('connection-mesh', [`hosts ${quoted(THIS_HOST)} ${quoted(peerName)};`]) : []),
   ]);
   return `# Written by n3xd. Changes are lost.\n${lines.join('\n')}\n`;

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
 import { enlargeImage, IMAGE, undoEnlargement } from './drbd-image.ts';
-import { deviceBytes, MIB, tool } from './engine.ts';
+import { deviceBytes, MIB, runMirrorTool } from './engine.ts';
 import { MirrorPool } from './mirror-pool.ts';
 
 /** An image of 2 MiB that ends in a superblock. */
@@ -18,8 +18,8 @@ async function attached(t: Test) {
   };
   const putMetadata = (mib: number) => put(mib * MIB - 4096 + 60, '8374026c');
   await putMetadata(2);
-  const loop = (await tool(exec, ['losetup', '--find', '--show', image])).trim();
-  t.teardown(() => tool(exec, ['losetup', '--detach', loop]));
+  const loop = (await runMirrorTool(exec, ['losetup', '--find', '--show', image])).trim();
+  t.teardown(() => runMirrorTool(exec, ['losetup', '--detach', loop]));
   const sizes = async () => [(await stat(image)).size / MIB, ((await deviceBytes(loop)) ?? 0) / MIB];
   const enlarge = (mib: number, run = exec) => enlargeImage(run, image, loop, mib);
   return { put, putMetadata, sizes, enlarge, undo: () => undoEnlargement(exec, image, loop) };

@@ -8,15 +8,18 @@ import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { open, stat, truncate } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { readIfThere, unlessMissing } from '../../../base/files.ts';
-import { MIB, mirrorsIn, tool } from './engine.ts';
+import { MIB, mirrorsIn, runMirrorTool } from './engine.ts';
 
 /** The name of the backing file in the directory of its mirror. */
 export const IMAGE = 'backing.img';
 const BLOCK_BYTES = 512;
-/** The superblock is in the last 4 KiB. Its magic number differs in the last byte between versions (`struct meta_data_on_disk`). */
+/**
+ * Where the magic number of DRBD's superblock is, in bytes from the end of the file, and its first three bytes. The
+ * superblock is in the last 4 KiB. The fourth byte differs between versions (`struct meta_data_on_disk`).
+ */
 const MAGIC = { fromEnd: 4096 - 60, start: 0x837402 } as const;
 
-function notePath(image: string): string {
+function formerSizePath(image: string): string {
   return join(dirname(image), 'former-size');
 }
 
@@ -39,8 +42,8 @@ async function isZerosAfter(image: string, offset: number): Promise<boolean> {
 }
 
 /**
- * Returns the bytes of holes in a pool's images, which they may still allocate. A guest's trim reaches them through
- * DRBD and the loop device, and leaves holes.
+ * Returns the total size of the holes in a pool's images, which is space that they may still allocate. Holes appear
+ * when a guest trims its disk.
  */
 export async function holeBytes(pool: string): Promise<number> {
   let bytes = 0;
@@ -54,22 +57,23 @@ export async function holeBytes(pool: string): Promise<number> {
 /** Enlarges the file and its loop device. If the allocation fails, the file gets its former size back. */
 export async function enlargeImage(exec: Exec, image: string, loop: string, mib: number): Promise<void> {
   const { size } = await stat(image);
-  if (await endsInMetadata(image)) await writeFileAtomically(notePath(image), `${size}\n`, 0o644);
+  if (await endsInMetadata(image)) await writeFileAtomically(formerSizePath(image), `${size}\n`, 0o644);
   try {
-    await tool(exec, ['fallocate', '--length', `${mib}MiB`, image]);
+    await runMirrorTool(exec, ['fallocate', '--length', `${mib}MiB`, image]);
   } catch (error) {
     await truncate(image, size);
     throw error;
   }
-  await tool(exec, ['losetup', '--set-capacity', loop]);
+  await runMirrorTool(exec, ['losetup', '--set-capacity', loop]);
 }
 
 /** Reverts an enlargement that DRBD has not used. The loop device must not be attached to DRBD. */
 export async function undoEnlargement(exec: Exec, image: string, loop: string): Promise<void> {
-  const formerBytes = Number(await readIfThere(notePath(image)));
+  const formerBytes = Number(await readIfThere(formerSizePath(image)));
   if (!Number.isSafeInteger(formerBytes) || formerBytes <= 0 || (await endsInMetadata(image))) return;
-  // Damaged metadata must not cost the data of an enlargement that DRBD has used.
+  // Data after the former end means that DRBD has used the new space, and that its metadata is damaged. Truncating
+  // would destroy that data.
   if (!(await isZerosAfter(image, formerBytes))) return;
   await truncate(image, formerBytes);
-  await tool(exec, ['losetup', '--set-capacity', loop]);
+  await runMirrorTool(exec, ['losetup', '--set-capacity', loop]);
 }

@@ -12,52 +12,56 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, isFull } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { fileSystemName } from '../pools/directory-pool.ts';
-import { tool } from './engine.ts';
+import { runMirrorTool } from './engine.ts';
 
-/** The file systems for direct I/O. btrfs stores a wrong checksum if a guest changes a page during its direct write. */
-const DIRECT = ['ext4', 'xfs'];
+/**
+ * The file systems on which the loop device uses direct I/O. btrfs stores a wrong checksum if a guest changes a page
+ * during its direct write.
+ */
+const DIRECT_IO_FILE_SYSTEMS = ['ext4', 'xfs'];
 /**
  * Before this version of Linux, the direct writes of a loop device ignore the file's synchronous attribute (`chattr
  * +S`).
  */
-const DIRECT_LINUX = 6;
+const DIRECT_IO_MIN_LINUX = 6;
 
 /** Two calls of `losetup --find` at the same time may choose the same device. */
-const loops = new KeyedQueue();
+const attachQueue = new KeyedQueue();
 
 async function loopsOf(exec: Exec, image: string): Promise<string[]> {
   const argv = ['losetup', '--noheadings', '--output', 'NAME', '--associated', image] as const;
-  return (await tool(exec, argv)).split('\n').filter((line) => line !== '');
+  return (await runMirrorTool(exec, argv)).split('\n').filter((line) => line !== '');
 }
 
 /** Returns the loop device of an image, and attaches one if it has none. */
 export function attachLoop(exec: Exec, image: string): Promise<string> {
-  return loops.run('loop', async () => {
+  return attachQueue.run('loop', async () => {
     const [known] = await loopsOf(exec, image);
-    return known ?? (await tool(exec, ['losetup', '--find', '--show', image])).trim();
+    return known ?? (await runMirrorTool(exec, ['losetup', '--find', '--show', image])).trim();
   });
 }
 
 /** Deletes an image and its loop devices, if it exists. */
 export async function dropImage(exec: Exec, image: string): Promise<void> {
   if (!(await exists(image))) return;
-  for (const loop of await loopsOf(exec, image)) await tool(exec, ['losetup', '--detach', loop]);
+  for (const loop of await loopsOf(exec, image)) await runMirrorTool(exec, ['losetup', '--detach', loop]);
   await rm(image);
 }
 
-function markOf(image: string): string {
+/** The path of the empty file that exists while writes to the image are synchronous. */
+function markerPath(image: string): string {
   return join(dirname(image), 'write-through');
 }
 
-/** Whether each write to the image has been on the disk when it completed, since its last {@link writeThrough}. */
+/** Whether all writes to the image have been synchronous since the last call of {@link writeThrough}. */
 export function hasWrittenThrough(image: string): Promise<boolean> {
-  return exists(markOf(image));
+  return exists(markerPath(image));
 }
 
 /** Sets the attribute for synchronous writes. Returns false if the file system does not have it. */
 async function setSynchronous(exec: Exec, image: string): Promise<boolean> {
   try {
-    await tool(exec, ['chattr', '+S', image]);
+    await runMirrorTool(exec, ['chattr', '+S', image]);
     return true;
   } catch (error) {
     if (error instanceof DriverFailure && /Operation not supported|Inappropriate ioctl/.test(error.message))
@@ -72,24 +76,26 @@ async function setSynchronous(exec: Exec, image: string): Promise<boolean> {
  */
 export async function writeThrough(exec: Exec, image: string, loop: string): Promise<void> {
   const isDirect =
-    Number.parseInt(release(), 10) >= DIRECT_LINUX && DIRECT.includes(fileSystemName((await statfs(image)).type));
+    Number.parseInt(release(), 10) >= DIRECT_IO_MIN_LINUX &&
+    DIRECT_IO_FILE_SYSTEMS.includes(fileSystemName((await statfs(image)).type));
   if (isDirect) {
-    await tool(exec, ['losetup', '--direct-io=on', loop]).catch((error: unknown) => {
-      // This only makes it faster. A disk with sectors of 4 KiB refuses it.
+    await runMirrorTool(exec, ['losetup', '--direct-io=on', loop]).catch((error: unknown) => {
+      // Direct I/O only makes it faster, so a refusal is ignored. A disk with sectors of 4 KiB refuses it.
       if (!(error instanceof DriverFailure)) throw error;
     });
   }
-  const isOn = await setSynchronous(exec, image);
-  if (isOn === (await hasWrittenThrough(image))) return;
-  if (isOn) {
+  const isSynchronous = await setSynchronous(exec, image);
+  // Create or remove the file `write-through`, unless it is already right.
+  if (isSynchronous === (await hasWrittenThrough(image))) return;
+  if (isSynchronous) {
     await using file = await open(image, 'r');
     await file.sync();
-    return await writeFileAtomically(markOf(image), '', 0o644).catch((error: unknown) => {
+    return await writeFileAtomically(markerPath(image), '', 0o644).catch((error: unknown) => {
       // A full pool must not keep its mirrors down. Without the file `write-through`, an image only gets a longer
       // resynchronisation.
       if (!isFull(error)) throw error;
     });
   }
-  await rm(markOf(image));
+  await rm(markerPath(image));
   await syncDirectory(dirname(image));
 }

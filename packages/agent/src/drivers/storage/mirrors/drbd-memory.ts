@@ -1,18 +1,24 @@
 /**
- * Remembers facts about a resource that DRBD's status does not show, because they follow from several polls or from an
- * earlier action. They are lost when n3xd ends.
+ * Remembers facts about a DRBD resource that its status does not show, because they follow from several polls or from
+ * an earlier action. They are lost when n3xd ends.
  */
 import type { ObservedDrbd } from '@n3x/core/ports/mirrors';
 import type { DrbdStatus } from './drbd-status.ts';
 
-/** Time in ms after which an exchange of bitmaps counts as stuck. The bitmap of 1 TiB has at most 32 MiB. */
-const EXCHANGE_MS = 60_000;
+/**
+ * After connecting, the two hosts exchange bitmaps of the blocks that they have changed. After this many ms, that
+ * counts as stuck. The bitmap of 1 TiB has at most 32 MiB.
+ */
+const EXCHANGE_STUCK_MS = 60_000;
 
 /** The memory of one resource. */
 export class DrbdMemory {
-  /** The last growth: its goal, and the size after its first step. */
+  /** The last resize of the device, which takes two steps: the final size, and the size after the first step. */
   growth: { readonly sizeMib: number; readonly copiedMib: number } | undefined;
-  /** The value of the status's `readKib` at which the last `compare` is complete. */
+  /**
+   * The status's `readKib` counts all reads of the image. At this value, the last `compare` action has read its whole
+   * range.
+   */
   comparedAtKib = Number.POSITIVE_INFINITY;
   #exchangeSinceMs: number | undefined;
   #hasLostWrites = false;
@@ -22,11 +28,12 @@ export class DrbdMemory {
     const { isPrimary, disk, isPeerPartial, isExchanging, isComparing, readKib } = status;
     const nowMs = performance.now();
     this.#exchangeSinceMs = isExchanging ? (this.#exchangeSinceMs ?? nowMs) : undefined;
-    // The loss outlasts the connection to that peer.
+    // A primary whose disk fails while the peer's image is inconsistent has lost writes. That stays true after the peer
+    // disconnects.
     this.#hasLostWrites = isPrimary && disk === 'failed' && (this.#hasLostWrites || isPeerPartial === true);
     return {
       ...(this.#hasLostWrites && { hasLostWrites: true }),
-      ...(nowMs - (this.#exchangeSinceMs ?? nowMs) >= EXCHANGE_MS && { isStuck: true }),
+      ...(nowMs - (this.#exchangeSinceMs ?? nowMs) >= EXCHANGE_STUCK_MS && { isStuck: true }),
       ...(!isComparing && readKib >= this.comparedAtKib && { hasCompared: true }),
     };
   }

@@ -7,8 +7,9 @@ export interface DrbdStatus
   readonly isPrimary: boolean;
   /** Whether DRBD holds back all reads and writes. */
   readonly isFrozen: boolean;
-  /** The size of the device, and all that this host has read of its image since it was attached. */
+  /** The size of the device. */
   readonly sizeKib: number;
+  /** How much this host has read of its image since the image was attached. */
   readonly readKib: number;
   /** Set while the connected peer has an image that is up to date. */
   readonly isPeerGood?: true;
@@ -23,6 +24,7 @@ export interface DrbdStatus
 /** Fields by `OBJECT.KEY`, as in `device.disk`. */
 type Fields = Map<string, string>;
 
+/** Condenses a disk state of DRBD. `partial` means blank, or being resynchronised. */
 function diskOf(state: string | undefined): DrbdStatus['disk'] {
   if (state === 'UpToDate' || state === 'Consistent') return 'good';
   if (state === 'Outdated') return 'outdated';
@@ -33,6 +35,14 @@ function isComparing(fields: Fields): boolean {
   return fields.get('peer-device.replication')?.startsWith('Verify') === true;
 }
 
+/**
+ * Condenses the state of the connection:
+ * - `alone`: disconnected, and not looking for the peer
+ * - `searching`: looking for the peer
+ * - `equal`: connected, and both images are up to date
+ * - `blank`: connected, and both images are inconsistent, as new ones are
+ * - `unequal`: connected in any other state
+ */
 function linkOf(fields: Fields): DrbdStatus['link'] {
   const connection = fields.get('connection.connection') ?? 'StandAlone';
   if (connection !== 'Connected') return connection === 'StandAlone' ? 'alone' : 'searching';
@@ -58,9 +68,10 @@ function statusOf(fields: Fields): DrbdStatus {
     ...(peerDisk === 'Inconsistent' && ({ isPeerPartial: true } as const)),
   };
   const disk = diskOf(fields.get('device.disk'));
-  // After a failed flush, DRBD only stops flushing. The last good image must stay in use even so.
-  const flushes = (fields.get('resource.write-ordering') ?? 'flush') === 'flush';
-  if (!flushes && isPeerGood && !isPrimary && disk !== 'failed')
+  // After a failed flush, DRBD only stops flushing, and still calls the disk good. Report it as failed, but only on a
+  // secondary with a good peer: the last good image must stay in use.
+  const isStillFlushing = (fields.get('resource.write-ordering') ?? 'flush') === 'flush';
+  if (!isStillFlushing && isPeerGood && !isPrimary && disk !== 'failed')
     return { ...common, disk: 'failed', link: 'unequal', hasLostFlush: true };
   const differingKib = link === 'equal' ? Number(fields.get('peer-device.out-of-sync') ?? 0) : 0;
   return {
@@ -72,7 +83,7 @@ function statusOf(fields: Fields): DrbdStatus {
   };
 }
 
-/** The resources in the output, by name. */
+/** Parses lines such as `exists device name:NAME disk:UpToDate`, and returns the status of each resource by name. */
 export function parseStatus(text: string): Map<string, DrbdStatus> {
   const resources = new Map<string, Fields>();
   for (const line of text.split('\n')) {
@@ -91,12 +102,16 @@ export function parseStatus(text: string): Map<string, DrbdStatus> {
 
 /** The settings of a resource in the kernel. */
 export interface DrbdSettings {
+  /** Whether two hosts may be primary at once. */
   readonly allowsSecond: boolean;
   /** The block device with its image, while it has one. */
   readonly backing: string | undefined;
 }
 
-/** The resources in the output of `drbdsetup show`, by name. It leaves out settings that have their default. */
+/**
+ * Returns the settings of each resource in the output of `drbdsetup show`, by name. That output omits settings that
+ * have their default value.
+ */
 export function parseSettings(text: string): Map<string, DrbdSettings> {
   const sections = text.split(/^resource /m).slice(1);
   return new Map(

@@ -20,7 +20,7 @@ export type FoundMirror = Omit<ObservedMirror, 'pool'> & { readonly device?: str
 export interface Engine {
   /** Reads the state of all its mirrors from the kernel and the disk. */
   inspect(): Promise<FoundMirror[]>;
-  /** Rejects with a `DriverFailure`. Actions for another engine do nothing. */
+  /** Performs an action, or rejects with a `DriverFailure`. Actions for another engine do nothing. */
   act(action: Exclude<MirrorAction, { type: 'format' | 'announce' }>): Promise<void>;
 }
 
@@ -41,7 +41,7 @@ export async function readMirrorStamp(directory: string): Promise<Stamp> {
   return { epoch, isFormatted };
 }
 
-/** Changes that stamp. Durable when it resolves. */
+/** Changes fields of the stamp in a mirror's directory. Durable when it resolves. */
 export async function stampMirror(directory: string, changes: Partial<Stamp>): Promise<void> {
   const stamp = { format: 1, ...(await readMirrorStamp(directory)), ...changes };
   await writeFileAtomically(join(directory, STAMP_FILE), `${JSON.stringify(stamp)}\n`, 0o644);
@@ -63,7 +63,7 @@ const TOOL_TIMEOUT_MS = 120_000;
  * Runs a tool and returns its output. Rejects with `DriverFailure` `MirrorFailed` or `DiskFull`, whose message calls
  * the tool `name`.
  */
-export async function tool(
+export async function runMirrorTool(
   exec: Exec,
   argv: readonly [string, ...string[]],
   timeoutMs = TOOL_TIMEOUT_MS,
@@ -77,10 +77,10 @@ export async function tool(
   }
   const modules = missingModules(stderr);
   if (modules !== undefined) throw new DriverFailure('MirrorFailed', modules, true);
-  const all = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');
+  const allLines = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');
   // After the reason, drbdadm repeats the command that failed.
-  const reasons = all.filter((line) => !line.startsWith("Command '"));
-  const lines = reasons.length > 0 ? reasons : all;
+  const reasons = allLines.filter((line) => !line.startsWith("Command '"));
+  const lines = reasons.length > 0 ? reasons : allLines;
   const detail = timedOut ? `no answer within ${timeoutMs / 1000} s` : lines.slice(-2).join(' | ');
   const reason = stderr.includes('No space left on device') ? 'DiskFull' : 'MirrorFailed';
   throw new DriverFailure(reason, `${name} failed: ${detail}`, true);

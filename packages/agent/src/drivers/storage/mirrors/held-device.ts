@@ -2,15 +2,18 @@
  * Holds the device of a mirror open while data is copied from it or into it. Other programs move the data, never n3xd
  * itself: a frozen DRBD device blocks its readers and writers beyond SIGKILL, and only n3xd can thaw it.
  */
-import { type FileHandle, open, separateDisk } from '../../../base/disk.ts';
+import { type FileHandle, open, registerDisk } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { type FoundMirror, tool } from './engine.ts';
+import { type FoundMirror, runMirrorTool } from './engine.ts';
 
 /** Maximum number of bytes that one program moves. The caller can check the free space between two steps. */
 export const STEP_BYTES = 1024 ** 3;
 const STEP_TIMEOUT_MS = 3_600_000;
-/** The exit code of flock when a program of an earlier n3xd still has the lock. */
+/**
+ * The exit code that flock is told to use when the lock is taken, as it is while a program of an earlier n3xd still
+ * runs.
+ */
 export const LOCKED = 75;
 
 /** A raw file or device that nobody writes to. */
@@ -19,12 +22,13 @@ export interface RawImage {
   readonly bytes: number;
 }
 
-/** Where a mirror is. */
-export interface DevicePlace {
+/** A mirror's name and directory, and the means to inspect it. */
+export interface MirrorLocation {
   readonly name: string;
   /** Its directory in the pool. */
   readonly directory: string;
   readonly exec: Exec;
+  /** Reads the mirror's current state. */
   find(): Promise<FoundMirror | undefined>;
 }
 
@@ -37,28 +41,32 @@ function* steps(bytes: number): Generator<{ readonly offset: number; readonly le
     yield { offset, length: Math.min(STEP_BYTES, bytes - offset) };
 }
 
-/** While it is held, DRBD stays primary, and Ceph gives the number of the device to no other image. */
+/**
+ * The open device of a mirror. While it is open, DRBD stays primary, and Ceph gives the device's number to no other
+ * image.
+ */
 export class HeldDevice implements AsyncDisposable {
   readonly path: string;
-  readonly #place: DevicePlace;
-  readonly #found: FoundMirror;
+  readonly #location: MirrorLocation;
+  readonly #stateAtOpen: FoundMirror;
   readonly #file: FileHandle;
 
-  private constructor(place: DevicePlace, found: FoundMirror, path: string, file: FileHandle) {
+  private constructor(place: MirrorLocation, found: FoundMirror, path: string, file: FileHandle) {
     this.path = path;
-    this.#place = place;
-    this.#found = found;
+    this.#location = place;
+    this.#stateAtOpen = found;
     this.#file = file;
   }
 
   /**
-   * Opens the mirror's device. Rejects with `VolumeMissing` unless the mirror is open on this host, and for `epoch` if
-   * that is given.
+   * Opens the mirror's device. Rejects with `VolumeMissing` unless the mirror is open on this host. With `epoch`, it
+   * must be open for that epoch.
    */
-  static async hold(place: DevicePlace, epoch?: number): Promise<HeldDevice> {
+  static async hold(place: MirrorLocation, epoch?: number): Promise<HeldDevice> {
     const found = await place.find();
     if (found?.device === undefined || found.epoch !== (epoch ?? found.epoch)) throw notOpen(place.name);
-    separateDisk(found.device);
+    // The device may hang, so it is registered as a disk with its own limit of calls.
+    registerDisk(found.device);
     const device = new HeldDevice(place, found, found.device, await open(found.device, 'r'));
     await device.check().catch(async (error: unknown) => {
       await device[Symbol.asyncDispose]();
@@ -69,13 +77,13 @@ export class HeldDevice implements AsyncDisposable {
 
   /** Rejects with `VolumeMissing` if the mirror was closed or opened again. */
   async check(): Promise<void> {
-    const now = await this.#place.find();
-    const { epoch, client, name } = this.#found;
+    const now = await this.#location.find();
+    const { epoch, client, name } = this.#stateAtOpen;
     if (now?.device !== this.path || now.epoch !== epoch || now.client !== client) throw notOpen(name);
   }
 
   async bytes(): Promise<number> {
-    return Number(await tool(this.#place.exec, ['blockdev', '--getsize64', this.path]));
+    return Number(await runMirrorTool(this.#location.exec, ['blockdev', '--getsize64', this.path]));
   }
 
   /** Makes all writes durable, also on the peer. */
@@ -83,7 +91,7 @@ export class HeldDevice implements AsyncDisposable {
     await this.#run(['sync', this.path]);
   }
 
-  /** Makes all of it read as zeros. Neither DRBD nor Ceph sends these over the network. */
+  /** Makes the whole device read as zeros. Neither DRBD nor Ceph sends the zeros over the network. */
   async zero(signal?: AbortSignal): Promise<void> {
     for (const { offset, length } of steps(await this.bytes()))
       await this.#write(['fallocate', '--zero-range', `--offset=${offset}`, `--length=${length}`, this.path], signal);
@@ -94,14 +102,17 @@ export class HeldDevice implements AsyncDisposable {
     for (const step of steps(bytes)) await this.#write(dd(path, this.path, step, ''));
   }
 
-  /** Copies the first `bytes` into an empty file, whose zeros stay holes. `before` gets the size of each step. */
+  /**
+   * Copies the first `bytes` of the device into the empty file `path`, in which zeros stay holes. `beforeStep` is called
+   * with the size of each step.
+   */
   async copyTo(
     { path, bytes }: RawImage,
     signal: AbortSignal,
-    before: (bytes: number) => Promise<void>,
+    beforeStep: (bytes: number) => Promise<void>,
   ): Promise<void> {
     for (const step of steps(bytes)) {
-      await before(step.length);
+      await beforeStep(step.length);
       // Read with direct I/O, because this host's cache may predate the writes of another host.
       await this.#run(dd(this.path, path, step, ',direct'), signal);
     }
@@ -117,11 +128,14 @@ export class HeldDevice implements AsyncDisposable {
    * land after those of this attempt.
    */
   #write(argv: readonly string[], signal?: AbortSignal): Promise<void> {
-    return this.#run(['flock', '--nonblock', `--conflict-exit-code=${LOCKED}`, this.#place.directory, ...argv], signal);
+    return this.#run(
+      ['flock', '--nonblock', `--conflict-exit-code=${LOCKED}`, this.#location.directory, ...argv],
+      signal,
+    );
   }
 
   async #run(argv: readonly [string, ...string[]], signal?: AbortSignal): Promise<void> {
-    const { exec, name } = this.#place;
+    const { exec, name } = this.#location;
     const result = await exec(argv, { env: toolEnvironment(), timeoutMs: STEP_TIMEOUT_MS, ...(signal && { signal }) });
     if (signal?.aborted) throw new DriverFailure('Cancelled', 'the copy was cancelled', true);
     if (result.code === 0) return;
@@ -132,15 +146,22 @@ export class HeldDevice implements AsyncDisposable {
   }
 }
 
+/** Returns the dd command that copies a range, skips zeros, and syncs. `extraInputFlags` is appended to its input flags. */
 function dd(
   from: string,
   to: string,
   { offset, length }: { readonly offset: number; readonly length: number },
-  flags: string,
+  extraInputFlags: string,
 ): [string, ...string[]] {
   return [
     'dd',
-    ...[`if=${from}`, `skip=${offset}`, `count=${length}`, 'ibs=4M', `iflag=skip_bytes,count_bytes,fullblock${flags}`],
+    ...[
+      `if=${from}`,
+      `skip=${offset}`,
+      `count=${length}`,
+      'ibs=4M',
+      `iflag=skip_bytes,count_bytes,fullblock${extraInputFlags}`,
+    ],
     ...[
       `of=${to}`,
       `seek=${offset}`,

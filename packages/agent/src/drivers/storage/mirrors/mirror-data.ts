@@ -5,9 +5,9 @@ import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import { type Engine, readMirrorStamp, stampMirror } from './engine.ts';
-import { type DevicePlace, HeldDevice, type RawImage } from './held-device.ts';
+import { HeldDevice, type MirrorLocation, type RawImage } from './held-device.ts';
 
-/** What it needs of its host. */
+/** The options of {@link MirrorData}. */
 export interface MirrorDataOptions {
   readonly exec: Exec;
   readonly pool: (name: string) => { readonly engine: Pick<Engine, 'inspect'>; readonly path: string } | undefined;
@@ -15,7 +15,7 @@ export interface MirrorDataOptions {
   readonly source?: ((from: MirrorSource) => Promise<RawImage>) | undefined;
 }
 
-/** All methods reject with a `DriverFailure`. */
+/** Reads and writes the data of a host's mirrors. All methods reject with a `DriverFailure`. */
 export class MirrorData {
   readonly #options: MirrorDataOptions;
 
@@ -25,13 +25,15 @@ export class MirrorData {
 
   /** The device of a mirror that is open for this epoch. */
   hold(pool: string, { name, epoch }: OpenMirror): Promise<HeldDevice> {
-    return HeldDevice.hold(this.#place(pool, name), epoch);
+    return HeldDevice.hold(this.#locate(pool, name), epoch);
   }
 
-  /** Performs a `format`. */
+  /**
+   * Gives a mirror its first content: a new file system, or the data of `from`. Does nothing if it has content already.
+   */
   format({ mirror, fsType, label, from }: Extract<MirrorAction, { type: 'format' }>): Promise<void> {
     const { exec, source } = this.#options;
-    return this.#fill(this.#place(mirror.pool, mirror.name), undefined, async (device) => {
+    return this.#fill(this.#locate(mirror.pool, mirror.name), undefined, async (device) => {
       if (device === undefined) return;
       if (from === undefined) return await makeFileSystem(exec, device.path, fsType, label);
       const image = await source?.(from);
@@ -52,18 +54,20 @@ export class MirrorData {
     signal: AbortSignal,
     write: (device: RawImage | undefined) => Promise<void>,
   ): Promise<void> {
-    return this.#fill(this.#place(pool, name), 0, async (device) => {
+    // A mirror that is being restored must be open for epoch 0.
+    return this.#fill(this.#locate(pool, name), 0, async (device) => {
       await device?.zero(signal);
       await write(device && { path: device.path, bytes: await device.bytes() });
     });
   }
 
   /**
-   * Gives a mirror its first content, unless it has that. The stamp `isFormatted` is written last. Without it, the
-   * device may have any part of an earlier attempt.
+   * Gives a mirror its first content with `write`, which gets undefined if the mirror has that already. `isFormatted`
+   * is recorded last in the mirror's stamp (`mirror.json`). Until then, the device may hold any part of an earlier
+   * attempt.
    */
   async #fill(
-    place: DevicePlace,
+    place: MirrorLocation,
     epoch: number | undefined,
     write: (device: HeldDevice | undefined) => Promise<void>,
   ): Promise<void> {
@@ -75,7 +79,7 @@ export class MirrorData {
     await stampMirror(place.directory, { isFormatted: true });
   }
 
-  #place(poolName: string, name: string): DevicePlace {
+  #locate(poolName: string, name: string): MirrorLocation {
     const pool = this.#options.pool(poolName);
     if (pool === undefined)
       throw new DriverFailure('PoolMissing', `the configuration of this host has no mirrored pool ${poolName}`, true);

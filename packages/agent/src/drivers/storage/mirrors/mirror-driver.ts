@@ -1,6 +1,6 @@
 /**
- * The mirror driver of a host. It performs the mirror reconciler's actions with the engine of each pool, and reports
- * what it finds.
+ * The mirror driver of a host. It performs the mirror reconciler's actions with the engine of each pool (DRBD or Ceph),
+ * and reports what it finds.
  */
 
 import type { DriverOutcome } from '@n3x/core/ports/driver';
@@ -27,15 +27,17 @@ const POLL_MAX_MS = 10_000;
 export interface MirrorDriverOptions extends Pick<MirrorDataOptions, 'source'> {
   /** All pools of the host. It takes the mirrored ones. */
   readonly pools: readonly Pool[];
+  /** Checks that the disk of a pool is mounted. */
   readonly marks: Pick<PoolMarks, 'check'>;
   readonly exec: Exec;
   readonly journal: JournalPort;
-  /** Gives a device to the user that the runners run as. */
+  /** Changes the owner of a device to the user that the runners run as. */
   readonly own: (path: string) => Promise<void>;
-  /** Shows the guest of a VM, if it runs, the size of one of its devices. */
+  /** Tells the guest of a VM, if it runs, the new size of one of its devices. */
   readonly announce?: (vm: string, device: string, bytes: number) => Promise<void>;
   /** Finds this host on the storage network, and throws while it has no address there. Null without such a network. */
   readonly storage: (() => { readonly ip: string }) | null;
+  /** Called when an action has ended, with the token that `perform` got for it. */
   readonly onDone: (token: number, outcome: DriverOutcome) => void;
   /** Called with all mirrors when one has changed. */
   readonly onObserved: (found: FoundMirrors) => void;
@@ -47,14 +49,14 @@ export class MirrorDriver implements MirrorPort {
   readonly #options: MirrorDriverOptions;
   readonly #ports: PeerPorts;
   readonly #pools = new Map<string, { readonly engine: Engine; readonly type: string; readonly path: string }>();
-  /** What each pool had when it could last be read, and the pools that cannot be read now. */
+  /** The mirrors of each pool when it could last be read. */
   readonly #lastSeen = new Map<string, readonly ObservedMirror[]>();
-  readonly #failing = new Set<string>();
+  readonly #unreadablePools = new Set<string>();
   readonly #watcher = new Watcher({
     inspect: () => this.#inspect(),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'mirror.lookFailed', { error: String(error) }),
-    // On a host where a poll takes long, polls leave time for the rest.
+    // Pause for twice as long as the last poll took, so that polls leave a slow host time for other work.
     pollMs: (tookMs) => Math.min(Math.max(POLL_MS, 2 * tookMs), POLL_MAX_MS),
   });
 
@@ -74,7 +76,7 @@ export class MirrorDriver implements MirrorPort {
     }
   }
 
-  /** Reports all mirrors now, because there is a new receiver, and from then on when they change. */
+  /** Reports all mirrors now, for a new listener, and from then on when they change. */
   watch(): void {
     if (this.#pools.size > 0 && !this.#watcher.isStopped) void this.#watcher.start();
   }
@@ -126,14 +128,14 @@ export class MirrorDriver implements MirrorPort {
     const mirrors: ObservedMirror[] = [];
     for (const [pool, { engine }] of this.#pools) {
       try {
-        this.#lastSeen.set(pool, await Promise.all((await engine.inspect()).map((found) => observed(pool, found))));
-        this.#failing.delete(pool);
+        this.#lastSeen.set(pool, await Promise.all((await engine.inspect()).map((found) => toObserved(pool, found))));
+        this.#unreadablePools.delete(pool);
       } catch (error) {
         // A pool that was never read must not count as empty.
         if (!this.#lastSeen.has(pool)) throw error;
-        if (!this.#failing.has(pool))
+        if (!this.#unreadablePools.has(pool))
           this.#options.journal.log('error', 'mirror.lookFailed', { pool, error: String(error) });
-        this.#failing.add(pool);
+        this.#unreadablePools.add(pool);
         this.#lastSeen.set(pool, this.#lastSeen.get(pool)?.map(withoutComparison) ?? []);
       }
       mirrors.push(...(this.#lastSeen.get(pool) ?? []));
@@ -144,7 +146,7 @@ export class MirrorDriver implements MirrorPort {
   }
 }
 
-async function observed(pool: string, { device, ...found }: FoundMirror): Promise<ObservedMirror> {
+async function toObserved(pool: string, { device, ...found }: FoundMirror): Promise<ObservedMirror> {
   const bytes = device === undefined ? undefined : await deviceBytes(device);
   return { ...found, pool, ...(bytes !== undefined && { sizeMib: Math.floor(bytes / MIB) }) };
 }

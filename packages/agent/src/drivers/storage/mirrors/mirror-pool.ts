@@ -16,7 +16,10 @@ export type MirrorKeys = Extract<PoolKeys, { type: 'drbd' | 'rbd' }>;
 
 const NOTE = 'its volumes are mirrored, so snapshots are full copies in its directory';
 
-/** The directory of a mirrored pool. DRBD would detach an image that cannot fill a hole, so holes do not count as free. */
+/**
+ * The directory of a mirrored pool. Its free space excludes the holes in the images, because DRBD would detach an image
+ * if the disk had no room to fill one.
+ */
 class MirrorDirectory extends DirectoryPool {
   readonly #path: string;
 

@@ -1,4 +1,7 @@
-/** Fills the copy of a running guest's volume with a mirror job, and switches the guest to it. */
+/**
+ * Copies a running guest's volume into another pool with a mirror job of QEMU, and switches the guest to the copy. The
+ * switch renames the copy's directory, which makes it the volume.
+ */
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
@@ -8,7 +11,7 @@ import { exists, readJsonFile } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { pause } from '../../../base/waiting.ts';
 import {
-  areReady,
+  areJobsReady,
   mirrorWrites,
   NEEDS_GRANULARITY,
   ownJobs,
@@ -27,10 +30,13 @@ import { dropCached } from '../copy/image-file.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { isFirmwareVolume } from '../snapshots/view-choice.ts';
-import { processMark } from '../snapshots/volume-view.ts';
+import { processIdentity } from '../snapshots/volume-view.ts';
 import type { CopyOrder, PoolCopy } from './pool-copy.ts';
 
-/** The record of a switch. It is in the directory of a copy from just before the switch until that is settled. */
+/**
+ * The record of a switch. It is written into the copy's directory just before the switch, and removed once the switch
+ * is finished or undone.
+ */
 const SWITCH_FILE = 'switch.json';
 /** The interval between two polls of the job: the fraction `part` of its time so far, within these limits in ms. */
 const POLL = { shortestMs: 10, longestMs: 1_000, part: 1 / 50 };
@@ -44,20 +50,25 @@ const STUCK_MS = 60_000;
 
 const recordSchema = z.object({
   vm: z.string(),
+  /** The process of the guest's QEMU. */
   pid: z.int(),
-  /** From `processMark`. */
+  /** Tells that process from later ones with the same pid. From `processIdentity`. */
   process: z.string(),
   /** The link by which the VM's runner finds the image. */
   link: z.string(),
+  /** QEMU's node name for the copy. */
   node: z.string(),
+  /** The directory of the copy. */
   copy: z.string(),
+  /** The name that this directory gets in the switch. */
   volume: z.string(),
+  /** Whether the guest was running, and so must be resumed. */
   resumes: z.boolean(),
 });
 type SwitchRecord = z.infer<typeof recordSchema>;
 
 /** Cleans up after a switch. If the copy has become the volume, it also points the runner's link at that. */
-async function tidy({ link, copy, volume }: SwitchRecord): Promise<void> {
+async function cleanUpSwitch({ link, copy, volume }: SwitchRecord): Promise<void> {
   if (!(await exists(volume))) return await rm(join(copy, SWITCH_FILE), { force: true });
   await replaceLink(link, join(volume, IMAGE_FILE));
   for (const file of [COPY_FILE, SWITCH_FILE]) await rm(join(volume, file), { force: true });
@@ -71,12 +82,12 @@ export async function settleSwitch(directory: string): Promise<void> {
   const record = await readJsonFile(join(directory, SWITCH_FILE), recordSchema);
   // If the guest has ended, there is nothing to finish: it never ran on an image whose directory still has the name of
   // a copy.
-  if (record === undefined || (await processMark(record.pid)) !== record.process) return;
+  if (record === undefined || (await processIdentity(record.pid)) !== record.process) return;
   await withControl({ name: record.vm, pid: record.pid, hypervisor: 'qemu' }, async (control) => {
     const resumes = record.resumes || (await control.runState()) === 'running';
     await switchDisk(control, 'job-cancel', { ...record, resumes });
   });
-  await tidy(record);
+  await cleanUpSwitch(record);
 }
 
 /** The live copy of one volume into another pool. The caller must remove its mirror job, after success or failure. */
@@ -97,16 +108,22 @@ export class LivePoolCopy {
   async fill(signal: AbortSignal): Promise<void> {
     const guest = this.#guest;
     const { source, target, image } = this.#copy;
-    // QEMU reads all of a device, and zeroes every hole. LVM and ZFS store those zeros.
+    // With a block device on either side, n3xd copies the existing data itself (`prefilled`). QEMU would read all of a
+    // device, and write zeros for every hole, which LVM and ZFS store.
     const hasDevice = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
     const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
+    // Between files, QEMU copies, and each write of the guest waits for both files (`active`). One version of QEMU can
+    // do that only with a slow, fine granularity, so it first tries without the waiting (`background`).
     const copyMode = hasDevice ? 'prefilled' : qemu.major === NEEDS_GRANULARITY ? 'background' : 'active';
+    // A firmware volume is not a disk: the guest sees only the first part of its image.
     const isDisk = !isFirmwareVolume(source.stamp);
-    const shown = await withControl(guest, (control) => findDisk(control, guest, source.image));
-    if (isDisk && shown !== undefined && shown.bytes < source.bytes)
+    const guestDisk = await withControl(guest, (control) => findDisk(control, guest, source.image));
+    // The guest must have the volume's current size before the job starts.
+    if (isDisk && guestDisk !== undefined && guestDisk.bytes < source.bytes)
       await announceSize(guest, source.image, source.bytes);
     const support = await imageSupport(image);
     const isDirect = isDisk && this.#order.guest?.isCached !== true && support.whyNoDirectIo === undefined;
+    // Describes the copy to QEMU, as the image that will replace the guest's present one.
     const successor = {
       node: this.#node,
       isDevice: support.isDevice === true,
@@ -114,22 +131,24 @@ export class LivePoolCopy {
       mayUseIoUring: isDirect && (support.whyNoIoUring ?? (await whyNoIoUring(undefined))) === undefined,
       isCut: !isDisk,
     };
-    // It is open from the start, so that a sync reports every write that the disk has lost.
+    // The copy is open from the start, so that the final sync reports every write that the disk has lost.
     await using file = await open(image, 'r');
     const offer = async (_bytes: number, use: (path: string) => Promise<unknown>) => void (await use(image));
-    const start = (how: Successor['way']) =>
+    const start = (mode: Successor['way']) =>
       startMirrors(guest, [
-        { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way: how } },
+        { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way: mode } },
       ]);
     await start(copyMode);
     if (copyMode === 'prefilled') {
       if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
+      // The callback only connects to QEMU, which ends the copy if the guest has gone.
       await this.#copy.fill(signal, () => withControl(guest, async () => undefined));
       await withControl(guest, mirrorWrites);
     }
     if (!(await this.#catchUp(signal, copyMode !== 'active'))) {
       if (copyMode === 'prefilled')
         throw new DriverFailure('HostError', 'the copy does not catch up: try when the guest writes less', false);
+      // The guest writes faster than the `background` job copies. Start again in the mode that always catches up.
       await removeMirrors(guest);
       await start('fine');
       await this.#catchUp(signal, false);
@@ -140,7 +159,7 @@ export class LivePoolCopy {
   /** Returns the progress of the job. Rejects if the job has failed, or the pool is down to its reserve. */
   async inspect(): Promise<{ readonly isReady: boolean; readonly leftBytes: number }> {
     const { isReady, jobs } = await withControl(this.#guest, async (control) => ({
-      isReady: await areReady(control, 1),
+      isReady: await areJobsReady(control, 1),
       jobs: await ownJobs(control),
     }));
     const { offset = 0, len = 0 } = jobs[0] ?? {};
@@ -148,10 +167,10 @@ export class LivePoolCopy {
     return { isReady, leftBytes: len - offset };
   }
 
-  /** Waits until the copy has caught up. Returns false if the job is stuck. */
+  /** Waits until the copy has caught up. With `mayFallBehind`, returns false if the job is stuck. */
   async #catchUp(signal: AbortSignal, mayFallBehind: boolean): Promise<boolean> {
     const beganMs = performance.now();
-    let best = { leftBytes: Number.POSITIVE_INFINITY, atMs: beganMs };
+    let lowestBacklog = { leftBytes: Number.POSITIVE_INFINITY, atMs: beganMs };
     for (;;) {
       const restMs = Math.min(POLL.longestMs, (performance.now() - beganMs) * POLL.part);
       await pause(Math.max(POLL.shortestMs, restMs), signal);
@@ -159,8 +178,8 @@ export class LivePoolCopy {
       const { isReady, leftBytes } = await this.inspect();
       if (isReady && leftBytes <= BACKLOG_BYTES) return true;
       // A job learns its size only after its start.
-      if (leftBytes > 0 && leftBytes < best.leftBytes) best = { leftBytes, atMs: performance.now() };
-      if (mayFallBehind && performance.now() - best.atMs > STUCK_MS) return false;
+      if (leftBytes > 0 && leftBytes < lowestBacklog.leftBytes) lowestBacklog = { leftBytes, atMs: performance.now() };
+      if (mayFallBehind && performance.now() - lowestBacklog.atMs > STUCK_MS) return false;
     }
   }
 
@@ -171,7 +190,7 @@ export class LivePoolCopy {
   async switch(link: string): Promise<void> {
     const { name: vm, pid } = this.#guest;
     const { target, destination: volume, image } = this.#copy;
-    const process = (await processMark(pid)) ?? '';
+    const process = (await processIdentity(pid)) ?? '';
     const names = { vm, pid, process, link, node: this.#node, copy: target.directory, volume };
     // Flush both images first, or the guest's pause would include writing the host's cache.
     for (const path of [image, this.#copy.source.image]) {
@@ -179,13 +198,13 @@ export class LivePoolCopy {
       await file.datasync();
     }
     const record = await withControl(this.#guest, async (control) => {
-      if (!(await areReady(control, 1))) throw new Error('its job is not ready');
+      if (!(await areJobsReady(control, 1))) throw new Error('its job is not ready');
       const written = { ...names, resumes: (await control.runState()) === 'running' };
       await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(written)}\n`, 0o644);
       await switchDisk(control, 'job-complete', written);
       return written;
     });
-    await tidy(record);
+    await cleanUpSwitch(record);
     if (await exists(target.directory)) throw new Error('QEMU did not finish its job');
   }
 }

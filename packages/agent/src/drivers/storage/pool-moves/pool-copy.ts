@@ -1,4 +1,7 @@
-/** The copy of a volume in another pool of its host, from its creation to the rename that makes it the volume. */
+/**
+ * The copy of a volume in another pool of its host, from its creation to the rename that makes it the volume. A
+ * volume's stamp is the file `stamp.json` that describes it. `move` is the index in the log that identifies this move.
+ */
 import { dirname, join } from 'node:path';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
@@ -10,7 +13,7 @@ import { CHUNK_BYTES } from '../copy/copy-frames.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
 import { copyData } from '../images/image-data.ts';
-import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
 import { mountPointOf } from '../volumes/share-mounts.ts';
 import { writeStamp } from '../volumes/stamp.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
@@ -28,7 +31,8 @@ async function findSource(store: VolumeStore, { volume }: CopyOrder): Promise<Fo
   throw new DriverFailure('VolumeMissing', `volume ${volume.name} is not in the pool ${volume.pool}`, true);
 }
 
-function reserveOf(store: VolumeStore, pool: string): number {
+/** Returns the bytes that must stay free in a pool. */
+function reserveBytesOf(store: VolumeStore, pool: string): number {
   return (store.pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * MIB;
 }
 
@@ -56,20 +60,20 @@ export class PoolCopy {
     const source = await findSource(store, order);
     if (volume.fsType === 'share' && (await mountPointOf(source.image)) !== undefined)
       throw new DriverFailure('Unsupported', `the share ${volume.name} is mounted: stop its VM first`, false);
-    const there = { uid: volume.uid, pool };
-    const destination = await store.directory(there);
-    const target = (await exists(destination)) ? undefined : await store.openCopy(there, move);
+    const inTargetPool = { uid: volume.uid, pool };
+    const destination = await store.directory(inTargetPool);
+    const target = (await exists(destination)) ? undefined : await store.openCopy(inTargetPool, move);
     if (target === undefined)
       throw new DriverFailure('VolumeUnstamped', `${destination} has another image of the volume: move it away`, true);
     const { driver, directory } = target;
     requirePoolSpace(
       `volume ${volume.name}`,
       pool,
-      await bytesToFill(driver),
+      await usableFreeBytes(driver),
       source.usedBytes,
-      reserveOf(store, pool),
+      reserveBytesOf(store, pool),
     );
-    // swtpm cuts its file down to what it uses.
+    // The image may be smaller than its volume, because swtpm truncates its file to what it uses.
     const imageBytes = Math.max(source.bytes, source.stamp.sizeMib * MIB);
     await target.claim({ ...source.stamp, imageBytes });
     await driver.create(directory, imageBytes);
@@ -80,7 +84,7 @@ export class PoolCopy {
         false,
       );
     await store.openForRunner({ driver, directory, stamp: source.stamp });
-    await store.lend(directory, volume.fsType);
+    await store.grantToRunners(directory, volume.fsType);
     return new PoolCopy(store, order, source, target, destination);
   }
 
@@ -92,7 +96,7 @@ export class PoolCopy {
   async check(doneBytes: number): Promise<void> {
     if (performance.now() - this.#checkedMs < CHECK_MS) return;
     const { pool } = this.#order;
-    if ((await bytesToFill(this.target.driver)) < reserveOf(this.#store, pool)) throw becameFull(pool);
+    if ((await usableFreeBytes(this.target.driver)) < reserveBytesOf(this.#store, pool)) throw becameFull(pool);
     const chunks = Math.floor(Math.min(doneBytes, this.source.bytes) / CHUNK_BYTES);
     if (chunks > this.target.have) await this.target.sync(chunks);
     this.#checkedMs = performance.now();
@@ -100,24 +104,25 @@ export class PoolCopy {
 
   /** Copies the data of the source, without its holes. `watch` runs now and then, and may end the copy by a rejection. */
   async fill(signal: AbortSignal, watch?: () => Promise<void>): Promise<void> {
-    const over = new AbortController();
-    const either = AbortSignal.any([signal, over.signal]);
+    const finished = new AbortController();
+    const stopSignal = AbortSignal.any([signal, finished.signal]);
     let doneBytes = 0;
     const watchAll = async (): Promise<void> => {
-      for (await pause(CHECK_MS, either); !either.aborted; await pause(CHECK_MS, either)) {
+      for (await pause(CHECK_MS, stopSignal); !stopSignal.aborted; await pause(CHECK_MS, stopSignal)) {
         await this.check(doneBytes);
         await watch?.();
       }
     };
-    const copying = copyData(this.source, this.target, this.source.bytes, either, (offset) => {
+    const copying = copyData(this.source, this.target, this.source.bytes, stopSignal, (offset) => {
       doneBytes = offset;
     });
-    const results = await Promise.allSettled([watchAll(), copying].map((work) => work.finally(() => over.abort())));
+    const results = await Promise.allSettled([watchAll(), copying].map((work) => work.finally(() => finished.abort())));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
   /**
-   * Gives the copy the volume's `stamp.json`. That only counts once the directory is renamed to {@link destination}.
+   * Gives the copy the volume's `stamp.json`, with the index of this move. The stamp only takes effect once the
+   * directory is renamed to {@link destination}.
    */
   async stamp(): Promise<void> {
     const { stamp } = await findSource(this.#store, this.#order);

@@ -16,12 +16,13 @@ import { LivePoolCopy, settleSwitch } from './live-pool-copy.ts';
 import { becameFull, type CopyOrder, PoolCopy } from './pool-copy.ts';
 
 /** Time in ms between two checks of a copy that waits for its switch. */
-const WAIT_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 /** What a mover works with. */
-export interface MoverParts {
+export interface MoverDependencies {
   readonly store: VolumeStore;
   readonly copies: LiveCopies;
+  /** Gives access to the host's running guests, if that is available. */
   guests(): Guests | undefined;
   /** The path of the link by which a VM's runner finds a volume. */
   linkOf(vm: string, volume: HostVolume): Promise<string>;
@@ -35,6 +36,7 @@ class Session {
   readonly abort = new AbortController();
   /** Signals permission to switch to the copy: the `switch` action aborts it. */
   readonly leave = new AbortController();
+  /** Resolves when the copy is ready for the switch. */
   readonly ready = Promise.withResolvers<void>();
   isReady = false;
   ended: Promise<void> = Promise.resolve();
@@ -47,23 +49,28 @@ class Session {
    * Reports the copy as ready, and resolves when the switch is permitted. Calls `watch` regularly meanwhile, and
    * rejects if it does.
    */
-  async waitForLeave(watch?: () => Promise<unknown>): Promise<void> {
-    const either = AbortSignal.any([this.abort.signal, this.leave.signal]);
+  async waitForPermission(watch?: () => Promise<unknown>): Promise<void> {
+    const abortedOrPermitted = AbortSignal.any([this.abort.signal, this.leave.signal]);
     this.abort.signal.throwIfAborted();
     this.isReady = true;
     this.ready.resolve();
-    for (await pause(WAIT_MS, either); !either.aborted; await pause(WAIT_MS, either)) await watch?.();
+    for (
+      await pause(CHECK_INTERVAL_MS, abortedOrPermitted);
+      !abortedOrPermitted.aborted;
+      await pause(CHECK_INTERVAL_MS, abortedOrPermitted)
+    )
+      await watch?.();
     this.abort.signal.throwIfAborted();
   }
 }
 
 /** The moves between the pools of a host. */
 export class PoolMover {
-  readonly #parts: MoverParts;
+  readonly #parts: MoverDependencies;
   /** By uid of the volume. */
   readonly #sessions = new Map<string, Session>();
 
-  constructor(parts: MoverParts) {
+  constructor(parts: MoverDependencies) {
     this.#parts = parts;
   }
 
@@ -73,10 +80,10 @@ export class PoolMover {
    */
   copy(order: CopyOrder): Promise<void> {
     const { uid } = order.volume;
-    const earlier = this.#end(uid);
+    const earlierEnded = this.#abortSession(uid);
     const session = new Session(order);
     this.#sessions.set(uid, session);
-    session.ended = earlier
+    session.ended = earlierEnded
       .then(() => this.#run(session))
       .finally(() => {
         if (this.#sessions.get(uid) === session) this.#sessions.delete(uid);
@@ -88,16 +95,18 @@ export class PoolMover {
   /** Performs `switch`. Rejects with a `DriverFailure`. */
   async switch({ volume, move, guest }: Extract<VolumeAction, { type: 'switch' }>): Promise<void> {
     const session = this.#sessions.get(volume.uid);
+    // The copy must be ready, belong to this move (`move` is its index in the log), and have been made for the same
+    // guest, or for none.
     if (session?.isReady !== true || session.order.move !== move || session.order.guest?.name !== guest?.name)
       throw new DriverFailure('CopyBroken', 'its VM has started or stopped since the copy', true);
     session.leave.abort();
     await session.ended;
   }
 
-  /** Performs `discard`, for any copy. */
+  /** Ends the volume's session and deletes its copy in this pool, even a copy that is not from a move between pools. */
   async discard(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
-    await this.#end(volume.uid);
-    await this.#remove(volume);
+    await this.#abortSession(volume.uid);
+    await this.#removeCopy(volume);
   }
 
   /**
@@ -121,14 +130,15 @@ export class PoolMover {
   }
 
   /** Aborts the volume's session, if it has one, and waits until it has ended. */
-  async #end(uid: string): Promise<void> {
+  async #abortSession(uid: string): Promise<void> {
     const session = this.#sessions.get(uid);
     session?.abort.abort();
     // The action that waits for the session reports its failure.
     await session?.ended.catch(() => undefined);
   }
 
-  async #remove(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+  /** Deletes a copy. An interrupted switch is finished first, because a guest may be using the copy. */
+  async #removeCopy(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
     const { store } = this.#parts;
     await settleSwitch(await store.directory(volume, 'copy'));
     await store.discard(volume);
@@ -138,20 +148,21 @@ export class PoolMover {
     const { volume, pool, guest } = session.order;
     const target = { uid: volume.uid, pool };
     try {
-      await this.#remove(target);
+      await this.#removeCopy(target);
       await (guest === undefined ? this.#moveStopped(session) : this.#moveRunning(session, guest.name));
     } catch (error) {
       // If the removal fails, the host observes the leftover copy and discards it later.
-      await this.#remove(target).catch(() => undefined);
+      await this.#removeCopy(target).catch(() => undefined);
       if (session.abort.signal.aborted) throw new DriverFailure('Cancelled', 'the copy was interrupted', true);
       if (isFull(error)) throw becameFull(pool);
       if (!(error instanceof DriverFailure))
         throw new DriverFailure('HostError', `the copy has failed: ${describeError(error)}`, true, error);
+      // A full pool is not retriable, because another attempt would fill it again.
       throw error.reason === 'DiskFull' ? new DriverFailure('DiskFull', error.message, false) : error;
     }
   }
 
-  async #create({ order, abort }: Session): Promise<PoolCopy> {
+  async #createCopy({ order, abort }: Session): Promise<PoolCopy> {
     abort.signal.throwIfAborted();
     const copy = await PoolCopy.create(this.#parts.store, order);
     this.#parts.onChange();
@@ -159,9 +170,9 @@ export class PoolMover {
   }
 
   async #moveStopped(session: Session): Promise<void> {
-    const copy = await this.#create(session);
+    const copy = await this.#createCopy(session);
     await copy.fill(session.abort.signal);
-    await session.waitForLeave();
+    await session.waitForPermission();
     await copy.stamp();
     await copy.rename();
   }
@@ -175,10 +186,10 @@ export class PoolMover {
       throw new DriverFailure('Unsupported', message, false);
     }
     await copies.withJobs(guest, async () => {
-      const copy = await this.#create(session);
+      const copy = await this.#createCopy(session);
       const live = new LivePoolCopy(copy, guest, session.order);
       await live.fill(session.abort.signal);
-      await session.waitForLeave(() => live.inspect());
+      await session.waitForPermission(() => live.inspect());
       await copy.stamp();
       await live.switch(await linkOf(name, session.order.volume));
     });

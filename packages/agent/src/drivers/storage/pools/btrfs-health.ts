@@ -15,12 +15,12 @@ async function directoryOf(root: string, source: string): Promise<string | undef
  * Returns a warning if a RAID holds data with only one copy. A RAID that was mounted without a disk stores new data
  * only once, and a repair does not convert that data.
  */
-async function unmirroredText(directory: string, point: string): Promise<string | undefined> {
+async function unmirroredText(directory: string, mountPoint: string): Promise<string | undefined> {
   const profiles = await namesIn(join(directory, 'allocation/data'));
   const raid = profiles.find((name) => /^raid[156]/.test(name));
   if (raid === undefined || !profiles.includes('single')) return undefined;
   if (!(Number(await readIfThere(join(directory, 'allocation/data/single/used_bytes'))) > 0)) return undefined;
-  return `btrfs has only one copy of some data: run \`btrfs balance start -dconvert=${raid},soft -mconvert=${raid},soft ${point}\``;
+  return `btrfs has only one copy of some data: run \`btrfs balance start -dconvert=${raid},soft -mconvert=${raid},soft ${mountPoint}\``;
 }
 
 /** Returns why a mounted btrfs is degraded, or undefined when it is healthy. Its error counters survive reboots. */
@@ -29,15 +29,15 @@ export async function btrfsDegradation({ source, point }: Mount, root = '/sys/fs
   if (directory === undefined) return undefined;
   const disks = join(directory, 'devinfo');
   const failing: string[] = [];
-  const ids = (await namesIn(disks)).sort();
-  for (const id of ids) {
+  const diskIds = (await namesIn(disks)).sort();
+  for (const id of diskIds) {
     // Images have no checksums, so a scrub would not repair a disk that has missed writes.
-    const replace = `run \`btrfs replace start -r ${id} NEW-DISK ${point}\`. A scrub does not repair VMs' images`;
+    const replaceAdvice = `run \`btrfs replace start -r ${id} NEW-DISK ${point}\`. A scrub does not repair VMs' images`;
     if ((await readIfThere(join(disks, id, 'missing')))?.trim() === '1')
-      return `btrfs has lost its disk ${id}: ${replace}`;
+      return `btrfs has lost its disk ${id}: ${replaceAdvice}`;
     const errors = (await readIfThere(join(disks, id, 'error_stats'))) ?? '';
-    if (ids.length > 1 && /(?:write|flush)_errs [1-9]/.test(errors))
-      return `btrfs could not write to its disk ${id}: ${replace}`;
+    if (diskIds.length > 1 && /(?:write|flush)_errs [1-9]/.test(errors))
+      return `btrfs could not write to its disk ${id}: ${replaceAdvice}`;
     if (/_errs [1-9]/.test(errors)) failing.push(id);
   }
   if (failing.length === 0) return await unmirroredText(directory, point);

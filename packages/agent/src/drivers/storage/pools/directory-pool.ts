@@ -1,6 +1,6 @@
 /**
- * A pool whose images are sparse files. On btrfs and XFS a snapshot is a reflink: a file that shares its blocks with the
- * image until one of them is written. Elsewhere it is a copy.
+ * A pool whose images are sparse files. On btrfs and XFS a snapshot is a reflink: a file that shares its blocks with
+ * the image until one of them is written. Elsewhere it is a copy. `PoolDriver` describes the public methods.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -20,6 +20,7 @@ import { reflinkInSlices } from './sliced-reflink.ts';
 
 /** Unit of `st_blocks`, independent of the file system's block size (stat(2)). */
 const BLOCK_BYTES = 512;
+/** The mode of a snapshot's image, which is read-only. */
 const SEALED_MODE = 0o440;
 const COPY_TIMEOUT_MS = 24 * 3_600_000;
 /** Assumed speed of a copy. */
@@ -28,9 +29,12 @@ const COPY_BYTES_PER_MS = 100_000;
 /** What n3x knows about a file system. */
 interface Backend {
   readonly name: string;
-  /** Whether its extent lists name all data. */
+  /** Set if its lists of extents (extents.ts) reliably include all data of a file. */
   readonly hasExtents?: true;
-  /** Time that a reflink takes for each extent. Present only if a reflink is atomic even while the file is written. */
+  /**
+   * Time that a reflink takes for each extent. Set only if the file system has reflinks that are atomic even while the
+   * file is written.
+   */
   readonly msPerExtent?: number;
 }
 
@@ -56,7 +60,7 @@ export class DirectoryPool implements PoolDriver {
   readonly #path: string;
   readonly #exec: Exec;
   /** The cached result of the trial reflink. It is tied to the device, because a disk may be mounted later. */
-  #tried: { readonly device: number; readonly clones: boolean } | undefined;
+  #reflinkTrial: { readonly device: number; readonly clones: boolean } | undefined;
 
   constructor(path: string, exec: Exec) {
     this.#path = path;
@@ -67,8 +71,8 @@ export class DirectoryPool implements PoolDriver {
     try {
       const { name: backend, msPerExtent } = await this.#backend();
       if (await this.#hasReflinks()) {
-        const found = await this.#exec(['filefrag', '-V'], { env: toolEnvironment(), timeoutMs: 30_000 });
-        if (found.spawnError === undefined) return { backend, snapshots: 'instant', changes: true };
+        const filefragRun = await this.#exec(['filefrag', '-V'], { env: toolEnvironment(), timeoutMs: 30_000 });
+        if (filefragRun.spawnError === undefined) return { backend, snapshots: 'instant', changes: true };
         const note = 'filefrag is not in the PATH of n3xd, so copies read whole images: install e2fsprogs';
         return { backend, snapshots: 'instant', changes: false, note };
       }
@@ -90,9 +94,10 @@ export class DirectoryPool implements PoolDriver {
   }
 
   create(directory: string, bytes: number): Promise<void> {
-    return this.#writing(async () => {
+    return this.#withDriverFailures(async () => {
       await rm(imageIn(directory), { force: true });
-      // Copy on write would split the image at every write of the guest. New files inherit the flag.
+      // Turn off copy on write, which would split the image at every write of the guest. New files inherit the flag
+      // from their directory.
       if ((await this.#backend()).name === 'btrfs') await this.#setNoCow(directory, '+C');
       await using file = await open(imageIn(directory), 'wx', CLOSED_MODE);
       await file.truncate(bytes);
@@ -102,7 +107,7 @@ export class DirectoryPool implements PoolDriver {
   }
 
   snapshot(pairs: readonly ImagePair[]): Promise<void> {
-    return this.#writing(async () => {
+    return this.#withDriverFailures(async () => {
       for (const pair of pairs) await this.#duplicate(pair);
       for (const { to } of pairs) await chmodAndSync(to, SEALED_MODE);
     });
@@ -117,14 +122,14 @@ export class DirectoryPool implements PoolDriver {
   }
 
   clone(pair: ImagePair): Promise<void> {
-    return this.#writing(async () => {
+    return this.#withDriverFailures(async () => {
       await this.#duplicate(pair);
       await chmodAndSync(pair.to, CLOSED_MODE);
     });
   }
 
   seal(directory: string): Promise<void> {
-    return this.#writing(() => chmodAndSync(directory, SEALED_MODE));
+    return this.#withDriverFailures(() => chmodAndSync(directory, SEALED_MODE));
   }
 
   open(directory: string): Promise<string> {
@@ -137,7 +142,7 @@ export class DirectoryPool implements PoolDriver {
   }
 
   grow(directory: string, bytes: number): Promise<void> {
-    return this.#writing(async () => {
+    return this.#withDriverFailures(async () => {
       await using file = await open(imageIn(directory), 'r+');
       if ((await file.stat()).size < bytes) await file.truncate(bytes);
       await file.sync();
@@ -156,19 +161,22 @@ export class DirectoryPool implements PoolDriver {
 
   async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
     if (!(await this.#hasReflinks())) return undefined;
-    const old = await stat(imageIn(base));
-    const now = await stat(imageIn(directory));
+    const baseStat = await stat(imageIn(base));
+    const imageStat = await stat(imageIn(directory));
     // Block addresses on two file systems cannot be compared.
-    if (old.dev !== now.dev) return undefined;
-    const before = await listExtents(this.#exec, imageIn(base));
-    const after = before && (await listExtents(this.#exec, imageIn(directory)));
+    if (baseStat.dev !== imageStat.dev) return undefined;
+    const baseExtents = await listExtents(this.#exec, imageIn(base));
+    const imageExtents = baseExtents && (await listExtents(this.#exec, imageIn(directory)));
     // List the base again. A btrfs balance may have moved it meanwhile, and given its old blocks to other data.
-    const again = after && (await listExtents(this.#exec, imageIn(base)));
-    if (before === undefined || after === undefined || again === undefined) return undefined;
-    const differing = [...differingRanges(before, after), ...differingRanges(again, after)];
+    const baseExtentsAgain = imageExtents && (await listExtents(this.#exec, imageIn(base)));
+    if (baseExtents === undefined || imageExtents === undefined || baseExtentsAgain === undefined) return undefined;
+    const differing = [
+      ...differingRanges(baseExtents, imageExtents),
+      ...differingRanges(baseExtentsAgain, imageExtents),
+    ];
     return joinRanges(
       differing.sort((one, other) => one.offset - other.offset),
-      now.size,
+      imageStat.size,
     );
   }
 
@@ -180,37 +188,39 @@ export class DirectoryPool implements PoolDriver {
   async #hasReflinks(): Promise<boolean> {
     if ((await this.#backend()).msPerExtent === undefined) return false;
     const { dev: device } = await stat(this.#path);
-    if (this.#tried?.device === device) return this.#tried.clones;
+    if (this.#reflinkTrial?.device === device) return this.#reflinkTrial.clones;
     const trial = join(this.#path, `.trial-${randomBytes(4).toString('hex')}`);
     try {
       await writeFile(trial, 'n3x', { flag: 'wx', mode: 0o600 });
       await copyFile(trial, `${trial}.clone`, constants.COPYFILE_FICLONE_FORCE);
-      this.#tried = { device, clones: true };
+      this.#reflinkTrial = { device, clones: true };
     } catch (error) {
       // A full pool must not lose its abilities. If it has no reflinks after all, a snapshot fails cleanly.
       if (isFull(error)) return true;
       if (errorCode(error) !== 'ENOTSUP' && errorCode(error) !== 'EOPNOTSUPP') throw error;
-      this.#tried = { device, clones: false };
+      this.#reflinkTrial = { device, clones: false };
     } finally {
       for (const path of [trial, `${trial}.clone`]) await rm(path, { force: true });
     }
-    return this.#tried.clones;
+    return this.#reflinkTrial.clones;
   }
 
+  /** Puts a reflink or a copy of one image into another directory. */
   async #duplicate({ from, to, isApart, isInUse }: ImagePair): Promise<void> {
     const source = imageIn(from);
     const target = imageIn(to);
     await rm(target, { force: true });
     if (isApart === true) return await copySmall(source, target);
     if (!(await this.#hasReflinks())) return await this.#copy(source, target);
-    // btrfs clones only between files that agree on NOCOW. Images of older builds lack the flag.
-    const flags: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
+    // btrfs clones only between files that agree on NOCOW, and images of older builds lack the flag. So after EINVAL,
+    // retry with the flag on the target's directory, and then without it.
+    const flagsToTry: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
     for (;;) {
       try {
         if (isInUse === true) return await reflinkInSlices(this.#exec, source, target);
         return await copyFile(source, target, constants.COPYFILE_FICLONE_FORCE | constants.COPYFILE_EXCL);
       } catch (error) {
-        const flag = flags.shift();
+        const flag = flagsToTry.shift();
         if (errorCode(error) !== 'EINVAL' || flag === undefined) throw error;
         await rm(target, { force: true });
         await this.#setNoCow(to, flag);
@@ -225,30 +235,30 @@ export class DirectoryPool implements PoolDriver {
     const result = await this.#exec(['cp', '--sparse=always', '--', source, target], options);
     if (result.code === 0) return;
     await rm(target, { force: true });
-    if (/No space left on device|quota exceeded/.test(result.stderr)) throw this.#full();
+    if (/No space left on device|quota exceeded/.test(result.stderr)) throw this.#fullFailure();
     throw new DriverFailure('HostError', `cannot copy ${source}: ${result.spawnError ?? result.stderr.trim()}`, true);
   }
 
   async #setNoCow(directory: string, flag: '+C' | '-C'): Promise<void> {
     const result = await this.#exec(['chattr', flag, directory], { env: toolEnvironment(), timeoutMs: 60_000 });
     if (result.code === 0) return;
-    if (/No space left on device/.test(result.stderr)) throw this.#full();
+    if (/No space left on device/.test(result.stderr)) throw this.#fullFailure();
     const why = result.spawnError === undefined ? result.stderr.trim() : 'install e2fsprogs in the PATH of n3xd';
     throw new DriverFailure('HostError', `chattr ${flag} failed on ${directory}: ${why}`, true);
   }
 
   /** Runs `work`, and converts errors of the file system to `DriverFailure`s. */
-  async #writing(work: () => Promise<void>): Promise<void> {
+  async #withDriverFailures(work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
       if (error instanceof DriverFailure) throw error;
-      if (isFull(error)) throw this.#full();
+      if (isFull(error)) throw this.#fullFailure();
       throw new DriverFailure('HostError', error instanceof Error ? error.message : String(error), true, error);
     }
   }
 
-  #full(): DriverFailure {
+  #fullFailure(): DriverFailure {
     return new DriverFailure('DiskFull', `the pool in ${this.#path} is full: delete snapshots or volumes`, true);
   }
 }

@@ -16,7 +16,7 @@ const SUMMARY = /: (\d+) extents? found/;
  * Flags with which an extent's disk address is reliable. With any other flag (delayed, inline, encoded, unknown), it is
  * not.
  */
-const HARMLESS = new Set(['', 'last', 'eof', 'shared', 'merged', 'unwritten']);
+const RELIABLE_FLAGS = new Set(['', 'last', 'eof', 'shared', 'merged', 'unwritten']);
 
 /** Bytes of a file that may hold data. */
 export interface Extent extends ByteRange {
@@ -24,14 +24,17 @@ export interface Extent extends ByteRange {
   readonly sharedAt: number | undefined;
 }
 
-/** Reads one line. `zeros` is space that was reserved and never written. Undefined for any other line. */
+/**
+ * Parses one line of filefrag. Returns `zeros` for space that was reserved and never written, and undefined for a line
+ * that is not an extent.
+ */
 export function parseExtent(line: string): Extent | 'zeros' | undefined {
-  const [, first, last, place, flagText] = LINE.exec(line) ?? [];
+  const [, first, last, diskAddress, flagText] = LINE.exec(line) ?? [];
   if (flagText === undefined) return undefined;
   const flags = flagText.split(',');
-  const isCertain = flags.every((flag) => HARMLESS.has(flag)) && Number.isSafeInteger(Number(place));
-  if (isCertain && flags.includes('unwritten')) return 'zeros';
-  const sharedAt = isCertain && flags.includes('shared') ? Number(place) : undefined;
+  const isReliable = flags.every((flag) => RELIABLE_FLAGS.has(flag)) && Number.isSafeInteger(Number(diskAddress));
+  if (isReliable && flags.includes('unwritten')) return 'zeros';
+  const sharedAt = isReliable && flags.includes('shared') ? Number(diskAddress) : undefined;
   return { offset: Number(first), length: Number(last) - Number(first) + 1, sharedAt };
 }
 
@@ -39,22 +42,23 @@ export function parseExtent(line: string): Extent | 'zeros' | undefined {
 export async function listExtents(exec: Exec, file: string): Promise<Extent[] | undefined> {
   const extents: Extent[] = [];
   const abort = new AbortController();
-  let rest = '';
-  let end = 0;
+  let partialLine = '';
+  let previousEnd = 0;
   const onOutput = (chunk: Uint8Array, stream: string): void => {
     if (stream !== 'stdout' || abort.signal.aborted) return;
-    const lines = (rest + Buffer.from(chunk).toString('latin1')).split('\n');
-    rest = lines.pop() ?? '';
+    const lines = (partialLine + Buffer.from(chunk).toString('latin1')).split('\n');
+    partialLine = lines.pop() ?? '';
     for (const line of lines) {
       if (!/^\s*\d+:/.test(line)) continue;
       const extent = parseExtent(line);
       if (extent === 'zeros') continue;
-      if (extent === undefined || extent.offset < end || extent.length <= 0 || extents.length >= EXTENTS_MAX) {
+      // Give up on a line that is not understood, on extents out of order, and on too many.
+      if (extent === undefined || extent.offset < previousEnd || extent.length <= 0 || extents.length >= EXTENTS_MAX) {
         abort.abort();
         return;
       }
       extents.push(extent);
-      end = extent.offset + extent.length;
+      previousEnd = extent.offset + extent.length;
     }
   };
   const result = await exec(['filefrag', '-v', '-s', '-b1', file], {
@@ -68,13 +72,14 @@ export async function listExtents(exec: Exec, file: string): Promise<Extent[] | 
 }
 
 /**
- * Counts the extents of a file, which may be in use. The summary of `filefrag` would count only the jumps on the disk.
+ * Counts the extents of a file, which may be in use, by the number of the last one that filefrag lists. Its summary
+ * would count adjacent extents as one.
  */
 export async function countExtents(exec: Exec, file: string): Promise<number | undefined> {
   const options = { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS };
   const result = await exec(['/bin/sh', '-c', 'filefrag -v "$0" | tail -n 2', file], options);
-  const last = /^\s*(\d+):/m.exec(result.stdout)?.[1] ?? -1;
-  return SUMMARY.test(result.stdout) ? Number(last) + 1 : undefined;
+  const lastNumber = /^\s*(\d+):/m.exec(result.stdout)?.[1] ?? -1;
+  return SUMMARY.test(result.stdout) ? Number(lastNumber) + 1 : undefined;
 }
 
 /** Joins sorted ranges that touch or overlap, and cuts them off at `bytes`. */
@@ -110,8 +115,8 @@ export function* differingRanges(one: readonly Extent[], other: readonly Extent[
 }
 
 /**
- * Returns a file's disk address or hole at the byte `at`, and where that stretch ends. `next` is its first extent that
- * ends after `at`.
+ * Describes a file at the byte `at`. `place` is its disk address there, `hole`, or undefined for data that is not
+ * shared. `end` is where that stretch ends. `next` is the file's first extent that ends after `at`.
  */
 function stretchAt(next: Extent | undefined, at: number): { place: number | 'hole' | undefined; end: number } {
   if (next === undefined || next.offset > at) return { place: 'hole', end: next?.offset ?? Number.POSITIVE_INFINITY };

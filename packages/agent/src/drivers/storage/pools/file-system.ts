@@ -1,4 +1,7 @@
-/** Creates the file system of a new image with the host's tools, like a runner of microvm.nix. */
+/**
+ * Creates the file system of a new image with the host's tools, as a runner of microvm.nix would. The type `share` is
+ * an ext4 that the host mounts and shares with the guest.
+ */
 
 import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume/volume';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
@@ -35,7 +38,10 @@ const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
   btrfs: [['-O', '^block-group-tree']],
 };
 
-/** What a guest's own configuration expects of a new file system. */
+/**
+ * What a guest's own configuration expects of a new file system. With it, the label is not derived from the volume's
+ * name.
+ */
 export interface Declared {
   readonly label?: string | undefined;
   /** The owner of a share's root directory. */
@@ -53,13 +59,16 @@ export async function makeFileSystem(
   if (fsType === 'none') return;
   const tool = `mkfs.${fsType === 'share' ? 'ext4' : fsType}`;
   const { quiet, label } = ARGUMENTS[fsType];
-  const text = declared === undefined ? fileSystemLabel(name, fsType) : declared.label;
-  const named = text ? [label, text] : [];
-  if (fsType === 'share' && declared?.owner) named.push('-E', `root_owner=${declared.owner.uid}:${declared.owner.gid}`);
+  const labelText = declared === undefined ? fileSystemLabel(name, fsType) : declared.label;
+  const extraArgs = labelText ? [label, labelText] : [];
+  if (fsType === 'share' && declared?.owner)
+    extraArgs.push('-E', `root_owner=${declared.owner.uid}:${declared.owner.gid}`);
   const env = toolEnvironment();
   const features = [...(FOR_OLD_GUESTS[fsType] ?? [])];
-  const run = () => exec([tool, ...quiet, ...features.flat(), ...named, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
+  const run = () =>
+    exec([tool, ...quiet, ...features.flat(), ...extraArgs, image], { env, timeoutMs: MKFS_TIMEOUT_MS });
   let result = await run();
+  // If mkfs fails, it may be too old to know a feature. Retry without the newest option.
   while (result.code === 1 && features.shift() !== undefined) result = await run();
   if (result.spawnError !== undefined) {
     const message = `cannot run ${tool} (${result.spawnError}): install it on this host, in the PATH of n3xd`;

@@ -1,4 +1,4 @@
-/** Recognises that a tool has failed to load a module of the kernel, which n3xd's unit forbids. */
+/** Recognises that a tool has failed to load a kernel module. n3xd's systemd unit forbids loading modules. */
 
 /** Matches the error messages of kmod's modprobe, which LVM passes on. */
 const NOT_LOADED = /modprobe: (?:ERROR: could not insert '([\w-]+)'|(?:FATAL|WARNING): Module ([\w-]+) not found)/g;

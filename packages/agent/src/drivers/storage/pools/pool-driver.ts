@@ -12,10 +12,13 @@ import type { DriverFailure } from '../../../base/failure.ts';
 
 /** Name of the image in its directory. */
 export const IMAGE_FILE = 'volume.img';
-/** Name in a volume's directory under which its guest's QEMU opens the empty image of a snapshot. */
+/**
+ * Name of a temporary link in a volume's directory. Through it, the guest's QEMU opens the empty image of a snapshot,
+ * whose own directory it cannot enter.
+ */
 export const LENT_FILE = '.snapshot.img';
 
-/** Bytes of an image. Lists of ranges are sorted, and their ranges do not overlap. */
+/** A range of bytes in an image. Lists of ranges are sorted, and their ranges do not overlap. */
 export interface ByteRange {
   readonly offset: number;
   readonly length: number;
@@ -42,7 +45,7 @@ export interface PoolRoom {
 }
 
 /** Returns the bytes that are free for new data in a pool. Rejects with the pool's refusal, if it has one. */
-export async function bytesToFill(driver: Pick<PoolDriver, 'room'>): Promise<number> {
+export async function usableFreeBytes(driver: Pick<PoolDriver, 'room'>): Promise<number> {
   const { freeBytes, refusal } = await driver.room();
   if (refusal !== undefined) throw refusal;
   return freeBytes;
@@ -58,7 +61,7 @@ export interface PoolDriver {
   verify?(): Promise<void>;
   /** The size of the pool, and its free space. */
   room(): Promise<PoolRoom>;
-  /** Asks the storage below the pool for its state. It may take as long as a failing disk does. */
+  /** Reads the health of the storage below the pool. With a failing disk, this may take very long. */
   health(): Promise<PoolHealth>;
   /** Creates a writable image that reads as zeros. */
   create(directory: string, bytes: number): Promise<void>;

@@ -22,7 +22,7 @@ export const MARK_FILE = '.n3x-pool.json';
 
 const markSchema = z.strictObject({ format: z.literal(1), id: z.string().regex(/^[0-9a-f]{32}$/) });
 
-async function read(path: string): Promise<string | undefined> {
+async function readMarkId(path: string): Promise<string | undefined> {
   try {
     return markSchema.parse(JSON.parse(await readFile(path, 'utf8'))).id;
   } catch (error) {
@@ -31,7 +31,7 @@ async function read(path: string): Promise<string | undefined> {
   }
 }
 
-async function write(path: string, id: string): Promise<void> {
+async function writeMarkId(path: string, id: string): Promise<void> {
   await writeFileAtomically(path, `${JSON.stringify({ format: 1, id })}\n`, 0o644);
 }
 
@@ -56,31 +56,31 @@ export class PoolMarks {
 
   /** Like {@link check}, but writes nothing. Resolves with whether this host has used the pool. */
   async verify(pool: Pool, what = `the pool ${pool.name}`): Promise<boolean> {
-    const own = join(this.#directory, `${pool.name}.json`);
+    const hostCopyPath = join(this.#directory, `${pool.name}.json`);
     // The host's copy of the mark is written last, so it is read first.
-    const known = await read(own);
-    if (known === undefined) return false;
-    const found = await read(join(pool.path, MARK_FILE));
-    if (found === known) return true;
+    const knownId = await readMarkId(hostCopyPath);
+    if (knownId === undefined) return false;
+    const found = await readMarkId(join(pool.path, MARK_FILE));
+    if (found === knownId) return true;
     const state = found === undefined ? 'is missing from' : 'was replaced by another one in';
-    const message = `${what} that this host used before ${state} ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${own}`;
+    const message = `${what} that this host used before ${state} ${pool.path}: mount its disk. If the disk was replaced permanently, delete ${hostCopyPath}`;
     throw new DriverFailure('PoolMissing', message, true);
   }
 
   async #check(pool: Pool, what: string): Promise<void> {
     if (await this.verify(pool, what)) return;
-    const there = join(pool.path, MARK_FILE);
-    const own = join(this.#directory, `${pool.name}.json`);
-    const found = await read(there);
+    const poolMarkPath = join(pool.path, MARK_FILE);
+    const hostCopyPath = join(this.#directory, `${pool.name}.json`);
+    const found = await readMarkId(poolMarkPath);
     const id = found ?? randomBytes(16).toString('hex');
     if (found === undefined) {
       await mkdir(pool.path, { recursive: true });
-      await write(there, id);
+      await writeMarkId(poolMarkPath, id);
     }
     // Write the host's copy last. After a crash before that, the marked pool is simply accepted.
     await mkdir(this.#directory, { recursive: true });
     await this.named(pool.name);
-    await write(own, id);
+    await writeMarkId(hostCopyPath, id);
   }
 
   /**
@@ -88,19 +88,19 @@ export class PoolMarks {
    * there without the disk would lack its data.
    */
   async checkStateDirectory(path: string): Promise<void> {
-    // Its mark is in the same place as the default pool's, hidden from `ls`.
+    // The mark is in the hidden subdirectory `.volumes`, where the default pool has its mark too.
     await this.check({ name: '.microvms', path: join(path, '.volumes') }, 'the directory of microVMs');
   }
 
   /**
-   * Whether volumes without a named creator belong to this host, because it used the pool when volumes had none.
-   * Undefined while the pool's disk is not mounted.
+   * Whether volumes that name no creator belong to this host, because it used the pool before volumes named their
+   * creators. Undefined while the pool's disk is not mounted.
    */
-  async hasOld(pool: Pool): Promise<boolean | undefined> {
+  async ownsUnnamed(pool: Pool): Promise<boolean | undefined> {
     if (await exists(join(this.#directory, `${pool.name}.named`))) return false;
-    const known = await read(join(this.#directory, `${pool.name}.json`));
+    const known = await readMarkId(join(this.#directory, `${pool.name}.json`));
     if (known === undefined) return false;
-    return (await read(join(pool.path, MARK_FILE))) === known ? true : undefined;
+    return (await readMarkId(join(pool.path, MARK_FILE))) === known ? true : undefined;
   }
 
   /** Records that, from now on, volumes without a named creator in this pool do not belong to this host. */
@@ -109,7 +109,7 @@ export class PoolMarks {
   }
 
   /** Calls {@link named} for every pool that this host has used. Called when the host joins another cluster. */
-  async allNamed(): Promise<void> {
+  async disownAllUnnamed(): Promise<void> {
     const names = (await unlessMissing(readdir(this.#directory))) ?? [];
     for (const name of names)
       if (name.endsWith('.json') && !name.startsWith('.')) await this.named(name.slice(0, -'.json'.length));

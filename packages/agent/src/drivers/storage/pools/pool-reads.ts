@@ -9,7 +9,7 @@ import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { withDeadline } from '../../../base/waiting.ts';
 
 /** Time in ms after which a pool counts as hanging. A busy disk answers a poll of one directory much sooner. */
-const ANSWER_MS = 20_000;
+const READ_LIMIT_MS = 20_000;
 
 /** The short reads of a host's pools. */
 export class PoolReads {
@@ -18,17 +18,17 @@ export class PoolReads {
   /** Pools with a read that is overdue. */
   readonly #hanging = new Set<string>();
 
-  constructor(limitMs = ANSWER_MS) {
+  constructor(limitMs = READ_LIMIT_MS) {
     this.#limitMs = limitMs;
   }
 
   /**
-   * Resolves like `read`, which must not call this method for the same pool. Rejects with `PoolFailed` if it is late,
-   * and immediately for as long as a late read has not returned.
+   * Runs `read` and resolves with its result. `read` must not call this method for the same pool. Rejects with
+   * `PoolFailed` after the time limit. Until that overdue read returns, further calls reject at once.
    */
   run<T>(pool: string, read: () => Promise<T>): Promise<T> {
     return this.#queue.run(pool, async () => {
-      if (this.#hanging.has(pool)) throw this.#late(pool);
+      if (this.#hanging.has(pool)) throw this.#overdueFailure(pool);
       const work = read();
       try {
         return await withDeadline(work, this.#limitMs, `a read of pool ${pool}`, () => undefined);
@@ -37,12 +37,12 @@ export class PoolReads {
         this.#hanging.add(pool);
         const release = () => this.#hanging.delete(pool);
         work.then(release, release);
-        throw this.#late(pool);
+        throw this.#overdueFailure(pool);
       }
     });
   }
 
-  #late(pool: string): DriverFailure {
+  #overdueFailure(pool: string): DriverFailure {
     const message = `the pool ${pool} has not answered for ${this.#limitMs / 1000} s: check its disk`;
     return new DriverFailure('PoolFailed', message, true);
   }

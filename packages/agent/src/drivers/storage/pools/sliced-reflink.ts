@@ -10,7 +10,10 @@ import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 /** A slice has at most 4096 extents, which take XFS about 160 ms. */
 const SLICE_BYTES = 16 * 1_048_576;
 const LIMIT_MS = 24 * 3_600_000;
-/** Node cannot call FICLONERANGE (ioctl_ficlonerange(2)). The script exits with the number of its error. */
+/**
+ * A Perl script that calls FICLONERANGE (0x4020940d, ioctl_ficlonerange(2)) for each slice, which Node cannot do. It
+ * exits with the errno of a failure.
+ */
 const SCRIPT = `my ($from, $to, $slice) = @ARGV;
 open(my $in, '<', $from) && open(my $out, '+<', $to) or exit($! + 0);
 my $size = -s $in;
@@ -31,6 +34,7 @@ export async function reflinkInSlices(exec: Exec, source: string, target: string
   if (code === 0) return;
   await rm(target);
   if (spawnError !== undefined) return await copyFile(source, target, constants.COPYFILE_FICLONE_FORCE);
+  // A script that was killed has no exit code, and counts as EIO (5).
   const name = getSystemErrorName(-(code || 5));
   throw Object.assign(new Error(`${name}: cannot clone ${source}`), { code: name });
 }

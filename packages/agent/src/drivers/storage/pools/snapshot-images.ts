@@ -1,11 +1,14 @@
-/** Interfaces for reading and receiving the images of a host's snapshots. */
+/**
+ * Interfaces for reading and receiving the images of a host's snapshots. A part is one volume of a snapshot. A snapshot
+ * is whole when all its data is on this host.
+ */
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ByteRange, PoolDriver } from './pool-driver.ts';
 
 /** An image that is open for reading. */
 export interface ImageReader extends AsyncDisposable {
-  /** Reads ranges into `bytes`, one behind the other. */
+  /** Reads the ranges into `bytes`, one after the other. */
   read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void>;
 }
 
@@ -22,9 +25,9 @@ export interface ImageView {
    * valid.
    */
   confirm(): Promise<void>;
-  /** As in `PoolDriver`. */
+  /** Returns the ranges that may hold data, as in `PoolDriver`. */
   data(): Promise<readonly ByteRange[]>;
-  /** As in `PoolDriver`. `base` may be a view that has ended. */
+  /** Returns the ranges that may differ from `base`, as in `PoolDriver`. `base` may be a view that has ended. */
   changes(base: PooledImage): Promise<readonly ByteRange[] | undefined>;
 }
 
@@ -53,6 +56,9 @@ export interface SnapshotImages {
   receive(id: string, volumes: readonly HostVolume[]): Promise<readonly PooledImage[] | undefined>;
   /** Notes how many bytes of a fetch are durable. */
   progress(id: string, copiedBytes: number): Promise<void>;
-  /** Seals the received images, which must be complete and durable. The snapshot is whole from then on. */
+  /**
+   * Makes the received images read-only. They must be complete and durable. The snapshot is whole from then on. For a
+   * replica, `comparedPercent` says how far the gradual comparison with its source has come.
+   */
   finish(id: string, comparedPercent?: number): Promise<void>;
 }

@@ -6,7 +6,10 @@ import { firstFew } from '@n3x/core/base/first-few';
 import type { Exec } from '../../../base/exec.ts';
 import { runTool } from './tool.ts';
 
-/** A device or a group of them, as `print_status_config` of OpenZFS writes it. Spares have no counters. */
+/**
+ * Matches the row of a device or of a group, as `print_status_config` of OpenZFS writes it: indent, name, state and
+ * three error counters. Spares have no counters.
+ */
 const ROW = /^\t( *)(\S+) +([A-Z]+)(?: +(\d+) +(\d+) +(\d+))?/;
 /** Matches the heading of a section whose devices hold no data of the pool. */
 const AUXILIARY = /^\t(cache|spares)\s*$/;
@@ -18,6 +21,7 @@ interface Row {
   readonly name: string;
   readonly state: string;
   readonly hasErrors: boolean;
+  /** `cache` or `spares`. Undefined for a device that holds the pool's data. */
   readonly section: string | undefined;
 }
 
@@ -33,6 +37,7 @@ function rowsOf(text: string): Row[] {
   return rows;
 }
 
+/** Names the first row, and says how many more there are. */
 function names(rows: readonly Row[]): string {
   return firstFew(
     rows.map(({ name }) => name),
@@ -49,6 +54,7 @@ export function parseZpoolStatus(text: string, pool: string): string | undefined
   if (/^ *state: SUSPENDED/m.test(text))
     return `ZFS has suspended the pool ${pool}, because it has lost too many disks: reconnect them, and run \`zpool clear ${pool}\``;
   const rows = rowsOf(text);
+  // A disk is a row without deeper rows below it.
   const disks = rows.filter(({ depth }, at) => (rows[at + 1]?.depth ?? 0) <= depth);
   const absent = disks.filter(({ state }) => !PRESENT.includes(state));
   const lost = absent.filter(({ section }) => section === undefined);
@@ -61,13 +67,14 @@ export function parseZpoolStatus(text: string, pool: string): string | undefined
   if (lost.length > 0)
     return `ZFS has lost the disk ${names(lost)}: see \`zpool status ${pool}\`, and reconnect it or use \`zpool replace\``;
   const isFailing = ({ state, hasErrors }: Row) => hasErrors || state === 'DEGRADED';
+  // Name the disks with errors, or if there are none, the groups with errors.
   const [failing] = [disks, rows].map((some) => some.filter(isFailing)).filter((some) => some.length > 0);
   if (failing !== undefined)
     return `ZFS has counted errors on ${names(failing)}: run \`zpool scrub ${pool}\`. Then replace the disk, or run \`zpool clear ${pool}\``;
-  const [unused] = absent;
-  if (unused === undefined) return undefined;
-  const what = unused.section === 'cache' ? 'cache device' : 'spare';
-  return `ZFS has lost the ${what} ${unused.name}: no data is at risk. Reconnect it, or use \`zpool remove ${pool}\``;
+  const [auxiliary] = absent;
+  if (auxiliary === undefined) return undefined;
+  const what = auxiliary.section === 'cache' ? 'cache device' : 'spare';
+  return `ZFS has lost the ${what} ${auxiliary.name}: no data is at risk. Reconnect it, or use \`zpool remove ${pool}\``;
 }
 
 /** Why the pool that has this dataset is degraded; undefined when it is sound. */

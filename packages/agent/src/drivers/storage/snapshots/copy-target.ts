@@ -11,16 +11,17 @@ import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
 
-/** A drive of a running guest. */
+/** The volume of a running guest that is copied. */
 export interface CopySource {
   readonly volume: Pick<HostVolume, 'name' | 'pool'>;
+  /** The path of the volume's image or device. */
   readonly image: string;
   /** An unused path on the copy's file system that QEMU's user can reach. The copy is linked there for QEMU to open. */
   readonly lent: string;
   bytes(): Promise<number>;
   /** Returns how much more space the copy may need, given that it uses `copiedBytes` so far. */
   missingBytes(copiedBytes: number): Promise<number>;
-  /** Writes out what the host has cached. */
+  /** Flushes the host's cached writes to the volume. */
   sync(): Promise<void>;
 }
 
@@ -44,16 +45,16 @@ export class CopyTarget implements DiskMirror {
   readonly name: string;
   readonly image: string;
   readonly #guest: RunningGuest;
-  readonly #from: CopySource;
+  readonly #source: CopySource;
   readonly #to: PooledImage;
-  /** It is open from the start, so that a sync reports every write that the disk has lost. */
+  /** The copy's image. It is open from the start, so that a sync reports every write that the disk has lost. */
   #file: FileHandle | undefined;
 
   constructor(guest: RunningGuest, from: CopySource, to: PooledImage) {
     this.name = from.volume.name;
     this.image = from.image;
     this.#guest = guest;
-    this.#from = from;
+    this.#source = from;
     this.#to = to;
   }
 
@@ -66,7 +67,7 @@ export class CopyTarget implements DiskMirror {
     const { driver, directory } = this.#to;
     await driver.create(directory, bytes);
     const path = await driver.open(directory);
-    const { lent } = this.#from;
+    const { lent } = this.#source;
     const file = await open(path, 'r+');
     this.#file = file;
     const { uid, gid } = await file.stat();
@@ -81,10 +82,10 @@ export class CopyTarget implements DiskMirror {
     }
   };
 
-  /** The bytes that the copy may still take in its pool. */
+  /** Returns how many more bytes the copy may need in its pool. */
   async missingBytes(): Promise<number> {
     const { driver, directory } = this.#to;
-    return await this.#from.missingBytes((await driver.size(directory))?.usedBytes ?? 0);
+    return await this.#source.missingBytes((await driver.size(directory))?.usedBytes ?? 0);
   }
 
   /** Writes out what the host has cached of the volume and of the copy. */
@@ -95,7 +96,7 @@ export class CopyTarget implements DiskMirror {
 
   /** Like {@link sync}, for the volume alone. */
   syncVolume(): Promise<void> {
-    return this.#from.sync();
+    return this.#source.sync();
   }
 
   /**
@@ -103,7 +104,7 @@ export class CopyTarget implements DiskMirror {
    * because QEMU refuses a new size while it runs.
    */
   async matchGrowth(): Promise<void> {
-    const bytes = await this.#from.bytes();
+    const bytes = await this.#source.bytes();
     if (this.#file === undefined || bytes <= (await this.#file.stat()).size) return;
     await this.#to.driver.grow(this.#to.directory, bytes);
     await announceSize(this.#guest, this.image, bytes);

@@ -18,7 +18,7 @@ export interface DriveSource {
   readonly directory?: string;
   /** An unused path in its pool that QEMU's user can reach. */
   readonly lent: string;
-  /** Copies it while the guest writes, and leaves the copy unsealed. */
+  /** Copies the volume while the guest writes. The copy stays writable. */
   clone(to: PooledImage): Promise<void>;
 }
 

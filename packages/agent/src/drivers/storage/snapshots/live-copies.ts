@@ -16,8 +16,8 @@ import { type CopySource, CopyTarget } from './copy-target.ts';
 const POLL_MS = { first: 20, longest: 1_000 };
 const COPY_LIMIT_MS = 24 * 3_600_000;
 /**
- * Pausing a guest waits for the host's cache to be flushed. So the cache is flushed in advance, until a round takes
- * less than `quickMs`.
+ * Pausing a guest waits for the host's cache to be flushed. So the cache is flushed in advance, up to `rounds` times,
+ * until a round takes less than `quickMs`.
  */
 const SYNC = { rounds: 8, quickMs: 20 };
 /** Time in ms between two attempts to remove jobs from a guest that does not answer. */
@@ -42,13 +42,14 @@ export function stoppedDuringCopy(name: string): DriverFailure {
   return new DriverFailure('HostError', `${name} has stopped while its volumes were copied: try again`, true);
 }
 
+/** Whether a process still runs. Its start time tells it from a later process with the same pid. */
 async function isAlive(pid: number, startTicks: string | undefined): Promise<boolean> {
   return startTicks !== undefined && (await readProcess(pid))?.startTicks === startTicks;
 }
 
 /** Runs the live copies of a host. The copies of one guest run one at a time, because a disk can have only one job. */
 export class LiveCopies {
-  readonly #turns = new KeyedQueue();
+  readonly #guestQueue = new KeyedQueue();
   readonly #journal: JournalPort;
   readonly #closed = new AbortController();
 
@@ -57,8 +58,8 @@ export class LiveCopies {
   }
 
   /**
-   * Fills the images, and returns the result of `finish`. They are durable when it resolves. Until `finish`, nothing
-   * keeps the guest from stopping. Rejects with a `DriverFailure`.
+   * Fills the images, and returns the result of `finish`. The images are durable when it resolves. The guest may be
+   * stopped at any time before `finish`. Rejects with a `DriverFailure`.
    */
   async make<T>(copy: LiveCopy<T>): Promise<T> {
     const { guest, images } = copy;
@@ -67,7 +68,7 @@ export class LiveCopies {
       throw new DriverFailure('Unsupported', message, false);
     }
     const startTicks = (await readProcess(guest.pid))?.startTicks;
-    return await this.#turns.run(guest.name, async () => {
+    return await this.#guestQueue.run(guest.name, async () => {
       const targets = images.map(({ from, to }) => new CopyTarget(guest, from, to));
       try {
         if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
@@ -77,11 +78,11 @@ export class LiveCopies {
             await Promise.allSettled(targets.map((target) => target.syncVolume()));
             throw error;
           })
-          .finally(() => this.#tidy(guest, startTicks, targets));
+          .finally(() => this.#cleanUp(guest, startTicks, targets));
         for (const target of targets) await target.seal();
         return result;
       } catch (error) {
-        // The caller deletes the files in any case.
+        // Errors are ignored, because the caller deletes the files anyway.
         await Promise.allSettled(targets.map((target) => target.empty()));
         if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
         if (error instanceof DriverFailure) throw error;
@@ -94,24 +95,25 @@ export class LiveCopies {
   }
 
   /**
-   * Runs `work` once the earlier copies of a guest have ended. QEMU cannot start a view of a disk while it mirrors that
-   * disk.
+   * Runs `work` once the earlier copies of a guest have ended. QEMU cannot start a view of a disk (volume-view.ts)
+   * while it mirrors that disk.
    */
   after<T>(guest: RunningGuest, work: () => Promise<T>): Promise<T> {
-    return this.#turns.run(guest.name, () => work());
+    return this.#guestQueue.run(guest.name, () => work());
   }
 
   /** Like {@link after}, for `work` that starts QEMU jobs. The jobs are removed afterwards. */
   async withJobs(guest: RunningGuest, work: () => Promise<void>): Promise<void> {
     const startTicks = (await readProcess(guest.pid))?.startTicks;
-    await this.#turns.run(guest.name, async () => {
+    await this.#guestQueue.run(guest.name, async () => {
       if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
       try {
+        // The note tells the next n3xd that the guest may have jobs to remove.
         await guest.note('copying', true);
         await removeMirrors(guest);
         await work();
       } finally {
-        await this.#tidy(guest, startTicks, []);
+        await this.#cleanUp(guest, startTicks, []);
       }
     });
   }
@@ -126,9 +128,10 @@ export class LiveCopies {
     this.#closed.abort();
   }
 
+  /** Starts the jobs, waits until they have caught up, and calls the copy's `finish`. */
   async #fill<T>(copy: LiveCopy<T>, targets: readonly CopyTarget[]): Promise<T> {
     const { guest, images, signal } = copy;
-    const check = async (): Promise<void> => {
+    const checkRoomAndSignal = async (): Promise<void> => {
       for (const pool of new Set(images.map(({ from }) => from.volume.pool))) {
         let bytes = 0;
         for (const [at, target] of targets.entries())
@@ -137,7 +140,7 @@ export class LiveCopies {
       }
       if (signal.aborted) throw new DriverFailure('Cancelled', 'the snapshot was cancelled', true);
     };
-    await check();
+    await checkRoomAndSignal();
     await guest.note('copying', true);
     await removeMirrors(guest);
     await startMirrors(guest, targets);
@@ -145,13 +148,13 @@ export class LiveCopies {
     for (let ms = POLL_MS.first; !(await mirrorsAreReady(guest, targets.length)); ms *= 2) {
       if (performance.now() > deadline) throw new Error('that took more than a day');
       await pause(Math.min(ms, POLL_MS.longest), signal);
-      await check();
+      await checkRoomAndSignal();
     }
     for (let round = 0, tookMs = SYNC.quickMs; round < SYNC.rounds && tookMs >= SYNC.quickMs; round += 1) {
       const began = performance.now();
       for (const target of targets) await target.sync();
       tookMs = performance.now() - began;
-      await check();
+      await checkRoomAndSignal();
     }
     // Check once more that the guest answers. A frozen guest must be noticed before `finish`, which would block a stop
     // of the VM.
@@ -160,11 +163,11 @@ export class LiveCopies {
   }
 
   /**
-   * Removes the guest's jobs, and then catches up on volumes that have grown. Never rejects. A guest that is frozen or
-   * shuts down does not answer, so the removal is retried later.
+   * Removes the guest's jobs, and then grows the copies of volumes that have grown. Never rejects. A guest that is
+   * frozen or shuts down does not answer, so the removal is retried later.
    */
-  async #tidy(guest: RunningGuest, startTicks: string | undefined, targets: readonly CopyTarget[]): Promise<void> {
-    if (!(await this.#remove(guest, startTicks))) return void this.#keepRemoving(guest, startTicks);
+  async #cleanUp(guest: RunningGuest, startTicks: string | undefined, targets: readonly CopyTarget[]): Promise<void> {
+    if (!(await this.#tryRemoveJobs(guest, startTicks))) return void this.#keepRemoving(guest, startTicks);
     for (const target of targets) {
       await target.matchGrowth().catch((error: unknown) => {
         this.#journal.log('warn', 'volume.growthNotAnnounced', { vm: guest.name, error: describeError(error) });
@@ -174,13 +177,13 @@ export class LiveCopies {
 
   async #keepRemoving(guest: RunningGuest, startTicks: string | undefined): Promise<void> {
     const { signal } = this.#closed;
-    while (!signal.aborted && !(await this.#turns.run(guest.name, () => this.#remove(guest, startTicks)))) {
+    while (!signal.aborted && !(await this.#guestQueue.run(guest.name, () => this.#tryRemoveJobs(guest, startTicks)))) {
       await pause(REMOVE_AGAIN_MS, signal);
     }
   }
 
   /** Tries to remove the guest's jobs, and returns whether they are gone. Never rejects. */
-  async #remove(guest: RunningGuest, startTicks: string | undefined): Promise<boolean> {
+  async #tryRemoveJobs(guest: RunningGuest, startTicks: string | undefined): Promise<boolean> {
     try {
       if (await isAlive(guest.pid, startTicks)) await removeMirrors(guest);
       await guest.note('copying', false);

@@ -57,8 +57,8 @@ export class MirrorSource implements CopySource {
   }
 
   /**
-   * Returns only the bytes that may be copied before the next check of free space, because the amount of data on a
-   * device is unknown.
+   * The amount of data on a device is unknown. So this returns at most one step: what may be copied before the next
+   * check of free space.
    */
   missingBytes(copiedBytes: number): Promise<number> {
     return Promise.resolve(Math.min(STEP_BYTES, Math.max(0, this.volume.sizeMib * MIB - copiedBytes)));
@@ -68,13 +68,13 @@ export class MirrorSource implements CopySource {
     return this.#device.sync();
   }
 
-  /** Copies a device that nobody writes to. */
+  /** Copies a device that nobody writes to, and makes the copy a read-only snapshot. */
   async copy(to: PooledImage): Promise<void> {
     await this.clone(to);
     await to.driver.seal(to.directory);
   }
 
-  /** Copies the device, and leaves the copy unsealed. */
+  /** Copies the device. The copy stays writable. */
   async clone(to: PooledImage): Promise<void> {
     const { signal, checkRoom } = this.#limits;
     await this.sync();

@@ -19,24 +19,26 @@ function tooSlow(): DriverFailure {
 export class MountedShares implements AsyncDisposable {
   readonly #host: VmHost | undefined;
   readonly #shares: readonly FoundVolume[];
-  readonly #copied: readonly FoundVolume[];
+  readonly #fullyCopied: readonly FoundVolume[];
+  /** A function for each frozen share. It thaws the share, and returns whether the share was still frozen. */
   readonly #thaws: (() => Promise<boolean>)[] = [];
 
+  /** `copyPools` names the pools whose snapshots are full copies. */
   constructor(host: VmHost | undefined, volumes: readonly FoundVolume[], copyPools: ReadonlySet<string>) {
     this.#host = host;
     this.#shares = volumes.filter(({ stamp }) => stamp.fsType === 'share');
-    this.#copied = this.#shares.filter(({ pool }) => copyPools.has(pool));
+    this.#fullyCopied = this.#shares.filter(({ pool }) => copyPools.has(pool));
   }
 
   /** Whether a volume is a share whose snapshot is a full copy. */
   isCopied(volume: FoundVolume): boolean {
-    return this.#copied.includes(volume);
+    return this.#fullyCopied.includes(volume);
   }
 
   /** Rejects if the copies are expected to take too long for a running guest. */
   async checkDuration(): Promise<void> {
     let estimateMs = 0;
-    for (const { driver, directory } of this.#copied) estimateMs += await driver.snapshotMs(directory);
+    for (const { driver, directory } of this.#fullyCopied) estimateMs += await driver.snapshotMs(directory);
     if (estimateMs > FROZEN_MS_MAX) throw tooSlow();
   }
 
@@ -51,14 +53,17 @@ export class MountedShares implements AsyncDisposable {
   /** Flushes all shares, and freezes those whose snapshot is a full copy. */
   async hold(): Promise<void> {
     await this.flush();
-    for (const { image } of this.#copied) {
+    for (const { image } of this.#fullyCopied) {
       const point = await mountPointOf(image);
       if (point !== undefined && this.#host !== undefined)
         this.#thaws.push(await freezeShare(this.#host, point, FROZEN_MS_MAX));
     }
   }
 
-  /** Ends {@link hold}. Rejects if an image may have changed since. */
+  /**
+   * Thaws the frozen shares. Rejects if one had thawed earlier at the time limit, because its image may have changed
+   * since.
+   */
   async release(): Promise<void> {
     if ((await this.#thaw()).includes(false)) throw tooSlow();
   }

@@ -1,4 +1,7 @@
-/** The snapshot driver of a host. It performs the loop's actions on snapshots and reports what it finds. */
+/**
+ * The snapshot driver of a host. It takes, fetches and deletes snapshots for the daemon's loop, and reports what it
+ * finds. A view is a snapshot that reads from the volume itself (volume-view.ts).
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
@@ -16,11 +19,11 @@ import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 10_000;
 /**
- * Time in ms between two checks while a view is open, because it fills its pool as fast as its guest writes. Slow
- * checks stretch the pause to 20 times their duration.
+ * Minimum time in ms between two checks while a view is open, because a view fills its pool as fast as its guest
+ * writes. The pause grows to 20 times the duration of a slow check.
  */
 const VIEW_POLL_MS = 1_000;
-/** Time in ms that actions get when n3xd ends. */
+/** Time in ms that running actions get to finish when n3xd ends. */
 const CLOSE_MS = 2_000;
 
 export interface SnapshotDriverOptions extends TakeContext {
@@ -31,6 +34,7 @@ export interface SnapshotDriverOptions extends TakeContext {
   readonly copies?: LiveCopies;
   /** Finds the guests in which an earlier n3xd has begun to copy volumes. */
   readonly copying?: () => Promise<readonly RunningGuest[]>;
+  /** Called when an action has ended, with the token that `perform` got for it. */
   readonly onDone: (token: number, outcome: VolumeOutcome) => void;
   /** Called with all snapshots in the pools when they changed. */
   readonly onObserved: (snapshots: readonly ObservedSnapshot[]) => void;
@@ -40,12 +44,14 @@ export class SnapshotDriver implements SnapshotPort {
   readonly #options: SnapshotDriverOptions;
   readonly #queue = new KeyedQueue();
   readonly #copies: LiveCopies;
-  /** Takes and fetches that run or wait. */
+  /** The actions other than `drop` that run or wait. */
   readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
+  /** The uids of the volumes that are known to be fragmented. */
   readonly #fragmented = new Set<string>();
+  /** The ids of the unreadable snapshots that have been logged. */
   readonly #unreadable = new Set<string>();
   /** Why the last drop of a snapshot has failed, by id. */
-  readonly #undropped = new Map<string, string>();
+  readonly #dropErrors = new Map<string, string>();
   #hasViews = false;
   readonly #watcher = new Watcher({
     inspect: () => this.#options.snapshots.list((id, error) => this.#logUnreadable(id, error)),
@@ -71,13 +77,13 @@ export class SnapshotDriver implements SnapshotPort {
     void this.#watcher.start();
   }
 
-  /** Reports the snapshots even if nothing has changed, because there is a new receiver. */
+  /** Reports the snapshots even if nothing has changed, for a new listener. */
   observeAgain(): void {
-    void this.#watcher.observeAgain();
+    void this.#watcher.observeAndReport();
   }
 
   perform(token: number, action: SnapshotAction): void {
-    // The next daemon will do it.
+    // n3xd is ending. The next daemon performs the action.
     if (this.#watcher.isStopped) return;
     const { id } = action;
     const running = { id, abort: new AbortController() };
@@ -95,8 +101,8 @@ export class SnapshotDriver implements SnapshotPort {
         }
       }
       this.#running.delete(running);
-      if (action.type === 'drop' && !outcome.ok) this.#undropped.set(id, outcome.message);
-      else this.#undropped.delete(id);
+      if (action.type === 'drop' && !outcome.ok) this.#dropErrors.set(id, outcome.message);
+      else this.#dropErrors.delete(id);
       // Report the results first, so that whoever learns of the completion finds current facts.
       await this.observe();
       if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
@@ -110,11 +116,11 @@ export class SnapshotDriver implements SnapshotPort {
 
   /**
    * Tells whether anything of a snapshot remains in the pools. Returns undefined if not, the reason if it cannot be
-   * dropped, and otherwise an empty string.
+   * dropped or read, and otherwise an empty string. `isOwn` gets the mark that names a snapshot's creator.
    */
   async remains(id: string, isOwn: (mark: Mark) => boolean): Promise<string | undefined> {
     const wasBusy = this.#queue.keys().has(id);
-    let problem = this.#undropped.get(id);
+    let problem = this.#dropErrors.get(id);
     const found = await this.#options.snapshots.list((unreadable, error) => {
       if (unreadable === id) problem ??= describeError(error);
     });
@@ -138,6 +144,7 @@ export class SnapshotDriver implements SnapshotPort {
     await Promise.race([this.abortFetches(), sleep(CLOSE_MS, undefined, { ref: false })]);
   }
 
+  /** Removes the QEMU jobs that an earlier n3xd has left in guests. */
   async #recover(): Promise<void> {
     await Promise.all(((await this.#options.copying?.()) ?? []).map((guest) => this.#copies.recover(guest)));
   }

@@ -10,7 +10,7 @@ import type { Pool } from '../pools/pool.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 
 /** A replica's volume that arrives within this many ms gets no final progress record. */
-const SHORT_MS = 5_000;
+const QUICK_FETCH_MS = 5_000;
 
 /** Everything that a fetch needs. */
 export interface FetchOptions extends LinkOptions {
@@ -20,16 +20,17 @@ export interface FetchOptions extends LinkOptions {
   readonly isForMove: boolean;
   /** The pools. Snapshots leave their reserve to the guests. */
   readonly pools?: readonly Pool[];
-  /** Passed on as `admissions` of `Receiving`, which describes it. */
+  /** Lets one copy per pool check and claim free space at a time. Passed on to `Receiving`. */
   readonly admissions?: KeyedQueue;
   readonly journal: JournalPort;
 }
 
 /**
- * Finds the local image from which a copy can start: the snapshot `ref`, or else the volume behind its view. Undefined
- * if this host has neither.
+ * Finds the local image from which a copy can start, so that only the differences are sent. That is the volume `ref` of
+ * a snapshot. If the snapshot was only a view (volume-view.ts), it is the volume itself, which may have changed since
+ * (`isSimilar`). Undefined if this host has neither.
  */
-export async function baseIn(
+export async function findBase(
   images: Pick<SnapshotImages, 'part' | 'viewedVolume'>,
   ref: PartRef | undefined,
 ): Promise<Receiving['base']> {
@@ -47,17 +48,21 @@ export async function baseIn(
 export async function fetchSnapshot(options: FetchOptions): Promise<void> {
   const { images, action, journal } = options;
   const { id, volumes, compareMs } = action;
-  const usualMs = compareMs === undefined ? TRUST_MS.snapshot : TRUST_MS.replica;
+  // Only the fetch of a replica has `compareMs`. The trust time says how long data that is reported as unchanged may go
+  // without a comparison with the source.
+  const usualTrustMs = compareMs === undefined ? TRUST_MS.snapshot : TRUST_MS.replica;
   const targets = await images.receive(id, volumes);
   if (targets === undefined) return;
-  let wholeBytes = 0;
-  const onDurable = (bytes: number): Promise<void> => images.progress(id, wholeBytes + bytes);
+  let completedBytes = 0;
+  const onDurable = (bytes: number): Promise<void> => images.progress(id, completedBytes + bytes);
   for (const [index, { uid, pool, base, promisedMib = 0 }] of volumes.entries()) {
     const image = targets[index];
     if (image === undefined) throw new Error(`snapshot ${id} has no place for volume ${uid}`);
+    // The receipt is the record next to a received image. It has `compared` once the image is complete, and the volume
+    // is then skipped.
     const receipt = await readReceipt(image.directory);
     if (receipt?.compared !== undefined && (await receivedSize(image)) !== undefined) {
-      wholeBytes += receipt.imageBytes;
+      completedBytes += receipt.imageBytes;
       continue;
     }
     const began = performance.now();
@@ -69,21 +74,22 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
         pool,
         onDurable,
         wanted: { snapshot: id, uid },
-        base: await baseIn(images, base),
+        base: await findBase(images, base),
         reserveBytes: ((options.pools?.find(({ name }) => name === pool)?.reserveMib ?? 0) + promisedMib) * 1_048_576,
         admissions: options.admissions,
-        trustMs: options.isForMove ? TRUST_MS.beforeMove : usualMs,
+        trustMs: options.isForMove ? TRUST_MS.beforeMove : usualTrustMs,
         compareMs,
       });
     });
     logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);
     // A replica usually arrives too quickly for its progress to be worth recording.
-    if (compareMs === undefined || performance.now() - began > SHORT_MS) await onDurable(received.imageBytes);
-    wholeBytes += received.imageBytes;
+    if (compareMs === undefined || performance.now() - began > QUICK_FETCH_MS) await onDurable(received.imageBytes);
+    completedBytes += received.imageBytes;
   }
-  await images.finish(id, compareMs === undefined ? undefined : await comparedPercent(targets, wholeBytes));
+  await images.finish(id, compareMs === undefined ? undefined : await comparedPercent(targets, completedBytes));
 }
 
+/** Replicas are compared with their source a slice per fetch. Returns how far that comparison has come. */
 async function comparedPercent(targets: readonly PooledImage[], wholeBytes: number): Promise<number> {
   let bytes = 0;
   for (const { directory } of targets) bytes += (await readReceipt(directory))?.compared?.slices?.doneBytes ?? 0;

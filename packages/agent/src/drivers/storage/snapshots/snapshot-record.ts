@@ -15,17 +15,22 @@ export const RECORD_FILE = 'snapshot.json';
 const recordSchema = z.object({
   format: z.literal(1),
   id: snapshotIdSchema,
-  /** Random. Parts of two attempts never make one snapshot. */
+  /** A random id of the attempt that made it. Pools whose records have different ids do not form one snapshot. */
   attempt: z.string(),
+  /** The volumes of the snapshot. */
   parts: z.array(z.object({ uid: volumeUidSchema, name: z.string(), pool: z.string() })).min(1),
   /**
-   * `received`: all data of a fetch is durable, and some images may be sealed. `view`: the snapshot is complete, but
-   * some of its volumes are views instead of images. `released`: those views have ended.
+   * - `partial`: it is being taken or fetched.
+   * - `received`: all data of a fetch is durable, and some images may already be read-only.
+   * - `whole`: it is complete.
+   * - `view`: it is complete, but some volumes are read from the volume itself instead of an image (volume-view.ts).
+   * - `released`: those views have ended.
    */
   state: z.enum(['partial', 'received', 'whole', 'view', 'released']),
   copiedBytes: z.int().min(0),
-  /** For a replica: how far the comparison by slices is. */
+  /** For a replica: how much of it has been compared with its source, which is done a slice per fetch. */
   comparedPercent: z.int().optional(),
+  /** When this host took it, and how consistent its data is. */
   moment: momentSchema.optional(),
   /** MiB of data in each volume when this host took it. */
   used: z.array(z.object({ uid: volumeUidSchema, mib: z.int().min(0) })).optional(),

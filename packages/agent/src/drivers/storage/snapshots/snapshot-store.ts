@@ -36,12 +36,13 @@ import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PoolReads } from '../pools/pool-reads.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
-import type { LeftVolume, VolumeStore } from '../volumes/volume-store.ts';
+import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
 import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
 import { VolumeView } from './volume-view.ts';
 
-const FOLDER = 'snapshots';
-const ENTRY = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
+const SNAPSHOTS_FOLDER = 'snapshots';
+/** Matches the name of a snapshot's directory, and captures the id. */
+const DIRECTORY_NAME = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
 /** A view ends when its pool has less free space than this, even if the pool has no reserve. */
 const VIEW_ROOM_MIB = 16;
@@ -54,15 +55,19 @@ interface SnapshotDirectory {
 }
 
 /** The directories of one snapshot. */
-interface Found {
+interface FoundSnapshot {
   readonly places: readonly SnapshotDirectory[];
   /** Undefined unless every pool of the snapshot has a record of the same attempt. */
   readonly record: SnapshotRecord | undefined;
 }
 
-/** The snapshots of a host. */
+/**
+ * The snapshots of a host. A part is one volume of a snapshot. `SnapshotImages` describes the methods without a
+ * comment.
+ */
 export class SnapshotStore implements SnapshotImages {
   readonly #volumes: VolumeStore;
+  /** Reads and writes the marks that say which host has created a directory. */
   readonly #marks: VolumePlaces;
   readonly #member: MemberView | undefined;
   readonly #queue = new KeyedQueue();
@@ -71,7 +76,7 @@ export class SnapshotStore implements SnapshotImages {
   /** Called when a fetch has made progress. */
   onProgress: () => void = () => undefined;
 
-  /** Without `member`, everything in a pool belongs to this host. */
+  /** `member` gives this host's id and the cluster's state. Without it, everything in a pool belongs to this host. */
   constructor(volumes: VolumeStore, member?: MemberView) {
     this.#volumes = volumes;
     this.#marks = new VolumePlaces(member);
@@ -89,6 +94,7 @@ export class SnapshotStore implements SnapshotImages {
         const mark = await this.#volumes.reads.run(place.pool, () => readMark(place.path));
         const isOwn = await this.#isOwn(place);
         if (mark === undefined && !isOwn) continue;
+        // Others may use the same id, so their snapshots are also grouped by creator.
         const key = isOwn ? place.id : `${place.id} ${mark?.cluster} ${mark?.host}`;
         const group = groups.get(key) ?? { observed: { id: place.id, ...(mark && { mark }) }, places: [] };
         group.places.push(place);
@@ -130,6 +136,7 @@ export class SnapshotStore implements SnapshotImages {
     const part = record?.state === 'whole' ? record.parts.find((one) => one.uid === uid) : undefined;
     if (part === undefined) return undefined;
     const image = this.#image(places, part);
+    // If the part is a layer, turn it into a plain image first.
     await this.#queue.run(snapshot, () => flatten(image));
     return { ...image, pool: part.pool };
   }
@@ -148,12 +155,15 @@ export class SnapshotStore implements SnapshotImages {
     return view instanceof VolumeView ? await view.volume() : undefined;
   }
 
-  /** Call this before a volume is removed. Lets its views keep its image until the cluster drops their snapshots. */
+  /**
+   * Call this before a volume is removed. Each view of the volume gets a hard link to its image, which lasts until the
+   * cluster drops the snapshot.
+   */
   async keepViewed({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
     for (const place of await this.#listDirectories()) {
       if (place.pool !== pool || !(await this.#isOwn(place))) continue;
       const find = () => VolumeView.in(join(place.path, uid), this.#volumes.driver(pool));
-      // Other snapshots may be busy for hours.
+      // Look once before queueing, because snapshots without a view of this volume may be busy for hours.
       if (await find()) await this.#queue.run(place.id, async () => (await find())?.keepVolume());
     }
   }
@@ -209,7 +219,7 @@ export class SnapshotStore implements SnapshotImages {
         const { places, record } = await this.#begin(id, volumes);
         const moment = await fill(volumes.map((volume) => this.#image(places, volume)));
         const state = (await this.#views(places, record)).length > 0 ? 'view' : 'whole';
-        await writeRecords(places, { ...record, state, moment, used: await this.#used(places, volumes) });
+        await writeRecords(places, { ...record, state, moment, used: await this.#measureUsage(places, volumes) });
       } catch (error) {
         await this.#drop(id);
         throw error;
@@ -256,13 +266,16 @@ export class SnapshotStore implements SnapshotImages {
     return this.#queue.run(id, () => this.#drop(id));
   }
 
-  /** Where a pool keeps its snapshots, for messages. */
+  /** Names the place where a pool keeps its snapshots, for messages. */
   placeText(pool: string): string {
-    const isApart = this.#volumes.driver(pool).snapshots !== undefined;
-    return `${isApart ? `the directory ${this.#volumes.pool(pool)} of ` : ''}the pool ${pool}`;
+    const hasSeparateSnapshots = this.#volumes.driver(pool).snapshots !== undefined;
+    return `${hasSeparateSnapshots ? `the directory ${this.#volumes.pool(pool)} of ` : ''}the pool ${pool}`;
   }
 
-  /** Rejects with `DiskFull` unless a pool keeps its reserve, and `promisedMib` for its volumes, after `bytes` more. */
+  /**
+   * Rejects with `DiskFull` unless a pool can take `bytes` more, and still has its reserve and `promisedMib` free. The
+   * latter is space that its volumes may still fill.
+   */
   async checkRoom(pool: string, bytes: number, promisedMib = 0): Promise<void> {
     const reserveMib = this.#volumes.pools.find(({ name }) => name === pool)?.reserveMib ?? 0;
     const freeMib = Math.floor((await this.#volumes.freeBytes({ pool })) / MIB);
@@ -278,8 +291,8 @@ export class SnapshotStore implements SnapshotImages {
    * Lists the leftover snapshots in the pools, whole or not: those of other hosts or clusters, and those that the
    * cluster has forgotten.
    */
-  async left(): Promise<LeftVolume[]> {
-    const found: LeftVolume[] = [];
+  async left(): Promise<LeftoverVolume[]> {
+    const found: LeftoverVolume[] = [];
     const state = this.#member?.()?.state;
     for (const place of await this.#listDirectories()) {
       const { id, pool, path } = place;
@@ -297,7 +310,7 @@ export class SnapshotStore implements SnapshotImages {
               .catch(() => undefined)
           )?.usedBytes ?? 0;
       const name = (await readRecord(path).catch(() => undefined))?.parts.find((part) => part.pool === pool)?.name;
-      const what = `${pool}/${FOLDER}/${basename(path)}`;
+      const what = `${pool}/${SNAPSHOTS_FOLDER}/${basename(path)}`;
       found.push({ what, pool, path, usedBytes, mark, ...(name && { name }), ...(isOwn && { isOwn }) });
     }
     return found;
@@ -321,8 +334,8 @@ export class SnapshotStore implements SnapshotImages {
   /** Removes the empty directories that a crash left before their mark was written. */
   async sweep(): Promise<void> {
     const places = await this.#listDirectories();
-    const sweepPool = async (name: string): Promise<void> => {
-      for (const { id, pool, path } of places.filter((place) => place.pool === name)) {
+    const sweepPool = async (poolName: string): Promise<void> => {
+      for (const { id, pool, path } of places.filter((place) => place.pool === poolName)) {
         await this.#queue.run(id, async () => {
           const names = await this.#volumes.reads.run(pool, () => namesIn(path));
           if (names.every((name) => name.endsWith('.tmp'))) await clearInPool(this.#volumes.pool(pool), path);
@@ -333,10 +346,10 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   /**
-   * Measures the data in each volume, or in its snapshot if the volume is a mirror, which no pool can measure. The
-   * volume is preferred because some pools cannot measure a snapshot.
+   * Measures the data in each volume. It prefers the volume to its snapshot, because some pools cannot measure a
+   * snapshot. Only a mirror, which no pool can measure, is measured by its snapshot.
    */
-  async #used(
+  async #measureUsage(
     places: readonly SnapshotDirectory[],
     volumes: readonly HostVolume[],
   ): Promise<NonNullable<SnapshotRecord['used']>> {
@@ -354,18 +367,21 @@ export class SnapshotStore implements SnapshotImages {
    * remains of a failed attempt.
    */
   async #checkPools(volumes: readonly HostVolume[]): Promise<void> {
-    for (const pool of poolsOf(volumes)) await this.#volumes.poolToFill(pool);
+    for (const pool of poolsOf(volumes)) await this.#volumes.preparePool(pool);
   }
 
   /** Replaces what exists of a snapshot with empty directories. */
-  async #begin(id: string, volumes: readonly HostVolume[]): Promise<Found & { readonly record: SnapshotRecord }> {
+  async #begin(
+    id: string,
+    volumes: readonly HostVolume[],
+  ): Promise<FoundSnapshot & { readonly record: SnapshotRecord }> {
     await this.#drop(id);
     const places: SnapshotDirectory[] = [];
     for (const pool of poolsOf(volumes)) {
-      const folder = join(this.#volumes.pool(pool), FOLDER);
+      const folder = join(this.#volumes.pool(pool), SNAPSHOTS_FOLDER);
       await mkdir(folder, { recursive: true });
-      const plain = join(folder, snapshotIdSchema.parse(id));
-      const path = (await exists(plain)) ? `${plain}@${randomBytes(4).toString('hex')}` : plain;
+      const plainPath = join(folder, snapshotIdSchema.parse(id));
+      const path = (await exists(plainPath)) ? `${plainPath}@${randomBytes(4).toString('hex')}` : plainPath;
       await mkdir(path, { mode: 0o750 });
       try {
         await this.#marks.sign(path);
@@ -385,6 +401,7 @@ export class SnapshotStore implements SnapshotImages {
     return { places, record };
   }
 
+  /** Makes the received images read-only, and records the snapshot as whole. */
   async #seal(places: readonly SnapshotDirectory[], record: SnapshotRecord): Promise<void> {
     if (record.state === 'whole') return;
     // Record first that all data has arrived. A receiver cannot write to a sealed image, so after a crash the sealing
@@ -408,7 +425,7 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   /** Finds this host's directories and record of a snapshot. Rejects if a pool of `volumes` cannot be read. */
-  async #find(id: string, volumes: readonly HostVolume[] = []): Promise<Found> {
+  async #find(id: string, volumes: readonly HostVolume[] = []): Promise<FoundSnapshot> {
     return await mergeRecords(this.#volumes.reads, await this.#ownDirectories(id, volumes));
   }
 
@@ -432,10 +449,10 @@ export class SnapshotStore implements SnapshotImages {
   async #listDirectories(onFailed?: (pool: string, error: unknown) => void): Promise<SnapshotDirectory[]> {
     const placesIn = async ({ name: pool, path }: Pool): Promise<SnapshotDirectory[]> => {
       try {
-        const names = await this.#volumes.reads.run(pool, () => namesIn(join(path, FOLDER)));
+        const names = await this.#volumes.reads.run(pool, () => namesIn(join(path, SNAPSHOTS_FOLDER)));
         const places = names.flatMap((name) => {
-          const id = ENTRY.exec(name)?.[1];
-          return id === undefined ? [] : [{ id, pool, path: join(path, FOLDER, name) }];
+          const id = DIRECTORY_NAME.exec(name)?.[1];
+          return id === undefined ? [] : [{ id, pool, path: join(path, SNAPSHOTS_FOLDER, name) }];
         });
         this.#lastSeen.set(
           pool,
@@ -467,6 +484,7 @@ async function hasImage(directory: string): Promise<boolean> {
   return (await isLayer(directory)) || (await exists(join(directory, IMAGE_FILE)));
 }
 
+/** Returns the directories of the volumes in a snapshot's directory. */
 async function partsIn(path: string): Promise<string[]> {
   return (await namesIn(path)).filter((name) => volumeUidSchema.safeParse(name).success).map((uid) => join(path, uid));
 }
@@ -476,19 +494,22 @@ async function writeRecords(places: readonly SnapshotDirectory[], record: Snapsh
 }
 
 /** Merges the records of one snapshot from all its pools. Its state is that of the pool that is furthest behind. */
-async function mergeRecords(reads: PoolReads, places: readonly SnapshotDirectory[]): Promise<Found> {
+async function mergeRecords(reads: PoolReads, places: readonly SnapshotDirectory[]): Promise<FoundSnapshot> {
   const records = new Map<string, { record: SnapshotRecord; path: string }>();
   for (const { pool, path } of places) {
     const record = await reads.run(pool, () => readRecord(path));
     if (record !== undefined) records.set(pool, { record, path });
   }
+  // Start with the first pool's record, if there is one.
   let [{ record } = { record: undefined }] = records.values();
   for (const { uid, pool } of record?.parts ?? []) {
     const other = records.get(pool);
     if (other === undefined || other.record.attempt !== record?.attempt) return { places, record: undefined };
     const { state } = other.record;
+    // Take this pool's record if it is unfinished or released, or if the result so far is `whole`, the most advanced
+    // state.
     if (state === 'partial' || state === 'released' || record.state === 'whole') record = other.record;
-    // Somebody has deleted the image by hand.
+    // The record says that the image is there. If it is not, somebody has deleted it by hand.
     if (
       (state === 'received' || state === 'whole') &&
       !(await reads.run(pool, () => hasImage(join(other.path, uid))))

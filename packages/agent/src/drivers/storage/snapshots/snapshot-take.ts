@@ -26,7 +26,7 @@ import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 import { drivesToView, filesToView, isFirmwareVolume } from './view-choice.ts';
 import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
-import { fileMark, VolumeView } from './volume-view.ts';
+import { VolumeView, volumeFingerprint } from './volume-view.ts';
 
 const MIB = 1_048_576;
 
@@ -36,33 +36,41 @@ const MIB = 1_048_576;
  */
 async function checkCopyRoom(
   { volumes: store, snapshots }: TakeContext,
-  taken: Take['volumes'],
+  snapshotVolumes: TakeAction['volumes'],
   pool: string,
   bytes: number,
 ): Promise<void> {
-  const { unfillableMib = 0 } = taken.find((one) => one.pool === pool) ?? {};
+  // The empty space in replaced volumes and old copies, which no guest will fill.
+  const { unfillableMib = 0 } = snapshotVolumes.find((one) => one.pool === pool) ?? {};
   const { reserveMib = 0, overcommit = 1 } = store.pools.find(({ name }) => name === pool) ?? {};
   const volumes = overcommit > 1 ? [] : (await store.list(() => undefined)).volumes.filter((one) => one.pool === pool);
-  const emptyMib = volumes.reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0);
+  const unwrittenMib = volumes.reduce(
+    (sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB),
+    0,
+  );
   const freeMib = Math.floor((await store.freeBytes({ pool })) / MIB);
   const assignedMib = volumes.reduce((sum, { sizeMib = 0 }) => sum + sizeMib, 0) - unfillableMib;
-  // The directory of a pool in Ceph has no volumes, and its driver would tell the size of Ceph.
+  // Without volumes, the pool's size is not asked for. A Ceph pool's directory has none, and its driver would report
+  // the size of Ceph instead of the directory's.
   const isOvercommitted =
     volumes.length > 0 && assignedMib > (await store.driver(pool).room()).sizeBytes / MIB - reserveMib;
-  const promisedMib = isOvercommitted ? 0 : Math.max(0, Math.ceil(emptyMib - unfillableMib));
+  const promisedMib = isOvercommitted ? 0 : Math.max(0, Math.ceil(unwrittenMib - unfillableMib));
   const neededMib = Math.ceil(bytes / MIB);
   if (freeMib - neededMib >= reserveMib + promisedMib) return;
-  const wayOut = freeMib - neededMib < reserveMib ? '' : ", or raise the pool's `overcommit`";
-  const message = `${snapshots.placeText(pool)} has ${freeMib} MiB free, keeps ${reserveMib} MiB in reserve and ${promisedMib} MiB for its volumes, and the copy needs ${neededMib} MiB: delete snapshots or volumes${wayOut}`;
+  const advice = freeMib - neededMib < reserveMib ? '' : ", or raise the pool's `overcommit`";
+  const message = `${snapshots.placeText(pool)} has ${freeMib} MiB free, keeps ${reserveMib} MiB in reserve and ${promisedMib} MiB for its volumes, and the copy needs ${neededMib} MiB: delete snapshots or volumes${advice}`;
   throw new DriverFailure('DiskFull', message, true);
 }
 
-/** A guest that waits longer than this many ms gets a note. */
-const NOTED_MS = 2_000;
-/** Longest estimate in ms with which a guest is paused. The rest of the limit is for errors of the estimate. */
+/** If the guest's wait is estimated at more than this many ms, the snapshot gets a note that says so. */
+const NOTE_ABOVE_MS = 2_000;
+/**
+ * A guest is not paused if the estimated pause is longer than this many ms. The other half of the limit allows for a
+ * wrong estimate.
+ */
 const ESTIMATE_MAX_MS = PAUSE_LIMIT_MS / 2;
 
-type Take = Extract<SnapshotAction, { type: 'take' }>;
+type TakeAction = Extract<SnapshotAction, { type: 'take' }>;
 
 /** What a snapshot is taken with. */
 export interface TakeContext {
@@ -73,7 +81,7 @@ export interface TakeContext {
   readonly mirrors?: Pick<MirrorData, 'hold'>;
 }
 
-/** What a full copy of a running guest needs. It ends soon after the signal. */
+/** What a full copy of a running guest needs. The copy ends soon after the signal. */
 export interface Copying {
   readonly copies: LiveCopies;
   /** The uids of volumes that are known to be fragmented. */
@@ -95,37 +103,41 @@ interface MirrorPart {
 
 /** All volumes of a snapshot. */
 interface Parts {
+  /** The volumes that are neither mirrored nor in `drives` or `files`. */
   readonly plain: readonly Part[];
-  /** Views of a running guest's drives, and of a stopped guest's files. */
+  /** The drives of a running guest that QEMU captures itself, as views or as patched clones. */
   readonly drives: readonly ViewedPart[];
+  /** The files of a stopped guest that become views. */
   readonly files: readonly Part[];
+  /** The mirrored volumes that are not in `drives`. */
   readonly mirrored: readonly MirrorPart[];
   readonly shares: MountedShares;
 }
 
 /** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
-export async function takeSnapshot(context: TakeContext, action: Take, copying: Copying): Promise<void> {
+export async function takeSnapshot(context: TakeContext, action: TakeAction, copying: Copying): Promise<void> {
   const { snapshots, guests } = context;
   const { id, vm } = action;
   if (await snapshots.has(id)) return;
   // Drop the remains of an earlier attempt, which may take the space that this one needs.
-  for (const { pool } of action.volumes) await context.volumes.poolToFill(pool);
+  for (const { pool } of action.volumes) await context.volumes.preparePool(pool);
   await snapshots.drop(id);
-  const found = await findVolumes(context.volumes, action);
+  const unmirrored = await findVolumes(context.volumes, action);
   await using held = new AsyncDisposableStack();
-  const devices = await holdMirrors(context, action, held, copying.signal);
+  const mirrorSources = await holdMirrors(context, action, held, copying.signal);
   const guest = vm === undefined ? undefined : await guests.hold(vm, async (running) => running);
   const mayStayView = action.mayStayView === true;
   const drives =
     guest === undefined
       ? []
-      : await drivesToView(guest, { volumes: found, mirrors: devices }, { ...copying, mayStayView });
-  const files = guest === undefined && mayStayView ? await filesToView(found) : [];
-  const viewed = [...files, ...drives.map(({ volume }) => volume)].map(({ uid }) => uid);
+      : await drivesToView(guest, { volumes: unmirrored, mirrors: mirrorSources }, { ...copying, mayStayView });
+  const files = guest === undefined && mayStayView ? await filesToView(unmirrored) : [];
+  // Some of the chosen drives still end as images, so only a subset stays a view and needs no space.
+  const chosenUids = [...files, ...drives.map(({ volume }) => volume)].map(({ uid }) => uid);
   const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))].map(({ uid }) => uid);
-  const copyPools = await checkPools(snapshots, found, action, { views, isStopped: guest === undefined });
-  for (const { volume } of devices) copyPools.add(volume.pool);
-  const shares = held.use(new MountedShares(context.vmHost, found, copyPools));
+  const copyPools = await checkPools(snapshots, unmirrored, action, { views, isStopped: guest === undefined });
+  for (const { volume } of mirrorSources) copyPools.add(volume.pool);
+  const shares = held.use(new MountedShares(context.vmHost, unmirrored, copyPools));
   await shares.flush();
   const partsOf = (targets: readonly PooledImage[]): Parts => {
     const part = <From>(from: From, uid: string) => {
@@ -133,10 +145,12 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       return to === undefined ? [] : { from, to };
     };
     return {
-      plain: found.flatMap((from) => (viewed.includes(from.uid) ? [] : part(from, from.uid))),
+      plain: unmirrored.flatMap((from) => (chosenUids.includes(from.uid) ? [] : part(from, from.uid))),
       drives: drives.flatMap((from) => part(from, from.volume.uid)),
       files: files.flatMap((from) => part(from, from.uid)),
-      mirrored: devices.flatMap((from) => (viewed.includes(from.volume.uid) ? [] : part(from, from.volume.uid))),
+      mirrored: mirrorSources.flatMap((from) =>
+        chosenUids.includes(from.volume.uid) ? [] : part(from, from.volume.uid),
+      ),
       shares,
     };
   };
@@ -149,8 +163,8 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
     const message = `${vm} is about to start, and would have to wait for a full copy: try again when it runs, or stop it first`;
     throw new DriverFailure('HostError', message, true);
   }
-  // This may take long, so it comes before anything that makes the guest wait.
-  const estimateMs = guest === undefined ? 0 : await flushAndEstimate(found);
+  // The flush may take long, so it comes before anything that makes the guest wait.
+  const estimateMs = guest === undefined ? 0 : await flushAndEstimate(unmirrored);
   await snapshots.make(id, action.volumes, async (targets) => {
     const { plain, files, mirrored } = partsOf(targets);
     const clone = async (): Promise<void> => {
@@ -161,35 +175,37 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       for (const { from, to } of mirrored) await from.copy(to);
     };
     if (vm === undefined) return await captureStopped(clone);
-    return await guests.hold(vm, (now) => {
-      if (now === undefined) return captureStopped(clone);
+    return await guests.hold(vm, (currentGuest) => {
+      if (currentGuest === undefined) return captureStopped(clone);
       if (copyPools.size > 0) throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
-      // The instant snapshot of a single image is always one moment.
-      return captureRunning(now, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
+      // The instant snapshot of a single image is atomic, so only several volumes need a pause.
+      return captureRunning(currentGuest, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
     });
   });
 }
 
+/** Records a view of a stopped guest's file. */
 async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to: PooledImage): Promise<void> {
-  await VolumeView.record(to, { format: 1, volume, bytes, usedBytes, file: await fileMark(volume) });
+  await VolumeView.record(to, { format: 1, volume, bytes, usedBytes, file: await volumeFingerprint(volume) });
 }
 
 /**
  * Takes the snapshot of a running guest with the help of its QEMU. First QEMU copies the volumes in `copyPools`, other
- * than the `drives`, while the guest runs. Then it fixes the moment of the `drives`, and the remaining volumes get
- * their snapshot. The drives alone need no pause for that.
+ * than the `drives`, while the guest runs. Then, at one moment, those copies are detached, QEMU captures the `drives`,
+ * and the remaining volumes get their snapshot. The `drives` alone need no pause for that.
  */
 async function takeWithQemu(
   context: TakeContext & Copying,
   guest: RunningGuest,
-  action: Take,
+  action: TakeAction,
   { plain, drives, mirrored, shares }: Parts,
   copyPools: ReadonlySet<string>,
 ): Promise<Moment> {
   const { guests, copies, signal } = context;
   await shares.checkDuration();
-  const frozen = plain.filter(({ from }) => shares.isCopied(from));
-  const parts = plain.filter((part) => !frozen.includes(part));
+  const frozenShares = plain.filter(({ from }) => shares.isCopied(from));
+  const parts = plain.filter((part) => !frozenShares.includes(part));
+  // `late` lists the volumes that the guest was started without. Find those that it still lacks.
   const unplugged: FoundVolume[] = [];
   for (const { from } of guest.hypervisor === 'qemu' ? parts : []) {
     if (!action.late?.includes(from.stamp.uid)) continue;
@@ -198,19 +214,20 @@ async function takeWithQemu(
   }
   // QEMU cannot copy what is not one of its drives: the small UEFI and TPM volumes, and a new volume that waits for the
   // next start.
-  const instant = parts.filter(
+  const clonedByPool = parts.filter(
     ({ from }) => !copyPools.has(from.pool) || isFirmwareVolume(from.stamp) || unplugged.includes(from),
   );
-  const small = mirrored.filter(({ from }) => isFirmwareVolume(from.volume));
+  const mirroredFirmware = mirrored.filter(({ from }) => isFirmwareVolume(from.volume));
   const images = [
-    ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
-    ...mirrored.filter((part) => !small.includes(part)),
+    ...parts.filter((part) => !clonedByPool.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
+    ...mirrored.filter((part) => !mirroredFirmware.includes(part)),
   ];
   await using views = new ViewedVolumes(guest, drives);
   await views.clone();
   const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
     await shares.flush();
-    const estimateMs = await flushAndEstimate(instant.map(({ from }) => from));
+    const estimateMs = await flushAndEstimate(clonedByPool.map(({ from }) => from));
+    // Pause if QEMU's copies must be detached, or if there are several volumes and not all are among the `drives`.
     const mustPause = detach !== undefined || action.volumes.length > Math.max(1, drives.length);
     const fixMoment = async (control: Qmp | undefined): Promise<void> => {
       if (detach !== undefined) {
@@ -219,8 +236,8 @@ async function takeWithQemu(
       }
       await views.start(control);
       await shares.hold();
-      await cloneAll(instant);
-      for (const { from, to } of small) await from.copy(to);
+      await cloneAll(clonedByPool);
+      for (const { from, to } of mirroredFirmware) await from.copy(to);
     };
     const moment = await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
@@ -229,22 +246,24 @@ async function takeWithQemu(
       await views.publish();
       return fixed;
     });
-    await cloneAll(frozen);
+    await cloneAll(frozenShares);
     await shares.release();
     return moment;
   };
   const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, action.volumes, pool, bytes);
+  // If QEMU has nothing to copy, only wait for the guest's earlier copies.
   const moment =
-    images.length === 0 && frozen.length + drives.length > 0
+    images.length === 0 && frozenShares.length + drives.length > 0
       ? await copies.after(guest, finish)
       : await copies.make({ guest, signal, images, finish, checkRoom });
   await views.finish(signal);
   return moment;
 }
 
+/** Opens the devices of the mirrored volumes. They stay open until `held` is disposed of. */
 async function holdMirrors(
   context: TakeContext,
-  { volumes }: Take,
+  { volumes }: TakeAction,
   held: AsyncDisposableStack,
   signal: AbortSignal,
 ): Promise<MirrorSource[]> {
@@ -267,7 +286,8 @@ async function holdMirrors(
   return all;
 }
 
-async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<FoundVolume[]> {
+/** Finds the volumes without a mirror. Rejects if one is missing, or has an older epoch than its last writer. */
+async function findVolumes(store: VolumeStore, { volumes }: TakeAction): Promise<FoundVolume[]> {
   const all: FoundVolume[] = [];
   for (const volume of volumes.filter(({ mirror }) => mirror === undefined)) {
     const found = await store.find(volume);
@@ -290,18 +310,18 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
 async function checkPools(
   snapshots: SnapshotStore,
   found: readonly FoundVolume[],
-  action: Take,
+  action: TakeAction,
   { views, isStopped }: { readonly views: readonly string[]; readonly isStopped: boolean },
 ): Promise<Set<string>> {
   const copying = new Set<string>();
   for (const pool of new Set(found.map((volume) => volume.pool))) {
     const volumes = found.filter((volume) => volume.pool === pool);
-    const can = await volumes[0]?.driver.abilities();
-    if (can === undefined || can.snapshots === 'none') {
-      const why = can?.note === undefined ? '' : `: ${can.note}`;
+    const abilities = await volumes[0]?.driver.abilities();
+    if (abilities === undefined || abilities.snapshots === 'none') {
+      const why = abilities?.note === undefined ? '' : `: ${abilities.note}`;
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
-    if (can.snapshots === 'copy') copying.add(pool);
+    if (abilities.snapshots === 'copy') copying.add(pool);
     // The files of a stopped guest are read in place, so its backup works in a pool that is nearly full.
     if (
       isStopped &&
@@ -311,7 +331,9 @@ async function checkPools(
       continue;
     const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume.uid) ? 0 : volume.usedBytes), 0);
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
-    await (can.snapshots === 'copy' ? snapshots.checkRoom(pool, usedBytes, promisedMib) : snapshots.checkRoom(pool, 0));
+    await (abilities.snapshots === 'copy'
+      ? snapshots.checkRoom(pool, usedBytes, promisedMib)
+      : snapshots.checkRoom(pool, 0));
   }
   return copying;
 }
@@ -327,11 +349,13 @@ async function flushAndEstimate(found: readonly FoundVolume[]): Promise<number> 
   return estimateMs;
 }
 
+/** Lets each pool take the snapshots of its parts. */
 async function cloneAll(parts: readonly Part[]): Promise<void> {
   const byDriver = new Map<PoolDriver, ImagePair[]>();
   for (const { from, to } of parts) {
-    // swtpm cuts its file down to what it uses, and a snapshot must have the size of its volume.
+    // swtpm truncates its file to what it uses, and a snapshot must have the size of its volume.
     if (from.stamp.name === TPM_VOLUME.name) await from.driver.grow(from.directory, from.stamp.sizeMib * 1_048_576);
+    // A small firmware volume gets a copy without shared blocks, so that it stays writable in a full pool.
     const isApart = isFirmwareVolume(from.stamp) && from.stamp.sizeMib <= TPM_VOLUME.sizeMib;
     const pair = { from: from.directory, to: to.directory, isApart };
     byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), pair]);
@@ -353,7 +377,7 @@ async function captureStopped(clone: () => Promise<void>): Promise<Moment> {
  */
 async function captureRunning(
   guest: RunningGuest,
-  { quiesce }: Take,
+  { quiesce }: TakeAction,
   { estimateMs, mustPause }: { readonly estimateMs: number; readonly mustPause: boolean },
   fixMoment: (control: Qmp | undefined) => Promise<void>,
 ): Promise<Moment> {
@@ -364,16 +388,19 @@ async function captureRunning(
   }
   let atMs = 0;
   let pausedMs = 0;
-  const timed = async (): Promise<void> => {
+  const capture = async (): Promise<void> => {
     atMs = Date.now();
     if (mustPause) pausedMs = await whilePaused(guest, fixMoment);
     else await fixMoment(undefined);
   };
-  const frozen = quiesce === true ? await whileFrozen(guest, timed, FREEZE_LIMIT_MS) : await timed();
-  pausedMs = Math.round(Math.max(pausedMs, frozen?.frozenMs ?? 0));
-  const slow = `the guest had to wait, because its images are fragmented (estimate: ${Math.round(estimateMs / 1000)} s)`;
-  const notes = [frozen?.problem && `not quiesced: ${frozen.problem}`, estimateMs > NOTED_MS && slow];
+  const freezeResult = quiesce === true ? await whileFrozen(guest, capture, FREEZE_LIMIT_MS) : await capture();
+  pausedMs = Math.round(Math.max(pausedMs, freezeResult?.frozenMs ?? 0));
+  const slowNote = `the guest had to wait, because its images are fragmented (estimate: ${Math.round(estimateMs / 1000)} s)`;
+  const notes = [
+    freezeResult?.problem && `not quiesced: ${freezeResult.problem}`,
+    estimateMs > NOTE_ABOVE_MS && slowNote,
+  ];
   const note = notes.filter(Boolean).join('; ').slice(0, 256);
-  const consistency = frozen !== undefined && frozen.problem === undefined ? 'quiesced' : 'running';
+  const consistency = freezeResult !== undefined && freezeResult.problem === undefined ? 'quiesced' : 'running';
   return { atMs, consistency, ...(pausedMs > 0 && { pausedMs }), ...(note !== '' && { note }) };
 }

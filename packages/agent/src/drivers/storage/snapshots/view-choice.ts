@@ -1,6 +1,6 @@
 /**
- * Chooses which volumes of a snapshot become views (volume-view.ts) instead of images.
- * docs/internals/decisions/changed-blocks.md has the measurements.
+ * Chooses which volumes of a snapshot become views instead of images. A view reads the snapshot's data from the volume
+ * itself (volume-view.ts). docs/internals/decisions/changed-blocks.md has the measurements.
  */
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
@@ -43,9 +43,12 @@ export async function filesToView(volumes: readonly FoundVolume[]): Promise<Foun
 }
 
 /**
- * Selects the drives of a running guest that QEMU captures itself, because a snapshot in their pool would be slow.
- * `fragmented` caches the uids of fragmented volumes, because counting extents takes time too. A lasting full copy is
- * left to a mirror job, which cannot harm the guest, unless a view exists: QEMU refuses a mirror job beside one.
+ * Selects the drives of a running guest that QEMU captures itself, because a snapshot in their pool would be slow:
+ * - Fragmented files. `fragmented` caches their uids, because counting extents takes time too.
+ * - Mirrors, and files whose snapshot is a full copy, but only if they can stay views or the guest has a view already.
+ *   Otherwise a mirror job of QEMU copies them, which cannot harm the guest. QEMU refuses such a job beside a view.
+ *
+ * `mayStayView` says that the snapshot is read only once, and so needs no image.
  */
 export async function drivesToView(
   guest: RunningGuest,
@@ -53,7 +56,7 @@ export async function drivesToView(
   { mayStayView, fragmented }: { readonly mayStayView: boolean; readonly fragmented: Set<string> },
 ): Promise<Drive[]> {
   if (guest.hypervisor !== 'qemu') return [];
-  const slow: DriveSource[] = [];
+  const slowDrives: DriveSource[] = [];
   let isView: boolean | undefined;
   const staysView = async () => {
     isView ??= mayStayView && (await withControl(guest, supportsViews));
@@ -61,17 +64,17 @@ export async function drivesToView(
   };
   const avoidsMirrorJob = async () => (await staysView()) || (await withControl(guest, (control) => hasViews(control)));
   for (const mirror of mirrors) {
-    if (!isFirmwareVolume(mirror.volume) && (await avoidsMirrorJob())) slow.push(await deviceSource(mirror));
+    if (!isFirmwareVolume(mirror.volume) && (await avoidsMirrorJob())) slowDrives.push(await deviceSource(mirror));
   }
   for (const volume of volumes.filter(isDiskFile)) {
     const { uid, driver, directory } = volume;
     if (await isCopied(volume)) {
-      if (await avoidsMirrorJob()) slow.push(fileSource(volume));
+      if (await avoidsMirrorJob()) slowDrives.push(fileSource(volume));
     } else if (fragmented.has(uid) || (await driver.snapshotMs(directory)) > REFLINK_MS_MAX) {
       if (fragmented.size >= FRAGMENTED_MAX) fragmented.clear();
       fragmented.add(uid);
-      slow.push(fileSource(volume));
+      slowDrives.push(fileSource(volume));
     }
   }
-  return slow.length === 0 ? [] : await drivesOf(guest, slow, await staysView());
+  return slowDrives.length === 0 ? [] : await drivesOf(guest, slowDrives, await staysView());
 }

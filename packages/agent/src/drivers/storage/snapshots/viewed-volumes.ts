@@ -16,7 +16,7 @@ import type { RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { DriveSource } from './drive-source.ts';
-import { processMark, VolumeView } from './volume-view.ts';
+import { processIdentity, VolumeView } from './volume-view.ts';
 
 /** Time in ms between two polls of the jobs: initial and maximum. */
 const POLL_MS = { first: 10, longest: 1_000 };
@@ -40,7 +40,7 @@ export function drivesOf(guest: RunningGuest, volumes: readonly DriveSource[], i
     const drives: Drive[] = [];
     for (const volume of volumes) {
       const disk = await findDisk(control, guest, volume.image);
-      // A guest that has not learnt of a growth yet would get too short a snapshot.
+      // Skip a drive whose guest has not yet learnt of a growth, because its snapshot would be too short.
       const node = disk?.bytes === volume.bytes ? await qemu.rawNodeOf(control, disk.file) : undefined;
       if (node !== undefined) drives.push({ volume, node, isView, bytes: volume.bytes, name: qemu.newViewName() });
     }
@@ -67,7 +67,9 @@ export class ViewedVolumes implements AsyncDisposable {
     this.#areViews = parts.some(({ from }) => from.isView);
   }
 
-  /** Clones the volumes that get an image, while QEMU records the writes. That may take long. */
+  /**
+   * Records the drives, and clones those that get an image while QEMU tracks the guest's writes. That may take long.
+   */
   async clone(): Promise<void> {
     for (const part of this.#parts) await this.#record(part);
     if (this.#areViews || this.#parts.length === 0) return;
@@ -75,7 +77,10 @@ export class ViewedVolumes implements AsyncDisposable {
     for (const { from, to } of this.#parts) await from.volume.clone(to);
   }
 
-  /** Gives QEMU its files. Call this and the next two methods while nothing starts, stops or moves the guest. */
+  /**
+   * Gives QEMU a file for each drive: the clone to patch, or an empty file for a view's old data. Call this and the
+   * next two methods while nothing starts, stops or moves the guest.
+   */
   async lend(): Promise<void> {
     for (const { from, to } of this.#parts) {
       // QEMU may not enter the directory of a snapshot, so it gets a temporary path. A view's file has no other name,
@@ -98,19 +103,19 @@ export class ViewedVolumes implements AsyncDisposable {
     }
   }
 
-  /** Fixes the snapshot's point in time. `held` is the QMP connection that has paused the guest, if any. */
-  async start(held: Qmp | undefined): Promise<void> {
+  /** Fixes the snapshot's point in time. `pausedControl` is the QMP connection that has paused the guest, if any. */
+  async start(pausedControl: Qmp | undefined): Promise<void> {
     if (this.#parts.length === 0) return;
     const start = (control: Qmp) => (this.#areViews ? qemu.startViews : qemu.startPatches)(control, this.#drives);
-    await (held === undefined ? withControl(this.#guest, start) : start(held));
+    await (pausedControl === undefined ? withControl(this.#guest, start) : start(pausedControl));
   }
 
-  /** Makes the views readable. */
+  /** Makes the views readable, through QEMU's NBD server. */
   async publish(): Promise<void> {
     if (!this.#areViews) return;
     const server = await withControl(this.#guest, async (control) => {
       await qemu.exportViews(control, this.#drives);
-      return await qemu.serverOf(this.#guest.pid);
+      return await qemu.nbdServerId(this.#guest.pid);
     });
     for (const part of this.#parts) await this.#record(part, server);
   }
@@ -122,6 +127,7 @@ export class ViewedVolumes implements AsyncDisposable {
       await pause(Math.min(ms, POLL_MS.longest), signal);
       if (signal.aborted) throw new DriverFailure('Cancelled', 'the snapshot was cancelled', true);
     }
+    // Remove the record and the bitmaps of the temporary view.
     for (const { to } of this.#parts) await (await VolumeView.in(to.directory, to.driver))?.remove();
     for (const clone of this.#clones) await clone.sync();
     for (const { to } of this.#parts) await to.driver.seal(to.directory);
@@ -139,9 +145,10 @@ export class ViewedVolumes implements AsyncDisposable {
     });
   }
 
+  /** Writes a drive's `view.json`. `server` identifies QEMU's NBD server, once the view is readable. */
   async #record({ from: { volume, name, node, bytes }, to }: ViewedPart, server?: string): Promise<void> {
     const { name: vm, pid } = this.#guest;
-    const inQemu = { vm, pid, process: (await processMark(pid)) ?? '', name, node, server };
+    const inQemu = { vm, pid, process: (await processIdentity(pid)) ?? '', name, node, server };
     await VolumeView.record(to, {
       format: 1,
       volume: volume.directory,

@@ -13,49 +13,60 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { readBootId, readProcess } from '../../../base/process-identity.ts';
-import { endViews, hasViews, readView, removeBitmaps, serverOf, writtenSince } from '../../guests/disk-views.ts';
+import {
+  connectToView,
+  endViews,
+  hasViews,
+  nbdServerId,
+  removeBitmaps,
+  writtenSince,
+} from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import { ImageFile } from '../copy/image-file.ts';
-import { common, span, union } from '../copy/ranges.ts';
+import { intersect, span, union } from '../copy/ranges.ts';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
 import { STAMP_FILE } from '../volumes/stamp.ts';
 
 const VIEW_FILE = 'view.json';
 /** Subdirectory that keeps the image of a volume that has left this host. */
-const FORMER = 'former';
+const FORMER_FOLDER = 'former';
 
 /**
  * Serialises the reads of each view. QEMU before 7.2.15, 8.2.8 and 9.2 aborts if two of them overlap
  * (`reqlist_init_req` in block/reqlist.c).
  */
-const reads = new KeyedQueue();
+const readQueue = new KeyedQueue();
 
 const qemuSchema = z.object({
   vm: z.string(),
   pid: z.int(),
-  /** From {@link processMark}. */
+  /** Tells that process from later ones with the same pid. From {@link processIdentity}. */
   process: z.string(),
+  /** The name of the view and of its bitmap in QEMU. */
   name: z.string(),
+  /** QEMU's node of the disk. */
   node: z.string(),
-  /** From `serverOf`. Absent until the view is readable. */
+  /**
+   * Identifies QEMU's NBD server, through which the view is read. From `nbdServerId`. Absent until the view is readable.
+   */
   server: z.string().optional(),
 });
 const recordSchema = z.object({
   format: z.literal(1),
-  /** The directory of the volume. The device of a mirror has none, and only QEMU shows views of it. */
+  /** The directory of the volume. Absent for the device of a mirror, whose views always have `qemu`. */
   volume: z.string().optional(),
   bytes: z.int(),
   usedBytes: z.int(),
   qemu: qemuSchema.optional(),
-  /** Without `qemu`: from {@link fileMark}. */
+  /** Without `qemu`: the volume's fingerprint at the snapshot, from {@link volumeFingerprint}. */
   file: z.string().optional(),
 });
 type ViewRecord = z.infer<typeof recordSchema>;
 type QemuView = z.infer<typeof qemuSchema>;
 
 /** Returns a string that distinguishes a process from all others that have had its pid. Undefined when it has ended. */
-export async function processMark(pid: number): Promise<string | undefined> {
+export async function processIdentity(pid: number): Promise<string | undefined> {
   const found = await readProcess(pid);
   return found && `${await readBootId()}/${found.startTicks}`;
 }
@@ -64,7 +75,7 @@ export async function processMark(pid: number): Promise<string | undefined> {
  * Returns a fingerprint of a volume. It changes with each write to the image, and with each start of the VM, which
  * replaces `stamp.json`.
  */
-export async function fileMark(volume: string): Promise<string> {
+export async function volumeFingerprint(volume: string): Promise<string> {
   const files = await Promise.all([IMAGE_FILE, STAMP_FILE].map((name) => unlessMissing(stat(join(volume, name)))));
   return files.map((file) => `${file?.ino}/${file?.size}/${file?.ctimeMs}`).join(' ');
 }
@@ -74,10 +85,10 @@ function guestOf({ vm, pid }: QemuView) {
 }
 
 async function isAlive({ pid, process }: QemuView): Promise<boolean> {
-  return (await processMark(pid)) === process;
+  return (await processIdentity(pid)) === process;
 }
 
-/** The view of one volume in a snapshot. */
+/** The view of one volume in a snapshot. `ImageView` describes the methods without a comment. */
 export class VolumeView implements ImageView {
   readonly #directory: string;
   readonly #record: ViewRecord;
@@ -111,8 +122,8 @@ export class VolumeView implements ImageView {
   /** Whether it may still be readable. This does not wait for QEMU. */
   async isOpen(): Promise<boolean> {
     const { qemu, file, volume } = this.#record;
-    if (qemu === undefined) return volume !== undefined && file === (await fileMark(volume));
-    return (await isAlive(qemu)) && qemu.server !== undefined && (await serverOf(qemu.pid)) === qemu.server;
+    if (qemu === undefined) return volume !== undefined && file === (await volumeFingerprint(volume));
+    return (await isAlive(qemu)) && qemu.server !== undefined && (await nbdServerId(qemu.pid)) === qemu.server;
   }
 
   /** Whether it takes space as its guest writes. */
@@ -122,13 +133,13 @@ export class VolumeView implements ImageView {
 
   async open(): Promise<ImageReader> {
     const { qemu, bytes } = this.#record;
-    const reader = await this.#checked<ImageReader>(() => {
-      if (qemu !== undefined) return readView(guestOf(qemu), { ...qemu, bytes });
+    const reader = await this.#whileOpen<ImageReader>(() => {
+      if (qemu !== undefined) return connectToView(guestOf(qemu), { ...qemu, bytes });
       assert(this.#volume !== undefined, 'a view without QEMU is that of a file');
       return ImageFile.open(this.#volume, 'r');
     });
     return {
-      read: (ranges, into) => reads.run(this.#directory, () => this.#checked(() => reader.read(ranges, into))),
+      read: (ranges, into) => readQueue.run(this.#directory, () => this.#whileOpen(() => reader.read(ranges, into))),
       [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
     };
   }
@@ -140,8 +151,8 @@ export class VolumeView implements ImageView {
     await using reader = await this.open();
     await reader.read([{ offset: 0, length: 1 }], Buffer.alloc(1));
     if (qemu === undefined) return;
-    // If somebody has ended the view's job, reads return the data of the view below it.
-    await this.#checked(async () => {
+    // If somebody has ended the view's job, reads succeed, but return the data of the view below it.
+    await this.#whileOpen(async () => {
       if (!(await withControl(guestOf(qemu), (control) => hasViews(control, qemu.name))))
         throw new Error('its job was ended');
     });
@@ -149,7 +160,7 @@ export class VolumeView implements ImageView {
 
   data(): Promise<readonly ByteRange[]> {
     const volume = this.#volume;
-    return this.#checked(
+    return this.#whileOpen(
       async () => (await this.#withLaterWrites(await volume?.driver.data(volume.directory))) ?? span(0, this.bytes),
     );
   }
@@ -157,28 +168,36 @@ export class VolumeView implements ImageView {
   changes(base: PooledImage): Promise<readonly ByteRange[] | undefined> {
     const { qemu, file, bytes } = this.#record;
     const volume = this.#volume;
-    return this.#checked(async () => {
+    return this.#whileOpen(async () => {
       if (!(base.view instanceof VolumeView))
         return await this.#withLaterWrites(await volume?.driver.changes(base.directory, volume.directory));
       const { qemu: since, file: before } = base.view.#record;
+      // Two views of a stopped guest are equal if their fingerprints are. Otherwise, without QEMU on both sides, the
+      // changes are unknown.
       if (qemu === undefined || since === undefined) return file !== undefined && file === before ? [] : undefined;
-      // Another QEMU has no bitmap of that name.
+      // The result is undefined if the base is from another QEMU process, because this one has no bitmap of that name.
       return await writtenSince(guestOf(qemu), { ...qemu, bytes }, since.name);
     });
   }
 
-  /** Keeps the image of its volume, which is about to be removed. A replica that comes back then needs only the differences. */
+  /**
+   * Keeps the image of its volume, which is about to be removed, by a hard link. If this host later gets a replica of
+   * the volume, only the differences have to be sent.
+   */
   async keepVolume(): Promise<void> {
     if (this.#volume === undefined) return;
-    const former = join(this.#directory, FORMER);
-    await mkdir(former, { recursive: true });
-    await unlessMissing(link(join(this.#volume.directory, IMAGE_FILE), join(former, IMAGE_FILE)), 'EEXIST');
+    const formerDirectory = join(this.#directory, FORMER_FOLDER);
+    await mkdir(formerDirectory, { recursive: true });
+    await unlessMissing(link(join(this.#volume.directory, IMAGE_FILE), join(formerDirectory, IMAGE_FILE)), 'EEXIST');
   }
 
-  /** The volume as it is now, or as it was when it left. Undefined when it is gone. */
+  /**
+   * Returns the image that was kept when the volume left this host, or else the volume as it is now. Undefined when
+   * both are gone.
+   */
   async volume(): Promise<PooledImage | undefined> {
     if (this.#volume === undefined) return undefined;
-    for (const directory of [join(this.#directory, FORMER), this.#volume.directory]) {
+    for (const directory of [join(this.#directory, FORMER_FOLDER), this.#volume.directory]) {
       if (await exists(join(directory, IMAGE_FILE))) return { directory, driver: this.#volume.driver };
     }
     return undefined;
@@ -195,11 +214,12 @@ export class VolumeView implements ImageView {
       await endViews(control, name);
       await removeBitmaps(control, name);
     });
-    await rm(join(this.#directory, FORMER, IMAGE_FILE), { force: true });
-    await unlessMissing(rmdir(join(this.#directory, FORMER)), 'ENOTEMPTY');
+    await rm(join(this.#directory, FORMER_FOLDER, IMAGE_FILE), { force: true });
+    await unlessMissing(rmdir(join(this.#directory, FORMER_FOLDER)), 'ENOTEMPTY');
     await rm(join(this.#directory, VIEW_FILE), { force: true });
   }
 
+  /** Runs `work` in the view's QEMU. Does nothing if the view has none, or if that QEMU has ended. */
   async #inQemu(work: (control: Parameters<typeof endViews>[0], name: string) => Promise<void>): Promise<void> {
     const { qemu } = this.#record;
     if (qemu === undefined || !(await isAlive(qemu))) return;
@@ -214,16 +234,16 @@ export class VolumeView implements ImageView {
    */
   async #withLaterWrites(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
     const { qemu, bytes } = this.#record;
-    const later =
+    const laterWrites =
       ranges && (qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name));
-    return ranges && later && common(span(0, this.bytes), union(ranges, later));
+    return ranges && laterWrites && intersect(span(0, this.bytes), union(ranges, laterWrites));
   }
 
   /**
    * Runs `work`, and rejects with `VolumeMissing` if the view has ended. QEMU fails the reads of an ended view by
    * itself. A file does not, so it is checked afterwards.
    */
-  async #checked<T>(work: () => Promise<T>): Promise<T> {
+  async #whileOpen<T>(work: () => Promise<T>): Promise<T> {
     const ended = (cause?: unknown) => {
       const message =
         'the snapshot has ended, because its VM has started, stopped, moved or grown, or its pool is full';

@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
-import { madeAt } from '@n3x/core/model/volume/volume';
+import { createdIndexOf } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { readTrusted } from '../../../base/guarded-files.ts';
@@ -18,7 +18,7 @@ export const FILL_FILE = 'fill.json';
 const progressSchema = z.strictObject({
   /** What the data comes from, such as the id of a backup. */
   source: z.string(),
-  /** The image has all data before this byte. Behind it, it has zeros or parts of the same data. */
+  /** The image has all data before this byte. After it, the image has zeros or parts of the same data. */
   offset: z.int().min(0),
   /** Bytes that the job had written by then, to all its volumes. */
   bytes: z.int().min(0),
@@ -38,14 +38,15 @@ export async function writeFillProgress(directory: string, progress: FillProgres
 }
 
 /**
- * Whether a job may still resume filling a half-filled volume. A host that has just started may not know of that job
- * yet, so a volume newer than its state counts too.
+ * Whether a job, such as the restore of a backup, may still resume filling a half-filled volume. A host that has just
+ * started may not know of that job yet, so a volume that was created after the index of its state counts too.
  */
 export function isAwaitedFill(member: ReturnType<MemberView>, uid: string): boolean {
   if (member === undefined) return false;
   const { state, hostId } = member;
   const { volume, vm } = volumeOf(state, uid) ?? {};
-  if (volume === undefined) return madeAt(uid) > state.index;
+  if (volume === undefined) return createdIndexOf(uid) > state.index;
   const isDeleted = vm?.deleting === true || ('deleting' in volume && volume.deleting === true);
+  // The origin `outside` means that a job still has to create the image from a backup or a file.
   return volume.origin?.type === 'outside' && volume.place?.hostId === hostId && !isDeleted;
 }

@@ -9,20 +9,24 @@ import type { CopyImage } from '../copy/copy-store.ts';
 import type { Receiving } from '../copy/range-receiver.ts';
 import { fits } from '../copy/range-receiver.ts';
 import { DevicePool } from '../pools/blocks/device-pool.ts';
-import { bytesToFill } from '../pools/pool-driver.ts';
+import { usableFreeBytes } from '../pools/pool-driver.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 /** The copy of one volume on the receiver of a live migration. */
 export interface IncomingCopy {
   readonly volume: HostVolume;
   readonly image: CopyImage;
-  /** Whether a copy by ranges fills it, and QEMU only sends the guest's later writes. Otherwise it is empty. */
+  /**
+   * Whether n3xd fills it by copying the ranges that differ, so that QEMU only sends the guest's later writes.
+   * Otherwise it is empty, and QEMU sends everything.
+   */
   readonly isCompared: boolean;
 }
 
 /**
- * Creates a copy in its full size, with the move's index as its epoch. Rejects with a `DriverFailure` or a system
- * error.
+ * Creates a copy in its full size. `move` is the index of the move in the log, and becomes the copy's epoch. `base` is
+ * an older snapshot of the volume on this host, which the copy starts from if it can. Rejects with a `DriverFailure` or
+ * a system error.
  */
 export async function createIncomingCopy(
   store: VolumeStore,
@@ -36,19 +40,20 @@ export async function createIncomingCopy(
   }
   const { driver, directory } = image;
   const imageBytes = volume.sizeMib * 1_048_576;
-  const isBased = base?.driver === driver && !isMachineVolume(volume) && (await fits(base, imageBytes));
-  const isShared = isBased && (await driver.abilities()).snapshots === 'instant';
-  requirePoolSpace(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), isShared ? 0 : usedBytes);
+  // The base must be in the same pool, and no larger than the volume. UEFI and TPM volumes never use one.
+  const usesBase = base?.driver === driver && !isMachineVolume(volume) && (await fits(base, imageBytes));
+  const sharesBlocks = usesBase && (await driver.abilities()).snapshots === 'instant';
+  requirePoolSpace(`volume ${volume.name}`, volume.pool, await usableFreeBytes(driver), sharesBlocks ? 0 : usedBytes);
   await image.claim({ ...volume, epoch: move, imageBytes });
-  if (isBased) {
+  if (usesBase) {
     await driver.clone({ from: base.directory, to: directory });
     await driver.grow(directory, imageBytes);
   } else await driver.create(directory, imageBytes);
   // QEMU's own copy zeroes every hole. LVM and ZFS store those zeros, so the volume would take its whole size.
-  const isCompared = isBased || (driver instanceof DevicePool && !isMachineVolume(volume));
-  // The receipt makes a copy by ranges reuse this image, which QEMU has open.
+  const isCompared = usesBase || (driver instanceof DevicePool && !isMachineVolume(volume));
+  // The receipt records the progress of a copy by ranges. With it, that copy reuses this image, which QEMU has open.
   if (isCompared)
-    await writeReceipt(directory, { format: 1, imageBytes, base: isBased ? base.ref : undefined, doneBytes: 0 });
+    await writeReceipt(directory, { format: 1, imageBytes, base: usesBase ? base.ref : undefined, doneBytes: 0 });
   if ((await driver.size(directory))?.bytes !== imageBytes) {
     throw new DriverFailure(
       'Unsupported',

@@ -25,7 +25,7 @@ export function measurePools(
     try {
       // Create only the default pool. A configured directory may be a disk that is not mounted.
       if (name === DEFAULT_POOL) {
-        // The directory of a block pool may come with its devices.
+        // First check that the storage of a block pool is there, because the pool's directory may be a mount of it.
         if (driver.verify !== undefined) await reads.run(name, () => driver.room());
         await reads.run(name, () => mkdir(path, { recursive: true }));
       }

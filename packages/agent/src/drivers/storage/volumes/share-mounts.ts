@@ -14,10 +14,11 @@ import { listMounts, type Mount } from '../../../base/mounts.ts';
 import type { Layout } from '../../microvm/layout.ts';
 
 const SCRIPT = inlineScript(new URL('./share.sh', import.meta.url));
-/** Time limit in ms of a copy, and of all other work. */
+/** Time limit in ms of a copy. */
 export const COPY_MS = 24 * 3_600_000;
+/** Time limit in ms of all other work. */
 const WORK_MS = 3_600_000;
-/** A share counts as nearly full with less than this part of its space or inodes. */
+/** A share counts as nearly full when less than this fraction of its space or inodes is free. */
 const FREE_PART_MIN = 0.1;
 
 /** Where the VMs of this host are, and how they run. */
@@ -48,16 +49,16 @@ export async function canMountShares(): Promise<boolean> {
 /** Runs a subcommand of `share.sh`. Rejects with a `DriverFailure`. */
 export async function runShare(
   { hasUnits }: Pick<VmHost, 'hasUnits'>,
-  work: Subcommand,
+  subcommand: Subcommand,
   args: readonly string[],
   streams: Pick<RunOptions, 'input' | 'onOutput'> = {},
 ): Promise<void> {
   const env = toolEnvironment();
-  const isCopy = work === 'copy-in' || work === 'copy-out';
-  const command = [...(isCopy ? ['unshare', '--mount', '--propagation=slave'] : []), ...SCRIPT, work, ...args];
+  const isCopy = subcommand === 'copy-in' || subcommand === 'copy-out';
+  const command = [...(isCopy ? ['unshare', '--mount', '--propagation=slave'] : []), ...SCRIPT, subcommand, ...args];
   const options = { env, timeoutMs: isCopy ? COPY_MS : WORK_MS, keepBytes: 4096, ...streams };
   const inUnit = ['--wait', '--pipe', `--setenv=PATH=${env['PATH']}`, '--setenv=LC_ALL=C', '--'];
-  // systemd would expand variables in each word.
+  // Each `$` is doubled, because systemd would expand variables in each word.
   const result = hasUnits
     ? await exec([...IN_UNIT, ...inUnit, ...command.map((word) => word.replaceAll('$', '$$$$'))], options)
     : await exec(['env', ...command], options);
@@ -70,7 +71,7 @@ export async function runShare(
       .slice(-2)
       .join(' ');
   const why = result.code === 0 || errorText === '' ? 'the work was interrupted' : errorText;
-  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${args[0]}): ${why}`, true);
+  throw new DriverFailure('HostError', `cannot ${VERBS[subcommand]} the volume of a share (${args[0]}): ${why}`, true);
 }
 
 /** The file behind the loop device of a mount. Undefined for other devices. */
@@ -121,8 +122,10 @@ export async function isNearlyFull(image: string): Promise<boolean> {
 export async function mustGrow(image: string, bytes: number): Promise<boolean> {
   await using file = await open(image, 'r');
   const { buffer } = await file.read(Buffer.alloc(1024), 0, 1024, 1024);
+  // The superblock has the number of blocks at 0x4 and 0x150 (low and high half), and the exponent of the block size at
+  // 0x18.
   const blocks = buffer.readUInt32LE(0x4) + buffer.readUInt32LE(0x150) * 2 ** 32;
-  // ext4 leaves out a last group of blocks that is too small for its own tables.
+  // Allow 16 MiB less, because ext4 leaves out a last group of blocks that is too small for its own tables.
   return blocks * 2 ** (10 + buffer.readUInt32LE(0x18)) + 16 * 2 ** 20 < bytes;
 }
 
@@ -140,6 +143,7 @@ export async function flushShare(point: string): Promise<void> {
 export async function freezeShare(host: VmHost, point: string, limitMs: number): Promise<() => Promise<boolean>> {
   const input = new PassThrough();
   const frozen = Promise.withResolvers<void>();
+  // The script prints something once the share is frozen, and thaws it when its input ends.
   const onOutput: RunOptions['onOutput'] = (_chunk, stream) => stream === 'stdout' && frozen.resolve();
   const ended = runShare(host, 'freeze', [point, String(limitMs / 1000)], { input, onOutput });
   await Promise.race([frozen.promise, ended]);

@@ -22,7 +22,7 @@ const stampSchema = z.strictObject({
   epoch: z.int().min(0),
   /** Raft index of the move that brought it here. Absent when it was created here. */
   move: z.int().min(1).optional(),
-  /** Raft index of the last transfer that has put its data back into its VM's directory. */
+  /** Raft index of the last time that the volume was released: its data was put back into its VM's directory. */
   released: z.int().min(1).optional(),
 });
 /** The record next to an image. */

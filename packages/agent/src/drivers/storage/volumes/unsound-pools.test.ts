@@ -23,8 +23,8 @@ await t.test('a pool that hangs or fails hides no other one, and is asked once',
   };
   const pools = new UnsoundPools({ log: (_level, event) => void logged.push(event), fatal: () => undefined });
   const found = { volumes: [], copies: [], failed: [{ pool: 'failed', message: 'gone' }] };
-  t.same(pools.among(found, store), []);
+  t.same(pools.findProblems(found, store), []);
   await nextTurn();
-  t.same(pools.among(found, store), [{ pool: 'degraded', health: { degraded: 'x'.repeat(256) } }]);
+  t.same(pools.findProblems(found, store), [{ pool: 'degraded', health: { degraded: 'x'.repeat(256) } }]);
   t.same([asked, logged], [['hangs', 'rejects', 'sound', 'degraded'], ['volume.healthUnknown']]);
 });

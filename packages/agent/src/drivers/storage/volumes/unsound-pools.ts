@@ -7,7 +7,7 @@ import type { PoolDriver } from '../pools/pool-driver.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 /** Time in ms from the end of one health check of a pool to the next. */
-const ASK_MS = 30_000;
+const CHECK_INTERVAL_MS = 30_000;
 
 interface HealthCheck {
   health: PoolHealth;
@@ -22,7 +22,7 @@ interface HealthCheck {
  */
 export class UnsoundPools {
   readonly #journal: JournalPort;
-  readonly #asked = new Map<string, HealthCheck>();
+  readonly #checks = new Map<string, HealthCheck>();
 
   constructor(journal: JournalPort) {
     this.#journal = journal;
@@ -32,33 +32,33 @@ export class UnsoundPools {
    * Returns the pools whose last health check found a problem. Starts a new check of each pool that is due and has not
    * failed.
    */
-  among(
+  findProblems(
     { failed = [] }: FoundVolumes,
     store: Pick<VolumeStore, 'pools' | 'driver'>,
   ): NonNullable<FoundVolumes['unsound']> {
     return store.pools.flatMap(({ name: pool }) => {
-      const asked = this.#asked.get(pool) ?? { health: {}, nextMs: 0, hasFailed: false };
-      this.#asked.set(pool, asked);
+      const check = this.#checks.get(pool) ?? { health: {}, nextMs: 0, hasFailed: false };
+      this.#checks.set(pool, check);
       if (failed.some((one) => one.pool === pool)) return [];
-      if (performance.now() >= asked.nextMs) void this.#checkHealth(pool, store.driver(pool), asked);
-      return Object.keys(asked.health).length === 0 ? [] : [{ pool, health: asked.health }];
+      if (performance.now() >= check.nextMs) void this.#checkHealth(pool, store.driver(pool), check);
+      return Object.keys(check.health).length === 0 ? [] : [{ pool, health: check.health }];
     });
   }
 
-  async #checkHealth(pool: string, driver: PoolDriver, asked: HealthCheck): Promise<void> {
-    asked.nextMs = Number.POSITIVE_INFINITY;
+  async #checkHealth(pool: string, driver: PoolDriver, check: HealthCheck): Promise<void> {
+    check.nextMs = Number.POSITIVE_INFINITY;
     try {
       const { degraded, keptSpace, refusal } = await driver.health();
-      asked.health = {
+      check.health = {
         ...(degraded && { degraded: degraded.slice(0, POOL_TEXT_MAX) }),
         ...(keptSpace && { keptSpace: keptSpace.slice(0, POOL_TEXT_MAX) }),
         ...(refusal && { refusal: refusal.slice(0, POOL_TEXT_MAX) }),
       };
-      asked.hasFailed = false;
+      check.hasFailed = false;
     } catch (error) {
-      if (!asked.hasFailed) this.#journal.log('warn', 'volume.healthUnknown', { pool, error: describeError(error) });
-      asked.hasFailed = true;
+      if (!check.hasFailed) this.#journal.log('warn', 'volume.healthUnknown', { pool, error: describeError(error) });
+      check.hasFailed = true;
     }
-    asked.nextMs = performance.now() + ASK_MS;
+    check.nextMs = performance.now() + CHECK_INTERVAL_MS;
   }
 }

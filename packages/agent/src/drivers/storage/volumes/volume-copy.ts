@@ -1,4 +1,7 @@
-/** Copies a volume from a source to this host's disk, by ranges or, from an older n3xd, by chunks. */
+/**
+ * Copies a moving volume from another host to this one. The copy goes by ranges, which transfers only those that
+ * differ. An older n3xd can only send the whole image in chunks.
+ */
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
 import { receiveChunks } from '../copy/chunk-receiver.ts';
@@ -22,9 +25,9 @@ export interface CopyOptions extends LinkOptions {
 }
 
 /**
- * Resolves once the whole copy is durable and checked, immediately if it already is or was accepted. The result tells
- * how a copy by ranges went. Rejects with a `DriverFailure` or with an error of the file system. The next attempt for
- * this move continues after the durable part.
+ * Resolves once the whole copy is durable and checked. It resolves at once if the copy is complete already, or has
+ * become the volume. The result has the statistics of a copy by ranges, and is otherwise undefined. Rejects with a
+ * `DriverFailure` or with an error of the file system. The next attempt for this move continues after the durable part.
  */
 export async function copyVolume(options: CopyOptions): Promise<Received | undefined> {
   const { store, volume, move, source, onDurable } = options;
@@ -36,6 +39,7 @@ export async function copyVolume(options: CopyOptions): Promise<Received | undef
       const result = await CopyLink.use<Received | boolean>(`volume ${volume.uid}`, options, (link) =>
         link.hasRanges ? byRanges(options, link, image) : receiveChunks({ link, image, volume, move, onDurable }),
       );
+      // A copy by chunks returns true when it is complete, and false when the existing part differs from the source.
       await (result === false ? image.clear() : image.finish());
       onDurable();
       if (result !== false) return result === true ? undefined : result;
@@ -60,7 +64,7 @@ function byRanges({ volume, move, base, onDurable }: CopyOptions, link: CopyLink
     trustMs: TRUST_MS.move,
     async begin({ stamp, imageBytes }) {
       if (stamp === undefined) throw link.broken('it has no stamp');
-      if (!image.continues({ ...stamp, imageBytes })) await image.clear();
+      if (!image.canContinueFrom({ ...stamp, imageBytes })) await image.clear();
       await image.claim({ ...stamp, imageBytes });
       onDurable();
     },

@@ -12,7 +12,11 @@ import { type MemberView, readMark, writeMark } from '../../../base/mark.ts';
 /** What a directory is: a volume, an unfinished copy, an unfinished new volume, or a volume that is being removed. */
 export type PlaceKind = 'volume' | 'copy' | 'new' | 'removed';
 
-const ENTRY = /^(\.?)(v\d{1,16}-\d{1,4})(?:@[0-9a-f]{8})?(?:\.(copy|new|removed))?$/;
+/**
+ * Matches the name of a volume's directory: `UID`, or `.UID.KIND` for the other kinds. `@` and 8 hex digits may follow
+ * the uid.
+ */
+const DIRECTORY_NAME = /^(\.?)(v\d{1,16}-\d{1,4})(?:@[0-9a-f]{8})?(?:\.(copy|new|removed))?$/;
 
 /** A directory of a volume, by its name. */
 export interface Place {
@@ -24,17 +28,21 @@ export interface Place {
 
 /** Parses the name of an entry in a pool's directory. Undefined when it is not the directory of a volume. */
 export function placeOf(pool: string, name: string): Place | undefined {
-  const [, dot, uid, rest] = ENTRY.exec(name) ?? [];
-  if (uid === undefined || (dot === '.') !== (rest !== undefined)) return undefined;
-  const kind = rest === 'copy' || rest === 'new' || rest === 'removed' ? rest : 'volume';
+  const [, dot, uid, suffix] = DIRECTORY_NAME.exec(name) ?? [];
+  // A name must have both the leading dot and the suffix, or neither.
+  if (uid === undefined || (dot === '.') !== (suffix !== undefined)) return undefined;
+  const kind = suffix === 'copy' || suffix === 'new' || suffix === 'removed' ? suffix : 'volume';
   return { uid, kind, path: join(pool, name) };
 }
 
-/** Finds the directories of volumes in a pool. */
+/**
+ * Finds the directories of volumes in a pool. Each has a mark: a file that names the cluster and host that created it.
+ * `pool` is always the path of the pool's directory.
+ */
 export class VolumePlaces {
   readonly #member: MemberView | undefined;
 
-  /** Without `member`, everything in a pool belongs to this host. */
+  /** `member` gives this host's id and the cluster's state. Without it, everything in a pool belongs to this host. */
   constructor(member: MemberView | undefined) {
     this.#member = member;
   }
@@ -65,9 +73,9 @@ export class VolumePlaces {
   async ownOrFree(pool: string, uid: string, kind: PlaceKind): Promise<string> {
     const own = await this.own(pool, uid, kind);
     if (own !== undefined) return own;
-    const nameOf = (base: string): string => join(pool, kind === 'volume' ? base : `.${base}.${kind}`);
-    const plain = nameOf(uid);
-    return (await exists(plain)) ? nameOf(`${uid}@${randomBytes(4).toString('hex')}`) : plain;
+    const pathOf = (base: string): string => join(pool, kind === 'volume' ? base : `.${base}.${kind}`);
+    const plain = pathOf(uid);
+    return (await exists(plain)) ? pathOf(`${uid}@${randomBytes(4).toString('hex')}`) : plain;
   }
 
   /** Marks a directory as created by this host. */

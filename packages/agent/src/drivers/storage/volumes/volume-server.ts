@@ -1,4 +1,7 @@
-/** The source's side of copies: decides who may read the data of volumes, snapshots and images, and sends it. */
+/**
+ * Sends the data of volumes, snapshots and images to the hosts that copy them, called readers, and decides who may read
+ * what.
+ */
 import type { Duplex } from 'node:stream';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -6,7 +9,7 @@ import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { Pace } from '../../../base/pace.ts';
 import { sendChunks } from '../copy/chunk-sender.ts';
-import { CopyChannel, IDLE_MS } from '../copy/copy-channel.ts';
+import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
 import { CHUNK_BYTES, chunksOf, decodeCopyFrame, encodeCopyFrame } from '../copy/copy-frames.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
 import { type Sending, sendRanges } from '../copy/range-sender.ts';
@@ -19,7 +22,7 @@ import type { FoundVolume, VolumeStore } from './volume-store.ts';
  */
 const MAX_READERS = { volumes: 4, snapshots: 16, images: 4 } as const;
 /** Time in ms between two checks whether the reader may continue. */
-const ALLOWED_MS = 2_000;
+const REAUTHORIZE_MS = 2_000;
 
 /** Everything that serving needs. */
 export interface VolumeServerOptions {
@@ -71,20 +74,24 @@ export class VolumeServer {
 
   /** Serves one stream of a member until it ends. Never rejects. */
   async serve(duplex: Duplex, readerId: NodeId): Promise<void> {
-    const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES, this.#options.idleMs ?? IDLE_MS);
+    const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES, this.#options.idleMs ?? IDLE_TIMEOUT_MS);
     if (this.#closed) {
       channel.destroy();
       return;
     }
     this.#channels.add(channel);
     try {
-      const first = await channel.next();
-      if (first === undefined) throw new Refusal('the request names no volume', false);
-      if (first[0] === KIND.live) return this.#passOn(channel, readerId, decode('live', first));
-      const opening = first[0] === KIND.open ? decode('open', first) : undefined;
+      const firstFrame = await channel.next();
+      if (firstFrame === undefined) throw new Refusal('the request names no volume', false);
+      // The first frame selects the protocol: a live migration's stream, a copy by ranges (`open`), or the older copy
+      // by chunks.
+      if (firstFrame[0] === KIND.live) return this.#passOn(channel, readerId, decode('live', firstFrame));
+      const opening = firstFrame[0] === KIND.open ? decode('open', firstFrame) : undefined;
       const wanted = opening?.image ?? {};
-      await this.#counted('snapshot' in wanted ? 'snapshots' : 'imageId' in wanted ? 'images' : 'volumes', () =>
-        opening === undefined ? this.#byChunks(channel, readerId, first) : this.#byRanges(channel, readerId, opening),
+      await this.#withinLimit('snapshot' in wanted ? 'snapshots' : 'imageId' in wanted ? 'images' : 'volumes', () =>
+        opening === undefined
+          ? this.#serveChunks(channel, readerId, firstFrame)
+          : this.#serveRanges(channel, readerId, opening),
       );
       await channel.close();
     } catch (error) {
@@ -105,18 +112,18 @@ export class VolumeServer {
    * ahead of this host, and then asks again.
    */
   #passOn(channel: CopyChannel, readerId: NodeId, link: LiveLink): void {
-    const take = this.#options.liveLink?.(readerId, link);
-    if (take === undefined) {
+    const handler = this.#options.liveLink?.(readerId, link);
+    if (handler === undefined) {
       channel.destroy();
       return;
     }
     const duplex = channel.release();
     duplex.write(encode('live', link));
-    take(duplex);
+    handler(duplex);
   }
 
   /** Runs `send`, or refuses if the maximum number of readers of this kind is reached. */
-  async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
+  async #withinLimit(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
     const maximum = MAX_READERS[what];
     if (this.#readers[what] >= maximum) throw new Refusal(`it is already sending ${maximum} other ${what}`, true);
     this.#readers[what] += 1;
@@ -127,7 +134,8 @@ export class VolumeServer {
     }
   }
 
-  async #byChunks(channel: CopyChannel, readerId: NodeId, first: Buffer): Promise<void> {
+  /** Sends a whole volume in chunks, after the `have` chunks that the reader has already. Older hosts ask for this. */
+  async #serveChunks(channel: CopyChannel, readerId: NodeId, first: Buffer): Promise<void> {
     const frame = decodeCopyFrame(first);
     if (frame.kind !== 'request') throw new Refusal('the request names no volume', false);
     const { request } = frame;
@@ -143,7 +151,11 @@ export class VolumeServer {
     await sendChunks(sending, header, request.have);
   }
 
-  async #byRanges(channel: CopyChannel, readerId: NodeId, { image, base, key, trustsBase }: Opening): Promise<void> {
+  /**
+   * Sends those ranges of a volume, snapshot or image that the reader lacks. `base` names a snapshot that the reader's
+   * copy starts from.
+   */
+  async #serveRanges(channel: CopyChannel, readerId: NodeId, { image, base, key, trustsBase }: Opening): Promise<void> {
     let sending: Sending;
     if ('snapshot' in image || 'imageId' in image) {
       const authorize = () =>
@@ -152,12 +164,13 @@ export class VolumeServer {
     } else {
       const found = await this.#allowedVolume(readerId, image);
       const { name, sizeMib, fsType, epoch } = found.stamp;
-      // A VM that starts here meanwhile may write between two reads. Then the sent data is inconsistent.
+      // A VM that starts here meanwhile may write between two reads, which makes the sent data inconsistent. So the
+      // epoch must stay the same.
       const authorize = () => this.#allowedVolume(readerId, image, epoch);
       sending = { ...this.#sending(channel, found, authorize), stamp: { name, sizeMib, fsType, epoch } };
     }
-    const older = base && (await this.#options.snapshots.partOrView(base));
-    await sendRanges(sending, Buffer.from(key, 'hex'), older, trustsBase);
+    const baseImage = base && (await this.#options.snapshots.partOrView(base));
+    await sendRanges(sending, Buffer.from(key, 'hex'), baseImage, trustsBase);
   }
 
   /**
@@ -165,7 +178,7 @@ export class VolumeServer {
    * continue.
    */
   #sending(channel: CopyChannel, image: PooledImage, authorize: () => Promise<unknown>): Sending {
-    const { pace, allowedMs = ALLOWED_MS } = this.#options;
+    const { pace, allowedMs = REAUTHORIZE_MS } = this.#options;
     let authorizedAt = performance.now();
     const check = async (isLast: boolean): Promise<void> => {
       if (!isLast && performance.now() - authorizedAt < allowedMs) return;
@@ -190,7 +203,7 @@ export class VolumeServer {
     return part;
   }
 
-  /** The volume, if it may be read now. With `epoch`, it must not have changed. */
+  /** Returns the volume, if it may be read now. With `epoch`, the volume must still have that epoch. */
   async #allowedVolume(readerId: NodeId, request: VolumeRequest, epoch?: number): Promise<FoundVolume> {
     const { uid, move } = request;
     const before = this.#options.mayServe(readerId, { uid, move });
@@ -206,13 +219,13 @@ export class VolumeServer {
   }
 
   async #refuse(channel: CopyChannel, readerId: NodeId, error: unknown): Promise<void> {
-    const isOurs = error instanceof Refusal;
+    const isRefusal = error instanceof Refusal;
     const text = error instanceof Error ? error.message : String(error);
     this.#options.journal.log('warn', 'volume.servingEnded', { reader: readerId, message: text });
-    const message = (isOurs ? text : `it failed there: ${text}`).replace(/\s*\n\s*/g, ' | ').slice(0, 900);
+    const message = (isRefusal ? text : `it failed there: ${text}`).replace(/\s*\n\s*/g, ' | ').slice(0, 900);
     try {
       await channel.send(
-        encodeCopyFrame({ kind: 'refusal', refusal: { message, retriable: !isOurs || error.retriable } }),
+        encodeCopyFrame({ kind: 'refusal', refusal: { message, retriable: !isRefusal || error.retriable } }),
       );
       await channel.close();
     } catch {

@@ -25,7 +25,7 @@ import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat 
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { exists, isFull, isMissing, unlessCode, unlessMissing } from '../../../base/files.ts';
-import { closeDirectory, discard, replaceLink, trustedEntry } from '../../../base/guarded-files.ts';
+import { discard, makeReadOnlyFor, replaceLink, trustedEntry } from '../../../base/guarded-files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
 import type { Owner } from '../../../base/owner.ts';
@@ -34,7 +34,7 @@ import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
-import { bytesToFill, IMAGE_FILE, LENT_FILE, type PoolDriver } from '../pools/pool-driver.ts';
+import { IMAGE_FILE, LENT_FILE, type PoolDriver, usableFreeBytes } from '../pools/pool-driver.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
 import { PoolReads } from '../pools/pool-reads.ts';
 import { FILL_FILE, type FillProgress, isAwaitedFill, readFillProgress, writeFillProgress } from './fill-progress.ts';
@@ -44,7 +44,7 @@ import { isNearlyFull } from './share-mounts.ts';
 import { readStamp, type Stamp, writeStamp } from './stamp.ts';
 import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
 
-const VOLUME_DIRECTORY = /^v\d{1,16}-\d{1,4}$/;
+const VOLUME_UID = /^v\d{1,16}-\d{1,4}$/;
 const MIB = 1_048_576;
 
 export interface VolumeStoreOptions {
@@ -54,9 +54,12 @@ export interface VolumeStoreOptions {
   readonly owner?: Owner | undefined;
   /** Gives an image to the user that the runners run as. */
   readonly own: (path: string) => Promise<void>;
-  /** Recognises the pools. Without it, any directory is accepted. */
+  /** Checks that the disks of the pools are mounted. Without it, any directory is accepted. */
   readonly marks?: PoolMarks;
-  /** Tells what this host created from what others left. Without it, everything belongs to this host. */
+  /**
+   * Gives this host's id and the cluster's state, which tell what this host created from what others left. Without it,
+   * everything belongs to this host.
+   */
   readonly member?: MemberView;
   /** Limits the time of reads. */
   readonly reads?: PoolReads;
@@ -74,7 +77,7 @@ export interface FoundVolume extends ObservedVolume {
 }
 
 /** A volume that another cluster or host left, or that the cluster has forgotten. */
-export interface LeftVolume {
+export interface LeftoverVolume {
   /** Its pool and the name of its directory there. */
   readonly what: string;
   readonly pool: string;
@@ -92,7 +95,7 @@ export interface Filling {
   readonly path: string;
   /** What an earlier attempt with the same source has made durable. Without it, the image is empty. */
   readonly durable: FillProgress | undefined;
-  /** Records what is synced. Absent without a source. */
+  /** Records how far the image is synced. Undefined if the fill has no source, and so cannot be resumed. */
   readonly note: ((progress: Omit<FillProgress, 'source'>) => Promise<void>) | undefined;
 }
 
@@ -105,7 +108,7 @@ export class VolumeStore {
   readonly #drivers = new Map<string, PoolDriver>();
   readonly #queue = new KeyedQueue();
   /** Pools in which every volume of this host names its creator. */
-  readonly #named = new Set<string>();
+  readonly #poolsWithMarkedVolumes = new Set<string>();
 
   constructor(options: VolumeStoreOptions) {
     this.#options = options;
@@ -143,7 +146,7 @@ export class VolumeStore {
 
   /** Path of this host's directory for a volume. It may not exist yet. */
   async directory({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, kind: PlaceKind = 'volume'): Promise<string> {
-    if (!VOLUME_DIRECTORY.test(uid)) throw new DriverFailure('HostError', `${uid} is not a volume uid`, false);
+    if (!VOLUME_UID.test(uid)) throw new DriverFailure('HostError', `${uid} is not a volume uid`, false);
     return await this.reads.run(pool, () => this.#places.ownOrFree(this.pool(pool), uid, kind));
   }
 
@@ -151,14 +154,15 @@ export class VolumeStore {
    * Verifies and prepares a pool for new content, and returns its directory. Rejects with `PoolMissing` when its disk
    * is not mounted.
    */
-  async poolToFill(name: string): Promise<string> {
+  async preparePool(name: string): Promise<string> {
     const path = this.pool(name);
     const { marks } = this.#options;
     await this.reads.run(name, async () => await this.driver(name).verify?.());
+    // Give the pool its mark file if this host has not used it before.
     if (!(await this.reads.run(name, async () => await marks?.verify({ name, path }))))
       await marks?.check({ name, path });
     await mkdir(path, { recursive: true });
-    await closeDirectory(path, this.#options.owner);
+    await makeReadOnlyFor(path, this.#options.owner);
     return path;
   }
 
@@ -167,7 +171,8 @@ export class VolumeStore {
     const directory = await this.directory(volume);
     await this.#secureDirectories(volume.pool, directory);
     const { owner } = this.#options;
-    // In other pools the image is a link, which the driver checks against its record.
+    // Refuse an image that the runners' user has replaced with a link or a special file. In other types of pool the
+    // image is always a link, which the driver checks.
     if (owner !== undefined && this.driver(volume.pool) instanceof DirectoryPool) {
       const image = join(directory, IMAGE_FILE);
       const found = await unlessMissing(lstat(image));
@@ -188,7 +193,7 @@ export class VolumeStore {
    */
   async #secureDirectories(pool: string, directory: string): Promise<void> {
     for (const path of [this.pool(pool), directory])
-      await unlessCode(closeDirectory(path, this.#options.owner), 'EROFS');
+      await unlessCode(makeReadOnlyFor(path, this.#options.owner), 'EROFS');
   }
 
   async #read(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
@@ -208,7 +213,7 @@ export class VolumeStore {
       const found = await this.#read({ uid, pool }, path);
       if (found !== undefined) {
         const { epoch, usedBytes, sizeMib, stamp } = found;
-        const isCrowded = stamp.fsType === 'share' && (await isNearlyFull(found.image));
+        const isShareNearlyFull = stamp.fsType === 'share' && (await isNearlyFull(found.image));
         return {
           uid,
           pool,
@@ -218,7 +223,7 @@ export class VolumeStore {
           fsType: stamp.fsType,
           ...(stamp.move && { move: stamp.move }),
           ...(stamp.released && { released: stamp.released }),
-          ...(isCrowded && { isNearlyFull: true }),
+          ...(isShareNearlyFull && { isNearlyFull: true }),
         };
       }
       // An image without a valid stamp still has its data, so it must count as unreadable and not as missing.
@@ -247,24 +252,25 @@ export class VolumeStore {
    * Lists the leftovers in the pools: everything of other hosts or clusters, complete or not, and the volumes that the
    * cluster has forgotten.
    */
-  async left(): Promise<LeftVolume[]> {
-    const found: LeftVolume[] = [];
+  async left(): Promise<LeftoverVolume[]> {
+    const found: LeftoverVolume[] = [];
     const state = this.#options.member?.()?.state;
     for (const configured of this.pools) {
       const { name: pool } = configured;
-      const tried = <T>(read: () => Promise<T>) => this.reads.run(pool, read).catch(() => undefined);
+      const tryRead = <T>(read: () => Promise<T>) => this.reads.run(pool, read).catch(() => undefined);
       for (const { uid, kind, path } of await this.#placesIn(configured)) {
-        const isOwn = await tried(() => this.#places.isOwn(path));
+        const isOwn = await tryRead(() => this.#places.isOwn(path));
         const isForgotten = kind === 'volume' && state !== undefined && isForgottenVolume(state, uid);
-        // If its mark cannot be read, it may be a volume of this host.
+        // Skip this host's directories, unless the cluster has forgotten the volume. A directory whose mark cannot be
+        // read counts as this host's.
         if (isOwn !== false && !isForgotten) continue;
-        const volume = await tried(() => this.#read({ uid, pool }, path));
+        const volume = await tryRead(() => this.#read({ uid, pool }, path));
         found.push({
           what: `${pool}/${basename(path)}`,
           pool,
           path,
           usedBytes: volume?.usedBytes ?? 0,
-          mark: await tried(() => readMark(path)),
+          mark: await tryRead(() => readMark(path)),
           ...(volume && { name: volume.stamp.name }),
           ...(isOwn && { isOwn }),
         });
@@ -276,8 +282,9 @@ export class VolumeStore {
   /** Marks this host as the creator of its older volumes, which record none. */
   async #markOldVolumes(pool: Pool): Promise<void> {
     const { marks, member } = this.#options;
-    if (marks === undefined || member?.() === undefined || this.#named.has(pool.name)) return;
-    const hasOld = await marks.hasOld(pool);
+    if (marks === undefined || member?.() === undefined || this.#poolsWithMarkedVolumes.has(pool.name)) return;
+    // This is undefined while the pool's disk is not mounted. The next call tries again.
+    const hasOld = await marks.ownsUnnamed(pool);
     if (hasOld === undefined) return;
     if (hasOld) {
       for (const { path } of await this.#places.all(pool.path)) {
@@ -285,7 +292,7 @@ export class VolumeStore {
       }
       await marks.named(pool.name);
     }
-    this.#named.add(pool.name);
+    this.#poolsWithMarkedVolumes.add(pool.name);
   }
 
   /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
@@ -319,8 +326,8 @@ export class VolumeStore {
 
   /**
    * Like {@link create}, with data that `write` puts into the image. `write` gets undefined if the volume exists
-   * already. With a `source`, the progress that `write` has recorded survives a failure or a crash for the next call,
-   * until {@link sweep} finds that no job needs it.
+   * already. `source` identifies where the data comes from, such as a backup. With it, the progress that `write` has
+   * recorded survives a failure or a crash for the next call, until {@link sweep} finds that no job needs it.
    */
   async fill(
     volume: HostVolume,
@@ -355,7 +362,7 @@ export class VolumeStore {
         const message = `${directory} exists without the stamp of volume ${volume.uid}, so n3x does not touch it: move it away`;
         throw new DriverFailure('VolumeUnstamped', message, true);
       }
-      const pool = await this.poolToFill(volume.pool);
+      const pool = await this.preparePool(volume.pool);
       const isResumed = await this.#isHalfFilled(volume, source);
       if (!isResumed) await this.#removeLeftovers(volume, ['new']);
       const temporary = await this.directory(volume, 'new');
@@ -370,7 +377,7 @@ export class VolumeStore {
         if (isFull(error) || !(await this.#isHalfFilled(volume, source))) await this.erase(volume.pool, temporary);
         throw error;
       }
-      await this.lend(temporary, volume.fsType);
+      await this.grantToRunners(temporary, volume.fsType);
       await rename(temporary, directory);
       await syncDirectory(pool);
       if (source !== undefined) await rm(join(directory, FILL_FILE), { force: true });
@@ -389,7 +396,7 @@ export class VolumeStore {
    * Lets runners write the image in a directory, but not replace it. A share stays with root, because the host mounts
    * it.
    */
-  async lend(directory: string, fsType: HostVolume['fsType']): Promise<void> {
+  async grantToRunners(directory: string, fsType: HostVolume['fsType']): Promise<void> {
     if (fsType === 'share') return await chmod(directory, 0o700);
     await this.#options.own(join(directory, IMAGE_FILE));
     // The umask of n3xd must not lock them out.
@@ -414,7 +421,7 @@ export class VolumeStore {
     stamp,
   }: Pick<FoundVolume, 'driver' | 'directory'> & { stamp?: Stamp }): Promise<void> {
     const path = await driver.open(directory);
-    // Follow only links that the driver has just checked.
+    // Only a block pool's link is followed, because its driver has just checked it. Files and shares need no new owner.
     if (driver instanceof DirectoryPool || stamp?.fsType === 'share') return;
     const device = await realpath(path);
     if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
@@ -437,18 +444,18 @@ export class VolumeStore {
 
   /** Free bytes for the snapshots of a volume. */
   async freeBytes(volume: Pick<HostVolume, 'pool'>): Promise<number> {
-    await this.poolToFill(volume.pool);
-    return await bytesToFill(this.snapshotDriver(volume.pool));
+    await this.preparePool(volume.pool);
+    return await usableFreeBytes(this.snapshotDriver(volume.pool));
   }
 
   /**
-   * Opens the copy of a volume for the move that began at `move`, and removes a copy for another move. Undefined when
-   * the copy was already accepted: then the volume is here, and may have changed since.
+   * Opens the copy of a volume for the move that began at the index `move`, and removes a copy for another move.
+   * Undefined when that copy has already become the volume, which may have changed since.
    */
   openCopy(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<CopyImage | undefined> {
     return this.#queue.run(volume.uid, async () => {
       if ((await this.find(volume))?.stamp.move === move) return undefined;
-      const pool = await this.poolToFill(volume.pool);
+      const pool = await this.preparePool(volume.pool);
       const directory = await this.directory(volume, 'copy');
       const sign = (path: string) => this.#places.sign(path);
       return await CopyImage.open({ pool, directory, driver: this.driver(volume.pool), uid: volume.uid, move, sign });
@@ -464,23 +471,23 @@ export class VolumeStore {
     return this.#queue.run(volume.uid, async () => {
       const pool = this.pool(volume.pool);
       const directory = await this.directory(volume);
-      const copied = await this.directory(volume, 'copy');
+      const copyDirectory = await this.directory(volume, 'copy');
       // Never do this twice: the VM may have written to the volume since.
       if ((await this.find(volume))?.stamp.move !== move) {
-        const copy = await readCopy(copied);
+        const copy = await readCopy(copyDirectory);
         if (copy === undefined || copy.uid !== volume.uid || copy.move !== move || !copy.isWhole) {
           const message = `this host has no complete copy of volume ${volume.uid} for the move that began at ${move}: it must be copied again`;
           throw new DriverFailure('VolumeMissing', message, true);
         }
         const { uid, name, sizeMib, fsType, epoch } = copy;
-        await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
-        await this.lend(copied, fsType);
+        await writeStamp(copyDirectory, { format: 1, uid, name, sizeMib, fsType, epoch, move });
+        await this.grantToRunners(copyDirectory, fsType);
         if (await exists(directory)) {
           await this.#removeLeftovers(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));
           await syncDirectory(pool);
         }
-        await rename(copied, directory);
+        await rename(copyDirectory, directory);
         await syncDirectory(pool);
       }
       await rm(join(directory, COPY_FILE), { force: true });
@@ -541,8 +548,8 @@ export class VolumeStore {
   }
 
   async #removeLeftovers({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, kinds: readonly PlaceKind[]): Promise<void> {
-    for (const rest of kinds) {
-      const path = await this.reads.run(pool, () => this.#places.own(this.pool(pool), uid, rest));
+    for (const leftoverKind of kinds) {
+      const path = await this.reads.run(pool, () => this.#places.own(this.pool(pool), uid, leftoverKind));
       if (path !== undefined) await this.erase(pool, path);
     }
   }
@@ -556,7 +563,10 @@ export class VolumeStore {
     });
   }
 
-  /** Notes that a transfer has put the data of a volume back into its VM's directory. Durable when it resolves. */
+  /**
+   * Records in the stamp that the volume's data was put back into its VM's directory. `released` is the Raft index of
+   * that transfer. Durable when it resolves.
+   */
   stampReleased(volume: HostVolume, released: number): Promise<void> {
     return this.#queue.run(volume.uid, async () => {
       const found = await this.find(volume);
@@ -566,9 +576,9 @@ export class VolumeStore {
 
   /** Lets a runner find the image at `link`. Refuses to replace anything that is not a link made by n3x. */
   async link(link: string, image: string): Promise<void> {
-    const now = await currentLink(link);
-    if (now === image && (await trustedEntry(link)) !== undefined) return;
-    if (now === 'other') {
+    const currentTarget = await currentLink(link);
+    if (currentTarget === image && (await trustedEntry(link)) !== undefined) return;
+    if (currentTarget === 'other') {
       const message = `${link} is an image that n3x did not create, so n3x does not touch it: move it away, or adopt its VM`;
       throw new DriverFailure('VolumeUnstamped', message, true);
     }

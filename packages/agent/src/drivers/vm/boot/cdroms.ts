@@ -13,14 +13,15 @@ import type { VolumeDriver } from '../../storage/volume-driver.ts';
  * Recorded for a drive while its image changes. It matches no image id, so a change that n3xd did not finish is
  * repeated.
  */
-const UNKNOWN = '';
+const CHANGING = '';
 
 interface Host {
   readonly layout: Layout;
   readonly volumes: Pick<VolumeDriver, 'imagePath'>;
 }
 
-async function link({ layout, volumes }: Host, name: string, drive: number, image: string | null): Promise<void> {
+/** Points a drive's link at an image, or removes the link for an empty drive. */
+async function linkImage({ layout, volumes }: Host, name: string, drive: number, image: string | null): Promise<void> {
   const path = layout.path(name, cdromNames(drive).link);
   await discard(path);
   if (image !== null) await replaceLink(path, await volumes.imagePath(image));
@@ -28,7 +29,7 @@ async function link({ layout, volumes }: Host, name: string, drive: number, imag
 
 /** Links the CD-ROM images of a VM that is about to start. */
 export async function loadCdroms(host: Host, name: string, cdroms: Cdroms): Promise<void> {
-  for (const [drive, image] of cdroms.entries()) await link(host, name, drive, image);
+  for (const [drive, image] of cdroms.entries()) await linkImage(host, name, drive, image);
   await writeCdroms(host.layout, name, cdroms);
 }
 
@@ -38,15 +39,15 @@ export async function loadCdroms(host: Host, name: string, cdroms: Cdroms): Prom
  */
 export async function changeCdroms(host: Host, name: string, pid: number, cdroms: Cdroms): Promise<void> {
   const before = await readCdroms(host.layout, name);
-  const stays = (drive: number): boolean => cdroms[drive] === (before[drive] ?? null);
+  const isUnchanged = (drive: number): boolean => cdroms[drive] === (before[drive] ?? null);
   await writeCdroms(
     host.layout,
     name,
-    cdroms.map((image, drive) => (stays(drive) ? image : UNKNOWN)),
+    cdroms.map((image, drive) => (isUnchanged(drive) ? image : CHANGING)),
   );
   for (const [drive, image] of cdroms.entries()) {
-    if (stays(drive)) continue;
-    await link(host, name, drive, image);
+    if (isUnchanged(drive)) continue;
+    await linkImage(host, name, drive, image);
     const { id, link: filename } = cdromNames(drive);
     await withControl({ name, pid, hypervisor: 'qemu' }, (control) =>
       image === null

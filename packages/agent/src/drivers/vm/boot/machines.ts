@@ -36,6 +36,7 @@ function qemuFor({ probes: { qemu } }: MachineHost, vm: DriverVm, boot: Boot): H
   throw new DriverFailure('QemuMissing', `the host of ${vm.name} lacks ${problem?.lacks}: ${problem?.wayOut}`, true);
 }
 
+/** Collects the facts from which a VM's runner and its cloud-init seed are written. */
 function machineOf(vm: DriverVm, boot: Boot) {
   const { instanceId = vm.uid, isClone = false } = vm.identity ?? {};
   return {

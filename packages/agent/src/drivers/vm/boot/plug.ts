@@ -2,14 +2,17 @@
 import { describeError } from '@n3x/core/base/errors';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { driveOptions, type VolumeSupport } from '@n3x/core/runner/io-arguments';
-import { IO_THREAD, lateDisk } from '@n3x/core/runner/qemu-arguments';
+import { hotPlugDisk, IO_THREAD } from '@n3x/core/runner/qemu-arguments';
 import { readFile } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
-import { pathOf } from '../../qmp/process-arguments.ts';
+import { resolveProcessPath } from '../../qmp/process-arguments.ts';
 
-/** Adds the drives and devices that the process lacks. Their images must be linked. Rejects with a `DriverFailure`. */
+/**
+ * Adds the drives and devices that the process lacks. Their images must be linked in the VM's directory already.
+ * `support` says which I/O options each image allows. Rejects with a `DriverFailure`.
+ */
 export async function plugDisks(
   { name, source, volumes }: Extract<DriverAction, { type: 'plug' }>,
   pid: number,
@@ -20,12 +23,12 @@ export async function plugDisks(
     const present = await control.execute('qom-list', { path: '/machine/peripheral' });
     for (const volume of volumes) {
       const options = support.flatMap((one) => (one.name === volume.name ? driveOptions(source, one) : []));
-      const { drive, devices } = lateDisk(source, volume, { options, hasIoThread });
+      const { drive, devices } = hotPlugDisk(source, volume, { options, hasIoThread });
       const missing = devices.filter(({ id }) => !present.some((one) => one.name === id));
       if (missing.length === 0) continue;
-      if ((await findDisk(control, { pid }, pathOf(pid, `${volume.name}.img`))) === undefined) {
+      if ((await findDisk(control, { pid }, resolveProcessPath(pid, `${volume.name}.img`))) === undefined) {
         // Unlike `blockdev-add`, this gives the drive the name by which copies and growth address it.
-        const reply = await control.human(`drive_add 0 ${drive}`);
+        const reply = await control.runMonitorLine(`drive_add 0 ${drive}`);
         if (reply !== 'OK') throw new Error(reply);
       }
       for (const device of missing) await control.execute('device_add', device);

@@ -24,16 +24,16 @@ import { readNotes, releaseOf } from '../../microvm/runner.ts';
 import { mayReadOwnValues, Templates, type TemplatesContext, templateKey } from './templates.ts';
 
 /** Directory of the flake that n3x writes, in the VM's state directory. */
-export const DEFINITION = 'definition';
+export const DEFINITION_FOLDER = 'definition';
 /** Directory of the template's flake, if this VM was the one that built the template. */
-const TEMPLATE = 'template';
-/** The expression that fills in the template. */
-const FILLED = 'runner.nix';
+const TEMPLATE_FOLDER = 'template';
+/** The file with the Nix expression that fills in the template. */
+const FILL_EXPRESSION_FILE = 'runner.nix';
 /**
  * Maximum number of templates that are filled in at a time. Each takes a moment and little memory, so they do not wait
  * for builds.
  */
-const FILLS = 4;
+const FILLS_MAX = 4;
 
 /** Everything that building an inline VM needs. */
 export interface InlineContext extends SourcesContext, TemplatesContext {
@@ -48,7 +48,7 @@ export interface InlineContext extends SourcesContext, TemplatesContext {
 export class InlineBuilder {
   readonly #context: InlineContext;
   readonly #templates: Templates;
-  readonly #fills = new Slots(FILLS);
+  readonly #fills = new Slots(FILLS_MAX);
 
   constructor(context: InlineContext) {
     this.#context = context;
@@ -59,18 +59,20 @@ export class InlineBuilder {
   async make(vm: DriverVm, signal: AbortSignal): Promise<{ built: Built; resources: Evaluated }> {
     const { layout, nix, buildSlot } = this.#context;
     const resolve: Nix['resolve'] = (...args) => buildSlot(() => nix.resolve(...args), signal);
+    // Pin nixpkgs, microvm.nix and the modules' flakes to exact versions.
     const exact = await exactSources({ ...this.#context, nix: { resolve } }, vm, signal);
-    const input = await this.#input(vm, exact);
+    const input = await this.#flakeInput(vm, exact);
     const flake = writeFlake(input);
     if (flake.unsupported.length > 0) throw new DriverFailure('Unsupported', flake.unsupported.join('; '), false);
     // The `microvm` command reads this flake, also when n3x does not evaluate it.
-    const target = await this.#write(vm.name, DEFINITION, flake);
+    const target = await this.#writeFlakeFiles(vm.name, DEFINITION_FOLDER, flake);
     await layout.writeFile(vm.name, 'flake', `${target.ref}\n`);
 
     const filled = await this.#fromTemplate(vm, input, exact, signal);
     const output = `${target.ref}#nixosConfigurations."${vm.name}".config.microvm.declaredRunner`;
     const runner =
       filled?.runner ?? (await buildSlot(() => nix.buildWritten([output], target, 'result', signal), signal));
+    // The notes are facts that n3x's flake has recorded in the runner, such as its state version and memory.
     const notes = await readNotes(runner);
     const stateVersion = notes?.stateVersion ?? input.stateVersion ?? (await releaseOf(runner));
     const built = {
@@ -79,22 +81,27 @@ export class InlineBuilder {
       ...(stateVersion === undefined ? {} : { stateVersion }),
       ...(filled === undefined ? {} : { template: filled.key }),
     };
-    // n3x wrote these numbers itself, and only a module could have changed them.
+    // Without modules, the resources are those of the spec, because nothing else could have changed them.
     if (inlineOf(vm).modules.length === 0)
       return { built, resources: { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib } };
     if (notes === undefined) return { built, resources: await buildSlot(() => nix.resources(target, signal), signal) };
+    // If the runner has the memory that n3x asked for, report the spec's value. Otherwise a module has changed it.
     const memoryMib = notes.mem === bootableMemoryMib(vm.spec) ? vm.spec.memoryMib : notes.mem;
     return { built, resources: { vcpu: notes.vcpu, memoryMib, disks: notes.disks, places: readPlaces(notes.places) } };
   }
 
-  /** The VM with exact references, and with the state version that it has had so far. */
-  async #input(vm: DriverVm, { nixpkgs, microvm, modules: urls }: ExactSources): Promise<FlakeInput> {
+  /**
+   * Returns the input for the VM's flake: the VM with exact references, and with the NixOS `stateVersion` that it has
+   * had so far.
+   */
+  async #flakeInput(vm: DriverVm, { nixpkgs, microvm, modules: urls }: ExactSources): Promise<FlakeInput> {
     const { layout, system } = this.#context;
     const source = inlineOf(vm);
     const modules = source.modules.map((one) =>
       one.kind === 'flake' ? { ...one, ref: urls.get(one.ref) ?? one.ref } : one,
     );
-    // The log has no state version before all hosts know that field.
+    // The cluster's log has no state version until all hosts support that field. Then take it from the last build, or
+    // from the installed runner.
     const stateVersion =
       vm.stateVersion ??
       (await readBuilt(layout, vm.name))?.built.stateVersion ??
@@ -114,11 +121,15 @@ export class InlineBuilder {
     const sources = [...exact.modules.values()].map((stored) =>
       stored.startsWith('path:') ? storedSource({ stored }) : undefined,
     );
-    // A source outside of the store may change under the same reference.
+    // No template is used if a source is neither in the store nor locked, because it may change under the same
+    // reference.
     if (flake === undefined || exact.pins.some(({ stored, locked }) => (stored ?? locked) === undefined))
       return undefined;
+    // Nor is one used if a module's source is outside of the store, or may read values for which a template has only
+    // placeholders.
     for (const source of sources) if (source === undefined || (await mayReadOwnValues(source))) return undefined;
-    // The inputs of a module's flake may not be locked, and a rebuild must resolve those again.
+    // A rebuild of a VM with module flakes gets a template of its own, because their inputs may not be locked, and must
+    // be resolved again.
     const salt = sources.length === 0 || vm.rebuilds === 0 ? '' : `${vm.uid} ${vm.rebuilds}`;
 
     const fill = async (key: string, template: Template) => {
@@ -127,44 +138,49 @@ export class InlineBuilder {
     };
     // A VM's first build names no state version. Later builds reuse its template if that resulted in the same state
     // version.
-    const first = templateKey(writeTemplate({ ...input, stateVersion: undefined }) ?? flake, salt);
+    const firstBuildKey = templateKey(writeTemplate({ ...input, stateVersion: undefined }) ?? flake, salt);
     const key = templateKey(flake, salt);
-    const earlier = first === key ? undefined : await this.#templates.find(first, signal);
-    if (typeof earlier === 'object' && earlier.notes.stateVersion === input.stateVersion)
-      return await fill(first, earlier);
+    const firstBuildTemplate = firstBuildKey === key ? undefined : await this.#templates.find(firstBuildKey, signal);
+    if (typeof firstBuildTemplate === 'object' && firstBuildTemplate.notes.stateVersion === input.stateVersion)
+      return await fill(firstBuildKey, firstBuildTemplate);
     const template = await this.#templates
       .provide(key, () => this.#buildTemplate(vm.name, flake, signal), signal)
       .catch((error: unknown) => {
         // A module may work with the real values but fail with a placeholder, so evaluate the VM on its own. If that
         // fails too, its error says more.
-        const mayBeModule = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
-        if (!mayBeModule || inlineOf(vm).modules.length === 0) throw error;
+        const mayBeModuleFault = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
+        if (!mayBeModuleFault || inlineOf(vm).modules.length === 0) throw error;
         return 'its modules cannot be evaluated with placeholder values';
       });
+    // Instead of a template, there may be a string that says why there is none.
     if (typeof template === 'object') return await fill(key, template);
-    await this.#note(vm.name, `this VM is evaluated on its own: ${template}`);
+    await this.#logLine(vm.name, `this VM is evaluated on its own: ${template}`);
     return undefined;
   }
 
   async #buildTemplate(name: string, flake: WrittenFlake, signal: AbortSignal): Promise<string> {
     const { nix, buildSlot } = this.#context;
-    const target = await this.#write(name, TEMPLATE, flake);
+    const target = await this.#writeFlakeFiles(name, TEMPLATE_FOLDER, flake);
     return await buildSlot(
-      () => nix.buildWritten([`${target.ref}#${TEMPLATE_OUTPUT}`], target, TEMPLATE, signal),
+      () => nix.buildWritten([`${target.ref}#${TEMPLATE_OUTPUT}`], target, TEMPLATE_FOLDER, signal),
       signal,
     );
   }
 
+  /** Makes the VM's runner from a template. Undefined if the template has an unknown form. */
   async #fill(name: string, template: Template, input: FlakeInput, signal: AbortSignal): Promise<string | undefined> {
     const { layout, nix } = this.#context;
     const text = fillTemplate(template, input);
     if (text === undefined) {
-      await this.#note(name, `this VM is evaluated on its own: n3x does not know the form of ${template.path}`);
+      await this.#logLine(name, `this VM is evaluated on its own: n3x does not know the form of ${template.path}`);
       return undefined;
     }
-    await this.#note(name, `the runner is made from the template ${template.path}, which needs no further evaluation`);
-    await layout.writeFile(name, FILLED, text);
-    const path = layout.path(name, FILLED);
+    await this.#logLine(
+      name,
+      `the runner is made from the template ${template.path}, which needs no further evaluation`,
+    );
+    await layout.writeFile(name, FILL_EXPRESSION_FILE, text);
+    const path = layout.path(name, FILL_EXPRESSION_FILE);
     const target = { ref: path, attribute: name, directory: layout.directory(name) };
     try {
       return await this.#fills.run(
@@ -179,7 +195,7 @@ export class InlineBuilder {
     }
   }
 
-  async #write(name: string, directory: string, { files }: WrittenFlake): Promise<BuildTarget> {
+  async #writeFlakeFiles(name: string, directory: string, { files }: WrittenFlake): Promise<BuildTarget> {
     const { layout } = this.#context;
     const path = layout.path(name, directory);
     await layout.removeFolder(name, directory);
@@ -187,7 +203,7 @@ export class InlineBuilder {
     return { ref: flakeAt(path), attribute: name, directory: layout.directory(name) };
   }
 
-  async #note(name: string, line: string): Promise<void> {
+  async #logLine(name: string, line: string): Promise<void> {
     const log = await BuildLog.append(this.#context.layout.path(name, BUILD_LOG));
     log.write(`n3x: ${line}\n`);
     await log.end();

@@ -1,7 +1,7 @@
 /**
- * Builds runners in advance: those that a standby host must not copy from an agent, and those that a commit will need.
- * Each VM has a directory below `.standby` in the state directory, with the log of its build and the result. The
- * standby driver owns the garbage collection roots.
+ * Builds runners in advance: for a standby host, which must not copy a runner from an agent, and for a Git commit that
+ * the cluster is about to apply. Each VM has a directory below `.standby` in the state directory, with the log of its
+ * build and the result. The standby driver owns the garbage collection roots.
  */
 
 import { join } from 'node:path';
@@ -17,11 +17,12 @@ import { ROOTS } from '../../../nix/nix-build.ts';
 import { Layout } from '../../microvm/layout.ts';
 import type { MadeRunner } from './vm-builder.ts';
 
-const FILE = 'result.json';
+const RESULT_FILE = 'result.json';
 /** `claimed` is the runner that the cluster's log names, and that this host's own build replaces. */
 const resultSchema = z.object({ claimed: z.string(), built: builtSchema, resources: evaluatedSchema.exactOptional() });
 /**
- * Time in ms for which a build that is no longer held keeps its directory. The next attempt and the user may need it.
+ * Time in ms for which a build that is no longer wanted keeps its directory. The next attempt may need it, and the user
+ * may want its log.
  */
 const KEEP_MS = 3_600_000;
 /** Tells `Layout.remove` to delete all files. That is safe, because no guest has ever run in these directories. */
@@ -48,8 +49,8 @@ export class StandbyBuilds {
   }
 
   /**
-   * Builds this host's own runner in place of `claimed`, and returns its store path. `hold` is called with it while it
-   * still has a garbage collection root.
+   * Builds this host's own runner in place of `claimed`, the one that the cluster's log names, and returns its store
+   * path. `hold` is called with that path while it still has a garbage collection root.
    */
   async build(
     vm: DriverVm,
@@ -62,7 +63,7 @@ export class StandbyBuilds {
     try {
       const made = await this.#options.make(vm, signal);
       await hold?.(made.built.runner);
-      await writeFileAtomically(this.layout.path(vm.name, FILE), JSON.stringify({ ...made, claimed }), 0o644);
+      await writeFileAtomically(this.layout.path(vm.name, RESULT_FILE), JSON.stringify({ ...made, claimed }), 0o644);
       return made.built.runner;
     } finally {
       await rm(this.layout.path(vm.name, ROOTS), { recursive: true, force: true });
@@ -76,14 +77,14 @@ export class StandbyBuilds {
   }
 
   /** Returns the runner in the cluster's log that this host's `runner` replaces, or else `runner` itself. */
-  async standsFor(name: string, runner: string): Promise<string> {
+  async claimedRunnerOf(name: string, runner: string): Promise<string> {
     const result = await this.#read(name);
     return result?.built.runner === runner ? result.claimed : runner;
   }
 
   async #read(name: string): Promise<z.infer<typeof resultSchema> | undefined> {
-    // Without the file, the VM is built again.
-    const text = await this.layout.readFile(name, FILE).catch(() => undefined);
+    // An unreadable file counts as missing, and the VM is then built again.
+    const text = await this.layout.readFile(name, RESULT_FILE).catch(() => undefined);
     return resultSchema.safeParse(parseJson(text ?? '')).data;
   }
 

@@ -15,13 +15,13 @@ import { Slots } from '../../../base/slots.ts';
 import { readNotes } from '../../microvm/runner.ts';
 
 /** Maximum number of templates that are remembered. */
-const REMEMBERED = 1024;
+const CACHED_MAX = 1024;
 /** Maximum number of runners of other hosts that are asked for, before a template is built instead. */
-const ASKED = 2;
+const FETCH_ATTEMPTS_MAX = 2;
 /**
  * Maximum number of entries of a module's source that are searched. A larger source is assumed to read its VM's values.
  */
-const SEARCHED = 5000;
+const SEARCHED_ENTRIES_MAX = 5000;
 
 /** A template, or the reason why the modules allow none. */
 export type TemplateOrReason = Template | string;
@@ -37,7 +37,10 @@ export interface TemplatesContext {
   readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
 }
 
-/** The key of a template. `salt` tells equal flakes apart. */
+/**
+ * Returns the key that identifies a template: a hash of its flake. A `salt` forces a separate template for an equal
+ * flake.
+ */
 export function templateKey({ files }: WrittenFlake, salt: string): string {
   return createHash('sha256')
     .update(JSON.stringify([files, salt]))
@@ -75,25 +78,26 @@ export class Templates {
   async #find(key: string, signal: AbortSignal): Promise<TemplateOrReason | undefined> {
     const known = this.#known.get(key);
     if (typeof known === 'string' || (known !== undefined && (await exists(known.path)))) return known;
-    const made: { name: string; runner: string }[] = [];
+    const candidates: { name: string; runner: string }[] = [];
     for (const { name, status } of this.#context.clusterVms()) {
-      if (status.built?.template === key) made.push({ name, runner: status.built.runner });
+      if (status.built?.template === key) candidates.push({ name, runner: status.built.runner });
     }
-    const from = async (runner: string) =>
+    const readFromRunner = async (runner: string) =>
       this.#remember(key, await readTemplate(await readlink(join(runner, TEMPLATE_LINK))));
-    for (const { runner } of made) if (await exists(join(runner, TEMPLATE_LINK))) return await from(runner);
+    for (const { runner } of candidates)
+      if (await exists(join(runner, TEMPLATE_LINK))) return await readFromRunner(runner);
     // Start at a random runner, so that hosts that want the template at the same time do not all ask the same host.
-    const first = randomInt(Math.max(1, made.length - ASKED + 1));
-    for (const { name, runner } of made.slice(first, first + ASKED)) {
-      if (await this.#context.fetchPath(name, runner, signal)) return await from(runner);
+    const first = randomInt(Math.max(1, candidates.length - FETCH_ATTEMPTS_MAX + 1));
+    for (const { name, runner } of candidates.slice(first, first + FETCH_ATTEMPTS_MAX)) {
+      if (await this.#context.fetchPath(name, runner, signal)) return await readFromRunner(runner);
     }
     return undefined;
   }
 
-  #remember(key: string, verdict: TemplateOrReason): TemplateOrReason {
-    if (this.#known.size >= REMEMBERED) this.#known.clear();
-    this.#known.set(key, verdict);
-    return verdict;
+  #remember(key: string, result: TemplateOrReason): TemplateOrReason {
+    if (this.#known.size >= CACHED_MAX) this.#known.clear();
+    this.#known.set(key, result);
+    return result;
   }
 
   async #inTurn<T>(key: string, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
@@ -109,7 +113,9 @@ export class Templates {
   }
 }
 
-/** Reads the output of a template's flake. */
+/**
+ * Reads the output of a template's flake. That is a runner, or a plain file with the reason why there is no template.
+ */
 export async function readTemplate(path: string): Promise<TemplateOrReason> {
   if ((await stat(path)).isFile()) return await readFile(path, 'utf8');
   const notes = await readNotes(path);
@@ -134,7 +140,7 @@ export async function readTemplate(path: string): Promise<TemplateOrReason> {
 export async function mayReadOwnValues(source: string): Promise<boolean> {
   let count = 0;
   for await (const entry of await opendir(source, { recursive: true })) {
-    if (++count > SEARCHED) return true;
+    if (++count > SEARCHED_ENTRIES_MAX) return true;
     if (!entry.isFile() || !entry.name.endsWith('.nix')) continue;
     if (readsOwnValues(await readFile(join(entry.parentPath, entry.name), 'utf8'))) return true;
   }

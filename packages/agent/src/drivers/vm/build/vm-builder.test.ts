@@ -4,7 +4,7 @@ import { duplexPair } from 'node:stream';
 import t from 'tap';
 import { Nix } from '../../../nix/nix-build.ts';
 import { SourceStore } from '../../../nix/source-store.ts';
-import { invalidOf, type StorePeer, serveStore } from '../../../nix/store-exchange.ts';
+import { missingPaths, type StorePeer, serveStore } from '../../../nix/store-exchange.ts';
 import { Layout } from '../../microvm/layout.ts';
 import { inlineVm, NIX_CONFIG, TestHost, TINY_GUEST } from '../test-host.ts';
 import { VmBuilder } from './vm-builder.ts';
@@ -34,7 +34,7 @@ t.test('files of a runner that Nix does not count as valid are copied again', as
   };
   await using second = await TestHost.create({ nix, storePeers: () => [peer] });
   t.same(await second.act({ type: 'build', vm: { ...vm, made } }), { ok: true });
-  t.same(await invalidOf({ nix, directory }, [made.runner]), []);
+  t.same(await missingPaths({ nix, directory }, [made.runner]), []);
 
   await using third = await TestHost.create({ nix: { ...NIX, binary: join(directory, 'missing/nix') } });
   t.same(await third.act({ type: 'build', vm: { ...vm, made } }), { ok: true }, 'a broken Nix stops no failover');

@@ -2,6 +2,9 @@
  * Provides the runner of a VM. Once a VM has been built, other hosts run the same build, even if its flake has changed
  * since. They take the runner from their store, else from another host, else from a binary cache. Only then do they
  * build it from the same sources. A runner that only an agent vouches for is always built.
+ *
+ * A pin records the exact version that a flake reference resolved to. Its `agentId` is set if only an agent vouches for
+ * it.
  */
 
 import { isLocalFlake } from '@n3x/core/model/names';
@@ -17,7 +20,7 @@ import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
 import { confirmSource } from '../../../nix/guest-sources.ts';
 import { isForOtherSystem } from '../../microvm/runner.ts';
-import { DEFINITION, flakeAt, InlineBuilder, type InlineContext } from './inline-builder.ts';
+import { DEFINITION_FOLDER, flakeAt, InlineBuilder, type InlineContext } from './inline-builder.ts';
 
 /** Everything that building needs. */
 export interface BuilderContext extends InlineContext {
@@ -51,6 +54,7 @@ export class VmBuilder {
 
   /** The runner of a VM. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
+    // `made` is the build from the VM's previous host. `claimed` replaces it if only an agent vouches for that build.
     const { made } = vm;
     const isHere = made !== undefined && (await this.obtain(vm.name, made.runner, signal));
     if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
@@ -58,16 +62,17 @@ export class VmBuilder {
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
     await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
-    const before = made ?? vm.claimed;
-    if (before === undefined)
+    const earlierBuild = made ?? vm.claimed;
+    // A new build uses the version of the flake that the leader has found, if there is one.
+    if (earlierBuild === undefined)
       return await this.#build(vm, vm.flakePin && (await this.#usablePin(vm.name, vm.flakePin, signal)), signal);
-    const again = (await this.#fromStandbyBuild(vm, before)) ?? (await this.#rebuild(vm, before, signal));
+    const rebuilt = (await this.#fromStandbyBuild(vm, earlierBuild)) ?? (await this.#rebuild(vm, earlierBuild, signal));
     await this.#writeFlakeFile(vm);
-    if (again.built.runner !== before.runner) {
-      const fields = { vm: vm.name, before: before.runner, now: again.built.runner };
+    if (rebuilt.built.runner !== earlierBuild.runner) {
+      const fields = { vm: vm.name, before: earlierBuild.runner, now: rebuilt.built.runner };
       this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
     }
-    return again;
+    return rebuilt;
   }
 
   /** Whether a runner is in the store, or could be brought there without an evaluation. */
@@ -90,15 +95,22 @@ export class VmBuilder {
    */
   async #writeFlakeFile({ name, spec: { source } }: DriverVm): Promise<void> {
     const { layout } = this.#context;
-    const ref = source.kind === 'flake' ? source.ref : flakeAt(layout.path(name, DEFINITION));
+    const ref = source.kind === 'flake' ? source.ref : flakeAt(layout.path(name, DEFINITION_FOLDER));
     await layout.writeFile(name, 'flake', `${ref}\n`);
   }
 
+  /** Returns the build that this host has made in advance as a standby host, if it has one. */
   async #fromStandbyBuild(vm: DriverVm, before: Built): Promise<MadeRunner | undefined> {
-    const own = await this.#context.standbyBuild(vm.name, before.runner);
-    // Newer sources may have given the same runner since.
+    const standby = await this.#context.standbyBuild(vm.name, before.runner);
+    // Newer sources may have given the same runner since, so prefer the vouched pins from the log to the standby
+    // build's own.
     const vouched = before.pins.filter(({ agentId }) => agentId === undefined);
-    return own && { ...own, built: { ...own.built, pins: own.built.pins.map((pin) => pinFor(pin, vouched) ?? pin) } };
+    return (
+      standby && {
+        ...standby,
+        built: { ...standby.built, pins: standby.built.pins.map((pin) => pinFor(pin, vouched) ?? pin) },
+      }
+    );
   }
 
   /** Repeats an earlier build from the same sources. */
@@ -118,7 +130,10 @@ export class VmBuilder {
     }
   }
 
-  /** The pin in a form that this host can use. Its source is copied from another host, so that it needs no uplink. */
+  /**
+   * Returns the pin in a form that this host can use, or undefined if there is none. It first tries to get the stored
+   * source from another host, which needs no internet, and otherwise keeps only the locked reference.
+   */
   async #usablePin(name: string, pin: Pin, signal: AbortSignal): Promise<Pin | undefined> {
     const source = storedSource(pin);
     const { sources, fetchPath } = this.#context;
@@ -137,7 +152,7 @@ export class VmBuilder {
     const target = { ref, attribute, vm: vm.name, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
     const { storePath, resources, pin: found } = await buildSlot(() => nix.build(target, signal), signal);
     const path = found === undefined ? undefined : storedSource(found);
-    // Other hosts may ask for it.
+    // Keep the source in the store, because other hosts may ask for it.
     if (path !== undefined) await layout.setLink(vm.name, 'source', path);
     return { built: { runner: storePath, pins: found === undefined ? [] : [found] }, resources };
   }

@@ -26,12 +26,14 @@ const CONSOLE_OUTPUT = 'console.out';
 /** Bytes at the end of a run's console that are searched for a readiness pattern. */
 const CONSOLE_TEXT_BYTES = 262_144;
 
-const CONSOLE = inlineScript(new URL('console.sh', import.meta.url));
-const KEEP = scriptText(new URL('console-keep.sh', import.meta.url));
+/** The script that starts a VM's program with its console redirected. */
+const START_SCRIPT = inlineScript(new URL('console.sh', import.meta.url));
+/** The helper that writes the log. */
+const LOG_SCRIPT = scriptText(new URL('console-keep.sh', import.meta.url));
 
-/** The command that starts a VM's program and keeps its console. */
+/** The command that starts a VM's program and captures its console. */
 export function withConsole(directory: string, program: string): [string, ...string[]] {
-  return [...CONSOLE, join(directory, CONSOLE_OUTPUT), KEEP, program];
+  return [...START_SCRIPT, join(directory, CONSOLE_OUTPUT), LOG_SCRIPT, program];
 }
 
 /**
@@ -58,13 +60,13 @@ function isPipe(found: Stats): boolean {
  */
 export async function openInputPipe(directory: string, flags = 0): Promise<number> {
   const path = join(directory, CONSOLE_INPUT);
-  await using place = await open(path, O_PATH | constants.O_NOFOLLOW);
-  if (!isPipe(await place.stat())) throw new FileRefused(path, "is not the pipe of the VM's console");
+  await using pathHandle = await open(path, O_PATH | constants.O_NOFOLLOW);
+  if (!isPipe(await pathHandle.stat())) throw new FileRefused(path, "is not the pipe of the VM's console");
   // With O_RDWR, opening never waits for the guest, and writing never fails without a reader.
-  return await promisify(openDescriptor)(`/proc/self/fd/${place.fd}`, constants.O_RDWR | flags);
+  return await promisify(openDescriptor)(`/proc/self/fd/${pathHandle.fd}`, constants.O_RDWR | flags);
 }
 
-/** Whether n3x keeps the console of a process. It does not for processes started by others or by an early n3xd. */
+/** Whether n3x captures the console of a process. It does not for processes started by others or by an early n3xd. */
 export function isConsoleKept(directory: string, pid: number): Promise<boolean> {
   return hasOpen(pid, 1, directory, CONSOLE_OUTPUT);
 }
@@ -88,11 +90,12 @@ export async function openInput(directory: string): Promise<Writable | null> {
   return fd === undefined ? null : new Socket({ fd, readable: false });
 }
 
+/** Whether a process's descriptor `fd` is this file. */
 async function hasOpen(pid: number, fd: number, directory: string, file: string): Promise<boolean> {
   try {
     return (await readlink(`/proc/${pid}/fd/${fd}`)) === join(await realpath(directory), file);
   } catch {
-    // The process has ended, or may not be inspected. Then the answer is unknown.
+    // The process has ended, or may not be inspected. That counts as no.
     return false;
   }
 }

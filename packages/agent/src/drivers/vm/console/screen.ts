@@ -1,4 +1,4 @@
-/** The VNC socket of a QEMU, found through the arguments of its process. */
+/** Connects to the VNC socket of a QEMU, which it finds in the arguments of the process. */
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
@@ -14,7 +14,7 @@ export async function connectScreen(name: string, directory: string, pid: number
   try {
     const [display = ''] = await flagValues(pid, '-vnc');
     const file = /^unix:([^/,]+)(?:,|$)/.exec(display)?.[1];
-    // The runner is a script before it becomes QEMU.
+    // There is no such argument yet while the runner is still a script, before it becomes QEMU.
     if (file !== undefined) return await connectOwned({ path: join(directory, file), pid });
   } catch (error) {
     if (!hasCode(error, 'ENOENT', 'ESRCH', 'ECONNREFUSED', 'EAGAIN')) throw error;

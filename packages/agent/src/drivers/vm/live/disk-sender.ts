@@ -7,7 +7,14 @@ import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
-import { areReady, detachMirrors, GRANULARITY, NEEDS_GRANULARITY, ownJobs, PREFIX } from '../../guests/disk-mirrors.ts';
+import {
+  areJobsReady,
+  detachMirrors,
+  GRANULARITY,
+  MIRROR_PREFIX,
+  NEEDS_GRANULARITY,
+  ownJobs,
+} from '../../guests/disk-mirrors.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { dropCached } from '../../storage/copy/image-file.ts';
@@ -19,13 +26,11 @@ import type { Drive } from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 
 const POLL_MS = 100;
-/** The disks count as in step with this many bytes left. The guest's pause includes them. */
+/** The disks count as caught up with this many bytes left. These are sent during the guest's pause. */
 const BACKLOG_BYTES = 8 * MIB;
-/**
- * Time in ms without a new low of the backlog, after which the guest's writes must wait for the target (`BRAKE_MS`), or
- * the move fails (`STUCK_MS`).
- */
+/** If the backlog reaches no new minimum for this many ms, each write of the guest is made to wait for the target. */
 const BRAKE_MS = 5_000;
+/** After this many ms without a new minimum, the move fails. */
 const STUCK_MS = 60_000;
 
 type Disk = HostVolume & Drive & { readonly id: string };
@@ -36,23 +41,23 @@ export class DiskSender {
   readonly #qemu: Qmp;
   readonly #peer: Peer;
   readonly #disks: readonly Disk[];
-  #hasBraked = false;
+  #isWriteBlocking = false;
 
   constructor(sending: Sending, qemu: Qmp, peer: Peer, drives: readonly (HostVolume & Drive)[]) {
     this.#sending = sending;
     this.#qemu = qemu;
     this.#peer = peer;
-    this.#disks = drives.map((drive, at) => ({ ...drive, id: `${PREFIX}${at}` }));
+    this.#disks = drives.map((drive, at) => ({ ...drive, id: `${MIRROR_PREFIX}${at}` }));
   }
 
   /**
-   * Copies the disks, and resolves when the target has caught up. The target may already have most of the `based`
-   * volumes, so those are compared instead of sent in full.
+   * Copies the disks, and resolves when the target has caught up. `based` has the uids of the volumes that the target
+   * may already have most of, from a snapshot. Those are compared, and only the differences are sent.
    */
   async copy(based: readonly string[]): Promise<void> {
     const qemu = this.#qemu;
     const peer = this.#peer;
-    // QEMU serves no device during the handshake.
+    // QEMU serves no device during the NBD handshake, so the guest waits, and the target gets less time to answer.
     peer.patienceMs = PATIENCE_MS.short;
     for (const { id, uid } of this.#disks) {
       const server = { type: 'unix', path: await this.#sending.offer(uid) };
@@ -60,29 +65,33 @@ export class DiskSender {
       await qemu.execute('blockdev-add', { driver: 'nbd', 'node-name': id, export: uid, server, ...holes });
     }
     peer.patienceMs = PATIENCE_MS.long;
-    const similar = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
+    const basedDisks = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
     // A paused job still records each write. So it later resends whatever changes after the comparison has read it.
-    for (const disk of similar) {
+    for (const disk of basedDisks) {
       await this.#mirror(disk, 'none');
       await qemu.execute('job-pause', { id: disk.id });
     }
-    const lift = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
+    const cancelLimit = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
     while ((await ownJobs(qemu)).some(({ status }) => status !== 'paused' && status !== 'standby'))
       await this.#pollDelay();
-    lift();
+    cancelLimit();
     peer.say({ word: 'compare' });
-    for (const disk of similar) await this.#sending.session.within(this.#compare(disk));
+    for (const disk of basedDisks) await this.#sending.session.within(this.#compare(disk));
     await peer.hear('compared');
     for (const disk of this.#disks) {
-      await (similar.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
+      await (basedDisks.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
     }
     if (this.#disks.length > 0) await this.#catchUp();
+    // Remove the speed limit, so that the remaining writes do not lengthen the pause.
     for (const { id } of this.#disks) await qemu.execute('block-job-set-speed', { device: id, speed: 0 });
   }
 
-  /** Call this now and then during the copy of the memory. Rejects if a job has failed. */
+  /**
+   * Call this now and then during the copy of the memory. It slows the guest's writes if the backlog has grown. Rejects
+   * if a job has failed.
+   */
   async keepUp(): Promise<void> {
-    if ((await this.#inspect()).leftBytes > 4 * BACKLOG_BYTES) await this.#brake();
+    if ((await this.#inspect()).leftBytes > 4 * BACKLOG_BYTES) await this.#blockWrites();
   }
 
   /** Sends the remaining data and detaches the jobs. The guest must be paused. */
@@ -94,7 +103,9 @@ export class DiskSender {
     return pause(POLL_MS, this.#sending.session.signal);
   }
 
+  /** Starts a disk's job. With `none`, it sends only new writes, and with `full` all data. */
   async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
+    // The speed limit is divided among the disks by their size.
     const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
     // The small granularity costs memory. So only QEMU 10 gets it, which could otherwise crash in write-blocking mode.
     const { qemu } = await this.#qemu.execute('query-version');
@@ -111,6 +122,7 @@ export class DiskSender {
     });
   }
 
+  /** Sends the ranges of a disk that differ from the target's copy. */
   async #compare(disk: Disk): Promise<void> {
     const sending = this.#sending;
     const image = await sending.order.store.find(disk);
@@ -126,7 +138,7 @@ export class DiskSender {
 
   async #inspect(): Promise<{ isReady: boolean; doneBytes: number; leftBytes: number }> {
     const { to } = this.#sending.order;
-    const isReady = await areReady(this.#qemu, this.#disks.length).catch((cause: unknown) => {
+    const isReady = await areJobsReady(this.#qemu, this.#disks.length).catch((cause: unknown) => {
       throw new Error(isFull(cause) ? `the pool of ${to} is full` : `the copy of its disks to ${to} broke off`, {
         cause,
       });
@@ -137,17 +149,18 @@ export class DiskSender {
   }
 
   async #catchUp(): Promise<void> {
-    const wholeBytes = this.#disks.reduce((sum, { bytes }) => sum + bytes, 0);
-    let best = { doneBytes: 0, leftBytes: wholeBytes, atMs: performance.now() };
+    const totalBytes = this.#disks.reduce((sum, { bytes }) => sum + bytes, 0);
+    let best = { doneBytes: 0, leftBytes: totalBytes, atMs: performance.now() };
     for (;;) {
       await this.#pollDelay();
       const { isReady, doneBytes, leftBytes } = await this.#inspect();
       if (isReady && leftBytes <= BACKLOG_BYTES) return;
       this.#sending.tell('disks', doneBytes, doneBytes + leftBytes);
-      // A job learns its size only after its start, so all of the first round counts as progress.
-      const isBetter = leftBytes < best.leftBytes || (doneBytes > best.doneBytes && doneBytes < wholeBytes);
-      if (isBetter) best = { doneBytes, leftBytes, atMs: performance.now() };
-      if (performance.now() - best.atMs > BRAKE_MS && doneBytes > best.doneBytes) await this.#brake();
+      // A smaller backlog is progress. So is any data of the first pass over the disks, because a job learns its size
+      // only after its start.
+      const hasProgressed = leftBytes < best.leftBytes || (doneBytes > best.doneBytes && doneBytes < totalBytes);
+      if (hasProgressed) best = { doneBytes, leftBytes, atMs: performance.now() };
+      if (performance.now() - best.atMs > BRAKE_MS && doneBytes > best.doneBytes) await this.#blockWrites();
       if (performance.now() - best.atMs > STUCK_MS) {
         throw new Error('the copy of its disks does not catch up: try when it writes less, or with more bandwidth');
       }
@@ -155,9 +168,9 @@ export class DiskSender {
   }
 
   /** Makes each write of the guest wait for the target. QEMU can do that since 8.2. */
-  async #brake(): Promise<void> {
-    if (this.#hasBraked) return;
-    this.#hasBraked = true;
+  async #blockWrites(): Promise<void> {
+    if (this.#isWriteBlocking) return;
+    this.#isWriteBlocking = true;
     if (!(await this.#qemu.execute('query-commands')).some(({ name }) => name === 'block-job-change')) return;
     this.#peer.patienceMs = PATIENCE_MS.short;
     for (const { id } of this.#disks) {

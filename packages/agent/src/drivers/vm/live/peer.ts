@@ -1,17 +1,19 @@
 /**
  * The control messages ("words") between the two daemons of a live migration, in their order:
  *
- *     target   ready      its QEMU waits, with these CPU features and this store disk. The `based` volumes have begun as snapshots
+ *     target   ready      its QEMU waits, with these CPU features and this hash of the guest's Nix store disk
  *     source   compare    QEMU records all writes from now on, so the `based` volumes may be brought up to date
  *     target   compared
  *     source   memory     the disks have caught up, and the memory follows
  *     source   letGo      everything is sent, and only the cluster's log can resume the guest on the source
+ *
+ * Both also send `beat` as a heartbeat, and `failed` when their session ends.
  */
 
 import type { Duplex } from 'node:stream';
 import { z } from 'zod';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
-import { framed, parse } from '../../storage/copy/copy-frames.ts';
+import { encodeFrame, parse } from '../../storage/copy/copy-frames.ts';
 import { KIND } from '../../storage/copy/range-frames.ts';
 import type { Session } from './session.ts';
 
@@ -19,8 +21,13 @@ const messageSchema = z.object({
   word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'memory', 'letGo']),
   features: z.record(z.string(), z.number()).default({}),
   storeDisk: z.string().default(''),
+  /**
+   * With `ready`: the uids of the volumes that the target fills by comparison, such as those that began as snapshots.
+   */
   based: z.array(z.string()).default([]),
+  /** With `letGo`: how long the guest has been paused so far. */
   pausedMs: z.number().min(0).max(3_600_000).default(0),
+  /** With `failed`: the reason. */
   problem: z.string().default(''),
 });
 type PeerMessage = z.infer<typeof messageSchema>;
@@ -33,15 +40,16 @@ const BEAT_MS = 250;
  */
 export const PATIENCE_MS = { short: 2_000, long: 15_000 } as const;
 
-/** The other daemon. Its failure or its silence ends the session. */
+/** The connection to the other daemon. Its failure or its silence ends the session. */
 export class Peer {
+  /** How long the peer may be silent. */
   patienceMs: number = PATIENCE_MS.long;
   readonly #link: Duplex;
   readonly #session: Session;
-  readonly #heard = new Map<PeerMessage['word'], PromiseWithResolvers<PeerMessage>>();
+  readonly #messages = new Map<PeerMessage['word'], PromiseWithResolvers<PeerMessage>>();
   /**
-   * Counted in heartbeats instead of by the clock, so that a stall of this process does not count as the peer's
-   * silence.
+   * The length of the peer's silence. It is counted in this side's heartbeats instead of by the clock, so that a stall
+   * of this process does not count.
    */
   #silentMs = 0;
 
@@ -64,7 +72,7 @@ export class Peer {
   }
 
   say(word: z.input<typeof messageSchema>): void {
-    if (this.#link.writable) this.#link.write(framed(KIND.live, Buffer.from(JSON.stringify(word))));
+    if (this.#link.writable) this.#link.write(encodeFrame(KIND.live, Buffer.from(JSON.stringify(word))));
   }
 
   /** Waits for a message of this kind. Rejects when the session ends first. */
@@ -72,9 +80,10 @@ export class Peer {
     return this.#session.within(this.#slot(word).promise);
   }
 
+  /** Returns the promise for a kind of message, whether the message or its listener comes first. */
   #slot(word: PeerMessage['word']): PromiseWithResolvers<PeerMessage> {
-    const slot = this.#heard.get(word) ?? Promise.withResolvers<PeerMessage>();
-    this.#heard.set(word, slot);
+    const slot = this.#messages.get(word) ?? Promise.withResolvers<PeerMessage>();
+    this.#messages.set(word, slot);
     return slot;
   }
 

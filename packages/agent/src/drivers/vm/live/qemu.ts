@@ -1,4 +1,4 @@
-/** What both sides of a live migration ask of QEMU (qemu-qmp-ref(7)). */
+/** The QMP commands that both sides of a live migration use (qemu-qmp-ref(7)). */
 
 import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { isCrash } from '@n3x/core/model/vm/run-state';
@@ -8,15 +8,15 @@ import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import { isRunnerPath } from '../../../nix/store-exchange.ts';
-import { movedVolume, pathIn } from '../../guests/guest-disks.ts';
+import { driveFilePath, movedVolume } from '../../guests/guest-disks.ts';
 import type { Result } from '../../qmp/commands.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
-import { socketOf } from '../../qmp/process-arguments.ts';
+import { processSocket } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 import type { Guest, Session } from './session.ts';
 
 const ANSWER_MS = 30_000;
-/** Time in ms for a runner to become QEMU. */
+/** Time in ms for a runner's script to start QEMU. */
 const START_MS = 120_000;
 /** Time in ms between two polls of a migration, unless QEMU has an event. */
 const POLL_MS = 50;
@@ -24,7 +24,7 @@ const POLL_MS = 50;
 /** The state of a migration. */
 export type Migration = Result<'query-migrate'>;
 
-const wordsSchema = z.array(
+const featureWordsSchema = z.array(
   z.object({
     'cpuid-input-eax': z.number(),
     'cpuid-input-ecx': z.number().default(0),
@@ -46,8 +46,8 @@ export function isDrive({ name }: { readonly name: string }): boolean {
 }
 
 /**
- * Connects to QEMU's second control socket. With a session, the end of either ends the other. Rejects when QEMU ends or
- * is silent.
+ * Connects to QEMU's second control socket, which is for migrations. With a session, the session ends when the
+ * connection does, and the other way round. Rejects when QEMU ends or is silent.
  */
 export async function openMoveSocket({ pid }: Guest, session?: Session): Promise<Qmp> {
   const signal = AbortSignal.any([
@@ -55,7 +55,7 @@ export async function openMoveSocket({ pid }: Guest, session?: Session): Promise
     ...(session ? [session.signal] : []),
   ]);
   for (; !signal.aborted; await pause(POLL_MS, signal)) {
-    const lines = await LineSocket.open(socketOf(pid, MOVE_SOCKET)).catch(() => undefined);
+    const lines = await LineSocket.open(processSocket(pid, MOVE_SOCKET)).catch(() => undefined);
     if (lines !== undefined) {
       session?.own(() => lines.close());
       for (const event of ['end', 'error'])
@@ -96,7 +96,7 @@ export async function storeDiskOf(qemu: Qmp): Promise<string | undefined> {
 /** The feature bits of the guest's CPU, by their place in CPUID. */
 export async function cpuFeatures(qemu: Qmp): Promise<Record<string, number>> {
   const [cpu] = await qemu.execute('query-cpus-fast');
-  const words = wordsSchema.parse(
+  const words = featureWordsSchema.parse(
     await qemu.execute('qom-get', { path: cpu?.['qom-path'] ?? '', property: 'feature-words' }),
   );
   return Object.fromEntries(
@@ -108,8 +108,8 @@ export async function cpuFeatures(qemu: Qmp): Promise<Record<string, number>> {
 }
 
 /**
- * The volumes that a move copies, with their drives. Both hosts have the mirrored ones open. Rejects unless the guest can
- * write to exactly these volumes: no other disk would move.
+ * Returns the volumes that a move copies, with their drives. Mirrored volumes are left out, because both hosts have
+ * them open. Rejects unless the guest can write to exactly these volumes: no other disk would move.
  */
 export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirror'> & { readonly uid?: string }>(
   qemu: Qmp,
@@ -117,7 +117,9 @@ export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirr
 ): Promise<(T & Drive)[]> {
   const found = (await qemu.execute('query-block')).flatMap(({ device, inserted }) => {
     if (inserted === undefined) return [];
-    const file = pathIn(inserted.file);
+    const file = driveFilePath(inserted.file);
+    // A volume that has moved to another pool is recognised by its uid, because QEMU still reports the path of the
+    // copy.
     const moved = movedVolume(file);
     const volume = volumes.find(({ uid, name }) => file === `${name}.img` || (moved !== undefined && moved === uid));
     if (volume === undefined && !inserted.ro) throw new Error(`it writes to ${file}, which n3x does not manage`);
@@ -133,14 +135,17 @@ export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirr
  * `performance.now()`.
  */
 export async function resumeMoved(qemu: Qmp): Promise<number> {
-  // A guest that crashed at the end of its move arrives in that state.
+  // A guest that crashed at the end of its move arrives crashed, and is not resumed.
   if (!isCrash(await qemu.runState())) await qemu.execute('cont');
   const atMs = performance.now();
   await qemu.execute('announce-self', { initial: 20, step: 100, max: 1_000, rounds: 10 });
   return atMs;
 }
 
-/** A test for {@link pollMigration} that throws when the migration has failed. */
+/**
+ * Returns a test for {@link pollMigration} that is true at the status `wanted`, and throws when the migration has
+ * failed.
+ */
 export function reaches(wanted: string): (migration: Migration) => boolean {
   return ({ status, 'error-desc': why }) => {
     if (status === 'failed' || status === 'cancelled')

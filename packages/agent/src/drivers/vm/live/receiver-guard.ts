@@ -16,7 +16,7 @@ const BEAT_MS = 2_000;
 export function guardReceiver({ pid }: Guest, session: Session, silenceSeconds = SILENCE_SECONDS): () => void {
   const child = execPiped([...SCRIPT, String(silenceSeconds), String(pid)]);
   child.on('error', (error) => session.end(error));
-  // A guard that has ended has killed its QEMU, which the session notices.
+  // Ignore a broken pipe: a guard that has ended has killed its QEMU, which the session notices.
   child.stdin.on('error', () => undefined);
   const beats = setInterval(() => child.stdin.write('alive\n'), BEAT_MS);
   const end = (): void => {

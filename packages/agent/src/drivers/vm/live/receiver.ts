@@ -1,4 +1,7 @@
-/** The target's side of a live migration. */
+/**
+ * The target's side of a live migration. It opens all links to the source. peer.ts lists the messages that they
+ * exchange.
+ */
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
@@ -6,7 +9,7 @@ import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import { open } from '../../../base/disk.ts';
 import { connectOwned } from '../../../base/owned-socket.ts';
 import { pause } from '../../../base/waiting.ts';
-import { socketOf } from '../../qmp/process-arguments.ts';
+import { processSocket } from '../../qmp/process-arguments.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
 import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
@@ -29,8 +32,9 @@ import { storeDiskHash } from './store-disk.ts';
 
 const DISKS_SOCKET = 'receive-disks.sock';
 const MEMORY_SOCKET = 'receive-memory.sock';
-/** Time limits in ms: for the source to accept a link, and for the work after the source has released the guest. */
+/** Time limit in ms for the source to accept a link. */
 const DIAL_MS = 20_000;
+/** Time limit in ms for the work after the source has released the guest. */
 const FINISH_MS = 20_000;
 /** Time in ms between two syncs of a copy. The last one is part of the guest's pause, and must find little to do. */
 const SYNC_MS = 500;
@@ -44,6 +48,7 @@ export interface ReceiveOrder {
   readonly copies: readonly IncomingCopy[];
   /** Resolves when the host could run the guest. */
   prepare(): Promise<unknown>;
+  /** Called when the differences of a volume have been received, with their statistics. */
   onCompared(uid: string, received: Received, beganMs: number): void;
 }
 
@@ -61,7 +66,7 @@ async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpo
 
 /**
  * Opens a link to the source, and retries until the time limit. The source accepts no link before it has applied the
- * same log entry.
+ * log entry that began the move. `purpose` is `words`, `memory`, a volume's uid, or `compare-` and a uid.
  */
 async function dial(order: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
   let lastError: unknown = 'it does not answer';
@@ -82,6 +87,7 @@ async function dial(order: ReceiveOrder, session: Session, purpose: string): Pro
   }
 }
 
+/** Brings a copy up to date by receiving the ranges that differ from the source's volume. */
 async function compare(
   order: ReceiveOrder,
   session: Session,
@@ -97,14 +103,16 @@ async function compare(
   order.onCompared(uid, received, beganMs);
 }
 
-/** Syncs a copy now and then, and once more after `last`. The file stays open, so no failed write goes unnoticed. */
-async function keepSynced({ image }: IncomingCopy, session: Session, last: AbortSignal): Promise<void> {
+/**
+ * Syncs a copy now and then, and once more after `finalSync` aborts. The file stays open, so no failed write goes unnoticed.
+ */
+async function keepSynced({ image }: IncomingCopy, session: Session, finalSync: AbortSignal): Promise<void> {
   await using file = await open(await image.driver.open(image.directory), 'r');
-  const over = AbortSignal.any([last, session.signal]);
+  const wakeUp = AbortSignal.any([finalSync, session.signal]);
   for (let isLast = false; !isLast; ) {
-    await pause(SYNC_MS, over);
+    await pause(SYNC_MS, wakeUp);
     session.signal.throwIfAborted();
-    isLast = last.aborted;
+    isLast = finalSync.aborted;
     await file.datasync();
   }
 }
@@ -112,14 +120,15 @@ async function keepSynced({ image }: IncomingCopy, session: Session, last: Abort
 /** Receives a guest. Resolves when all of it is here, and the source has released it. The guest stays paused. */
 export async function receive(order: ReceiveOrder, session: Session): Promise<void> {
   const { guest, copies } = order;
-  const join = async (link: Duplex, socket: string): Promise<void> =>
-    relay(link, await connectOwned(socketOf(guest.pid, socket)), session);
+  const connectToQemu = async (link: Duplex, socket: string): Promise<void> =>
+    relay(link, await connectOwned(processSocket(guest.pid, socket)), session);
   const endGuard = guardReceiver(guest, session);
   const qemu = await openMoveSocket(guest, session);
-  const last = new AbortController();
-  const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, last.signal)));
+  const finalSync = new AbortController();
+  const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, finalSync.signal)));
   synced.catch((error: unknown) => session.end(error));
-  // QEMU then takes the other drives into use only with `cont`, and drops what this host has cached of a mirror.
+  // With this capability, QEMU starts to use the other drives only at `cont`, and then drops what this host has cached
+  // of a mirror.
   await enableCapabilities(qemu, 'late-block-activate');
   await qemu.execute('nbd-server-start', { addr: { type: 'unix', data: { path: DISKS_SOCKET } } });
   const drives = await drivesToCopy(qemu, order.volumes);
@@ -138,7 +147,7 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const memory = await dial(order, session, 'memory');
   const links: Duplex[] = [];
   for (const { uid } of drives) links.push(await dial(order, session, uid));
-  for (const link of links) await join(link, DISKS_SOCKET);
+  for (const link of links) await connectToQemu(link, DISKS_SOCKET);
   const based = copies.filter(({ isCompared }) => isCompared);
   const storeDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
   peer.say({
@@ -159,18 +168,19 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. So connect it only
   // after the disks are copied.
   await peer.hear('memory');
-  await join(memory, MEMORY_SOCKET);
+  await connectToQemu(memory, MEMORY_SOCKET);
   const { pausedMs } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
   const cancelFinishLimit = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
   await pollMigration(qemu, reaches('completed'), 5);
   await qemu.execute('nbd-server-stop');
-  last.abort();
+  finalSync.abort();
   await session.within(synced);
   endGuard();
   // Check that QEMU is alive: the guard may have killed it while this process was stalled.
   await qemu.runState();
   cancelFinishLimit();
   session.signal.throwIfAborted();
+  // The phase `whole` means that this host has everything, durably.
   session.tell({ phase: 'whole' });
 }

@@ -4,24 +4,27 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Session } from './session.ts';
 
-/** TLS delivers 16 KiB at a time, and a write for each would cost more than the cipher. */
+/**
+ * Data is written in batches of up to this size. TLS delivers 16 KiB at a time, and a write for each would cost more
+ * than the cipher.
+ */
 const BATCH_BYTES = 256 * 1024;
 
-/** Copies one direction, and calls `end` after the last write. */
+/** Copies one direction in batches, and calls `end` after the last write. */
 function pump(from: Duplex, to: Duplex, end: () => void): void {
-  const spare: Buffer[] = [];
+  const freeBuffers: Buffer[] = [];
   let batch: Buffer = Buffer.allocUnsafe(BATCH_BYTES);
   let length = 0;
   const flush = (): void => {
     if (length === 0) return;
     const full = batch;
     to.write(full.subarray(0, length), () => {
-      // A stream of libp2p may still have the bytes in its queue.
-      if (to instanceof Socket) spare.push(full);
+      // Reuse the buffer only after a socket's write. A stream of libp2p may still have the bytes in its queue.
+      if (to instanceof Socket) freeBuffers.push(full);
       if (to.writableLength < BATCH_BYTES) from.resume();
     });
     if (to.writableLength >= 4 * BATCH_BYTES) from.pause();
-    batch = spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES);
+    batch = freeBuffers.pop() ?? Buffer.allocUnsafe(BATCH_BYTES);
     length = 0;
   };
   // The source reuses its buffer after the event, so copy the bytes.
@@ -62,7 +65,10 @@ export function withOneBuffer(accepted: Socket): Socket {
   return socket;
 }
 
-/** Passes bytes in both directions, until one side or the session ends. QEMU notices that, and reports it. */
+/**
+ * Passes bytes in both directions, until one side or the session ends. QEMU notices the end of its socket, and reports
+ * it.
+ */
 export function relay(link: Duplex, local: Socket, session: Session): void {
   // Each error is followed by `close`.
   for (const side of [link, local]) side.on('error', () => undefined);

@@ -1,4 +1,4 @@
-/** The source's side of a live migration. */
+/** The source's side of a live migration. peer.ts lists the messages that it exchanges with the target. */
 
 import { bootMs } from '../../../base/boot-clock.ts';
 import { ownJobs, removeMirrors } from '../../guests/disk-mirrors.ts';
@@ -21,35 +21,41 @@ import { MIB, type Sending } from './sending.ts';
 import type { Guest } from './session.ts';
 import { storeDiskHash } from './store-disk.ts';
 
-/** Time limits in ms: for the target to clone its replicas and start, for memory that does not flow, and for the pause. */
+/** Time limit in ms for the target to clone its replicas and start its QEMU. */
 const READY_MS = 600_000;
+/** Time limit in ms for a migration that sends no memory, or does not end when it is cancelled. */
 const STUCK_MS = 30_000;
+/** Time limit in ms for the guest's pause. */
 const PAUSE_MS = 10_000;
 /**
  * The allowed downtime in ms for sending the last memory. The next entry applies each time that the guest's memory size
  * has been sent. After the last entry, the move fails.
  */
 const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000] as const;
-/** QEMU's own limit is 128 MiB per second. */
+/** The bandwidth in MiB per second that means no limit. Without a value, QEMU would limit it to 128. */
 const UNLIMITED_MIB = 1_048_576;
-const ENDED = ['none', 'completed', 'failed', 'cancelled'];
+const ENDED_STATUSES = ['none', 'completed', 'failed', 'cancelled'];
 
 /**
  * Throws if the target's CPU lacks features of the guest's. QEMU would accept that, and the guest would crash later.
  */
-function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, number>, to: string): void {
-  for (const [place, bits] of Object.entries(own)) {
-    const missing = (bits & ~(theirs[place] ?? 0)) >>> 0;
+function refuseSmallerCpu(
+  guestFeatures: Record<string, number>,
+  targetFeatures: Record<string, number>,
+  to: string,
+): void {
+  for (const [register, bits] of Object.entries(guestFeatures)) {
+    const missing = (bits & ~(targetFeatures[register] ?? 0)) >>> 0;
     if (missing === 0) continue;
     throw new Error(
-      `the guest has CPU features that ${to} lacks (CPUID ${place}: 0x${missing.toString(16)}): migrate it offline with --cold`,
+      `the guest has CPU features that ${to} lacks (CPUID ${register}: 0x${missing.toString(16)}): migrate it offline with --cold`,
     );
   }
 }
 
 /**
- * Throws unless the guest runs or is in an `allowed` state. A migration that is cancelled in its last step forgets why
- * the guest had stopped, so it must not get that far.
+ * Throws unless the guest runs or is in an `allowed` state. If a migration is cancelled in its last step, QEMU forgets
+ * why the guest had stopped. So a stopped guest must not reach that step.
  */
 async function requireRunning(qemu: Qmp, ...allowed: readonly string[]): Promise<void> {
   const state = await qemu.runState();
@@ -99,12 +105,13 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
 }
 
 /**
- * Sends a guest. Resolves when the source has released it to the target. After a rejection it has not, and never will.
+ * Sends a guest. Resolves when the source has released it to the target. After a rejection, the guest has not been
+ * released, and never will be.
  */
 export async function send(sending: Sending): Promise<void> {
   const { session, order } = sending;
-  // End the guest's views. This also waits for a snapshot's guard, which holds the control socket until it has resumed
-  // the guest.
+  // End the guest's views, through which snapshots read its disks. Connecting also waits for the guard process of a
+  // snapshot, which holds the control socket until it has resumed the guest.
   await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, (control) => endViews(control)));
   const qemu = await openMoveSocket(order.guest, session);
   await requireRunning(qemu);
@@ -135,8 +142,8 @@ export async function send(sending: Sending): Promise<void> {
 }
 
 /**
- * Undoes all that any sender has done, and resumes the guest here. The sender's links must be closed, or QEMU may wait
- * for them.
+ * Undoes a failed or abandoned send, even one of an earlier n3xd, and resumes the guest here. The sender's links must
+ * be closed, or QEMU may wait for them.
  */
 export async function takeBack(guest: Guest): Promise<void> {
   using qemu = await openMoveSocket(guest);
@@ -144,11 +151,12 @@ export async function takeBack(guest: Guest): Promise<void> {
   const deadline = performance.now() + STUCK_MS;
   await pollMigration(qemu, async ({ status }) => {
     if (performance.now() > deadline) throw new Error(`its migration is still ${status}`);
-    return ENDED.includes(status) && (await qemu.runState()) !== 'finish-migrate';
+    return ENDED_STATUSES.includes(status) && (await qemu.runState()) !== 'finish-migrate';
   });
-  // A move causes this state only while it removes its jobs.
+  // A move leaves the guest `paused` only while it removes its jobs. Without jobs, somebody else has paused it.
   const isPausedByHand = (await qemu.runState()) === 'paused' && (await ownJobs(qemu)).length === 0;
   if (!isPausedByHand) await resumeMoved(qemu);
-  // The pause needs no record of its own, because the record of the transfer covers it.
+  // Removing the jobs pauses the guest briefly. That needs no note for the next n3xd, because the record of the
+  // transfer covers it.
   await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
 }

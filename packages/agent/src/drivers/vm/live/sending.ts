@@ -1,4 +1,4 @@
-/** What the parts of a sender share. */
+/** The state of the source of a live migration, which sender.ts and disk-sender.ts share. */
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -27,19 +27,22 @@ export interface SendOrder {
   readonly to: string;
   readonly volumes: readonly (HostVolume & Pick<AttachedVolume, 'mirror'>)[];
   readonly store: Pick<VolumeStore, 'find'>;
-  /** 0 means no limit. */
+  /** The speed limit. 0 means no limit. */
   readonly mibPerSecond: number;
   hasQuorum(): boolean;
   /** Gives a file to the user of QEMU. */
   own(path: string): Promise<void>;
 }
 
-/** One send in progress: its order, and the links that the target opens for it. */
+/**
+ * One send in progress: its order, and the links that the target opens for it. A link's purpose is `words` (control
+ * messages), `memory`, a volume's uid (its writes), or `compare-` and a uid (its differing ranges).
+ */
 export class Sending {
   readonly order: SendOrder;
   readonly session: Session;
   readonly #links: ReadonlyMap<string, PromiseWithResolvers<Duplex>>;
-  readonly #taken = new Set<string>();
+  readonly #acceptedPurposes = new Set<string>();
   #reportedMs = 0;
 
   constructor(order: SendOrder, session: Session) {
@@ -53,10 +56,10 @@ export class Sending {
    * Returns the handler for the target's link with this purpose. Undefined if the purpose is unknown or already taken,
    * or the session has ended.
    */
-  linkTaker(purpose: string): ((link: Duplex) => void) | undefined {
+  linkHandler(purpose: string): ((link: Duplex) => void) | undefined {
     const slot = this.#links.get(purpose);
-    if (slot === undefined || this.#taken.has(purpose) || this.session.signal.aborted) return undefined;
-    this.#taken.add(purpose);
+    if (slot === undefined || this.#acceptedPurposes.has(purpose) || this.session.signal.aborted) return undefined;
+    this.#acceptedPurposes.add(purpose);
     return (link) => {
       // Close after a delay, so that the last message can still be sent.
       this.session.own(() => setTimeout(() => link.destroy(), 250).unref());
@@ -98,7 +101,7 @@ export class Sending {
     return name;
   }
 
-  /** Reports progress, now and then. */
+  /** Reports progress, but no more often than {@link REPORT_MS} for the same part. */
   tell(part: LiveProgress['part'], doneBytes: number, totalBytes: number): void {
     if (part === this.session.transfer.progress?.part && performance.now() - this.#reportedMs < REPORT_MS) return;
     this.#reportedMs = performance.now();

@@ -1,4 +1,4 @@
-/** One side of one live migration, for as long as this daemon runs. */
+/** Holds one side of one live migration, for as long as this daemon runs. That side is called a transfer. */
 
 import { describeError } from '@n3x/core/base/errors';
 import type { Transfer } from '@n3x/core/ports/live';
@@ -7,11 +7,12 @@ import type { VolumeSource } from '../../storage/copy/copy-link.ts';
 
 /** What a live migration needs of the cluster. */
 export interface LiveCluster {
+  /** Returns the name of another host, and the means to open links to it. */
   source(hostId: number): VolumeSource;
   hasQuorum(): boolean;
   /** Resolves once new taps are on their networks. */
   connectTaps(): Promise<void>;
-  /** The host's limit for copies. */
+  /** The host's speed limit for copies. */
   readonly pace: Pace;
 }
 
@@ -25,6 +26,7 @@ export interface Guest {
  * The state of one transfer on this host. It owns all sockets and timers of the transfer, and closes them when it ends.
  */
 export class Session {
+  /** What this host reports. Its `move` is the index in the log that identifies the migration. */
   transfer: Transfer;
   /** Resolves when its work has ended. Never rejects. */
   done: Promise<void> = Promise.resolve();
@@ -46,8 +48,8 @@ export class Session {
   }
 
   /** Updates the transfer, and reports that to the loop. */
-  tell(news: Partial<Transfer>): void {
-    this.transfer = { ...this.transfer, ...news };
+  tell(changes: Partial<Transfer>): void {
+    this.transfer = { ...this.transfer, ...changes };
     this.#onChange();
   }
 
@@ -63,7 +65,7 @@ export class Session {
     for (const close of this.#owned.splice(0)) close();
   }
 
-  /** Like `work`, but rejects when the session ends. */
+  /** Settles like `work`, but rejects when the session ends first. */
   within<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.own(() => reject(this.signal.reason));
@@ -74,8 +76,8 @@ export class Session {
   /** Ends the session after `ms`, unless the returned function is called first. */
   limit(ms: number, problem: string): () => void {
     const timer = setTimeout(() => this.end(problem), ms);
-    const lift = (): void => clearTimeout(timer);
-    this.own(lift);
-    return lift;
+    const cancel = (): void => clearTimeout(timer);
+    this.own(cancel);
+    return cancel;
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { openStored } from '../../../base/guarded-files.ts';
+import { openInStore } from '../../../base/guarded-files.ts';
 
 const CHUNK_BYTES = 1_048_576;
 /** The superblock of EROFS: its offset, its first bytes, and the ranges of its checksum and its random UUID. */
@@ -21,7 +21,7 @@ const EROFS = {
 /** The hash of a store disk, without the parts that differ after every build. Empty if there is no disk. */
 export async function storeDiskHash(path: string | undefined, signal: AbortSignal): Promise<string> {
   if (path === undefined) return '';
-  await using disk = await openStored(path);
+  await using disk = await openInStore(path);
   const hash = createHash('sha256');
   const buffer = Buffer.alloc(CHUNK_BYTES);
   for (let isFirst = true; ; isFirst = false) {

@@ -125,7 +125,7 @@ export async function startPair(t: Test, options: PairOptions = {}) {
     journal: { log: nothing, fatal: nothing },
     mayServe: () => ({ ok: false, message: 'no' }) as const,
     maySendSnapshot: () => 'no',
-    liveLink: (_, { purpose }) => sending.linkTaker(purpose),
+    liveLink: (_, { purpose }) => sending.linkHandler(purpose),
   });
   const links: Socket[] = [];
   const server = createServer((link) => void volumes.serve(link, 2)).listen(join(root, 'link'));

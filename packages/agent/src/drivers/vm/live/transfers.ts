@@ -8,7 +8,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { EMULATED, START_ARGUMENTS } from '@n3x/core/model/move/live';
 import type { DriverAction, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import { type Incoming, isUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
+import { type Incoming, isMigrationUnderWay, type LiveAction, type Transfer } from '@n3x/core/ports/live';
 import { cpuValue } from '@n3x/core/runner/cpu';
 import { emulatedMemoryKib, startArguments } from '@n3x/core/runner/start-arguments';
 import { readFile } from '../../../base/disk.ts';
@@ -18,7 +18,7 @@ import { discard } from '../../../base/guarded-files.ts';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import type { Layout } from '../../microvm/layout.ts';
-import { noteLive, readLive } from '../../microvm/live-file.ts';
+import { readLive, updateLive } from '../../microvm/live-file.ts';
 import type { Marker } from '../../microvm/marker.ts';
 import type { LiveLink } from '../../storage/copy/range-frames.ts';
 import { logReceived } from '../../storage/copy/range-receiver.ts';
@@ -40,7 +40,7 @@ export interface TransfersContext {
   readonly journal: JournalPort;
   supervisorOf(marker: Marker): Supervisor;
   cluster(): LiveCluster | undefined;
-  /** Called when {@link Transfers.explained} has news. */
+  /** Called when the state of a transfer has changed. */
   onChange(): void;
 }
 
@@ -62,13 +62,13 @@ export class Transfers {
   }
 
   /** Adds what this daemon knows of its transfer to an observed VM. */
-  explained(vm: ObservedVm): ObservedVm {
+  withTransfer(vm: ObservedVm): ObservedVm {
     const transfer = this.#sessions.get(vm.name)?.transfer;
     return transfer !== undefined && transfer.move === vm.transfer?.move ? { ...vm, transfer } : vm;
   }
 
   /** Returns the handler for a link that another host opens. Only the target of a running transfer gets one. */
-  linkTaker(hostId: number, { vm, move, purpose }: LiveLink): LinkHandler {
+  linkHandler(hostId: number, { vm, move, purpose }: LiveLink): LinkHandler {
     const session = this.#sessions.get(vm);
     const sender = session?.transfer.move === move ? this.#senders.get(session) : undefined;
     return sender?.targetId === hostId ? sender.take(purpose) : undefined;
@@ -76,21 +76,26 @@ export class Transfers {
 
   /**
    * The first step of a VM's start: writes the runner's extra arguments, and records the boot state and any incoming
-   * transfer.
+   * transfer. The boot state is the virtual hardware that a guest boots with, which the target of a live migration must
+   * reproduce.
    */
   async prepareStart(start: Start, runner: string, marker: Marker): Promise<void> {
     const { vm, bootState: wanted, incoming } = start;
     const { layout } = this.#context;
-    await this.#forget(vm.name);
+    await this.#endSession(vm.name);
     const script = await readFile(`${runner}/bin/microvm-run`, 'utf8');
     const takesArguments = script.includes(START_ARGUMENTS);
     if (vm.spec.cpu !== undefined && !takesArguments) {
-      const wayOut = 'update it with --rebuild, and leave microvm.extraArgsScript to n3x';
-      throw new DriverFailure('Unsupported', `the build of ${vm.name} cannot take --cpu: ${wayOut}`, false);
+      const advice = 'update it with --rebuild, and leave microvm.extraArgsScript to n3x';
+      throw new DriverFailure('Unsupported', `the build of ${vm.name} cannot take --cpu: ${advice}`, false);
     }
     const takesCpu = takesArguments && (vm.spec.cpu !== undefined || HOST_CPU.test(script));
+    // Only a runner that reads the extra arguments and has no memory backend can migrate live, so only it gets a boot
+    // state.
     let bootState = takesArguments && !script.includes('memory-backend') ? wanted : undefined;
     if (incoming === undefined && bootState !== undefined) {
+      // At a normal start, keep the CPU model only if the runner lets n3x set it. A guest without KVM gets a memory
+      // size that QEMU can migrate.
       const { processor } = bootState;
       const memoryKib = emulatedMemoryKib(marker.evaluated?.memoryMib ?? vm.spec.memoryMib);
       bootState = { ...(takesCpu ? bootState : { processor }), ...(processor === EMULATED && { memoryKib }) };
@@ -98,7 +103,8 @@ export class Transfers {
     if (incoming !== undefined && bootState === undefined)
       throw new DriverFailure('Unsupported', 'its runner cannot receive a live migration', false);
     if (incoming !== undefined) this.#begin(vm.name, vm.epoch, 'receiver');
-    await noteLive(layout, vm.name, {
+    // The transfer is recorded on disk as `broken`, which is what it would be after a restart of n3xd.
+    await updateLive(layout, vm.name, {
       bootState,
       transfer: incoming && { move: vm.epoch, side: 'receiver', phase: 'broken' },
     });
@@ -124,15 +130,15 @@ export class Transfers {
     const session = this.#sessions.get(vm.name) ?? this.#begin(vm.name, vm.epoch, 'receiver');
     const fail = async (error: unknown): Promise<void> => {
       session.end(error);
-      const lastWords = await this.#qemuErrorText(vm).catch(() => '');
-      this.#reportBroken(vm.name, session, lastWords);
+      const qemuError = await this.#qemuErrorText(vm).catch(() => '');
+      this.#reportBroken(vm.name, session, qemuError);
       await this.#kill(vm).catch((cause: unknown) => this.#logUndoFailure(vm.name, cause));
     };
     try {
       const { receive } = await import('./receiver.ts');
       const cluster = this.#cluster();
       const copies = await start();
-      const guest = await this.#running(vm);
+      const guest = await this.#requireGuest(vm);
       const source = cluster.source(sourceId);
       const prepare = () => Promise.all([cluster.connectTaps(), volumes.observe()]);
       session.done = receive(
@@ -151,19 +157,22 @@ export class Transfers {
     }
   }
 
-  /** The action `send`. */
+  /**
+   * Performs the action `send`: starts to send the guest in the background. After a failure, the guest resumes here.
+   */
   async send(action: Extract<LiveAction, { type: 'send' }>): Promise<void> {
     const {
       layout,
       volumes: { store },
     } = this.#context;
     const { name, move, targetId, volumes } = action;
-    if (isUnderWay((await readLive(layout, name)).transfer)) return;
+    if (isMigrationUnderWay((await readLive(layout, name)).transfer)) return;
     const { send, takeBack } = await import('./sender.ts');
     const { Sending } = await import('./sending.ts');
-    const guest = await this.#running(action);
+    const guest = await this.#requireGuest(action);
     const { source, hasQuorum, pace } = this.#cluster();
-    await noteLive(layout, name, { transfer: { move, side: 'sender', phase: 'broken' } });
+    // The transfer is recorded on disk as `broken`, which is what it would be after a restart of n3xd.
+    await updateLive(layout, name, { transfer: { move, side: 'sender', phase: 'broken' } });
     const session = this.#begin(name, move, 'sender');
     const to = source(targetId).name;
     const mibPerSecond = action.mibPerSecond ?? pace.mibPerSecond;
@@ -180,7 +189,7 @@ export class Transfers {
       },
       session,
     );
-    this.#senders.set(session, { targetId, take: (purpose) => sending.linkTaker(purpose) });
+    this.#senders.set(session, { targetId, take: (purpose) => sending.linkHandler(purpose) });
     session.done = send(sending).catch(async (error: unknown) => {
       session.end(error);
       this.#reportBroken(name, session);
@@ -189,18 +198,21 @@ export class Transfers {
     });
   }
 
-  /** The action `resume`. */
+  /**
+   * Performs the action `resume`, which ends a transfer. The receiver takes the guest over, and the sender takes it
+   * back.
+   */
   async resume(action: Extract<LiveAction, { type: 'resume' }>): Promise<void> {
     const { layout } = this.#context;
     const { name, uid, move } = action;
     const [{ transfer }, { run }] = await Promise.all([readLive(layout, name), layout.managed(name, uid)]);
-    // The supervisor would take longer to say this, and the guest waits.
+    // Check the process directly. The supervisor would take longer, and the guest is paused meanwhile.
     const pid = run?.pid != null && (await readProcess(run.pid))?.startTicks === run.startTicks ? run.pid : undefined;
-    if (transfer?.move !== move || !isUnderWay(transfer) || pid === undefined) return;
+    if (transfer?.move !== move || !isMigrationUnderWay(transfer) || pid === undefined) return;
     if (transfer.side === 'receiver') return await this.#arrive({ name, pid }, action);
-    await this.#forget(name);
+    await this.#endSession(name);
     await (await import('./sender.ts')).takeBack({ name, pid });
-    await noteLive(layout, name, { transfer: undefined });
+    await updateLive(layout, name, { transfer: undefined });
   }
 
   /** Resumes a received guest, and turns its copies into this host's volumes. */
@@ -209,24 +221,24 @@ export class Transfers {
     const { name, move, isReady } = action;
     const session = this.#sessions.get(name);
     session?.end('it has arrived');
-    const settle = async (): Promise<void> => {
+    const acceptVolumes = async (): Promise<void> => {
       for (const volume of action.volumes) if (volume.mirror === undefined) await volumes.store.accept(volume, move);
       await volumes.attach({ ...action, epoch: move }, (image) => layout.path(name, image));
     };
-    // QEMU may reopen its images on resume. After a delay, their links may still point to where the copies were, so
-    // accept and relink them first.
+    // QEMU may reopen its images on resume. After a long pause or a restart of n3xd, their links may still point to
+    // where the copies were, so accept and relink them first. Otherwise that is left until the guest runs.
     const pausedAtMs = session?.pausedAtMs;
-    if (pausedAtMs === undefined || performance.now() - pausedAtMs > KILL_MS) await settle();
+    if (pausedAtMs === undefined || performance.now() - pausedAtMs > KILL_MS) await acceptVolumes();
     const { openMoveSocket, resumeMoved } = await import('./qemu.ts');
     using qemu = await openMoveSocket(guest);
     const atMs = await resumeMoved(qemu);
-    await settle();
+    await acceptVolumes();
     await discard(layout.path(name, START_ARGUMENTS));
-    await layout.noteMarker(name, (marker) => ({
+    await layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,
       run: marker.run && { ...marker.run, readySeen: isReady },
     }));
-    await noteLive(layout, name, { transfer: { move, side: 'receiver', phase: 'resumed' } });
+    await updateLive(layout, name, { transfer: { move, side: 'receiver', phase: 'resumed' } });
     await volumes.observe();
     session?.tell({ phase: 'resumed', pauseMs: pausedAtMs && Math.round(atMs - pausedAtMs) });
   }
@@ -237,17 +249,17 @@ export class Transfers {
    */
   async stop(vm: Pick<DriverVm, 'name' | 'uid'>, stop: () => Promise<void>): Promise<void> {
     const { layout } = this.#context;
-    if (isUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
-    await this.#forget(vm.name);
+    if (isMigrationUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
+    await this.#endSession(vm.name);
     await stop();
-    await noteLive(layout, vm.name, { bootState: undefined, transfer: undefined, io: undefined });
+    await updateLive(layout, vm.name, { bootState: undefined, transfer: undefined, io: undefined });
   }
 
   /** Aborts all transfers, because the daemon ends. It waits a moment for guests to resume. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const waiting = new AbortController();
-    const ends = [...this.#sessions.keys()].map((name) => this.#forget(name, 'n3xd was stopped'));
+    const ends = [...this.#sessions.keys()].map((name) => this.#endSession(name, 'n3xd was stopped'));
     await Promise.race([Promise.all(ends), pause(KILL_MS, waiting.signal)]);
     waiting.abort();
   }
@@ -259,7 +271,8 @@ export class Transfers {
     return session;
   }
 
-  async #forget(name: string, why = 'the move has ended'): Promise<void> {
+  /** Ends a VM's session, waits for its work, and removes it. */
+  async #endSession(name: string, why = 'the move has ended'): Promise<void> {
     const session = this.#sessions.get(name);
     session?.end(why);
     await session?.done;
@@ -288,7 +301,7 @@ export class Transfers {
     return (await this.#context.supervisorOf(marker).inspect(name, marker))?.pid;
   }
 
-  async #running(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<Guest> {
+  async #requireGuest(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<Guest> {
     const pid = await this.#pid(vm);
     if (pid === undefined) throw new DriverFailure('HostError', 'its QEMU has ended', true);
     return { name: vm.name, pid };
@@ -300,15 +313,16 @@ export class Transfers {
    */
   async #qemuErrorText({ name }: DriverVm): Promise<string> {
     const text = await consoleEnd(this.#context.layout.directory(name), 0);
-    const [, words] = /^\S+: (?!warning:)(.+)$/m.exec(text) ?? [];
+    const [, errorText] = /^\S+: (?!warning:)(.+)$/m.exec(text) ?? [];
     // After a broken link, QEMU only complains about the end of its stream, with EIO.
-    return words === undefined || /: -5$|Input\/output error/.test(words.trim()) ? '' : ` (${words})`;
+    return errorText === undefined || /: -5$|Input\/output error/.test(errorText.trim()) ? '' : ` (${errorText})`;
   }
 
   async #kill(vm: Pick<DriverVm, 'name' | 'uid'>): Promise<void> {
     const pid = await this.#pid(vm);
     if (pid === undefined) return;
-    await this.#context.layout.noteMarker(vm.name, (marker) => ({
+    // Mark the run as stopping, so that the kill does not count as a crash.
+    await this.#context.layout.updateMarkerEvenIfFull(vm.name, (marker) => ({
       ...marker,
       run: marker.run && { ...marker.run, stopping: true },
     }));

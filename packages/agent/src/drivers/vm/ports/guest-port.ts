@@ -14,7 +14,7 @@ import { execPiped } from '../../../base/exec.ts';
 import { exists } from '../../../base/files.ts';
 import { connectOwned, type ProcessSocket } from '../../../base/owned-socket.ts';
 import type { RunnerFacts } from '../../microvm/runner.ts';
-import { reachable } from '../probes/probe.ts';
+import { reachableAddresses } from '../probes/probe.ts';
 import { connectThroughQemu, findQemuAccess } from './qemu-forward.ts';
 
 /** The port on which sshd listens, on AF_VSOCK too (systemd-ssh-generator(8)). */
@@ -23,7 +23,10 @@ const SSH_PORT = 22;
 const ROUTE_MS = 3_000;
 /** Exists if the kernel can connect to guests. Without it, a vsock would lead to the hypervisor of this host. */
 const VHOST_VSOCK = '/sys/class/misc/vhost-vsock';
-/** Hypervisors that offer the vsocks of their guest as a Unix socket, and its name (microvm.nix lib/runners). */
+/**
+ * Hypervisors that offer the vsocks of their guest as a Unix socket, each with the name of that socket (microvm.nix
+ * lib/runners).
+ */
 const VSOCK_SOCKET: Readonly<Record<string, string>> = {
   'cloud-hypervisor': 'notify.vsock',
   firecracker: 'notify.vsock',
@@ -42,7 +45,9 @@ export interface GuestPortContext {
   readonly vhostVsock?: string;
 }
 
-/** A timeout: the guest has neither accepted nor refused the connection. A busy guest may still do so. */
+/**
+ * A timeout: the guest has neither accepted nor refused the connection. A busy guest may still accept a later attempt.
+ */
 class Silence extends Error {
   constructor() {
     super(`no answer within ${ROUTE_MS / 1000} s`);
@@ -53,16 +58,17 @@ class Silence extends Error {
 export async function openGuestPort(context: GuestPortContext, port: number): Promise<Duplex> {
   const failures: string[] = [];
   let silent = false;
-  for (const [way, open] of routesTo(context, port)) {
+  for (const [routeName, open] of routesTo(context, port)) {
     try {
       return await open();
     } catch (error) {
       silent ||= error instanceof Silence;
-      failures.push(`${way}: ${describeError(error)}`);
+      failures.push(`${routeName}: ${describeError(error)}`);
     }
   }
   const { name } = context.vm;
   const { vsockCid, hypervisor } = context.runner;
+  // Tells the client that a vsock would help. stratovirt is excepted.
   const lacksVsock = vsockCid === undefined && hypervisor !== 'stratovirt';
   const why = failures.join('; ') || 'its host knows no address of the guest';
   throw new N3xError('N3X_UNREACHABLE', `port ${port} of VM ${name} cannot be reached: ${why}`, {
@@ -72,30 +78,32 @@ export async function openGuestPort(context: GuestPortContext, port: number): Pr
 
 type Route = readonly [name: string, open: () => Promise<Duplex>];
 
+/** Yields the routes that may lead to a port of the guest, in the order in which to try them. */
 function* routesTo(context: GuestPortContext, port: number): Generator<Route> {
   const { vm, directory, pid, runner } = context;
   const { hypervisor = '', vsockCid } = runner;
-  const muxer = VSOCK_SOCKET[hypervisor];
+  const vsockSocket = VSOCK_SOCKET[hypervisor];
   if (port === SSH_PORT && vsockCid !== undefined) {
-    yield muxer === undefined
+    yield vsockSocket === undefined
       ? ['vsock', () => throughKernel(vsockCid, port, context.vhostVsock ?? VHOST_VSOCK)]
-      : ['vsock', () => throughMuxer({ path: join(directory, muxer), pid }, port)];
+      : ['vsock', () => throughVsockSocket({ path: join(directory, vsockSocket), pid }, port)];
   }
   const { source } = vm.spec;
+  // Only a port that the hypervisor forwards is tried, not one that the host's firewall does.
   if (source.kind === 'inline' && forwardsItself(source)) {
     const at = source.forwards.findIndex(({ protocol, guestPort }) => protocol === 'tcp' && guestPort === port);
     const forwarded = vm.allocation.hostPorts[at];
     if (forwarded !== undefined) yield ['forwarded port', () => dial({ host: '127.0.0.1', port: forwarded })];
   }
   const ofFlake = context.staticAddresses?.filter((address) => !isHostAddress(address)) ?? [];
-  for (const host of new Set([...reachable(vm), ...ofFlake])) yield [host, () => dial({ host, port })];
+  for (const host of new Set([...reachableAddresses(vm), ...ofFlake])) yield [host, () => dial({ host, port })];
   if (hypervisor === 'qemu' || hypervisor === '') {
     yield [
       'user network',
       async () => {
-        const ways = await findQemuAccess(pid);
-        if (typeof ways === 'string') throw new Error(ways);
-        return await connectThroughQemu(ways, port);
+        const access = await findQemuAccess(pid);
+        if (typeof access === 'string') throw new Error(access);
+        return await connectThroughQemu(access, port);
       },
     ];
   }
@@ -135,10 +143,11 @@ function dial(target: { readonly host: string; readonly port: number }): Promise
 }
 
 /**
- * cloud-hypervisor and firecracker offer the guest's vsocks as a Unix socket. The client writes `CONNECT` and the port. The answer is
- * `OK` and the port of the host's end; if no process listens in the guest, the socket closes (firecracker's docs/vsock.md).
+ * Connects through the Unix socket by which cloud-hypervisor and firecracker offer the guest's vsocks. The client
+ * writes `CONNECT` and the port. The answer is `OK` and the port of the host's end; if no process listens in the guest,
+ * the socket closes (firecracker's docs/vsock.md).
  */
-async function throughMuxer(muxer: ProcessSocket, port: number): Promise<Duplex> {
+async function throughVsockSocket(muxer: ProcessSocket, port: number): Promise<Duplex> {
   const socket = await connectOwned(muxer);
   socket.write(`CONNECT ${port}\n`);
   const line = await firstLine(socket);
@@ -193,7 +202,8 @@ async function throughKernel(cid: number, port: number, device: string): Promise
     child.once('error', (error: NodeJS.ErrnoException) =>
       fail(error.code === 'ENOENT' ? 'socat is not in the PATH of n3xd' : describeError(error)),
     );
-    // Not `exit`, which may come before the last output on standard error.
+    // Wait for `close`, because `exit` may come before the last output on standard error. socat marks errors with ` E
+    // `.
     child.once('close', () => fail(/ E (.*)/.exec(stderrText)?.[1] ?? 'socat ended'));
     child.stderr.on('data', (chunk: Buffer) => {
       if (stderrText.length < 4096) stderrText += chunk.toString();

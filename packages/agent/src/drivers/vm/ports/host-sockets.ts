@@ -1,11 +1,11 @@
-/** Which process of this host has which socket, as the kernel shows it. */
+/** Lists the TCP and UDP sockets of this host from /proc, and finds the processes that have them. */
 
 import type { Forward } from '@n3x/core/model/vm/vm';
 import { readdir, readFile, readlink } from '../../../base/disk.ts';
 import { hasCode } from '../../../base/files.ts';
 
 /** State of a listening TCP socket (proc_net_tcp(5), include/net/tcp_states.h). */
-const LISTENS = '0A';
+const TCP_LISTEN = '0A';
 
 export interface HostSocket {
   readonly protocol: Forward['protocol'];
@@ -30,7 +30,7 @@ export async function hostSockets(): Promise<HostSocket[]> {
       for (const line of text.split('\n').slice(1)) {
         const [, local = '', remote = '', state, , , , , , inode] = line.trim().split(/\s+/);
         if (inode === undefined) continue;
-        const isOpen = protocol === 'udp' || state === LISTENS;
+        const isOpen = protocol === 'udp' || state === TCP_LISTEN;
         found.push({ protocol, port: portOf(local), remotePort: portOf(remote), isOpen, inode });
       }
     }

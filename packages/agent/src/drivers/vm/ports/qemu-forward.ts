@@ -18,11 +18,12 @@ const ATTEMPTS = 3;
  * Serialises the use of each control socket. QEMU serves one client at a time, and refuses others when a few are
  * waiting.
  */
-const turns = new KeyedQueue();
-/** Source ports of connections: Linux's default range, and how many to try. */
-const SOURCE = { first: 32_768, count: 28_232, attempts: 64 };
-const openSources = new Set<number>();
-let lastSource = randomInt(SOURCE.count);
+const socketQueue = new KeyedQueue();
+/** The source ports for connections: Linux's default range, and how many ports to try. */
+const SOURCE_PORTS = { first: 32_768, count: 28_232, attempts: 64 };
+/** The source ports in use, as offsets into that range. */
+const openOffsets = new Set<number>();
+let lastOffset = randomInt(SOURCE_PORTS.count);
 
 /** Control socket and user network of a QEMU process. */
 export interface QemuAccess {
@@ -43,26 +44,26 @@ export async function findQemuAccess(pid: number): Promise<QemuAccess | string> 
 }
 
 /** Connects to a TCP port of the guest. Rejects with an `Error` that says why it failed. */
-export async function connectThroughQemu(ways: QemuAccess, guestPort: number): Promise<Socket> {
-  return await turns.run(ways.socket.path, () => forwardOnce(ways, guestPort));
+export async function connectThroughQemu(access: QemuAccess, guestPort: number): Promise<Socket> {
+  return await socketQueue.run(access.socket.path, () => forwardOnce(access, guestPort));
 }
 
-async function forwardOnce(ways: QemuAccess, guestPort: number): Promise<Socket> {
-  const monitor = await Qmp.open(ways.socket);
+async function forwardOnce(access: QemuAccess, guestPort: number): Promise<Socket> {
+  const monitor = await Qmp.open(access.socket);
   try {
     for (let attempt = 1; ; attempt++) {
       const port = await freePort();
-      const reply = await monitor.human(`hostfwd_add ${ways.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
+      const reply = await monitor.runMonitorLine(`hostfwd_add ${access.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
       if (reply !== '' && attempt < ATTEMPTS) continue;
       if (reply !== '') throw new Error(`QEMU did not forward the port: ${reply}`);
       try {
-        const socket = await fromNextSource(port);
+        const socket = await connectFromNextPort(port);
         // Removing the port resets a connection that QEMU has not accepted yet. Waiting for the answer to any command
         // gives QEMU time to accept it.
-        await monitor.human('info usernet').catch(() => socket.destroy());
+        await monitor.runMonitorLine('info usernet').catch(() => socket.destroy());
         return socket;
       } finally {
-        await monitor.human(`hostfwd_remove ${ways.netdev} tcp:127.0.0.1:${port}`);
+        await monitor.runMonitorLine(`hostfwd_remove ${access.netdev} tcp:127.0.0.1:${port}`);
       }
     }
   } finally {
@@ -76,14 +77,14 @@ async function forwardOnce(ways: QemuAccess, guestPort: number): Promise<Socket>
  */
 export async function guestAccepted(pid: number, hostPort: number, clientPort: number): Promise<boolean> {
   try {
-    const ways = await findQemuAccess(pid);
-    if (typeof ways === 'string') return true;
-    const mine = (one: HostSocket) => one.port === hostPort && one.remotePort === clientPort;
-    const descriptor = await descriptorOf(pid, (await hostSockets()).filter(mine));
+    const access = await findQemuAccess(pid);
+    if (typeof access === 'string') return true;
+    const isThisConnection = (one: HostSocket) => one.port === hostPort && one.remotePort === clientPort;
+    const descriptor = await descriptorOf(pid, (await hostSockets()).filter(isThisConnection));
     if (descriptor === undefined) return false;
-    const monitor = await Qmp.open(ways.socket);
+    const monitor = await Qmp.open(access.socket);
     try {
-      const connections = await monitor.human('info usernet');
+      const connections = await monitor.runMonitorLine('info usernet');
       return new RegExp(`^ *TCP\\[ESTABLISHED\\] +${descriptor} `, 'm').test(connections);
     } finally {
       monitor.close();
@@ -98,15 +99,15 @@ export async function guestAccepted(pid: number, hostPort: number, clientPort: n
  * Connects from the next source port in rotation. The guest tells connections apart only by their source port, and the
  * kernel would soon reuse one, because each connection goes to a different port of QEMU.
  */
-async function fromNextSource(port: number): Promise<Socket> {
-  for (let attempt = 0; attempt < SOURCE.attempts; attempt++) {
-    do lastSource = (lastSource + 1) % SOURCE.count;
-    while (openSources.has(lastSource));
-    const source = lastSource;
+async function connectFromNextPort(port: number): Promise<Socket> {
+  for (let attempt = 0; attempt < SOURCE_PORTS.attempts; attempt++) {
+    do lastOffset = (lastOffset + 1) % SOURCE_PORTS.count;
+    while (openOffsets.has(lastOffset));
+    const offset = lastOffset;
     try {
-      const socket = await connected(port, SOURCE.first + source);
-      openSources.add(source);
-      return socket.once('close', () => openSources.delete(source));
+      const socket = await connectFrom(port, SOURCE_PORTS.first + offset);
+      openOffsets.add(offset);
+      return socket.once('close', () => openOffsets.delete(offset));
     } catch (error) {
       if (!hasCode(error, 'EADDRINUSE', 'EADDRNOTAVAIL')) throw error;
     }
@@ -114,7 +115,7 @@ async function fromNextSource(port: number): Promise<Socket> {
   throw new Error('this host has no free source port');
 }
 
-function connected(port: number, localPort: number): Promise<Socket> {
+function connectFrom(port: number, localPort: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: '127.0.0.1', port, localAddress: '127.0.0.1', localPort });
     socket.once('error', reject);

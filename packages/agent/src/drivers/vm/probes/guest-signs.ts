@@ -30,7 +30,7 @@ export class GuestSigns {
   /** The newest report about the guest's units on its console. It is kept when other output has displaced it. */
   units: UnitsReport | undefined;
   isInEmergency = false;
-  /** Set once the process must be ended, because its guest has crashed or powered off. */
+  /** Why the process must be ended: its guest has crashed or powered off. Undefined otherwise. */
   runState: string | undefined;
   /** The reboots that this run of the daemon has seen. */
   reboots = 0;
@@ -56,9 +56,10 @@ export class GuestSigns {
     this.#logBytes = logBytes;
     this.units = unitsReportIn(text) ?? this.units;
     this.isInEmergency = showsEmergency(text);
-    // The text of a panic alone is no reason to end a guest: it may be old, or part of a log that somebody displays.
+    // Look for a crash only after a reboot. The text of a panic alone is no reason to end a guest: it may be old, or
+    // part of a log that somebody displays.
     if (hasRebooted) this.runState ??= crashIn(text);
-    // On x86, firecracker has no device by which a guest could switch its machine off.
+    // Other hypervisors may keep running after the guest has powered off. On x86, firecracker has no device for that.
     if (hypervisor !== 'qemu' && showsPowerOff(text)) this.runState ??= POWERED_OFF;
   }
 

@@ -19,7 +19,10 @@ export interface Condition {
   /** Whether it has been seen ready. */
   readonly ready: boolean;
   readonly unhealthy: boolean;
-  /** The last error of the deciding probe. Absent when nothing is wrong, or when it has been silent for long. */
+  /**
+   * The last error of the readiness or health probe. Absent when nothing is wrong, or when no error has been reported
+   * yet.
+   */
   readonly said?: string;
 }
 
@@ -47,13 +50,13 @@ export class ProbeLoop {
   readonly #options: ProbeLoopOptions;
   readonly #abort = new AbortController();
   #condition: Condition;
-  #saidAtMs: number;
+  #reportedAtMs: number;
 
   constructor(options: ProbeLoopOptions) {
     this.#options = options;
     this.#condition = options.from;
     // Errors during the boot are expected, so do not report them at first.
-    this.#saidAtMs = performance.now();
+    this.#reportedAtMs = performance.now();
     void this.#run();
   }
 
@@ -74,59 +77,65 @@ export class ProbeLoop {
     const probe = healthProbe(vm.spec);
     if (probe === undefined || this.#abort.signal.aborted) return;
     // If the readiness probe asked the same, it has just been answered. So the health probe can wait.
-    const answered = !wasReady && JSON.stringify(probe) === JSON.stringify(vm.spec.readiness);
-    await this.#checkHealth(answered);
+    const hasJustPassed = !wasReady && JSON.stringify(probe) === JSON.stringify(vm.spec.readiness);
+    await this.#checkHealth(hasJustPassed);
   }
 
   async #untilReady(): Promise<void> {
     const { signal } = this.#abort;
     const { readiness } = this.#options.vm.spec;
-    for (let wait = FIRST_PAUSE_MS; !signal.aborted; wait = Math.min(LONGEST_PAUSE_MS, wait * PAUSE_GROWTH)) {
-      const answer = await this.#ask(readiness);
-      const isReady = answer.ok || (await this.#agentStandsIn()) || (await this.#ageStandsIn());
+    for (let pauseMs = FIRST_PAUSE_MS; !signal.aborted; pauseMs = Math.min(LONGEST_PAUSE_MS, pauseMs * PAUSE_GROWTH)) {
+      const answer = await this.#probeOnce(readiness);
+      const isReady = answer.ok || (await this.#isReadyByAgent()) || (await this.#isReadyByAge());
       if (signal.aborted) return;
       if (isReady) {
         this.#setCondition({ ready: true, unhealthy: false });
         return;
       }
       this.#reportError(answer.said);
-      await pause(wait, signal);
+      await pause(pauseMs, signal);
     }
   }
 
   /**
-   * Whether an answer of the guest agent counts as readiness in place of the probe, which it does only after some time.
+   * Whether the guest counts as ready because its guest agent answers, although the probe fails. This fallback applies
+   * only some time after the start.
    */
-  async #agentStandsIn(): Promise<boolean> {
+  async #isReadyByAgent(): Promise<boolean> {
     const { vm, startedAtMs } = this.#options;
-    return bootMs() - startedAtMs >= agentCountsAfterMs(vm.spec) && (await this.#ask({ type: 'agent' })).ok;
+    return bootMs() - startedAtMs >= agentCountsAfterMs(vm.spec) && (await this.#probeOnce({ type: 'agent' })).ok;
   }
 
   /**
-   * Whether a process whose console n3x cannot follow counts as ready, which it does after half of its time limit. The
-   * journal is no substitute: it has only whole lines, and drops old ones.
+   * Whether the guest counts as ready because half of its ready timeout has passed. This fallback applies only if the
+   * probe waits for console output that n3x cannot follow. The journal cannot replace the console: it has only whole
+   * lines, and drops old ones.
    */
-  async #ageStandsIn(): Promise<boolean> {
+  async #isReadyByAge(): Promise<boolean> {
     const { vm, startedAtMs, lacksConsole, onError } = this.#options;
     const { readiness, readyTimeoutSeconds } = vm.spec;
     if (readiness.type !== 'console' || bootMs() - startedAtMs < (readyTimeoutSeconds * 1000) / 2) return false;
     return (await lacksConsole?.().catch(onError)) === true;
   }
 
-  async #checkHealth(answered: boolean): Promise<void> {
+  /**
+   * Runs the health probe until the loop ends. Enough failures in a row make the guest unhealthy, and enough successes
+   * in a row make it healthy again.
+   */
+  async #checkHealth(hasJustPassed: boolean): Promise<void> {
     const { vm, startedAtMs } = this.#options;
     const { signal } = this.#abort;
     const health = healthOf(vm.spec);
     const probe = healthProbe(vm.spec);
     if (probe === undefined) return;
-    /** Whether it was ever healthy. Until then, failures count only after its startup time. */
-    let wasHealthy = answered;
+    /** Whether the guest was ever healthy. Until then, failures count only once its ready timeout has passed. */
+    let wasHealthy = hasJustPassed;
     let failures = 0;
     let successes = 0;
-    if (answered) await pause(health.intervalSeconds * 1000, signal);
+    if (hasJustPassed) await pause(health.intervalSeconds * 1000, signal);
     while (!signal.aborted) {
-      const answer = await this.#ask(probe);
-      const isExcused = !answer.ok && (await this.#options.isPaused());
+      const answer = await this.#probeOnce(probe);
+      const failedWhilePaused = !answer.ok && (await this.#options.isPaused());
       if (signal.aborted) return;
       if (answer.ok) {
         wasHealthy = true;
@@ -134,7 +143,7 @@ export class ProbeLoop {
         successes += 1;
         if (this.#condition.unhealthy && successes >= health.successes)
           this.#setCondition({ ready: true, unhealthy: false });
-      } else if (!isExcused) {
+      } else if (!failedWhilePaused) {
         successes = 0;
         if (wasHealthy || bootMs() - startedAtMs >= vm.spec.readyTimeoutSeconds * 1000) failures += 1;
         if (this.#condition.unhealthy) this.#reportError(answer.said);
@@ -144,7 +153,7 @@ export class ProbeLoop {
     }
   }
 
-  async #ask(probe: DriverVm['spec']['readiness']): Promise<Answer> {
+  async #probeOnce(probe: DriverVm['spec']['readiness']): Promise<Answer> {
     const { vm, context, onError } = this.#options;
     try {
       return await ask(probe, vm, context, healthOf(vm.spec).timeoutSeconds * 1000);
@@ -156,13 +165,13 @@ export class ProbeLoop {
 
   /** Reports a changed error text, unless the last report is too recent. */
   #reportError(said: string): void {
-    if (said === this.#condition.said || performance.now() - this.#saidAtMs < ERROR_REPORT_MS) return;
+    if (said === this.#condition.said || performance.now() - this.#reportedAtMs < ERROR_REPORT_MS) return;
     this.#setCondition({ ...this.#condition, said });
   }
 
   #setCondition(condition: Condition): void {
     this.#condition = condition;
-    this.#saidAtMs = performance.now();
+    this.#reportedAtMs = performance.now();
     this.#options.onChange(condition);
   }
 }

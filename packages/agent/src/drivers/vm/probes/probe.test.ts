@@ -7,7 +7,7 @@ import { type RunnerForward, readForwards } from '../../microvm/runner.ts';
 import { hostPlaces } from '../../system/places.ts';
 import { listensOn } from '../ports/host-sockets.ts';
 import { inlineVm } from '../test-host.ts';
-import { type Answer, ask, commandEnvironment, endpoint, matches, type ProbeContext } from './probe.ts';
+import { type Answer, ask, commandEnvironment, endpointOf, matches, type ProbeContext } from './probe.ts';
 import { ProbeLoop, UNPROBED } from './probe-loop.ts';
 
 /** Long enough for what answers, on any machine; and short, for what does not. */
@@ -128,8 +128,8 @@ t.test("command: it finds the host's programs, as the checks of rollouts do", as
 t.test('where a port is found: forwarded, else at an address that its host reaches', async (t) => {
   const vm = await inlineVm('vm');
   const port = vm.allocation.hostPorts[0];
-  t.same(endpoint(vm, 80), { host: '127.0.0.1', port, isForwarded: true });
-  t.equal(endpoint(vm, 22), undefined);
+  t.same(endpointOf(vm, 80), { host: '127.0.0.1', port, isForwarded: true });
+  t.equal(endpointOf(vm, 22), undefined);
   const tap = { type: 'tap', network: 'lan' } as const;
   const on = (last: 'tap' | 'macvtap') => {
     const second = last === 'tap' ? tap : ({ type: 'macvtap', link: 'eth0', mode: 'bridge', network: 'lan' } as const);
@@ -139,9 +139,9 @@ t.test('where a port is found: forwarded, else at an address that its host reach
     const spec = { ...vm.spec, source: { ...source, interfaces: [...source.interfaces, second] } };
     return { ...vm, spec, allocation: { ...vm.allocation, addresses } };
   };
-  t.same(endpoint(on('tap'), 22), { host: '10.9.0.5', port: 22, isForwarded: false });
-  t.same(endpoint(on('tap'), 80), { host: '127.0.0.1', port, isForwarded: true });
-  t.equal(endpoint(on('macvtap'), 22), undefined);
+  t.same(endpointOf(on('tap'), 22), { host: '10.9.0.5', port: 22, isForwarded: false });
+  t.same(endpointOf(on('tap'), 80), { host: '127.0.0.1', port, isForwarded: true });
+  t.equal(endpointOf(on('macvtap'), 22), undefined);
   t.equal(commandEnvironment(on('tap'))['N3X_VM_ADDRESSES'], '10.9.0.5');
 });
 

@@ -61,12 +61,12 @@ export async function ask(probe: Probe, vm: DriverVm, context: ProbeContext, tim
     case 'notify':
       return await context.notified();
     case 'agent':
-      // One text for all causes, because each change is an entry of the log.
+      // Use one text for all causes, because each change of the text adds an entry to the cluster's log.
       return (await context.agentAnswers(timeoutMs)) ? OK : no('its guest agent does not answer');
     case 'tcp':
-      return await atPort(vm, context, probe, (end) => tcpProblem(end, timeoutMs, context));
+      return await probePort(vm, context, probe, (target) => tcpProblem(target, timeoutMs, context));
     case 'http':
-      return await atPort(vm, context, probe, ({ host, port }) =>
+      return await probePort(vm, context, probe, ({ host, port }) =>
         httpProblem(`http://${host.includes(':') ? `[${host}]` : host}:${port}${probe.path}`, timeoutMs),
       );
     case 'command':
@@ -74,20 +74,24 @@ export async function ask(probe: Probe, vm: DriverVm, context: ProbeContext, tim
   }
 }
 
-async function atPort(
+/**
+ * Probes a guest's port at the endpoint where the host reaches it. `attempt` returns why it failed, or undefined on
+ * success.
+ */
+async function probePort(
   vm: DriverVm,
   context: ProbeContext,
   { type, port: guestPort }: { readonly type: string; readonly port: number },
-  attempt: (end: Endpoint) => Promise<string | undefined>,
+  attempt: (target: Endpoint) => Promise<string | undefined>,
 ): Promise<Answer> {
-  const end = endpoint(vm, guestPort, vm.spec.source.kind === 'flake' ? await context.forwards() : []);
+  const target = endpointOf(vm, guestPort, vm.spec.source.kind === 'flake' ? await context.forwards() : []);
   const fail = (why: string) => no(`${type} port ${guestPort}: ${why}`);
-  if (end === undefined) return fail('is not forwarded, and the VM has no address');
-  const why = await attempt(end);
+  if (target === undefined) return fail('is not forwarded, and the VM has no address');
+  const why = await attempt(target);
   if (why !== undefined) return fail(why);
   // Before QEMU listens, and after it has failed to, another program may answer there.
-  if (end.isForwarded && !(await context.listens(end.port))) {
-    return fail(`host port ${end.port} belongs to another program`);
+  if (target.isForwarded && !(await context.listens(target.port))) {
+    return fail(`host port ${target.port} belongs to another program`);
   }
   return OK;
 }
@@ -104,13 +108,13 @@ export interface Endpoint {
  * Where the host can reach a guest's TCP port: the forwarded port, or else an address of the guest. `forwards` are those of
  * a user's flake. The port may also be the host's end of such a forward.
  */
-export function endpoint(
+export function endpointOf(
   vm: DriverVm,
   guestPort: number,
   forwards: readonly RunnerForward[] = [],
 ): Endpoint | undefined {
   const { source } = vm.spec;
-  // The host's firewall forwards nothing from its loopback.
+  // Use the forwarded port only if the hypervisor forwards it. The host's firewall forwards nothing from its loopback.
   if (source.kind === 'inline' && forwardsItself(source)) {
     const index = source.forwards.findIndex((entry) => entry.protocol === 'tcp' && entry.guestPort === guestPort);
     const port = index < 0 ? undefined : (vm.allocation.hostPorts[index] ?? source.forwards[index]?.hostPort);
@@ -122,14 +126,14 @@ export function endpoint(
     const { hostAddress, hostPort: port } = forward;
     return { host: hostAddress === '0.0.0.0' ? '127.0.0.1' : hostAddress, port, isForwarded: true };
   }
-  const [host] = reachable(vm);
+  const [host] = reachableAddresses(vm);
   return host === undefined ? undefined : { host, port: guestPort, isForwarded: false };
 }
 
 /**
  * Addresses at which the host can reach a guest. Excludes macvtap interfaces, which the kernel isolates from the host.
  */
-export function reachable({
+export function reachableAddresses({
   spec: { source },
   allocation,
   seenAddresses,
@@ -159,7 +163,7 @@ export function matches(pattern: string, text: string): boolean {
   }
 }
 
-function tooLong(timeoutMs: number): string {
+function timeoutText(timeoutMs: number): string {
   return `no answer within ${timeoutMs / 1000} s`;
 }
 
@@ -176,25 +180,25 @@ function tcpProblem(
   return new Promise((resolve) => {
     const socket = connect({ port, host });
     const deadline = performance.now() + timeoutMs;
-    const end = (why: string | undefined) => {
+    const finish = (why: string | undefined) => {
       clearTimeout(timer);
       socket.destroy();
       resolve(why);
     };
-    const inspect = async (): Promise<void> => {
-      if (!isForwarded || (await context.accepted(port, socket.localPort ?? 0))) end(undefined);
-      else if (performance.now() >= deadline) end(tooLong(timeoutMs));
-      else if (!socket.destroyed) timer = setTimeout(inspect, STAY_OPEN_MS);
+    const checkAccepted = async (): Promise<void> => {
+      if (!isForwarded || (await context.accepted(port, socket.localPort ?? 0))) finish(undefined);
+      else if (performance.now() >= deadline) finish(timeoutText(timeoutMs));
+      else if (!socket.destroyed) timer = setTimeout(checkAccepted, STAY_OPEN_MS);
     };
-    let timer = setTimeout(() => end(tooLong(timeoutMs)), timeoutMs);
+    let timer = setTimeout(() => finish(timeoutText(timeoutMs)), timeoutMs);
     socket.once('connect', () => {
       clearTimeout(timer);
-      timer = setTimeout(inspect, STAY_OPEN_MS);
+      timer = setTimeout(checkAccepted, STAY_OPEN_MS);
     });
-    socket.once('data', () => end(undefined));
-    socket.once('error', (error: NodeJS.ErrnoException) => end(error.code ?? error.message));
-    socket.once('close', () => end('closed at once'));
-    socket.once('end', () => end('closed at once'));
+    socket.once('data', () => finish(undefined));
+    socket.once('error', (error: NodeJS.ErrnoException) => finish(error.code ?? error.message));
+    socket.once('close', () => finish('closed at once'));
+    socket.once('end', () => finish('closed at once'));
   });
 }
 
@@ -205,7 +209,7 @@ async function httpProblem(url: string, timeoutMs: number): Promise<string | und
     await response.body?.cancel();
     return response.status >= 200 && response.status < 400 ? undefined : `answered ${response.status}`;
   } catch (error) {
-    if (error instanceof Error && error.name === 'TimeoutError') return tooLong(timeoutMs);
+    if (error instanceof Error && error.name === 'TimeoutError') return timeoutText(timeoutMs);
     const cause = error instanceof Error ? error.cause : undefined;
     const code = cause instanceof Error ? (errorCode(cause) ?? cause.message) : undefined;
     return code === undefined || code === '' ? 'no answer' : code;
@@ -230,7 +234,7 @@ export function commandEnvironment(vm: DriverVm): NodeJS.ProcessEnv {
     N3X_VM_CID: String(cid),
     N3X_VM_MACS: macs.join(' '),
     N3X_VM_INTERFACES: interfaceNames.join(' '),
-    N3X_VM_ADDRESSES: reachable(vm).join(' '),
+    N3X_VM_ADDRESSES: reachableAddresses(vm).join(' '),
     ...ports,
   };
 }
@@ -244,11 +248,11 @@ async function runCommandProbe(
   const [program = '', ...rest] = argv;
   const result = await context.run([program, ...rest], commandEnvironment(vm), timeoutMs);
   if (result.spawnError !== undefined) return no(`command ${program}: cannot run it: ${result.spawnError}`);
-  if (result.timedOut) return no(`command ${program}: ${tooLong(timeoutMs)}`);
+  if (result.timedOut) return no(`command ${program}: ${timeoutText(timeoutMs)}`);
   if (result.code === 0) return OK;
-  const end = result.code === null ? `ended by ${result.signal ?? 'a signal'}` : `exit code ${result.code}`;
+  const exitText = result.code === null ? `ended by ${result.signal ?? 'a signal'}` : `exit code ${result.code}`;
   const line = lastLine(result.stderr) ?? lastLine(result.stdout);
-  return no(`command ${program}: ${end}${line === undefined ? '' : `: ${line}`}`);
+  return no(`command ${program}: ${exitText}${line === undefined ? '' : `: ${line}`}`);
 }
 
 function lastLine(text: string): string | undefined {

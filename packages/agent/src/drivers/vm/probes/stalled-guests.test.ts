@@ -50,7 +50,7 @@ async function stoppedBy(t: Test, state: string, lines: readonly string[]) {
   t.teardown(() => qemu.kill('SIGKILL'));
   const guest = { name: 'db', pid: qemu.pid ?? 0, hypervisor: 'qemu', note: async () => undefined };
   await withControl(guest, async (qmp) => {
-    for (const line of lines) await qmp.human(line);
+    for (const line of lines) await qmp.runMonitorLine(line);
     await eventually(async () => (await qmp.runState()) === state);
   });
   return { guest, cwd };
@@ -90,5 +90,5 @@ t.test('a pause is shown, unless it is one of n3x', async (t) => {
   t.equal(guests.runState(guest.pid), 'paused');
   await writeFile(join(cwd, '.n3x-paused'), '');
   await guests.ask(guest.pid);
-  t.ok(guests.executes(guest.pid), 'an earlier n3xd has left its note');
+  t.ok(guests.isExecuting(guest.pid), 'an earlier n3xd has left its note');
 });

@@ -1,6 +1,7 @@
 /**
  * Finds and resumes stalled guests. If an image cannot grow, QEMU pauses the guest and keeps the write, and only
- * retries when it is told to. A full disk can also end swtpm, while QEMU keeps running without it.
+ * retries when it is told to. A full disk can also end swtpm, the guest's emulated TPM, while QEMU keeps running
+ * without it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { standstillOf } from '@n3x/core/model/vm/run-state';
@@ -9,12 +10,12 @@ import { exists } from '../../../base/files.ts';
 import { isOnCopy } from '../../guests/guest-disks.ts';
 import { noteFile } from '../../guests/running-guests.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
-import { controlSocket, pathOf } from '../../qmp/process-arguments.ts';
+import { controlSocket, resolveProcessPath } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 
 /** Time in ms to wait after a resume. By then, a write that still fails has paused the guest again. */
 const RETRY_MS = 200;
-const ANSWER_MS = 2_000;
+const ANSWER_TIMEOUT_MS = 2_000;
 /** Time in ms to wait for the control socket. A runner's shutdown script may keep it for 15 s at a time. */
 const SOCKET_WAIT_MS = 20_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has free space, and restart the VM';
@@ -26,20 +27,22 @@ interface Finding {
 }
 
 /** Tells a guest that was paused for lack of disk space to continue. Returns what is still wrong. */
-async function examine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
+async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return {};
-  using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, SOCKET_WAIT_MS);
+  using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_TIMEOUT_MS, SOCKET_WAIT_MS);
   let runState = await qmp.runState();
+  // Do not resume a guest whose drive has switched to the unfinished copy of a moving volume. Its writes there could be
+  // lost.
   if (runState === 'io-error' && !(await isOnCopy(qmp))) {
     await qmp.execute('cont');
     await sleep(RETRY_MS);
     runState = await qmp.runState();
     if (runState === 'running') onContinued?.();
   }
-  // A snapshot holds the control socket during its pause. So a pause that is visible here is from an earlier n3xd, and
-  // is about to be undone.
-  if (runState === 'paused' && (await exists(pathOf(pid, noteFile('paused'))))) return {};
+  // The note file shows that n3x paused the guest for a snapshot. A snapshot holds the control socket during its pause,
+  // so this pause is left over from an earlier n3xd, and is about to be undone.
+  if (runState === 'paused' && (await exists(resolveProcessPath(pid, noteFile('paused'))))) return {};
   const tpm = (await qmp.execute('query-chardev')).find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
   if (runState === 'running') return { problem };
@@ -52,8 +55,8 @@ async function examine(pid: number, signal: AbortSignal, onContinued?: () => voi
  * last answer.
  */
 export class StalledGuests {
-  readonly #asking = new Map<number, AbortController>();
-  readonly #found = new Map<number, Finding & { readonly continuedAtMs: number | undefined }>();
+  readonly #pendingQueries = new Map<number, AbortController>();
+  readonly #findings = new Map<number, Finding & { readonly continuedAtMs: number | undefined }>();
   readonly #onChange: () => void;
 
   constructor(onChange: () => void) {
@@ -62,28 +65,28 @@ export class StalledGuests {
 
   /** What is wrong with a guest, in one line. */
   problem(pid: number): string | undefined {
-    return this.#found.get(pid)?.problem;
+    return this.#findings.get(pid)?.problem;
   }
 
   /** QEMU's run state of a stalled guest. Undefined if the guest runs. */
   runState(pid: number): string | undefined {
-    return this.#found.get(pid)?.runState;
+    return this.#findings.get(pid)?.runState;
   }
 
   /** When the guest last resumed after a stall, on the boot clock. */
   continuedAtMs(pid: number): number | undefined {
-    return this.#found.get(pid)?.continuedAtMs;
+    return this.#findings.get(pid)?.continuedAtMs;
   }
 
   /** Whether QEMU has answered, and was executing the guest. */
-  executes(pid: number): boolean {
-    return this.#found.has(pid) && this.runState(pid) === undefined;
+  isExecuting(pid: number): boolean {
+    return this.#findings.has(pid) && this.runState(pid) === undefined;
   }
 
   /** Forgets all other processes, and aborts their pending queries. */
   keep(pids: ReadonlySet<number>): void {
-    for (const pid of this.#found.keys()) if (!pids.has(pid)) this.#found.delete(pid);
-    for (const [pid, asking] of this.#asking) if (!pids.has(pid)) asking.abort();
+    for (const pid of this.#findings.keys()) if (!pids.has(pid)) this.#findings.delete(pid);
+    for (const [pid, asking] of this.#pendingQueries) if (!pids.has(pid)) asking.abort();
   }
 
   /**
@@ -91,16 +94,16 @@ export class StalledGuests {
    * answer is awaited.
    */
   async ask(pid: number, onContinued?: () => void): Promise<void> {
-    if (this.#asking.has(pid)) return;
+    if (this.#pendingQueries.has(pid)) return;
     const asking = new AbortController();
-    this.#asking.set(pid, asking);
-    const was = this.#found.get(pid);
+    this.#pendingQueries.set(pid, asking);
+    const previous = this.#findings.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
-    const is = await examine(pid, asking.signal, onContinued).catch(() => undefined);
-    this.#asking.delete(pid);
-    if (is === undefined) return;
-    const hasContinued = was?.runState !== undefined && is.runState === undefined;
-    this.#found.set(pid, { ...is, continuedAtMs: hasContinued ? bootMs() : was?.continuedAtMs });
-    if (is.problem !== was?.problem) this.#onChange();
+    const finding = await resumeAndExamine(pid, asking.signal, onContinued).catch(() => undefined);
+    this.#pendingQueries.delete(pid);
+    if (finding === undefined) return;
+    const hasContinued = previous?.runState !== undefined && finding.runState === undefined;
+    this.#findings.set(pid, { ...finding, continuedAtMs: hasContinued ? bootMs() : previous?.continuedAtMs });
+    if (finding.problem !== previous?.problem) this.#onChange();
   }
 }

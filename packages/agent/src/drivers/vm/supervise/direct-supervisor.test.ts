@@ -312,7 +312,7 @@ t.test('the console’s log is cut, and a run’s part of it is found', async (t
   await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
   await eventually(async () => (await supervisor.consoleText('vm', await marker())) === 'second\n');
   await writeFile(layout.path('vm', 'console.log'), 'x'.repeat(9 * 1_048_576), { flag: 'a' });
-  await supervisor.tend('vm');
+  await supervisor.limitConsoleLog('vm');
   t.same((await readdir(layout.directory('vm'))).filter((file) => file.startsWith('console.log')).sort(), [
     'console.log',
     'console.log.1',

@@ -53,9 +53,9 @@ import {
 import { type Answer, no } from '../probes/probe.ts';
 import { helperCommand } from './helper-script.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
-import { type Exit, noteEnd } from './run-end.ts';
+import { type Exit, recordRunEnd } from './run-end.ts';
 import { killReason, requestShutdown } from './shutdown-request.ts';
-import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
+import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 
 /** Time limit in ms for a helper script such as tap-up. */
 const HELPER_TIMEOUT_MS = 30_000;
@@ -72,7 +72,7 @@ const HELPERS = [
 
 export interface DirectSupervisorOptions {
   readonly layout: Layout;
-  /** The fencing watchdog of the current membership. */
+  /** The fencing watchdog of this n3xd, for the cluster that the host now belongs to. */
   readonly fence: FenceDirectory;
   /** Variables added to the environment of runners. */
   readonly environment: () => Readonly<Record<string, string>>;
@@ -90,7 +90,7 @@ export class DirectSupervisor implements Supervisor {
   /** VMs whose start has begun, but whose pid is not known yet. */
   readonly #starting = new Set<string>();
   /** Runs whose end is being recorded. */
-  readonly #settling = new Map<string, Promise<void>>();
+  readonly #finishing = new Map<string, Promise<void>>();
   /** Runs whose process this daemon started and has not seen exit. */
   readonly #children = new Set<string>();
   #isClosed = false;
@@ -104,7 +104,7 @@ export class DirectSupervisor implements Supervisor {
   async start(name: string, runner: string, cause: StartCause): Promise<void> {
     this.#starting.add(name);
     try {
-      await this.#begin(name, runner, cause);
+      await this.#startRun(name, runner, cause);
     } finally {
       this.#starting.delete(name);
     }
@@ -113,10 +113,10 @@ export class DirectSupervisor implements Supervisor {
   /** Finishes its writes, and leaves it to the next supervisor to record the end of any run. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled(this.#settling.values());
+    await Promise.allSettled(this.#finishing.values());
   }
 
-  async #begin(name: string, runner: string, cause: StartCause): Promise<void> {
+  async #startRun(name: string, runner: string, cause: StartCause): Promise<void> {
     const run: Run = {
       id: randomUUID(),
       supervisor: 'direct',
@@ -140,7 +140,7 @@ export class DirectSupervisor implements Supervisor {
     await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
     try {
       await this.#layout.setLink(name, 'booted', runner);
-      await this.#helpersUp(name, runner);
+      await this.#runUpScripts(name, runner);
       const mark = cause.fenced ? this.#options.fence.environment : {};
       await startVirtiofs(this.#layout, name, runner, run.id, mark);
       await input;
@@ -150,9 +150,9 @@ export class DirectSupervisor implements Supervisor {
       const startTicks = (await readProcess(pid))?.startTicks ?? null;
       await this.#layout.updateMarker(name, (marker) => ({ ...marker, run: { ...run, pid, startTicks } }));
       this.#children.add(run.id);
-      child.once('exit', (code, signal) => void this.#exited(name, run.id, code, signal));
+      child.once('exit', (code, signal) => void this.#handleExit(name, run.id, code, signal));
       if (child.exitCode !== null || child.signalCode !== null) {
-        await this.#exited(name, run.id, child.exitCode, child.signalCode);
+        await this.#handleExit(name, run.id, child.exitCode, child.signalCode);
       }
     } catch (error) {
       await this.#finishRun(name, run.id, undefined);
@@ -163,16 +163,17 @@ export class DirectSupervisor implements Supervisor {
   }
 
   async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs): Promise<void> {
-    const marker = await this.#layout.noteMarker(name, (before) => ({
+    const marker = await this.#layout.updateMarkerEvenIfFull(name, (before) => ({
       ...before,
       run: before.run === null ? null : { ...before.run, stopping: true },
     }));
     const { run } = marker;
     if (run === null) return;
-    const found = await this.#identify(name, run);
+    const found = await this.#findProcess(name, run);
     if (found !== undefined) {
       await forgetKilled(this.#layout, name);
       const asked = timeoutMs > 0 && (await this.#stopGently(name, run, found.pid, timeoutMs, limitMs));
+      // If the process still runs, record the kill before sending any signal.
       if (!(await this.#waitGone(name, run.id, () => 0))) {
         await noteKilled(this.#layout, name, { pid: found.pid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
       }
@@ -184,13 +185,14 @@ export class DirectSupervisor implements Supervisor {
   async inspect(name: string, marker: Marker): Promise<RunningProcess | undefined> {
     const { run } = marker;
     if (run === null || this.#starting.has(name)) return undefined;
-    const found = await this.#identify(name, run);
+    const found = await this.#findProcess(name, run);
     // If this daemon started the process, its exit event is about to arrive, with the exit code.
     const isOwnChild = this.#children.has(run.id);
     if (found === undefined && !isOwnChild) {
-      // It ended while nobody watched. A VM that a power loss of the host ended did not end on its own.
-      const isLost = run.bootId !== (await readBootId());
-      await this.#finishRun(name, run.id, isLost ? undefined : { code: null, signal: null });
+      // The process ended while no n3xd watched it. If the host has rebooted since, as after a power loss, the VM did
+      // not end by itself, so no exit is recorded.
+      const hasRebooted = run.bootId !== (await readBootId());
+      await this.#finishRun(name, run.id, hasRebooted ? undefined : { code: null, signal: null });
     }
     return found;
   }
@@ -250,11 +252,11 @@ export class DirectSupervisor implements Supervisor {
     };
   }
 
-  async letGo(name: string, run: Run | null): Promise<void> {
+  async releaseProcess(name: string, run: Run | null): Promise<void> {
     const { fence } = this.#options;
     await fence.unlistProcess(name);
     if (run === null) return;
-    const found = await this.#identify(name, run);
+    const found = await this.#findProcess(name, run);
     const main = found === undefined ? undefined : await readProcess(found.pid);
     const helper = await findMarkedProcess(run.id, HELPER_ID_VARIABLE);
     await this.#spare(name, [
@@ -279,10 +281,10 @@ export class DirectSupervisor implements Supervisor {
     const { fence } = this.#options;
     const process =
       run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
-    // The watchdog kills a listed process that it may not freeze. So grant the permission to freeze before listing, and
-    // unlist before withdrawing it.
+    // The watchdog kills a process on its list unless it has permission to freeze it. So grant that permission before
+    // listing the process, and unlist the process before withdrawing it.
     if (process !== undefined && !rules.fenced) await this.#unfence(name, process);
-    await fence.keepFreezing(name, freezable(run, rules));
+    await fence.setFreezableRun(name, freezableRun(run, rules));
     if (process === undefined || !rules.fenced) return process !== undefined;
     if (fence.knows('spared', String(process.pid))) await fence.unspare(process.pid);
     if (fence.knowsProcess(name, process)) return true;
@@ -292,6 +294,7 @@ export class DirectSupervisor implements Supervisor {
     return true;
   }
 
+  /** Makes the fencing watchdog leave a process alone. */
   async #unfence(name: string, process: ListedProcess): Promise<void> {
     const { fence } = this.#options;
     if (fence.knows('spared', String(process.pid))) return;
@@ -315,10 +318,11 @@ export class DirectSupervisor implements Supervisor {
     await this.#options.fence.unlistProcess(name);
   }
 
-  async tend(name: string): Promise<void> {
-    // The process next to the VM limits the log. VMs that an early n3xd started write to the file directly.
+  async limitConsoleLog(name: string): Promise<void> {
+    // Normally the process that writes the console log also limits its size. VMs that an early n3xd started write to
+    // the file directly, so their log is rotated here.
     if (!(await rotateInPlace(this.#layout.path(name, CONSOLE_LOG), 2 * CONSOLE_LOG_LIMIT))) return;
-    await this.#layout.noteMarker(name, (marker) => ({
+    await this.#layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,
       run: marker.run === null ? null : { ...marker.run, consoleOffset: 0 },
     }));
@@ -333,6 +337,10 @@ export class DirectSupervisor implements Supervisor {
     await this.#layout.own(input);
   }
 
+  /**
+   * Starts the runner's process, detached from n3xd. `refusal` is empty unless a fenced VM was refused its start for
+   * lack of a lease.
+   */
   async #spawn(
     name: string,
     runner: string,
@@ -344,25 +352,25 @@ export class DirectSupervisor implements Supervisor {
     const program = withConsole(directory, join(runner, 'bin/microvm-run'));
     const mark = fenced ? fence.environment : {};
     const log = join(directory, CONSOLE_LOG);
-    // The VM itself keeps it open for writing. So its standard input never ends, and n3xd may come and go.
+    // The VM itself keeps its input pipe open for writing. So its standard input never ends, and n3xd may come and go.
     const stdin = await openInputPipe(directory);
     using _input = { [Symbol.dispose]: () => closeSync(stdin) };
-    await using none = await open('/dev/null', fsConstants.O_WRONLY);
-    // Collects output from before the console is kept, such as why the VM does not start.
+    await using devNull = await open('/dev/null', fsConstants.O_WRONLY);
+    // Collects output from before the console is being logged, such as why the VM does not start.
     await using errors = await open(log, 'ax', CLOSED_MODE);
     await this.#layout.own(log);
     const { owner } = this.#layout;
     const options: DetachedOptions = {
       cwd: directory,
       env: childEnvironment({ ...environment(), ...mark, [RUN_ID_VARIABLE]: runId }),
-      stdio: [stdin, none.fd, errors.fd],
+      stdio: [stdin, devNull.fd, errors.fd],
       ...(owner === undefined ? {} : { user: owner }),
     };
     if (fenced) return await execUnlessRefused(fence.gated(program), options);
     return { child: await execDetached(program, options), refusal: '' };
   }
 
-  async #helpersUp(name: string, runner: string): Promise<void> {
+  async #runUpScripts(name: string, runner: string): Promise<void> {
     for (const { up } of HELPERS) {
       const script = join(runner, 'bin', up);
       if (!(await exists(script))) continue;
@@ -379,7 +387,7 @@ export class DirectSupervisor implements Supervisor {
   }
 
   /** The process of a run, even if the daemon ended before it recorded the pid. */
-  async #identify(name: string, run: Run): Promise<RunningProcess | undefined> {
+  async #findProcess(name: string, run: Run): Promise<RunningProcess | undefined> {
     const bootId = await readBootId();
     const { startedAtMs } = run;
     if (run.pid !== null && run.startTicks !== null) {
@@ -395,7 +403,7 @@ export class DirectSupervisor implements Supervisor {
     return { pid: found.pid, startedAtMs };
   }
 
-  async #exited(name: string, runId: string, code: number | null, signal: string | null): Promise<void> {
+  async #handleExit(name: string, runId: string, code: number | null, signal: string | null): Promise<void> {
     try {
       await this.#finishRun(name, runId, { code, signal });
     } catch (error) {
@@ -407,11 +415,11 @@ export class DirectSupervisor implements Supervisor {
 
   /** Records the end of a run and releases its resources. Happens once per run, no matter who sees the end first. */
   #finishRun(name: string, runId: string, exit: Exit | undefined): Promise<void> {
-    const underWay = this.#settling.get(runId);
+    const underWay = this.#finishing.get(runId);
     if (underWay !== undefined || this.#isClosed) return underWay ?? Promise.resolve();
-    const settling = this.#finishRunOnce(name, runId, exit).finally(() => this.#settling.delete(runId));
-    this.#settling.set(runId, settling);
-    return settling;
+    const finishing = this.#finishRunOnce(name, runId, exit).finally(() => this.#finishing.delete(runId));
+    this.#finishing.set(runId, finishing);
+    return finishing;
   }
 
   async #finishRunOnce(name: string, runId: string, exit: Exit | undefined): Promise<void> {
@@ -434,7 +442,7 @@ export class DirectSupervisor implements Supervisor {
     await this.#options.fence.unlistProcess(name);
     if (endedRun.pid !== null) await this.#options.fence.unspare(endedRun.pid);
     // Do this last. If the daemon is killed before it, the run is still on record and its end is handled again.
-    await noteEnd(this.#options, name, endedRun, exit);
+    await recordRunEnd(this.#options, name, endedRun, exit);
   }
 
   /**
@@ -442,13 +450,13 @@ export class DirectSupervisor implements Supervisor {
    * first.
    */
   async #waitGone(name: string, runId: string, deadlineMs: () => number): Promise<boolean> {
-    const never = new AbortController().signal;
+    const neverAborted = new AbortController().signal;
     for (;;) {
       const claim = await this.#layout.claim(name);
       const run = claim.kind === 'managed' ? claim.marker.run : null;
-      if (run === null || run.id !== runId || (await this.#identify(name, run)) === undefined) return true;
+      if (run === null || run.id !== runId || (await this.#findProcess(name, run)) === undefined) return true;
       if (performance.now() >= deadlineMs()) return false;
-      await pause(POLL_MS, never);
+      await pause(POLL_MS, neverAborted);
     }
   }
 
@@ -462,6 +470,10 @@ export class DirectSupervisor implements Supervisor {
     return true;
   }
 
+  /**
+   * Kills the process group with SIGTERM and then SIGKILL, or with SIGKILL alone if the user asked for a kill. `asked`
+   * tells the log whether the guest was asked to shut down first.
+   */
   async #stopHard(name: string, runId: string, pid: number, isKillRequested: boolean, asked: boolean): Promise<void> {
     const signals: readonly (keyof typeof GRACE_MS)[] = isKillRequested ? ['SIGKILL'] : ['SIGTERM', 'SIGKILL'];
     for (const signal of signals) {

@@ -15,6 +15,6 @@ export async function helperCommand(script: string, owner: Layout['owner']): Pro
   const adapted = text
     .replaceAll(/\buser (['"]?)microvm\1(?=\s|$)/gm, `user ${uid}`)
     .replaceAll(/(['"]?)\bmicrovm:kvm\b\1/g, `${uid}:${gid}`);
-  const shell = /^#! *(\S+)/.exec(text)?.[1];
-  return adapted === text || shell === undefined ? [script] : [shell, '-c', adapted, script];
+  const interpreter = /^#! *(\S+)/.exec(text)?.[1];
+  return adapted === text || interpreter === undefined ? [script] : [interpreter, '-c', adapted, script];
 }

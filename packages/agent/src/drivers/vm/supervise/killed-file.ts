@@ -23,8 +23,9 @@ export async function forgetKilled(layout: Layout, name: string): Promise<void> 
 }
 
 /**
- * Records a kill. Call this before the signal, so that whoever sees the VM stopped also sees how. With a limit of 0 the
- * kill was requested, and is not recorded.
+ * Records a kill. Call this before the signal, so that whoever sees the VM stopped also sees how. `asked` is whether
+ * the guest was asked to shut down, and `limitMs` is how long it had for that. With a limit of 0 the kill was
+ * requested, and is not recorded.
  */
 export async function noteKilled(
   layout: Layout,

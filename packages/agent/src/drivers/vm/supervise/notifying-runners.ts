@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { readFile } from '../../../base/disk.ts';
 
-const REMEMBERED = 256;
+const CACHE_SIZE_MAX = 256;
 
 /** Remembers the answer for each runner, because runners never change. */
 export class NotifyingRunners {
@@ -13,9 +13,9 @@ export class NotifyingRunners {
   async has(runner: string): Promise<boolean> {
     const known = this.#known.get(runner);
     if (known !== undefined) return known;
-    // microvm.nix lib/runners: only such runners ask for the socket.
+    // In microvm.nix's lib/runners, only runners that forward notifications mention this variable.
     const notifies = (await readFile(join(runner, 'bin/microvm-run'), 'latin1')).includes('NOTIFY_SOCKET');
-    if (this.#known.size >= REMEMBERED) this.#known.clear();
+    if (this.#known.size >= CACHE_SIZE_MAX) this.#known.clear();
     this.#known.set(runner, notifies);
     return notifies;
   }

@@ -34,21 +34,22 @@ export async function forgetLostLease(layout: Layout, name: string): Promise<voi
 }
 
 /** Records the end of a VM's run. `exit` is missing if n3xd stopped it, or its host lost power. May be repeated. */
-export async function noteEnd(
+export async function recordRunEnd(
   { layout, fence }: { readonly layout: Layout; readonly fence: FenceDirectory },
   name: string,
   run: Run,
   exit: Exit | undefined,
 ): Promise<void> {
-  const isFenced = exit !== undefined && (await wasFenced(layout, fence, run));
-  if (isFenced) await noteLostLease(layout, name);
+  const isKilledByWatchdog = exit !== undefined && (await wasKilledByWatchdog(layout, fence, run));
+  if (isKilledByWatchdog) await noteLostLease(layout, name);
   else await forgetLostLease(layout, name);
   // In microvm.nix's runners, a panic resets the guest, and the hypervisor then exits as after a shutdown.
-  const crashed = exit?.code === 0 ? crashIn(await consoleEnd(layout.directory(name), run.consoleOffset)) : undefined;
-  const crash = crashed && ({ code: null, signal: crashed, unhealthy: true } as const);
-  await layout.noteMarker(name, (marker) => {
+  const crashText = exit?.code === 0 ? crashIn(await consoleEnd(layout.directory(name), run.consoleOffset)) : undefined;
+  // Record a crash like a process that a signal ended, with the kind of crash in place of the signal.
+  const crash = crashText && ({ code: null, signal: crashText, unhealthy: true } as const);
+  await layout.updateMarkerEvenIfFull(name, (marker) => {
     if (marker.run?.id !== run.id) return marker;
-    const endedByItself = exit !== undefined && !isFenced && !marker.run.stopping;
+    const endedByItself = exit !== undefined && !isKilledByWatchdog && !marker.run.stopping;
     return {
       ...marker,
       run: null,
@@ -57,15 +58,18 @@ export async function noteEnd(
   });
 }
 
-async function wasFenced(
+async function wasKilledByWatchdog(
   layout: Layout,
   fence: FenceDirectory,
   { pid, startTicks, startedAtMs }: Run,
 ): Promise<boolean> {
   if (pid === null) return false;
-  // If the process ended before n3xd read its start time, it is only known to have started after this.
+  // The start time tells the process from an earlier one with the same pid. If the process ended before n3xd read that
+  // time, accept any start time since the run began.
   const sinceMs = layout.sinceBoot(startedAtMs) - CLOCK_STEP_MS;
-  return await fence.hasEnded(pid, (ticks) => (startTicks === null ? ticksMs(ticks) >= sinceMs : ticks === startTicks));
+  return await fence.hasKilledProcess(pid, (ticks) =>
+    startTicks === null ? ticksMs(ticks) >= sinceMs : ticks === startTicks,
+  );
 }
 
 async function noteLostLease(layout: Layout, name: string): Promise<void> {

@@ -20,8 +20,11 @@ import { shutDownByAgent } from '../../guest-agent/shutdown.ts';
 const FIRST_REPEAT_MS = 3000;
 const LONGEST_REPEAT_MS = 15_000;
 const REPEAT_GROWTH = 1.5;
-/** Longest time in ms for each of the agent's two answers. The power button waits for them. */
-const AGENT_MS = 2000;
+/**
+ * Time limit in ms for each of the guest agent's two answers. The shutdown script, which presses the power button, runs
+ * only afterwards.
+ */
+const AGENT_TIMEOUT_MS = 2000;
 
 /**
  * Runs the runner's shutdown script repeatedly until `timeoutMs` have passed. Returns a controller that stops this.
@@ -40,7 +43,7 @@ export async function requestShutdown(
   const abort = new AbortController();
   // The script connects to a socket that the VM's user can replace. So it runs as that user, as in microvm.nix's unit.
   const user = await unlessGone(userOf(pid));
-  if (user !== undefined) void repeat(exec, script, { directory, pid, user, timeoutMs, signal: abort.signal });
+  if (user !== undefined) void repeatRequest(exec, script, { directory, pid, user, timeoutMs, signal: abort.signal });
   return abort;
 }
 
@@ -53,7 +56,7 @@ export function killReason(asked: boolean): { readonly message: string } {
   };
 }
 
-async function repeat(
+async function repeatRequest(
   exec: Exec,
   script: string,
   options: {
@@ -68,20 +71,24 @@ async function repeat(
   const deadline = performance.now() + timeoutMs;
   const guest = { name: basename(directory), pid };
   let hasAgentAgreed = false;
-  for (let every = FIRST_REPEAT_MS; !signal.aborted; every = Math.min(LONGEST_REPEAT_MS, every * REPEAT_GROWTH)) {
-    if (!hasAgentAgreed) hasAgentAgreed = await shutDownByAgent(guest, Math.min(AGENT_MS, timeoutMs / 8));
+  for (
+    let intervalMs = FIRST_REPEAT_MS;
+    !signal.aborted;
+    intervalMs = Math.min(LONGEST_REPEAT_MS, intervalMs * REPEAT_GROWTH)
+  ) {
+    if (!hasAgentAgreed) hasAgentAgreed = await shutDownByAgent(guest, Math.min(AGENT_TIMEOUT_MS, timeoutMs / 8));
     if (signal.aborted) return;
-    const next = performance.now() + every;
+    const nextRequestAtMs = performance.now() + intervalMs;
     // A script that still waits is ended before the next one. Some hypervisors listen to only one client.
     await exec([script], {
       cwd: directory,
       env: childEnvironment({ MAINPID: String(pid) }),
-      timeoutMs: every,
+      timeoutMs: intervalMs,
       stdin: 'open',
       ...(process.geteuid?.() === 0 && user.uid !== 0 && { user }),
       signal,
     });
-    if (next >= deadline) return;
-    await pause(Math.max(0, next - performance.now()), signal);
+    if (nextRequestAtMs >= deadline) return;
+    await pause(Math.max(0, nextRequestAtMs - performance.now()), signal);
   }
 }

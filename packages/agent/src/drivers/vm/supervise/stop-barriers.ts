@@ -16,7 +16,7 @@ export class StopBarriers {
   readonly #journal: JournalPort;
   readonly #transientUnits: string;
   #wanted: readonly string[] = [];
-  #last: Promise<void> = Promise.resolve();
+  #lastUpdate: Promise<void> = Promise.resolve();
 
   /** `transientUnits` is the directory in which systemd lists the units of `systemd-run`. */
   constructor(exec: Exec, journal: JournalPort, transientUnits = '/run/systemd/transient') {
@@ -28,19 +28,20 @@ export class StopBarriers {
   /** Gives exactly these VMs a barrier, and removes those of an earlier n3xd. Never rejects: a failure is logged. */
   set(names: readonly string[]): Promise<void> {
     this.#wanted = names;
-    this.#last = this.#last
+    this.#lastUpdate = this.#lastUpdate
       .then(() => this.#converge())
       .catch((error: unknown) => this.#journal.log('warn', 'microvm.stopOrderFailed', { message: String(error) }));
-    return this.#last;
+    return this.#lastUpdate;
   }
 
+  /** Creates the wanted barriers that are missing, and stops all others. */
   async #converge(): Promise<void> {
     const present = (await namesIn(this.#transientUnits)).flatMap((unit) => BARRIER.exec(unit)?.[1] ?? []);
     const wanted = this.#wanted;
     for (const name of present) {
       // During a shutdown, the barrier's stop job exists already, and waits for n3xd.
       if (!wanted.includes(name))
-        await this.#run(name, ['systemctl', 'stop', '--job-mode=ignore-dependencies', barrierOf(name)]);
+        await this.#run(name, ['systemctl', 'stop', '--job-mode=ignore-dependencies', barrierUnitName(name)]);
     }
     for (const name of wanted) if (!present.includes(name)) await this.#create(name);
   }
@@ -53,7 +54,7 @@ export class StopBarriers {
       '--no-ask-password',
       '--no-block',
       '--remain-after-exit',
-      `--unit=${barrierOf(name)}`,
+      `--unit=${barrierUnitName(name)}`,
       `--description=n3x: VM ${name} shuts down after the VMs that start after it`,
       `--property=After=microvm@${name}.service`,
       '--property=Before=n3xd.service',
@@ -61,9 +62,15 @@ export class StopBarriers {
       '-c',
       ':',
     ]);
-    // Start it regardless of its order, which also applies to starts. Otherwise the barrier would wait for a guest that
-    // has yet to notify systemd, and a new n3xd for the barrier.
-    await this.#run(name, ['systemctl', 'start', '--no-block', '--job-mode=ignore-dependencies', barrierOf(name)]);
+    // systemd's ordering applies to starts too, so start the barrier regardless of it. Otherwise the barrier would wait
+    // for a guest that has yet to notify systemd, and a new n3xd would wait for the barrier.
+    await this.#run(name, [
+      'systemctl',
+      'start',
+      '--no-block',
+      '--job-mode=ignore-dependencies',
+      barrierUnitName(name),
+    ]);
   }
 
   async #run(vm: string, argv: Parameters<Exec>[0]): Promise<void> {
@@ -72,6 +79,6 @@ export class StopBarriers {
   }
 }
 
-function barrierOf(name: string): string {
+function barrierUnitName(name: string): string {
   return `n3x-hold-${name}.service`;
 }

@@ -24,10 +24,11 @@ export async function resolveSupervisor(
   environment: { readonly exec?: Exec; readonly booted?: () => Promise<boolean> } = {},
 ): Promise<SupervisorChoice> {
   if (wanted === 'direct') return { kind: 'direct', reason: 'configured' };
-  const missing = await whyNoSystemd(stateDir, environment.exec ?? exec, environment.booted ?? isSystemdInit);
-  if (missing === undefined) return { kind: 'systemd', reason: "microvm.nix's host module serves the state directory" };
-  if (wanted === 'auto') return { kind: 'direct', reason: missing };
-  throw new N3xError(ERROR_CODES.config, `microvm.supervisor is systemd, but ${missing}`);
+  const obstacle = await whyNoSystemd(stateDir, environment.exec ?? exec, environment.booted ?? isSystemdInit);
+  if (obstacle === undefined)
+    return { kind: 'systemd', reason: "microvm.nix's host module serves the state directory" };
+  if (wanted === 'auto') return { kind: 'direct', reason: obstacle };
+  throw new N3xError(ERROR_CODES.config, `microvm.supervisor is systemd, but ${obstacle}`);
 }
 
 async function isSystemdInit(): Promise<boolean> {

@@ -1,6 +1,8 @@
 /**
- * Starts and stops runners, either from n3xd itself (`direct`) or through the units of microvm.nix's host module
- * (`systemd`).
+ * The interface of a supervisor, which starts and stops runners, either from n3xd itself (`direct`) or through the
+ * units of microvm.nix's host module (`systemd`).
+ *
+ * A run is one process of a VM. It is recorded in the marker, n3x's file in the VM's directory.
  */
 
 import type { Readable, Writable } from 'node:stream';
@@ -11,7 +13,9 @@ import type { Answer } from '../probes/probe.ts';
 
 /** The parts of a VM's spec and lease that decide how its process is supervised and fenced. */
 export type UnitRules = Pick<StartCause, 'fenced' | 'notified' | 'stopSeconds'> & {
+  /** Whether the fencing watchdog freezes the VM when the lease runs out. Otherwise it kills the VM. */
   readonly freezes?: boolean;
+  /** Time in ms for which the VM may keep running after the lease's deadline. */
   readonly graceMs?: number;
 };
 
@@ -49,7 +53,7 @@ export interface Supervisor {
   /** Takes over the process of a VM that n3x starts to manage. Undefined when none runs. */
   takeOver(name: string, fenced: boolean): Promise<Run | undefined>;
   /** Releases the process of a VM that n3x no longer manages. The process keeps running. */
-  letGo(name: string, run: Run | null): Promise<void>;
+  releaseProcess(name: string, run: Run | null): Promise<void>;
   /**
    * Registers a running VM with the fencing watchdog, or unregisters it, as `rules` say. Call it repeatedly, in case
    * the host has lost the registration. Resolves with whether the rules are in force. `isChanging` means that the
@@ -65,11 +69,11 @@ export interface Supervisor {
   /** The console itself. `input` is null when the console is read-only. */
   openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }>;
   /** Limits the size of the console's log. */
-  tend(name: string): Promise<void>;
+  limitConsoleLog(name: string): Promise<void>;
 }
 
 /** The run as the fencing watchdog lists it for freezing; undefined when it must kill the VM. */
-export function freezable(run: Run | null, { fenced, freezes, graceMs = 0 }: UnitRules): FreezableRun | undefined {
+export function freezableRun(run: Run | null, { fenced, freezes, graceMs = 0 }: UnitRules): FreezableRun | undefined {
   if (!fenced || freezes !== true || run?.pid == null || run.startTicks === null) return undefined;
   return { pid: run.pid, startTicks: run.startTicks, id: run.unmarked === true ? '' : run.id, graceMs };
 }

@@ -1,6 +1,9 @@
 /**
  * Supervises runners through the units of microvm.nix's host module: `microvm@<name>.service` and its helpers. Units
  * are started and stopped but never enabled, because only n3xd starts its VMs.
+ *
+ * A run is one process of a VM. It is recorded in the marker, n3x's file in the VM's directory. There, the link
+ * `current` names the newest runner, and `booted` the one that runs.
  */
 
 import { join } from 'node:path';
@@ -28,11 +31,11 @@ import {
 import { type Answer, no } from '../probes/probe.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
-import { type Exit, noteEnd } from './run-end.ts';
+import { type Exit, recordRunEnd } from './run-end.ts';
 import { killReason, requestShutdown } from './shutdown-request.ts';
-import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
+import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
-import { exitOf, isOver, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
+import { exitOf, hasStopped, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
 /** Helper units that prepare something on the host for a VM. While one is active, its script does not run again. */
@@ -43,18 +46,18 @@ const HELPERS = [
   'microvm-virtiofsd',
 ] as const;
 /** Time limits in ms: for a unit with its helpers until its process runs, and for a killed unit to end. */
-const START_MS = 60_000;
-const GONE_MS = 30_000;
+const START_TIMEOUT_MS = 60_000;
+const STOP_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
 const CONSOLE_LINES = 2000;
 /** Maximum number of bytes buffered for a slow reader of the journal. */
 const FOLLOW_BUFFER_BYTES = 8 * 1_048_576;
-/** One day. A signal ends the following of a journal earlier. */
+/** Time limit in ms for following the journal: one day. Normally the reader's signal ends it earlier. */
 const FOLLOW_MS = 86_400_000;
 
 export interface SystemdSupervisorOptions {
   readonly layout: Layout;
-  /** The fencing watchdog of the current membership. */
+  /** The fencing watchdog of this n3xd, for the cluster that the host now belongs to. */
   readonly fence: FenceDirectory;
   readonly log: (event: string, fields: Readonly<Record<string, unknown>>) => void;
   /** Variables added to the environment of runners. */
@@ -77,7 +80,7 @@ export class SystemdSupervisor implements Supervisor {
    * that has switched to a newer system since its boot.
    */
   readonly #earlierRunners = new Map<string, string>();
-  /** Whether runners notify systemd, by store path. */
+  /** Knows which runners notify systemd. */
   readonly #notifying = new NotifyingRunners();
 
   constructor(options: SystemdSupervisorOptions) {
@@ -115,7 +118,7 @@ export class SystemdSupervisor implements Supervisor {
       await beginConsole(this.#layout.directory(name));
       await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
       await this.#forbidRestarts(name, cause);
-      const { conditionAt } = await this.#show(name);
+      const { conditionAt } = await this.#unitState(name);
       // A unit that failed too often refuses to start.
       await this.#systemctl(['reset-failed', unitOf(name)]);
       const started = await this.#systemctl(['start', '--no-block', unitOf(name)]);
@@ -128,47 +131,51 @@ export class SystemdSupervisor implements Supervisor {
       }
     } finally {
       this.#starting.delete(name);
-      // A start by hand must boot the newest build.
-      if (this.#earlierRunners.delete(name)) await this.#changeUnit(name, cause);
+      // Point the unit back at `current`, because a start by hand must boot the newest build.
+      if (this.#earlierRunners.delete(name)) await this.#ensureDropIn(name, cause);
     }
   }
 
   async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs): Promise<void> {
-    await this.#layout.noteMarker(name, (marker) => ({
+    await this.#layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,
       run: marker.run === null ? null : { ...marker.run, stopping: true },
     }));
-    const unit = await this.#show(name);
+    const unit = await this.#unitState(name);
     const booted = await this.#layout.readLink(name, 'booted');
-    let asked = false;
+    let wasAsked = false;
     if (unit.mainPid > 0) await forgetKilled(this.#layout, name);
     if (unit.mainPid > 0 && booted !== undefined && timeoutMs > 0) {
       // Ask here and not in ExecStop. There the script's standard input is /dev/null, so older runners return
       // immediately, and systemd then kills the guest.
       const directory = this.#layout.directory(name);
       const request = await requestShutdown(this.#exec, directory, booted, unit.mainPid, timeoutMs);
-      asked = request !== undefined;
+      wasAsked = request !== undefined;
       if (request !== undefined) {
         await this.#waitFor(name, limitMs, (state) => state.mainPid !== unit.mainPid);
         request.abort();
       }
     }
-    // The stop job may end the process by itself, so look before it.
-    if (unit.mainPid > 0 && (await this.#show(name)).mainPid === unit.mainPid) {
-      await noteKilled(this.#layout, name, { pid: unit.mainPid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
+    // The stop job may itself end the process, so check and record the kill before queueing that job.
+    if (unit.mainPid > 0 && (await this.#unitState(name)).mainPid === unit.mainPid) {
+      await noteKilled(this.#layout, name, {
+        pid: unit.mainPid,
+        asked: wasAsked,
+        limitMs: timeoutMs > 0 ? limitMs() : 0,
+      });
     }
     // With a stop job queued, systemd does not restart the unit, however its process ends.
     await this.#systemctl(['stop', '--no-block', unitOf(name)]);
-    if ((await this.#show(name)).mainPid > 0) {
+    if ((await this.#unitState(name)).mainPid > 0) {
       if (timeoutMs > 0 && limitMs() > 0)
-        this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...killReason(asked) });
+        this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...killReason(wasAsked) });
       await this.#systemctl(['kill', '--signal=SIGKILL', unitOf(name)]);
     }
     if (
       !(await this.#waitFor(
         name,
-        () => GONE_MS,
-        (state) => isOver(state),
+        () => STOP_TIMEOUT_MS,
+        (state) => hasStopped(state),
       ))
     ) {
       throw new DriverFailure('StopFailed', `${unitOf(name)} does not stop`, true);
@@ -179,16 +186,17 @@ export class SystemdSupervisor implements Supervisor {
 
   async inspect(name: string, marker: Marker): Promise<RunningProcess | undefined> {
     if (this.#starting.has(name)) return undefined;
-    const unit = await this.#show(name);
+    const unit = await this.#unitState(name);
     if (unit.mainPid > 0) {
       const found = await this.#adopt(name, unit, marker);
       if (found !== undefined) return found;
     }
     // While systemd waits to restart the unit's process, the run has not ended.
-    if (marker.run !== null && isOver(unit)) {
+    if (marker.run !== null && hasStopped(unit)) {
       // A VM that a power loss or a shutdown of the host ended did not end on its own.
-      const isLost = marker.run.bootId !== (await readBootId()) || (await isShuttingDown(this.#exec, async () => true));
-      await this.#finishRun(name, isLost ? undefined : exitOf(unit));
+      const endedWithHost =
+        marker.run.bootId !== (await readBootId()) || (await isShuttingDown(this.#exec, async () => true));
+      await this.#finishRun(name, endedWithHost ? undefined : exitOf(unit));
     }
     return undefined;
   }
@@ -205,8 +213,8 @@ export class SystemdSupervisor implements Supervisor {
       const unit = units.get(unitOf(name));
       const { run } = marker;
       if (this.#starting.has(name) || (unit === undefined && run === null)) return undefined;
-      const isSame = unit !== undefined && run?.id === unit.invocation && run.pid === unit.mainPid;
-      if (isSame && (await readProcess(unit.mainPid))?.startTicks === run.startTicks)
+      const isSameRun = unit !== undefined && run?.id === unit.invocation && run.pid === unit.mainPid;
+      if (isSameRun && (await readProcess(unit.mainPid))?.startTicks === run.startTicks)
         return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
       return await this.inspect(name, marker);
     };
@@ -230,11 +238,11 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async *readConsole(name: string, options: TailOptions): AsyncGenerator<Uint8Array> {
-    const { mainPid } = await this.#show(name);
+    const { mainPid } = await this.#unitState(name);
     const directory = this.#layout.directory(name);
     const log = join(directory, CONSOLE_LOG);
-    const kept = mainPid > 0 ? await isConsoleKept(directory, mainPid) : await exists(log);
-    yield* kept ? tailLogs(log, options) : this.#readJournal(name, options);
+    const hasLogFile = mainPid > 0 ? await isConsoleKept(directory, mainPid) : await exists(log);
+    yield* hasLogFile ? tailLogs(log, options) : this.#readJournal(name, options);
   }
 
   #readJournal(name: string, options: TailOptions): AsyncIterable<Uint8Array> {
@@ -263,7 +271,7 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async openConsole(name: string, signal: AbortSignal): Promise<{ input: Writable | null; output: Readable }> {
-    const { mainPid } = await this.#show(name);
+    const { mainPid } = await this.#unitState(name);
     const directory = this.#layout.directory(name);
     // A process that microvm.nix or an earlier n3xd has started reads /dev/null.
     const input = mainPid === 0 || (await takesInput(directory, mainPid)) ? await openInput(directory) : null;
@@ -271,7 +279,7 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async notified(name: string): Promise<Answer> {
-    const { type, active } = await this.#show(name);
+    const { type, active } = await this.#unitState(name);
     if (!type.startsWith('notify')) {
       return no(
         `notify: ${unitOf(name)} has type ${type}, so its runner does not forward notifications (cloud-hypervisor does, with a vsock id)`,
@@ -281,7 +289,7 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async findForeign(name: string): Promise<RunningProcess | undefined> {
-    const { mainPid } = await this.#show(name);
+    const { mainPid } = await this.#unitState(name);
     return mainPid > 0 ? { pid: mainPid, startedAtMs: this.#layout.markerMs() } : undefined;
   }
 
@@ -289,13 +297,13 @@ export class SystemdSupervisor implements Supervisor {
     if (fenced) await this.#fence.listUnit(unitOf(name));
     await this.#forbidRestarts(name, { fenced });
     const claim = await this.#layout.claim(name);
-    const unit = await this.#show(name);
+    const unit = await this.#unitState(name);
     if (claim.kind !== 'managed' || unit.mainPid === 0) return undefined;
     await this.#adopt(name, unit, claim.marker);
     return (await this.#layout.managed(name, claim.marker.uid)).run ?? undefined;
   }
 
-  async letGo(name: string): Promise<void> {
+  async releaseProcess(name: string): Promise<void> {
     await this.#fence.unlistUnit(unitOf(name));
     // Restores the unit of microvm.nix, so that systemd restarts it automatically again.
     await this.forget(name);
@@ -304,19 +312,20 @@ export class SystemdSupervisor implements Supervisor {
   async keepFenced(name: string, { run }: Marker, rules: UnitRules, isChanging = false): Promise<boolean> {
     const { fenced } = rules;
     const unit = unitOf(name);
-    if (fenced) await this.#listMain(name, run);
+    if (fenced) await this.#listMainProcess(name, run);
     if (!fenced && this.#fence.knows('units', unit)) await this.#fence.unlistUnit(unit);
-    const why = await this.#changeUnit(name, rules, isChanging);
+    const why = await this.#ensureDropIn(name, rules, isChanging);
     // Only the drop-in keeps systemd from continuing a frozen process.
-    await this.#fence.keepFreezing(name, why === undefined ? freezable(run, rules) : undefined);
+    await this.#fence.setFreezableRun(name, why === undefined ? freezableRun(run, rules) : undefined);
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
     return why === undefined;
   }
 
   /**
-   * Tells the fencing watchdog which process is the VM's, so that it can later say whether it has ended that process.
+   * Tells the fencing watchdog the unit's main process, so that the watchdog can later report whether it killed that
+   * process.
    */
-  async #listMain(name: string, run: Run | null): Promise<void> {
+  async #listMainProcess(name: string, run: Run | null): Promise<void> {
     const unit = unitOf(name);
     const main = run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
     if (!this.#fence.knowsUnit(unit, main)) await this.#fence.listUnit(unit, main);
@@ -326,8 +335,9 @@ export class SystemdSupervisor implements Supervisor {
     if (await restoreUnit(this.#runtimeUnits, unitOf(name))) await this.#systemctl(['daemon-reload']);
   }
 
+  /** Installs n3x's drop-in, which keeps systemd from restarting the VM. Ends the run and throws if that fails. */
   async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
-    const why = await this.#changeUnit(name, rules, true);
+    const why = await this.#ensureDropIn(name, rules, true);
     if (why === undefined) return;
     await this.#finishRun(name, undefined);
     throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
@@ -337,18 +347,19 @@ export class SystemdSupervisor implements Supervisor {
    * Ensures that n3x's drop-in is in force. Returns the reason if it is not. If the last argument is true, it also
    * checks that systemd has loaded the file: an earlier n3xd may have ended between the write and the reload.
    */
-  async #changeUnit(name: string, rules: UnitRules, checksLoaded = false): Promise<string | undefined> {
+  async #ensureDropIn(name: string, rules: UnitRules, checksLoaded = false): Promise<string | undefined> {
     const { fenced, notified, stopSeconds } = rules;
-    // If a daemon hangs between its decision and the start, the deadline may pass first. The gate then prevents the
-    // start.
+    // The gate is a command that fails once the lease has run out. It prevents the start if n3xd hangs for too long
+    // after deciding to start the VM.
     const gate = fenced ? this.#fence.gate : undefined;
     try {
       const runner = this.#earlierRunners.get(name);
       const program = `${runner ?? this.#layout.path(name, 'current')}/bin/microvm-run`;
       const command = withConsole(this.#layout.directory(name), program);
       const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
-      // Until the notification comes, systemd would kill the guest at a shutdown of the host, without `ExecStop=`.
-      const notifies = notified === true && (await this.#notifies(name));
+      // Make systemd wait for a notification only if one will come. While it waits, a shutdown of the host would kill
+      // the guest without `ExecStop=`.
+      const notifies = notified === true && (await this.#runnerNotifies(name));
       const environment = this.#options.environment?.();
       const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
       const isChanged = await changeUnit(this.#runtimeUnits, unitOf(name), start);
@@ -368,14 +379,14 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   /** Whether the started runner, or the one about to start, reports the guest's condition to systemd. */
-  async #notifies(name: string): Promise<boolean> {
+  async #runnerNotifies(name: string): Promise<boolean> {
     const runner = (await this.#layout.readLink(name, 'booted')) ?? (await this.#layout.readLink(name, 'current'));
     if (runner === undefined) return false;
     return await this.#notifying.has(runner);
   }
 
-  async tend(): Promise<void> {
-    // The process next to the VM limits its log, and the journal limits itself.
+  async limitConsoleLog(): Promise<void> {
+    // Nothing to do: the process that writes the console log limits its size, and the journal limits itself.
   }
 
   /** Records the unit's process as the VM's run. Also after systemd has restarted it. */
@@ -387,7 +398,8 @@ export class SystemdSupervisor implements Supervisor {
       return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
     }
     const startedAtMs = this.#layout.markerMs();
-    const runner = (await this.#layout.readLink(name, 'booted')) ?? (await this.#takeBooted(name)) ?? run?.runner ?? '';
+    const runner =
+      (await this.#layout.readLink(name, 'booted')) ?? (await this.#recreateBootedLink(name)) ?? run?.runner ?? '';
     const bootId = await readBootId();
     const { run: noted } = await this.#layout.updateMarker(name, (before) => ({
       ...before,
@@ -406,15 +418,15 @@ export class SystemdSupervisor implements Supervisor {
         readySeen: before.run?.id === unit.invocation && before.run.pid === unit.mainPid && before.run.readySeen,
       },
     }));
-    if (this.#fence.knows('units', unitOf(name))) await this.#listMain(name, noted);
+    if (this.#fence.knows('units', unitOf(name))) await this.#listMainProcess(name, noted);
     return { pid: unit.mainPid, startedAtMs };
   }
 
   /**
    * Recreates the link `booted` from `current`, and returns the runner. A unit that was started without n3x's drop-ins
-   * has made that link as the VMs' user.
+   * has made that link as the VMs' user, but only root may own it.
    */
-  async #takeBooted(name: string): Promise<string | undefined> {
+  async #recreateBootedLink(name: string): Promise<string | undefined> {
     const runner = await this.#layout.readLink(name, 'current');
     if (runner === undefined) return undefined;
     await this.#layout
@@ -424,20 +436,21 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   /** Waits until the unit's process runs. Returns undefined then, or else why the unit does not start. */
-  async #waitStarted(name: string, runner: string, checkedBefore: string): Promise<string | undefined> {
+  async #waitStarted(name: string, runner: string, previousConditionAt: string): Promise<string | undefined> {
     let last: UnitState | undefined;
-    // A result from before this start says nothing about it. systemd forgets a unit that has failed before and loads it
-    // again. Until its turn comes, its conditions count as unmet and were never checked.
-    const skipped = ({ conditionAt, conditionMet }: UnitState) =>
-      !conditionMet && conditionAt !== '0' && conditionAt !== checkedBefore;
+    // Whether systemd skipped this start because a condition of the unit was unmet. Ignore a result from before this
+    // start. Also ignore time 0: systemd forgets a unit that has failed and loads it again, and its conditions count as
+    // unmet until they are first checked.
+    const wasSkipped = ({ conditionAt, conditionMet }: UnitState) =>
+      !conditionMet && conditionAt !== '0' && conditionAt !== previousConditionAt;
     // No process will start any more: the fencing watchdog stopped the unit, or a unit that it needs has failed.
-    const givenUp = (state: UnitState) => state.active === 'inactive' && !state.hasJob;
-    const started = await this.#waitFor(
+    const hasGivenUp = (state: UnitState) => state.active === 'inactive' && !state.hasJob;
+    const hasSettled = await this.#waitFor(
       name,
-      () => START_MS,
+      () => START_TIMEOUT_MS,
       (state) => {
         last = state;
-        return state.mainPid > 0 || state.active === 'failed' || skipped(state) || givenUp(state);
+        return state.mainPid > 0 || state.active === 'failed' || wasSkipped(state) || hasGivenUp(state);
       },
     );
     if (last !== undefined && last.mainPid > 0) {
@@ -447,20 +460,21 @@ export class SystemdSupervisor implements Supervisor {
       await this.#layout.setLink(name, 'booted', runner);
       return undefined;
     }
-    if (!started) return `no process within ${START_MS / 1000} s`;
-    if (last !== undefined && skipped(last)) return 'its runner is missing (ConditionPathExists)';
-    if (last !== undefined && givenUp(last))
+    if (!hasSettled) return `no process within ${START_TIMEOUT_MS / 1000} s`;
+    if (last !== undefined && wasSkipped(last)) return 'its runner is missing (ConditionPathExists)';
+    if (last !== undefined && hasGivenUp(last))
       return `it was stopped, or a unit that it needs failed; see journalctl -u ${unitOf(name)}`;
     return `it failed (${last?.result ?? 'unknown'}); see journalctl -u ${unitOf(name)}`;
   }
 
+  /** Polls the unit until `condition` holds. Returns false if the time limit passes first. */
   async #waitFor(name: string, limitMs: () => number, condition: (state: UnitState) => boolean): Promise<boolean> {
-    const never = new AbortController().signal;
+    const neverAborted = new AbortController().signal;
     const startedAt = performance.now();
     for (;;) {
-      if (condition(await this.#show(name))) return true;
+      if (condition(await this.#unitState(name))) return true;
       if (performance.now() >= startedAt + limitMs()) return false;
-      await pause(POLL_MS, never);
+      await pause(POLL_MS, neverAborted);
     }
   }
 
@@ -474,10 +488,10 @@ export class SystemdSupervisor implements Supervisor {
     await this.#systemctl(['reset-failed', `microvm-set-booted@${name}.service`]);
     const claim = await this.#layout.claim(name);
     if (claim.kind === 'managed' && claim.marker.run !== null)
-      await noteEnd(this.#options, name, claim.marker.run, exit);
+      await recordRunEnd(this.#options, name, claim.marker.run, exit);
   }
 
-  async #show(name: string): Promise<UnitState> {
+  async #unitState(name: string): Promise<UnitState> {
     return parseUnit(await this.#properties(name));
   }
 

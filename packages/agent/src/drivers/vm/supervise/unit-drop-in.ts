@@ -1,8 +1,8 @@
 /**
- * n3x's changes to a VM's unit. They last until the host reboots. systemd must not restart the VM, as microvm.nix's
- * units would (`Restart=always`): n3x decides whether, when and on which host a VM restarts. The drop-in also keeps the
- * VM's console, makes systemd wait for the guest's notification only if the runner forwards it, and lets the guest shut
- * down when systemd stops the unit, as at a reboot of the host.
+ * Writes and removes the drop-ins with n3x's changes to a VM's unit. They last until the host reboots. systemd must not
+ * restart the VM, as microvm.nix's units would (`Restart=always`): n3x decides whether, when and on which host a VM
+ * restarts. The drop-in also keeps the VM's console, makes systemd wait for the guest's notification only if the runner
+ * forwards it, and lets the guest shut down when systemd stops the unit, as at a reboot of the host.
  */
 
 import { join } from 'node:path';
@@ -12,17 +12,17 @@ import { isMissing, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 
 const FILE = '50-n3x.conf';
-const TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Service]\nRestart=no\n';
+const NO_RESTART_TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Service]\nRestart=no\n';
 
 /** The command for `ExecStop=`, without the runner's own program. */
 export const UNIT_STOP = inlineScript(new URL('unit-stop.sh', import.meta.url));
 
 /** The time that microvm.nix gives a unit to stop, by default. */
-const UNIT_SECONDS = 150;
+const DEFAULT_STOP_SECONDS = 150;
 
 /** The time that the unit of a VM with this `--stop-timeout` gets. */
 export function unitStopSeconds(stopSeconds: number): number {
-  return Math.max(stopSeconds, UNIT_SECONDS);
+  return Math.max(stopSeconds, DEFAULT_STOP_SECONDS);
 }
 
 /** A command in the syntax of unit files: systemd.service(5), "Command lines". */
@@ -32,7 +32,7 @@ function commandLine(argv: readonly string[]): string {
   return argv.map(quote).join(' ');
 }
 
-function directoryOf(units: string, unit: string): string {
+function dropInDirectory(units: string, unit: string): string {
   return join(units, `${unit}.d`);
 }
 
@@ -54,23 +54,25 @@ export interface UnitStart {
   readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
-function textOf({ gate, command, shutdown, stopSeconds = 0, notifies, environment = {} }: UnitStart): string {
+function dropInText({ gate, command, shutdown, stopSeconds = 0, notifies, environment = {} }: UnitStart): string {
   return [
-    TEXT,
+    NO_RESTART_TEXT,
     ...Object.entries(environment).map(([name, value]) => `Environment=${name}=${value}\n`),
-    // systemd follows any other signal with SIGCONT, which would thaw a frozen guest: systemd.kill(5).
+    // A unit with a gate is fenced, and must be stopped with SIGKILL. systemd follows any other signal with SIGCONT,
+    // which would thaw a frozen guest: systemd.kill(5).
     ...(gate === undefined ? [] : [`ExecCondition=${commandLine(gate)}\nKillSignal=SIGKILL\n`]),
     ...(command === undefined ? [] : [`ExecStart=\nExecStart=${commandLine(command)}\n`]),
     ...(shutdown === undefined ? [] : [`ExecStop=\nExecStop=${commandLine([...UNIT_STOP, shutdown])}\n`]),
-    ...(stopSeconds > UNIT_SECONDS ? [`TimeoutStopSec=${stopSeconds}\n`] : []),
+    ...(stopSeconds > DEFAULT_STOP_SECONDS ? [`TimeoutStopSec=${stopSeconds}\n`] : []),
     // The VM's spec limits the startup time, not systemd.
     ...(notifies === undefined ? [] : [notifies ? 'Type=notify\nTimeoutStartSec=infinity\n' : 'Type=simple\n']),
   ].join('');
 }
 
 /**
- * Returns the drop-in that makes root create the link `booted`. Root runs scripts below it, so the VMs' user must not
- * own it. microvm.nix's unit makes it as that user, and leaves its name free for a moment.
+ * Returns the drop-in that makes root create the link `booted`. Root runs scripts through this link, so the VMs' user
+ * must not own it. microvm.nix's own unit creates it as that user, and removes the old link first, so that for a moment
+ * the user could put anything there.
  */
 function setBootedText({ runner }: UnitStart): string {
   const target = runner === undefined ? '"$(readlink current)"' : '"$0"';
@@ -83,32 +85,32 @@ ExecStart=${commandLine(['/bin/sh', '-c', script, ...(runner === undefined ? [] 
 `;
 }
 
-function setBootedOf(unit: string): string {
+function setBootedUnitOf(unit: string): string {
   return unit.replace('microvm@', 'microvm-set-booted@');
 }
 
 /** Writes the drop-ins if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
 export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
-  const isChanged = await writeDropIn(units, unit, textOf(start));
-  return (await writeDropIn(units, setBootedOf(unit), setBootedText(start))) || isChanged;
+  const isChanged = await writeDropIn(units, unit, dropInText(start));
+  return (await writeDropIn(units, setBootedUnitOf(unit), setBootedText(start))) || isChanged;
 }
 
 async function writeDropIn(units: string, unit: string, text: string): Promise<boolean> {
-  const path = join(directoryOf(units, unit), FILE);
+  const path = join(dropInDirectory(units, unit), FILE);
   if ((await readIfThere(path)) === text) return false;
-  await mkdir(directoryOf(units, unit), { recursive: true });
+  await mkdir(dropInDirectory(units, unit), { recursive: true });
   await writeFileAtomically(path, text, 0o644);
   return true;
 }
 
 /** Removes the drop-ins. Returns whether there was one. */
 export async function restoreUnit(units: string, unit: string): Promise<boolean> {
-  const wasThere = await removeDropIn(units, setBootedOf(unit));
+  const wasThere = await removeDropIn(units, setBootedUnitOf(unit));
   return (await removeDropIn(units, unit)) || wasThere;
 }
 
 async function removeDropIn(units: string, unit: string): Promise<boolean> {
-  const directory = directoryOf(units, unit);
+  const directory = dropInDirectory(units, unit);
   try {
     await rm(join(directory, FILE));
   } catch (error) {

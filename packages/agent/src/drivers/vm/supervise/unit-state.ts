@@ -1,4 +1,4 @@
-/** What systemd says about the unit of a VM. */
+/** Parses the state of a VM's unit from the output of `systemctl show`. */
 import { constants } from 'node:os';
 import type { Exit } from './run-end.ts';
 
@@ -6,6 +6,7 @@ import type { Exit } from './run-end.ts';
 export interface UnitState {
   readonly id: string;
   readonly type: string;
+  /** Its `ActiveState`, such as `active`, `inactive` or `failed`. */
   readonly active: string;
   /**
    * How its last main process ended, in the codes of waitid(2): 1 exited, 2 killed, 3 dumped; 0 if it has not ended.
@@ -14,9 +15,10 @@ export interface UnitState {
   /** Its exit code or the number of the signal. */
   readonly exitStatus: number;
   readonly mainPid: number;
+  /** Its `InvocationID`, which is new at each start. */
   readonly invocation: string;
   readonly result: string;
-  /** When the unit's conditions were last checked, and whether they held. */
+  /** When the unit's conditions were last checked, as a monotonic timestamp. '0' if never. */
   readonly conditionAt: string;
   readonly conditionMet: boolean;
   /** Whether a start or stop is queued or running. */
@@ -51,7 +53,7 @@ export function parseUnit(text: string): UnitState {
 }
 
 /** Whether the unit has stopped, and has no main process. */
-export function isOver(state: UnitState): boolean {
+export function hasStopped(state: UnitState): boolean {
   return state.mainPid === 0 && (state.active === 'inactive' || state.active === 'failed');
 }
 

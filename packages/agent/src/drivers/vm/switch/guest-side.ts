@@ -15,23 +15,31 @@ import { CommandRefused } from '../../qmp/request.ts';
 import { READ_ACTIVATION } from '../../system/read-activation.ts';
 
 const SCRIPT = [READ_ACTIVATION, UNITS_FUNCTIONS, scriptText(new URL('guest-switch.sh', import.meta.url))].join('\n');
-const HERE = '/run/n3x-switch';
+/** The directory in the guest that holds the files of all switches. */
+const GUEST_DIRECTORY = '/run/n3x-switch';
 
 /** Time limits in ms for one exchange with the guest agent, and for one that only reads. */
-const TURN_MS = 60_000;
-const READ_MS = 10_000;
+const EXCHANGE_TIMEOUT_MS = 60_000;
+const READ_TIMEOUT_MS = 10_000;
 /** Time in ms for all attempts at one call. It outlasts a freeze of the guest's file systems. */
-const PATIENCE_MS = 90_000;
+const RETRY_LIMIT_MS = 90_000;
 /** Time in ms for all attempts while no agent has the port open. An agent that restarts is back by then. */
 const NO_AGENT_MS = 5_000;
 
-const MODULE = "import n3x's nixosModules.guest-switch into a guest from your own flake";
+const IMPORT_MODULE_HINT = "import n3x's nixosModules.guest-switch into a guest from your own flake";
 
 /** Thrown when a guest cannot switch live and must reboot instead. The message is worded to follow "because". */
 export class CannotSwitch extends Error {}
 
 /** What a guest has noted about a switch. */
 export interface GuestLog extends Pick<ObservedSwitch, 'problem' | 'units' | 'skipped'> {
+  /**
+   * - `interrupted`: the timer that reverts the switch was never armed.
+   * - `activating`: the timer is armed, and the activation has not ended.
+   * - `refused`: nothing was activated.
+   * - `trial`: the activation has ended, and the timer still runs.
+   * - `kept`, `reverted`: the timer was cancelled, or has fired.
+   */
   readonly phase: 'interrupted' | 'activating' | 'refused' | 'trial' | 'kept' | 'reverted';
 }
 
@@ -39,10 +47,10 @@ export interface GuestLog extends Pick<ObservedSwitch, 'problem' | 'units' | 'sk
 export function readLog(text: string): GuestLog {
   // The last line may be unfinished.
   const lines = text.split('\n').slice(0, -1);
-  const after = (word: string) => lines.find((line) => `${line} `.startsWith(`${word} `))?.slice(word.length + 1);
-  const has = (word: string) => after(word) !== undefined;
-  const unitsAfter = (word: string) => (after(word) ?? '').split(' ').filter((name) => UNIT_NAME.test(name));
-  const textAfter = (word: string) => (has(word) ? guestText(after(word) ?? '') : undefined);
+  const restOfLine = (word: string) => lines.find((line) => `${line} `.startsWith(`${word} `))?.slice(word.length + 1);
+  const has = (word: string) => restOfLine(word) !== undefined;
+  const unitsAfter = (word: string) => (restOfLine(word) ?? '').split(' ').filter((name) => UNIT_NAME.test(name));
+  const textAfter = (word: string) => (has(word) ? guestText(restOfLine(word) ?? '') : undefined);
   if (has('refused')) return { phase: 'refused', problem: textAfter('refused') };
   if (has('reverted')) return { phase: 'reverted' };
   if (!has('ended')) return { phase: has('armed') ? 'activating' : 'interrupted' };
@@ -67,7 +75,7 @@ export class GuestSide {
   readonly #guest: GuestProcess;
   readonly #id: string;
   readonly #signal: AbortSignal;
-  #parts = 0;
+  #nextPart = 0;
 
   /** `id` has only letters and digits. */
   constructor(guest: GuestProcess, id: string, signal: AbortSignal) {
@@ -77,25 +85,26 @@ export class GuestSide {
   }
 
   /**
-   * Installs the script. Returns the names of the store paths that the guest lacks (`missing`), and its free space for
-   * them in bytes (`room`).
+   * Installs the script in the guest, for a switch to the system `to`. Returns which of the store paths in `names` the
+   * guest lacks (`missing`), and its free space for them in bytes (`room`).
    */
   async prepare(
     to: string,
     times: SwitchTimes,
     names: readonly string[],
   ): Promise<{ missing: string[]; room: number }> {
-    const file = `${HERE}/${this.#id}.sh`;
+    const file = `${GUEST_DIRECTORY}/${this.#id}.sh`;
     const reply = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
-mkdir -p -m 700 ${HERE} && cat >${file} <<'N3X_END' || exit
-here=${HERE} id=${this.#id} to=${to} activation=${times.activationSeconds} seconds=${times.timerSeconds} units_max=${FAILED_UNITS_MAX}
+mkdir -p -m 700 ${GUEST_DIRECTORY} && cat >${file} <<'N3X_END' || exit
+here=${GUEST_DIRECTORY} id=${this.#id} to=${to} activation=${times.activationSeconds} seconds=${times.timerSeconds} units_max=${FAILED_UNITS_MAX}
 ${SCRIPT}
 N3X_END
 exec /bin/sh ${file} prepare <<'N3X_END'
 ${[...names, 'N3X_END'].join('\n')}
 `);
     const [first = '', ...rest] = reply.split('\n');
-    if (first === 'unable') throw new CannotSwitch(`its running system lacks system.switch.enable: ${MODULE}`);
+    if (first === 'unable')
+      throw new CannotSwitch(`its running system lacks system.switch.enable: ${IMPORT_MODULE_HINT}`);
     if (first === 'writable') throw new CannotSwitch('its store has a writable overlay');
     const room = /^room (\d{1,15})$/.exec(first)?.[1];
     if (room === undefined) throw new CannotSwitch('its guest agent has sent no valid answer');
@@ -106,24 +115,24 @@ ${[...names, 'N3X_END'].join('\n')}
 
   /** Sends the next part of the archive. Each has its own file, so a repetition does no harm. */
   async send(part: Buffer): Promise<void> {
-    const path = `${HERE}/parts/${this.#id}.${String(this.#parts++).padStart(7, '0')}`;
+    const path = `${GUEST_DIRECTORY}/parts/${this.#id}.${String(this.#nextPart++).padStart(7, '0')}`;
     await this.#withRetries((agent) => agent.write(path, part));
   }
 
   /** Arms the timer that reverts the switch, and starts the activation. */
   async begin(): Promise<void> {
-    await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh begin`);
+    await this.#run(`exec /bin/sh ${GUEST_DIRECTORY}/${this.#id}.sh begin`);
   }
 
   /** Cancels the timer, unless it has fired. {@link GuestSide.read} tells which. */
   async keep(): Promise<void> {
-    await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh keep`);
+    await this.#run(`exec /bin/sh ${GUEST_DIRECTORY}/${this.#id}.sh keep`);
   }
 
   /** Reads the guest's log of the switch, without retries. Rejects with an `AgentFailure`. */
   async read(): Promise<GuestLog> {
-    const path = `${HERE}/${this.#id}.log`;
-    const text = await withAgent(this.#guest, READ_MS, (agent) =>
+    const path = `${GUEST_DIRECTORY}/${this.#id}.log`;
+    const text = await withAgent(this.#guest, READ_TIMEOUT_MS, (agent) =>
       whenThawed(agent, () => unlessRefused(agent.read(path))),
     );
     return readLog(text ?? '');
@@ -143,7 +152,7 @@ ${[...names, 'N3X_END'].join('\n')}
     for (let attempts = 1; ; attempts += 1) {
       this.#signal.throwIfAborted();
       try {
-        return await withAgent(this.#guest, TURN_MS, (agent) => whenThawed(agent, () => work(agent)));
+        return await withAgent(this.#guest, EXCHANGE_TIMEOUT_MS, (agent) => whenThawed(agent, () => work(agent)));
       } catch (error) {
         const why = reasonToGiveUp(error, performance.now() - beganMs);
         if (why !== undefined) throw new CannotSwitch(why, { cause: error });
@@ -160,7 +169,7 @@ ${[...names, 'N3X_END'].join('\n')}
 function reasonToGiveUp(error: unknown, waitedMs: number): string | undefined {
   if (error instanceof CommandRefused) return `its guest agent refuses: ${error.message}`;
   if (!(error instanceof AgentFailure)) throw error;
-  if (error.code === 'NoPort') return `its runner has no port for a guest agent: ${MODULE}`;
+  if (error.code === 'NoPort') return `its runner has no port for a guest agent: ${IMPORT_MODULE_HINT}`;
   if (error.code === 'NoAgent') return waitedMs < NO_AGENT_MS ? undefined : 'no guest agent runs in it';
-  return error.code !== 'BadAnswer' && waitedMs < PATIENCE_MS ? undefined : error.message;
+  return error.code !== 'BadAnswer' && waitedMs < RETRY_LIMIT_MS ? undefined : error.message;
 }

@@ -15,7 +15,7 @@ import { CannotSwitch } from './guest-side.ts';
 const UNPACKED = '.unpacked';
 /** Bytes in one message to the agent. An emulated guest must take them well within the time for an answer. */
 const PART_BYTES = 262_144;
-const TOOL_MS = 600_000;
+const TOOL_TIMEOUT_MS = 600_000;
 const STORE_NAME = /^[0-9a-z]{32}-[\w+.?=-]+$/;
 
 /** The closure of a system on this host. */
@@ -30,7 +30,12 @@ async function runOrThrow(
   argv: readonly [string, ...string[]],
   options: Omit<RunOptions, 'timeoutMs'>,
 ): Promise<RunResult> {
-  const result = await exec(argv, { env: toolEnvironment(), timeoutMs: TOOL_MS, isExpendable: true, ...options });
+  const result = await exec(argv, {
+    env: toolEnvironment(),
+    timeoutMs: TOOL_TIMEOUT_MS,
+    isExpendable: true,
+    ...options,
+  });
   options.signal?.throwIfAborted();
   if (result.code === 0) return result;
   const reason = result.spawnError ?? result.stderr.trim().split('\n', 1)[0];
@@ -94,14 +99,14 @@ export async function sendPaths(
     (error: Error) => gzip.destroy(error),
   );
   let sent = 0;
-  let waiting = Buffer.alloc(0);
+  let unsent = Buffer.alloc(0);
   // Leaving this loop closes the stream, which ends tar.
   for await (const chunk of gzip) {
     sent += chunk.length;
-    waiting = Buffer.concat([waiting, chunk]);
-    for (; waiting.length >= PART_BYTES; waiting = waiting.subarray(PART_BYTES))
-      await send(waiting.subarray(0, PART_BYTES));
+    unsent = Buffer.concat([unsent, chunk]);
+    for (; unsent.length >= PART_BYTES; unsent = unsent.subarray(PART_BYTES))
+      await send(unsent.subarray(0, PART_BYTES));
   }
-  if (waiting.length > 0) await send(waiting);
+  if (unsent.length > 0) await send(unsent);
   return sent;
 }

@@ -25,8 +25,11 @@ import { findClosure, removeUnpacked, sendPaths, sizeOf } from './new-paths.ts';
 
 /** Time in ms for everything before the activation. */
 const SEND_MS = 900_000;
-/** Time in ms that a new daemon waits for a guest's first answer, before the time limit of the switch counts. */
-const UNKNOWN_MS = 30_000;
+/**
+ * Time in ms that a new daemon waits for a guest's first answer. Only after that does the time limit of the switch
+ * count.
+ */
+const FIRST_ANSWER_MS = 30_000;
 /** The first and the maximum pause in ms between two polls of a guest. */
 const POLL_MS = [100, 500] as const;
 const MIB = 1_048_576;
@@ -65,23 +68,27 @@ export interface OpenSwitch {
  * Returns the system to switch to, and protects its runner from garbage collection. Throws `CannotSwitch` if the guest
  * cannot switch to it.
  */
-async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch): Promise<RunnerSystem> {
+async function targetSystem({ layout }: SwitchContext, { guest, record }: OpenSwitch): Promise<RunnerSystem> {
   const booted = await layout.readLink(guest.name, 'booted');
   if (booted === undefined) throw new CannotSwitch('its host does not know which runner it has booted');
   const found = systemToSwitchTo(await readRunnerFiles(booted), await readRunnerFiles(record.runner));
   if (typeof found === 'string') throw new CannotSwitch(found);
-  // A process in the guest may still use any system since the boot. With a store disk, the guest has its own copies.
+  // Decides which earlier runners stay protected. A process in the guest may still use any system since the boot. But a
+  // guest with a store disk has its own copies, so then only the last kept runner is needed.
   const isNeeded = (other: string) => found.storeDisk === undefined || other === record.keptRunner;
   if (await protectRunner(layout, guest.name, record.runner, isNeeded)) return found;
   throw new CannotSwitch(`it has reached the limit of ${SWITCHED_MAX} in-place switches since its boot`);
 }
 
-/** Prepares the guest for the switch. A guest with a store disk also gets the store paths that it lacks. */
+/**
+ * Prepares the guest for the switch. A guest with a store disk, an image of its own Nix store, also gets the store
+ * paths that it lacks. `packing` limits how many guests get paths at once.
+ */
 async function sendSystem(context: SwitchContext, open: OpenSwitch, times: SwitchTimes, packing: Slots): Promise<void> {
   const { guest, record } = open;
   const signal = AbortSignal.any([open.signal, AbortSignal.timeout(SEND_MS)]);
   const side = new GuestSide(guest, record.id, signal);
-  const { system, storeDisk } = await systemOf(context, open);
+  const { system, storeDisk } = await targetSystem(context, open);
   // A system's own path arrives after its dependencies, or with the store disk. So a guest that has this path has all
   // of them, and a switch back skips the slow search for the closure.
   const { missing: lacksSystem } = await side.prepare(system, times, storeDisk === undefined ? [] : [basename(system)]);
@@ -145,12 +152,17 @@ async function firstFailure(context: SwitchContext, { guest, record }: OpenSwitc
  * Probes a guest on trial until the probes pass, and publishes the progress. Only the guest's first report and the
  * first probe error are used, so that a guest cannot flood the cluster's log with changing messages.
  */
-async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog): Promise<void> {
-  const known = open.progress?.phase === 'trial' ? open.progress : undefined;
-  if (known !== undefined && known.probeSaid === undefined) return;
-  const said = await firstFailure(context, open);
-  if (known === undefined) await open.note({ sinceMs: context.layout.markerMs() });
-  open.show({ ...(known ?? log), phase: 'trial', probeSaid: said && (known?.probeSaid ?? said) });
+async function probeTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog): Promise<void> {
+  const trialProgress = open.progress?.phase === 'trial' ? open.progress : undefined;
+  // A trial without a probe error has already passed its probes.
+  if (trialProgress !== undefined && trialProgress.probeSaid === undefined) return;
+  const probeError = await firstFailure(context, open);
+  if (trialProgress === undefined) await open.note({ sinceMs: context.layout.markerMs() });
+  open.show({
+    ...(trialProgress ?? log),
+    phase: 'trial',
+    probeSaid: probeError && (trialProgress?.probeSaid ?? probeError),
+  });
 }
 
 /**
@@ -172,8 +184,13 @@ export async function pollSwitch(context: SwitchContext, open: OpenSwitch): Prom
       await open.note({ phase, problem: log?.problem, units: log?.units });
       return;
     }
-    if (log !== undefined && phase === 'trial') await showTrial(context, open, log);
-    else if (open.progress?.phase === 'unknown' && (phase !== undefined || performance.now() - beganMs >= UNKNOWN_MS))
+    if (log !== undefined && phase === 'trial') await probeTrial(context, open, log);
+    // A new daemon starts in the phase `unknown`. Leave it at the guest's first answer, or once the wait for that is
+    // over.
+    else if (
+      open.progress?.phase === 'unknown' &&
+      (phase !== undefined || performance.now() - beganMs >= FIRST_ANSWER_MS)
+    )
       open.show({ phase: phase ?? 'activating' });
     if (open.progress?.phase === 'interrupted') return;
     await pause(backoffDelay(polls, POLL_MS), signal);

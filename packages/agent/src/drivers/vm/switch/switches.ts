@@ -10,7 +10,7 @@ import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { readProcess } from '../../../base/process-identity.ts';
 import { Slots } from '../../../base/slots.ts';
 import type { GuestProcess } from '../../guest-agent/port.ts';
-import { lastKept, readSwitch, removeSwitch, type SwitchRecord, writeSwitch } from '../../microvm/switch-file.ts';
+import { lastKeptRunner, readSwitch, removeSwitch, type SwitchRecord, writeSwitch } from '../../microvm/switch-file.ts';
 import type { OpenSwitch, Progress, SwitchContext } from './switch-work.ts';
 
 /** Maximum number of guests that are sent store paths at once. Each may need a whole store disk unpacked. */
@@ -26,7 +26,7 @@ interface TrackedGuest {
   work?: Promise<void>;
 }
 
-type Work = typeof import('./switch-work.ts');
+type WorkModule = typeof import('./switch-work.ts');
 
 /** Identifies a process by its pid and start time, because pids are reused. */
 async function identityOf({ pid }: GuestProcess): Promise<string> {
@@ -36,9 +36,9 @@ async function identityOf({ pid }: GuestProcess): Promise<string> {
 /** Methods reject with a system error. */
 export class Switches {
   readonly #context: SwitchContext;
-  readonly #known = new Map<string, TrackedGuest>();
+  readonly #tracked = new Map<string, TrackedGuest>();
   /** Orders the reads and writes of each record. */
-  readonly #records = new KeyedQueue();
+  readonly #recordQueue = new KeyedQueue();
   readonly #packing = new Slots(PACKING_MAX);
   #isClosed = false;
 
@@ -48,35 +48,38 @@ export class Switches {
 
   /** The last switch of a VM's process. The first call for a process reads its record, and takes up an open switch. */
   async observe(name: string, pid: number): Promise<ObservedSwitch | undefined> {
-    const { record, progress } = await this.#records.run(name, () => this.#find({ name, pid }));
+    const { record, progress } = await this.#recordQueue.run(name, () => this.#load({ name, pid }));
     if (record === undefined) return undefined;
     const { process: _process, id: _id, probes: _probes, phase, sinceMs, ...rest } = record;
     const isOpen = phase === 'sending' || phase === 'activating';
     return { ...rest, sinceMs: this.#context.layout.sinceBoot(sinceMs), phase, ...(isOpen && progress) };
   }
 
-  /** Performs an action on the process of its VM. */
+  /**
+   * Performs an action on the process of its VM: `switch` begins a switch, and `keep` approves the one that is under
+   * way.
+   */
   async perform(action: SwitchAction, guest: GuestProcess): Promise<void> {
     const { layout } = this.#context;
-    await this.#records.run(guest.name, async () => {
-      const known = await this.#find(guest);
-      const { record } = known;
-      const isSame = record?.generation === action.generation && record.attempt === action.attempt;
+    await this.#recordQueue.run(guest.name, async () => {
+      const tracked = await this.#load(guest);
+      const { record } = tracked;
+      const isSameSwitch = record?.generation === action.generation && record.attempt === action.attempt;
       if (action.type === 'keep')
-        return isSame
-          ? await this.#write(known, { ...record, isApproved: true, sinceMs: layout.markerMs() })
+        return isSameSwitch
+          ? await this.#write(tracked, { ...record, isApproved: true, sinceMs: layout.markerMs() })
           : undefined;
       const runner = await layout.readLink(guest.name, 'current');
-      if (isSame || runner === undefined) return;
+      if (isSameSwitch || runner === undefined) return;
       const { generation, attempt, probes } = action;
       const next = await this.#replace(
         guest,
-        { runner, generation, attempt, probes, keptRunner: lastKept(record) },
+        { runner, generation, attempt, probes, keptRunner: lastKeptRunner(record) },
         'sending',
       );
       this.#startWork(next, { phase: 'sending' }, async ({ beginSwitch, pollSwitch }, open) => {
         // Wait for the previous switch, which uses the same folders.
-        await known.work;
+        await tracked.work;
         if (await beginSwitch(this.#context, open, action, this.#packing)) await pollSwitch(this.#context, open);
       });
     });
@@ -85,27 +88,27 @@ export class Switches {
   /**
    * Records that a guest arriving by live migration had already switched to the system of `runner` on its former host.
    */
-  async arrive(guest: GuestProcess, runner: string, generation: number): Promise<void> {
-    await this.#records.run(guest.name, () =>
+  async recordArrival(guest: GuestProcess, runner: string, generation: number): Promise<void> {
+    await this.#recordQueue.run(guest.name, () =>
       this.#replace(guest, { runner, generation, attempt: 1, probes: [] }, 'kept'),
     );
   }
 
   /** The runner that a VM's guest has last kept. Undefined if it has not switched. */
   async keptRunner(name: string): Promise<string | undefined> {
-    return lastKept(await readSwitch(this.#context.layout, name));
+    return lastKeptRunner(await readSwitch(this.#context.layout, name));
   }
 
   /** Aborts the work for a VM whose process has ended, and removes its switch record and its GC roots. */
   async forget(name: string): Promise<void> {
-    const known = this.#known.get(name);
-    known?.abort.abort();
-    await known?.work;
+    const tracked = this.#tracked.get(name);
+    tracked?.abort.abort();
+    await tracked?.work;
     // An earlier daemon may have ended while it unpacked.
-    if (known?.record !== undefined)
+    if (tracked?.record !== undefined)
       await (await import('./new-paths.ts')).removeUnpacked(this.#context.layout.directory(name));
-    await this.#records.run(name, async () => {
-      this.#known.delete(name);
+    await this.#recordQueue.run(name, async () => {
+      this.#tracked.delete(name);
       await removeSwitch(this.#context.layout, name);
     });
   }
@@ -113,30 +116,30 @@ export class Switches {
   /** Aborts all background work. The switches continue inside the guests. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const { abort } of this.#known.values()) abort.abort();
-    await Promise.all([...this.#known.values()].map(({ work }) => work));
+    for (const { abort } of this.#tracked.values()) abort.abort();
+    await Promise.all([...this.#tracked.values()].map(({ work }) => work));
   }
 
   /**
    * Returns the state of a process. On first use, it loads the record and resumes polling a switch that was activating.
    */
-  async #find(guest: GuestProcess): Promise<TrackedGuest> {
-    const last = this.#known.get(guest.name);
+  async #load(guest: GuestProcess): Promise<TrackedGuest> {
+    const last = this.#tracked.get(guest.name);
     if (last?.guest.pid === guest.pid) return last;
     const stored = await readSwitch(this.#context.layout, guest.name);
     const record = stored !== undefined && stored.process === (await identityOf(guest)) ? stored : undefined;
-    const known = this.#remember(guest, record);
-    if (record?.phase === 'sending') known.progress = { phase: 'interrupted' };
+    const tracked = this.#remember(guest, record);
+    if (record?.phase === 'sending') tracked.progress = { phase: 'interrupted' };
     if (record?.phase === 'activating')
-      this.#startWork(known, { phase: 'unknown' }, ({ pollSwitch }, open) => pollSwitch(this.#context, open));
-    return known;
+      this.#startWork(tracked, { phase: 'unknown' }, ({ pollSwitch }, open) => pollSwitch(this.#context, open));
+    return tracked;
   }
 
   #remember(guest: GuestProcess, record: SwitchRecord | undefined): TrackedGuest {
-    this.#known.get(guest.name)?.abort.abort();
-    const known = { guest, record, abort: new AbortController() };
-    this.#known.set(guest.name, known);
-    return known;
+    this.#tracked.get(guest.name)?.abort.abort();
+    const tracked = { guest, record, abort: new AbortController() };
+    this.#tracked.set(guest.name, tracked);
+    return tracked;
   }
 
   /** Stores a new record in place of the previous one, and aborts the previous switch's work. */
@@ -152,38 +155,38 @@ export class Switches {
     return this.#remember(guest, record);
   }
 
-  async #write(known: TrackedGuest, record: SwitchRecord): Promise<void> {
-    await writeSwitch(this.#context.layout, known.guest.name, record);
-    known.record = record;
+  async #write(tracked: TrackedGuest, record: SwitchRecord): Promise<void> {
+    await writeSwitch(this.#context.layout, tracked.guest.name, record);
+    tracked.record = record;
   }
 
   /** Starts `run` in the background, with `first` as the initial progress. */
-  #startWork(known: TrackedGuest, first: Progress, run: (work: Work, open: OpenSwitch) => Promise<void>): void {
+  #startWork(tracked: TrackedGuest, first: Progress, run: (work: WorkModule, open: OpenSwitch) => Promise<void>): void {
     const { journal, onChange } = this.#context;
-    const { guest, record: begun, abort } = known;
-    known.progress = first;
+    const { guest, record: begun, abort } = tracked;
+    tracked.progress = first;
     if (begun === undefined || this.#isClosed) return;
     const open: OpenSwitch = {
       guest,
       signal: abort.signal,
       get record() {
-        return known.record ?? begun;
+        return tracked.record ?? begun;
       },
       get progress() {
-        return known.progress;
+        return tracked.progress;
       },
       note: async (change) => {
-        await this.#records.run(guest.name, async () => {
-          if (!abort.signal.aborted) await this.#write(known, { ...open.record, ...change });
+        await this.#recordQueue.run(guest.name, async () => {
+          if (!abort.signal.aborted) await this.#write(tracked, { ...open.record, ...change });
         });
         onChange();
       },
       show: (progress) => {
-        known.progress = progress;
+        tracked.progress = progress;
         onChange();
       },
     };
-    known.work = import('./switch-work.ts')
+    tracked.work = import('./switch-work.ts')
       .then((work) => run(work, open))
       .catch((error: unknown) => {
         // As after a restart, the reconciler asks for another attempt.

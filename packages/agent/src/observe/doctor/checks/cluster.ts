@@ -1,4 +1,7 @@
-/** Checks of the cluster, as this host sees it. */
+/**
+ * The doctor's checks of the cluster, as this host sees it. Each returns findings (`ok`, `warn`, `bad` or `unknown`),
+ * with a command that helps where something is wrong.
+ */
 import { votersNote } from '@n3x/core/control/voters-note';
 import { supportsFormat } from '@n3x/core/machine/format-range';
 import { divergenceAdvice, isServer } from '@n3x/core/machine/host/divergence';
@@ -19,13 +22,14 @@ import { lastBackupAtMs } from '../survey/last-backup.ts';
 import type { Running } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 
-const BACKUP_DAYS = 7;
+/** Age in days from which the last backup of the cluster's state causes a warning. */
+const BACKUP_AGE_DAYS_MAX = 7;
 const ADD_HOST = 'n3xctl token create';
 /**
- * The command that helps to diagnose each kind of trouble of a host. For a link that is the doctor, which tests large
- * packets when run on the host itself.
+ * The command that helps to diagnose each reason why a host cannot keep up with the log (its `trouble`). For a link
+ * that is the doctor, which tests large packets when run on the host itself.
  */
-const LOOK_AT = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor', load: 'top' } as const;
+const DIAGNOSIS_COMMANDS = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor', load: 'top' } as const;
 
 type Member = Running & { readonly state: ClusterState; readonly cluster: Cluster };
 
@@ -51,6 +55,7 @@ function isUp({ hasQuorum, local, isConnected }: Member, { id, reachable }: Host
   return id === local.hostId || (hasQuorum ? reachable : isConnected(id));
 }
 
+/** Checks that all hosts run this host's version of n3x, and can read the format of the cluster's commands. */
 const versions = memberCheck(({ state, cluster, local }) => {
   const found = [ok(`all hosts run n3x ${local.version}`)];
   for (const { name, facts } of state.hosts()) {
@@ -72,6 +77,7 @@ const versions = memberCheck(({ state, cluster, local }) => {
   return found;
 });
 
+/** Checks that this host still belongs to the cluster, and that the others keep up and are reachable. */
 const members = memberCheck((member) => {
   const { local, state, hasQuorum } = member;
   if (local.takenOut === true) return [bad('this host was removed from its cluster', 'n3xctl cluster leave')];
@@ -81,49 +87,54 @@ const members = memberCheck((member) => {
   // Only a leader can tell whether a host keeps up.
   const behind = hosts.flatMap(({ name, trouble }) =>
     hasQuorum && trouble !== undefined
-      ? bad(`${name} ${TROUBLE_TEXT[trouble]}`, `ssh ${name} ${LOOK_AT[trouble]}`)
+      ? bad(`${name} ${TROUBLE_TEXT[trouble]}`, `ssh ${name} ${DIAGNOSIS_COMMANDS[trouble]}`)
       : [],
   );
   if (behind.length > 0) return behind;
-  const away = hosts.filter((host) => (hasQuorum || host.membership === 'voter') && !isUp(member, host));
-  const down = away.map(({ name }) => name);
+  // Without a quorum, only the voters are checked.
+  const downHosts = hosts.filter((host) => (hasQuorum || host.membership === 'voter') && !isUp(member, host));
+  const down = downHosts.map(({ name }) => name);
   if (down.length === 0) return [ok(`all ${hasQuorum ? 'hosts' : 'voters'} are reachable`)];
-  const are = `${some(down)} ${down.length === 1 ? 'is' : 'are'}`;
-  if (away.every(({ shutdownIndex }) => shutdownIndex !== undefined)) {
+  const subject = `${some(down)} ${down.length === 1 ? 'is' : 'are'}`;
+  if (downHosts.every(({ shutdownIndex }) => shutdownIndex !== undefined)) {
     return [
-      warn(`${are} off after an orderly shutdown: wait for the boot, or power on`, `n3xctl host show ${down[0]}`),
+      warn(`${subject} off after an orderly shutdown: wait for the boot, or power on`, `n3xctl host show ${down[0]}`),
     ];
   }
-  return [warn(`${are} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
+  return [warn(`${subject} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
 });
 
 const overload = memberCheck(({ local }) =>
-  local.overloaded === true ? [bad('this host is overloaded: n3xd gets too little processor time', LOOK_AT.load)] : [],
+  local.overloaded === true
+    ? [bad('this host is overloaded: n3xd gets too little processor time', DIAGNOSIS_COMMANDS.load)]
+    : [],
 );
 
+/** Checks that there is a quorum, and that it would survive the failure of one more voter. */
 const quorum = memberCheck((member) => {
   const { state, cluster, hasQuorum } = member;
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter');
   const down = voters.filter((host) => !isUp(member, host));
   const up = voters.length - down.length;
-  const spare = up - Math.floor(voters.length / 2) - 1;
-  const revive = down[0] && `ssh ${down[0].name} systemctl start n3xd`;
+  const toleratedFailures = up - Math.floor(voters.length / 2) - 1;
+  const startCommand = down[0] && `ssh ${down[0].name} systemctl start n3xd`;
   if (!hasQuorum) {
     const alone = member.local.runsAlone === true ? '; it runs its VMs alone, as an operator has ordered' : '';
-    const text = `this host has no quorum, ${spare < 0 ? 'and' : 'although it'} reaches ${up} of ${voters.length} voters${alone}`;
-    return [bad(text, revive ?? 'journalctl -e -u n3xd')];
+    const text = `this host has no quorum, ${toleratedFailures < 0 ? 'and' : 'although it'} reaches ${up} of ${voters.length} voters${alone}`;
+    return [bad(text, startCommand ?? 'journalctl -e -u n3xd')];
   }
-  if (spare > 0) return [ok(`${up} of ${voters.length} voters are up, and ${spare} may fail`)];
+  if (toleratedFailures > 0) return [ok(`${up} of ${voters.length} voters are up, and ${toleratedFailures} may fail`)];
   if (state.hostCount === 1 || cluster.settings.voters === 1) return [ok('the only voter is up')];
   const differing = voters.find(({ divergence }) => divergence !== undefined);
   return [
     warn(
       `the next failure of a voter stops the cluster; ${votersNote(state) ?? 'join more hosts'}`,
-      revive ?? (differing === undefined ? ADD_HOST : divergenceAdvice(differing).remedy),
+      startCommand ?? (differing === undefined ? ADD_HOST : divergenceAdvice(differing).remedy),
     ),
   ];
 });
 
+/** Checks that no host's copy of the state has diverged from the others. */
 const sameState = memberCheck(({ state, cluster }) => {
   const differing = [...state.hosts()].filter(({ divergence }) => divergence !== undefined);
   // Servers must get their fresh state before agents.
@@ -133,8 +144,8 @@ const sameState = memberCheck(({ state, cluster }) => {
     const others = differing.filter((host) => host !== first).map(({ name }) => name);
     return [bad(others.length === 0 ? problem : `${problem}; the state also differs on ${some(others)}`, remedy)];
   }
-  const compares = state.hostCount > 1 && cluster.commandFormat >= COMPARED_SINCE;
-  return compares ? [ok('no host is known to have a state that differs from the others')] : [];
+  const areStatesCompared = state.hostCount > 1 && cluster.commandFormat >= COMPARED_SINCE;
+  return areStatesCompared ? [ok('no host is known to have a state that differs from the others')] : [];
 });
 
 const frozen = memberCheck(({ isFrozen }, { vms }) => {
@@ -144,6 +155,7 @@ const frozen = memberCheck(({ isFrozen }, { vms }) => {
   return [bad(message, "n3xctl manual 'guides/failures#the-quorum-is-lost'", ...names)];
 });
 
+/** Checks that VMs with `--max-loss` do not fail over, and lose writes, after only a short outage. */
 const replicaWait = memberCheck(({ state, cluster }) => {
   const vms = [...state.vms()].filter(({ spec }) => spec.maxLossSeconds !== undefined);
   const found = vms.flatMap(({ name, spec }) => {
@@ -152,6 +164,7 @@ const replicaWait = memberCheck(({ state, cluster }) => {
       ? []
       : warn(`VM ${name}: ${problem}`, `n3xctl vm update ${name} --host-loss-grace default`);
   });
+  // The setting `replica-wait` exists from command format 8.
   if (vms.length === 0 || !inForce(state, 8)) return found;
   const seconds = cluster.settings.replicaWaitSeconds;
   if (seconds !== undefined) return [...found, ok(`a failover that loses writes waits ${seconds} s for the lost host`)];
@@ -172,6 +185,7 @@ const mirrorsAgree = memberCheck(({ state }) =>
   ),
 );
 
+/** Checks that the other hosts have capacity for the VMs of any one host that dies. */
 const failover = memberCheck(async ({ state, local }) => {
   const { hosts, uncovered } = await readCoverage(state);
   const [first] = uncovered.includes(local.name) ? [local.name] : uncovered;
@@ -185,13 +199,14 @@ const failover = memberCheck(async ({ state, local }) => {
     : [ok('if any one host dies, the others have capacity for the VMs that fail over')];
 });
 
+/** Checks the age of the newest backup of the cluster's state that this host, its peers or a backup target know of. */
 const backup = memberCheck(async ({ state, cluster }, survey) => {
-  const theirs = (await survey.peers()).peers.map(({ hello }) => hello?.backupAtMs ?? 0);
+  const otherBackupTimes = (await survey.peers()).peers.map(({ hello }) => hello?.backupAtMs ?? 0);
   for (const { state: saved } of state.table('backuptarget').all())
-    if (saved && !saved.failure) theirs.push(saved.atMs);
+    if (saved && !saved.failure) otherBackupTimes.push(saved.atMs);
   const atMs = Math.max(
     await lastBackupAtMs(survey.subject.config.dataDir, cluster.id),
-    ...theirs.filter((ms) => ms < Date.now() + DAY_MS),
+    ...otherBackupTimes.filter((ms) => ms < Date.now() + DAY_MS),
   );
   const remedy = 'n3xctl cluster backup backup.n3x';
   if (atMs === 0) {
@@ -203,9 +218,10 @@ const backup = memberCheck(async ({ state, cluster }, survey) => {
     ];
   }
   const text = `the last backup of the cluster's state is from ${new Date(atMs).toISOString().slice(0, 10)}`;
-  return [Date.now() - atMs > BACKUP_DAYS * DAY_MS ? warn(text, remedy) : ok(text)];
+  return [Date.now() - atMs > BACKUP_AGE_DAYS_MAX * DAY_MS ? warn(text, remedy) : ok(text)];
 });
 
+/** Checks that a new host could open the secrets in a backup. */
 const recoveryKey = memberCheck(({ state, cluster }) => {
   if (state.table('secret').size === 0) return [];
   if (cluster.recoveryRecipient !== undefined) return [ok('the secrets have a recovery key')];

@@ -1,6 +1,9 @@
-/** Checks the backups, replicas and snapshots of the VMs whose data is on this host, and the notification channels. */
+/**
+ * The doctor's checks of the backups, replicas, mirrors and snapshots of the VMs whose data is on this host, of backup
+ * targets, and of the notification channels.
+ */
 import { dataHostId } from '@n3x/core/machine/backup/due';
-import { servers } from '@n3x/core/machine/secret/readers';
+import { secretServers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import {
   channelProblem,
@@ -18,7 +21,7 @@ import type { Check } from '../survey/survey.ts';
 import { targetFiles } from './target-files.ts';
 
 /** Returns a check that warns about each VM on this host that has a problem with its copies of one kind. */
-function copies(kind: CopyKind): Check {
+function copyCheck(kind: CopyKind): Check {
   return ({ subject: { running } }) => {
     const state = running?.state;
     if (state === undefined) return [];
@@ -27,6 +30,7 @@ function copies(kind: CopyKind): Check {
       const copy = dataHostId(vm) === running?.local.hostId ? copiesOf(state, vm, Date.now())[kind] : undefined;
       if (copy?.problem !== undefined)
         return warn(`VM ${name}: ${copy.problem.message}`, `n3xctl vm show ${name}`, name);
+      // `asked` is present only if regular copies of this kind are configured for the VM.
       return copy?.asked === undefined ? [] : ok(`the ${kind}s of this host's VMs are up to date`);
     });
   };
@@ -43,7 +47,8 @@ const mirrors: Check = ({ subject: { running } }) => {
   });
 };
 
-const volumes: Check = ({ subject: { running } }) => {
+/** After a recovery of the cluster, checks that the volumes on this host match the recovered state. */
+const recoveredVolumes: Check = ({ subject: { running } }) => {
   const state = running?.state;
   const host = state?.host(running?.local.hostId);
   if (state?.cluster?.recoveries === undefined || host === undefined) return [];
@@ -52,37 +57,41 @@ const volumes: Check = ({ subject: { running } }) => {
     const problem = isHere ? differingVolumes(vm) : undefined;
     return problem === undefined ? [] : bad(`VM ${vm.name}: ${problem}`, `n3xctl vm show ${vm.name}`, vm.name);
   });
-  const newer = unrecordedProblem(host);
-  if (newer !== undefined)
-    found.push(warn(newer, `n3xctl host orphans ${host.name}`, ...(host.facts?.unrecorded?.vms ?? [])));
+  const unrecorded = unrecordedProblem(host);
+  if (unrecorded !== undefined)
+    found.push(warn(unrecorded, `n3xctl host orphans ${host.name}`, ...(host.facts?.unrecorded?.vms ?? [])));
   return found.length > 0 ? found : [ok('this host has reported no volumes that differ from the recovered state')];
 };
 
+/**
+ * Checks each backup target: this host's files for it, the damage that jobs have reported, and the maintenance of its
+ * schedules.
+ */
 const targets: Check = async (survey) => {
   const state = survey.subject.running?.state;
   if (state === undefined) return [];
-  const ofFiles = await Promise.all([...state.table('backuptarget').all()].map((one) => targetFiles(survey, one)));
-  const ofTargets = [...state.table('backuptarget').all()].flatMap((target) => {
+  const fileResults = await Promise.all([...state.table('backuptarget').all()].map((one) => targetFiles(survey, one)));
+  const targetResults = [...state.table('backuptarget').all()].flatMap((target) => {
     const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
     return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');
   });
-  const ofSchedules = [...maintenanceWarnings(state, Date.now())];
+  const scheduleWarnings = [...maintenanceWarnings(state, Date.now())];
   return [
-    ...ofFiles,
-    ...ofTargets,
-    ...ofSchedules.map(({ name, message }) => warn(`backup schedule ${name}: ${message}`)),
+    ...fileResults,
+    ...targetResults,
+    ...scheduleWarnings.map(({ name, message }) => warn(`backup schedule ${name}: ${message}`)),
   ];
 };
 
 const notify: Check = ({ subject: { running } }) => {
   const state = running?.state;
   if (state === undefined) return [];
-  const sends = servers(state).some(({ id }) => id === running?.local.hostId);
+  const isSender = secretServers(state).some(({ id }) => id === running?.local.hostId);
   return Promise.all(
     [...state.table('channel').all()].map(async (channel) => {
       const { name, settings } = channel;
-      const lack = sends ? await whyCannotSend(settings) : undefined;
-      if (lack !== undefined) return warn(`this host cannot send to channel ${name}: ${lack}`);
+      const obstacle = isSender ? await whyCannotSend(settings) : undefined;
+      if (obstacle !== undefined) return warn(`this host cannot send to channel ${name}: ${obstacle}`);
       const problem = channelProblem(channel);
       if (problem !== undefined) return warn(`channel ${name}: ${problem}`, `n3xctl notify test ${name}`);
       return ok('no channel has failed to deliver its last message');
@@ -92,11 +101,11 @@ const notify: Check = ({ subject: { running } }) => {
 
 /** The checks by id. */
 export const COPY_CHECKS = {
-  'vm-backups': copies('backup'),
+  'vm-backups': copyCheck('backup'),
   'backup-targets': targets,
-  'recovered-volumes': volumes,
-  replicas: copies('replica'),
+  'recovered-volumes': recoveredVolumes,
+  replicas: copyCheck('replica'),
   mirrors,
-  snapshots: copies('snapshot'),
+  snapshots: copyCheck('snapshot'),
   notify,
 };

@@ -1,4 +1,7 @@
-/** Checks of disks. */
+/**
+ * The doctor's checks of disks: the speed of synced writes, free space, the state of pools, and whether data survives a
+ * reboot.
+ */
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -26,23 +29,24 @@ import {
 } from '../../../drivers/host/space.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
-import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
+import { bad, type CheckResult, ok, shellWord, warn } from '../survey/check-result.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 
 const MIB = 1_048_576;
 const GIB = 1024 * MIB;
 /** open(2): a file without a name, which no crash can leave behind. */
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
-const WRITES = 200;
+/** The test of synced writes ends after this many writes, or after this time in ms. */
+const WRITES_MAX = 200;
 const WRITING_MS = 3_000;
 
 /** Judges the times of synced writes against the shortest election timeout, all in ms. */
 export function syncVerdict(times: readonly number[], electionMs: number): CheckResult {
   const sorted = times.toSorted((a, b) => a - b);
-  const at = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0;
-  const text = `${times.length} synced writes took ${at(0.5).toFixed(1)} ms at the median and ${at(0.99).toFixed(1)} ms at p99`;
-  if (at(0.99) <= electionMs / 5) return ok(text);
-  return (at(0.5) > electionMs / 2 ? bad : warn)(
+  const percentile = (share: number) => sorted[Math.ceil(sorted.length * share) - 1] ?? 0;
+  const text = `${times.length} synced writes took ${percentile(0.5).toFixed(1)} ms at the median and ${percentile(0.99).toFixed(1)} ms at p99`;
+  if (percentile(0.99) <= electionMs / 5) return ok(text);
+  return (percentile(0.5) > electionMs / 2 ? bad : warn)(
     `${text}: give data_dir a faster or less busy disk`,
     'systemd-cgtop --order=io',
   );
@@ -52,12 +56,12 @@ export function syncVerdict(times: readonly number[], electionMs: number): Check
  * A script that prints the times of synced writes, or the code of their error. It runs in its own process, because
  * within n3xd the times would include waits for the event loop.
  */
-const WRITER = `
+const WRITE_TEST_SCRIPT = `
 const fs = require('node:fs');
 try {
   const file = fs.openSync(process.argv[1], ${O_TMPFILE | constants.O_WRONLY | constants.O_DSYNC}, 0o600);
   const times = [];
-  for (const end = performance.now() + ${WRITING_MS}; times.length < ${WRITES} && performance.now() < end; ) {
+  for (const end = performance.now() + ${WRITING_MS}; times.length < ${WRITES_MAX} && performance.now() < end; ) {
     const start = performance.now();
     fs.writeSync(file, Buffer.alloc(256, 1));
     times.push(performance.now() - start);
@@ -69,9 +73,9 @@ try {
 
 const diskSync: Check = async ({ subject: { config, exec } }) => {
   const directory = await nearestExisting(config.dataDir);
-  const output = (await run(exec, [process.execPath, '--eval', WRITER, directory])).trim();
+  const output = (await run(exec, [process.execPath, '--eval', WRITE_TEST_SCRIPT, directory])).trim();
   if (['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes(output)) {
-    return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${word(directory)}`)];
+    return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${shellWord(directory)}`)];
   }
   if (!/^\d/.test(output)) throw Object.assign(new Error(`cannot write to ${directory}: ${output}`), { code: output });
   return [syncVerdict(output.split(' ').map(Number), config.raft.tickMs * config.raft.electionTicks)];
@@ -116,8 +120,8 @@ const poolsWork: Check = (survey) => [...poolStates(survey), ...poolSpaceWarning
 const poolStates = (survey: Survey): CheckResult[] =>
   reportedPools(survey).flatMap(({ name, failure, health: { degraded, keptSpace } = {} }) => {
     const path = survey.subject.config.pools.find((pool) => pool.name === name)?.path ?? '';
-    const look = `findmnt --target ${word(path)}; journalctl -k -n 30`;
-    if (failure !== undefined) return [bad(`pool ${name} has failed: ${failure.message}`, look)];
+    const inspectCommand = `findmnt --target ${shellWord(path)}; journalctl -k -n 30`;
+    if (failure !== undefined) return [bad(`pool ${name} has failed: ${failure.message}`, inspectCommand)];
     const manual = (section: string) => `n3xctl manual docs/reference/pool-health.md#${section}`;
     return [
       ok('every pool can be used'),
@@ -138,7 +142,8 @@ function workingPoolPaths(survey: Survey): string[] {
   );
 }
 
-const diskLasts: Check = async (survey) => {
+/** Checks that no data directory or pool is in memory. */
+const survivesReboot: Check = async (survey) => {
   const { config } = survey.subject;
   const found = [ok('no data directory or pool is on a tmpfs')];
   for (const path of new Set([config.dataDir, config.microvm.stateDir, ...workingPoolPaths(survey)])) {
@@ -167,6 +172,7 @@ const diskSpace: Check = async (survey) => {
     }
   }
   for (const space of byFileSystem(measured)) found.push(...spaceVerdicts(space, survey.host?.facts?.shortages));
+  // The summary leaves out the boot partition.
   const free = measured.filter(({ places }) => !places.includes('boot')).map(({ bytes }) => bytes.free);
   for (const pool of config.pools) {
     const remedy = STORAGE_COMMANDS.get(pool.keys?.type);
@@ -190,36 +196,39 @@ const diskSpace: Check = async (survey) => {
 };
 
 /** The directory of builds, and the root from which the builder sees it. The Nix daemon may have its own /tmp. */
-async function buildPlace(survey: Survey): Promise<{ path: string; root: string }> {
+async function buildDirectory(survey: Survey): Promise<{ path: string; root: string }> {
   const { root, config } = survey.subject;
   const settings = await survey.nixSettings();
   const usesDaemon = (config.nix.user !== null || process.getuid?.() !== 0) && (await survey.hasSystemd());
   const [daemon] = usesDaemon ? await survey.units(['nix-daemon.service'], 'Environment,MainPID') : [];
   const temporary =
     daemon === undefined ? process.env['TMPDIR'] : /\bTMPDIR=([^\s"]+)/.exec(daemon.get('Environment') ?? '')?.[1];
-  // Since 2.30, Nix builds in its state directory.
+  // Since 2.30, Nix builds in its state directory by default, and no longer in TMPDIR.
   const builds = '/nix/var/nix/builds';
-  const usual = settings.has('build-dir') && (await exists(join(root, builds))) ? builds : temporary;
+  const defaultDirectory = settings.has('build-dir') && (await exists(join(root, builds))) ? builds : temporary;
   const pid = Number(daemon?.get('MainPID') ?? 0);
-  return { path: settings.get('build-dir') || usual || '/tmp', root: pid > 0 ? join(root, `proc/${pid}/root`) : root };
+  return {
+    path: settings.get('build-dir') || defaultDirectory || '/tmp',
+    root: pid > 0 ? join(root, `proc/${pid}/root`) : root,
+  };
 }
 
 const buildDir: Check = async (survey) => {
-  const { path, root } = await buildPlace(survey);
+  const { path, root } = await buildDirectory(survey);
   const place = await nearestExisting(join(root, path));
   const { bavail, bsize } = await statfs(place);
   const isTmpfs = await isInMemory(place);
   const free = bavail * bsize;
   const text = `Nix builds in ${path}, ${isTmpfs ? 'a tmpfs ' : ''}with ${sizeText(free)} free`;
   if (free >= (isTmpfs ? 2 * GIB : GIB)) return [ok(text)];
-  const remedy = isTmpfs ? `mount -o remount,size=8G "$(stat -c %m ${word(path)})"` : COLLECT_GARBAGE;
+  const remedy = isTmpfs ? `mount -o remount,size=8G "$(stat -c %m ${shellWord(path)})"` : COLLECT_GARBAGE;
   return [(free < 64 * MIB ? bad : warn)(`${text}: large builds fail unless Nix gets a larger build-dir`, remedy)];
 };
 
 /** The checks by id. */
 export const DISK_CHECKS = {
   'disk-sync': diskSync,
-  'disk-lasts': diskLasts,
+  'disk-lasts': survivesReboot,
   'disk-space': diskSpace,
   pools: poolsWork,
   'build-dir': buildDir,

@@ -7,7 +7,7 @@ import { realpath } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { findMarkedProcess, HELPER_ID_VARIABLE } from '../../../base/process-identity.ts';
 import { readSockets } from '../../../drivers/microvm/virtiofs.ts';
-import { bad, ok, some, warn, word } from '../survey/check-result.ts';
+import { bad, ok, shellWord, some, warn } from '../survey/check-result.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 
 /**
@@ -37,21 +37,24 @@ const vsockIds: Check = async (survey) => {
 /**
  * Checks that each runner and microvm.nix's host module agree on the helper scripts. They differ if one is much older.
  */
-const runnerAge: Check = async (survey) => {
+const helperScriptsMatch: Check = async (survey) => {
   const found = [ok('all runners fit this host')];
   const guests = await survey.guests();
   for (const { declares, script, unit } of guests.length === 0 ? [] : HELPERS) {
     const cat = ['systemctl', 'cat', '--no-pager', `${unit}@.service`] as const;
-    const text = (await survey.hasUnits()) ? (await survey.subject.exec(cat, { timeoutMs: 10_000 })).stdout : script;
+    // Without units, n3xd calls every script itself, so pretend that the unit names it.
+    const unitText = (await survey.hasUnits())
+      ? (await survey.subject.exec(cat, { timeoutMs: 10_000 })).stdout
+      : script;
     for (const { name, runner } of guests) {
       const hasScript = await exists(join(runner, 'bin', script));
       // Older host modules do the work themselves, from the declaration.
       const isDeclared = await exists(join(runner, 'share/microvm', declares));
-      if (isDeclared && !hasScript && text.includes(script)) {
+      if (isDeclared && !hasScript && unitText.includes(script)) {
         found.push(
           bad(`the runner of ${name} has no ${script}: update microvm.nix in its flake`, survey.rebuild(name), name),
         );
-      } else if (hasScript && !text.includes(script)) {
+      } else if (hasScript && !unitText.includes(script)) {
         found.push(
           warn(
             `the host module is older than the runner of ${name}, and does not call its ${script}`,
@@ -68,16 +71,17 @@ const runnerAge: Check = async (survey) => {
 /**
  * Whether a VM runs without its virtiofsd. It does not connect to the socket, because that would make virtiofsd exit.
  */
-async function lacksDaemon(survey: Survey, name: string): Promise<boolean> {
+async function lacksVirtiofsd(survey: Survey, name: string): Promise<boolean> {
   if (await survey.hasUnits()) {
     const [vm, daemon] = await survey.units(
       [`microvm@${name}.service`, `microvm-virtiofsd@${name}.service`],
       'ActiveState,ActiveEnterTimestampMonotonic',
     );
-    const since = (unit: typeof vm) => Number(unit?.get('ActiveEnterTimestampMonotonic'));
+    const activeSince = (unit: typeof vm) => Number(unit?.get('ActiveEnterTimestampMonotonic'));
     // A hypervisor does not connect again to a restarted daemon.
     return (
-      vm?.get('ActiveState') === 'active' && (daemon?.get('ActiveState') !== 'active' || since(daemon) > since(vm))
+      vm?.get('ActiveState') === 'active' &&
+      (daemon?.get('ActiveState') !== 'active' || activeSince(daemon) > activeSince(vm))
     );
   }
   const claim = await survey.layout.claim(name);
@@ -89,7 +93,7 @@ const virtiofsd: Check = async (survey) => {
   const found = [ok('no running VM lacks its virtiofsd')];
   for (const { name, runner, isBooted } of await survey.guests()) {
     const [socket] = isBooted ? await readSockets(runner) : [];
-    if (socket === undefined || !(await lacksDaemon(survey, name))) continue;
+    if (socket === undefined || !(await lacksVirtiofsd(survey, name))) continue;
     const stale = (await exists(resolve(survey.layout.directory(name), socket))) ? `, and ${socket} is stale` : '';
     const restart = survey.manages(name) ? `n3xctl vm restart ${name}` : `systemctl restart microvm@${name}`;
     found.push(bad(`the virtiofsd of ${name} has ended${stale}`, restart, name));
@@ -98,9 +102,9 @@ const virtiofsd: Check = async (survey) => {
 };
 
 const tapUnits: Check = async (survey) => {
-  const users = (await survey.guests()).filter(({ interfaces }) => interfaces.length > 0);
+  const tapGuests = (await survey.guests()).filter(({ interfaces }) => interfaces.length > 0);
   if (!(await survey.hasUnits())) {
-    const isRefused = users.length > 0 && survey.subject.running !== undefined && process.getuid?.() !== 0;
+    const isRefused = tapGuests.length > 0 && survey.subject.running !== undefined && process.getuid?.() !== 0;
     return [
       isRefused
         ? bad('VMs need taps, and only root can create them', 'sudo systemctl start n3xd')
@@ -108,8 +112,9 @@ const tapUnits: Check = async (survey) => {
     ];
   }
   const found = [ok('the units for taps exist and run as root')];
-  const problem = users.length > 0 ? bad : warn;
-  const names = ['-', ...users.map(({ name }) => name)].flatMap((name) =>
+  const severity = tapGuests.length > 0 ? bad : warn;
+  // The instance `-` stands in for the template of each unit, so that the templates are checked even without VMs.
+  const names = ['-', ...tapGuests.map(({ name }) => name)].flatMap((name) =>
     HELPERS.slice(0, 2).map(({ unit }) => `${unit}@${name}.service`),
   );
   for (const unit of await survey.units(names, 'LoadState,ActiveState,User')) {
@@ -118,9 +123,9 @@ const tapUnits: Check = async (survey) => {
     const state = unit.get('LoadState');
     const user = unit.get('User') ?? '';
     if (state !== 'loaded')
-      found.push(problem(`${id} is ${state}`, state === 'masked' ? `systemctl unmask ${id}` : UPDATE_HOST, ...vms));
+      found.push(severity(`${id} is ${state}`, state === 'masked' ? `systemctl unmask ${id}` : UPDATE_HOST, ...vms));
     else if (!['', 'root', '0'].includes(user))
-      found.push(problem(`${id} runs as ${user}, but needs root`, `systemctl cat ${id}`, ...vms));
+      found.push(severity(`${id} runs as ${user}, but needs root`, `systemctl cat ${id}`, ...vms));
     else if (unit.get('ActiveState') === 'failed')
       found.push(bad(`${id} has failed`, `journalctl -e -u ${id}`, ...vms));
   }
@@ -130,44 +135,49 @@ const tapUnits: Check = async (survey) => {
 const gcRoots: Check = async (survey) => {
   const { layout } = survey;
   const found = [ok('all runners have a root for garbage collection')];
-  const real = (path: string) => realpath(path).catch(() => undefined);
+  const resolveLink = (path: string) => realpath(path).catch(() => undefined);
   for (const { name } of await survey.guests()) {
     // The system of the host protects the VMs in its own configuration.
     if ((await layout.claim(name)).kind !== 'managed') continue;
     for (const link of ['current', 'booted'] as const) {
       const path = layout.path(name, link);
       const root = layout.rootPath(name, link);
-      const runner = await real(path);
-      const rooted = await real(root);
+      const runner = await resolveLink(path);
+      const rooted = await resolveLink(root);
       if (!(await exists(path))) continue;
       if (runner === undefined)
         found.push(bad(`the runner of ${name} is no longer in the Nix store`, survey.rebuild(name), name));
       else if (rooted !== runner) {
-        const remedy = `mkdir -p ${word(dirname(root))} && ln -sfn ${word(path)} ${word(root)}`;
+        const remedy = `mkdir -p ${shellWord(dirname(root))} && ln -sfn ${shellWord(path)} ${shellWord(root)}`;
         found.push(warn(`garbage collection may delete the runner of ${name}`, remedy, name));
       }
     }
   }
   const { gcrootsDir } = survey.subject.config.microvm;
-  if ((await survey.hasUnits()) && !((await real(gcrootsDir)) ?? gcrootsDir).includes('/nix/gcroots')) {
+  if ((await survey.hasUnits()) && !((await resolveLink(gcrootsDir)) ?? gcrootsDir).includes('/nix/gcroots')) {
     found.push(warn(`Nix does not look for roots in ${gcrootsDir}: remove microvm.gcroots_dir`, survey.edit));
   }
   return found;
 };
 
+/** Checks that this host's QEMU can run each image-based VM, and that no VM has a deprecated machine type. */
 const qemu: Check = ({ host, vms, edit }) => {
   if (host?.facts === undefined) return [];
-  const has = host.facts.qemu;
-  const parts = has && [`QEMU ${has.newest}`, `firmware ${has.firmwares.join(', ')}`, has.tpm ? 'swtpm' : 'no swtpm'];
+  const qemuFacts = host.facts.qemu;
+  const parts = qemuFacts && [
+    `QEMU ${qemuFacts.newest}`,
+    `firmware ${qemuFacts.firmwares.join(', ')}`,
+    qemuFacts.tpm ? 'swtpm' : 'no swtpm',
+  ];
   const found = [ok(parts ? `for image-based VMs: ${parts.join('; ')}` : 'this host runs only guests that Nix builds')];
   for (const { name, spec, identity } of vms) {
     const boot = bootOf(spec.source);
     if (boot === undefined) continue;
-    const problem = qemuProblem(has, boot, identity);
+    const problem = qemuProblem(qemuFacts, boot, identity);
     const type = pinnedMachine(boot, identity);
     if (problem !== undefined) found.push(bad(`${name} needs ${problem.lacks}: ${problem.wayOut}`, edit, name));
-    else if (type && has?.deprecated && versionRank(type) <= versionRank(has.deprecated)) {
-      const remedy = `n3xctl vm update ${name} --machine pc-${chipsetOf(type)}-${has.newest}`;
+    else if (type && qemuFacts?.deprecated && versionRank(type) <= versionRank(qemuFacts.deprecated)) {
+      const remedy = `n3xctl vm update ${name} --machine pc-${chipsetOf(type)}-${qemuFacts.newest}`;
       found.push(warn(`a later QEMU will remove ${type}, the machine type of ${name}`, remedy, name));
     }
   }
@@ -177,7 +187,7 @@ const qemu: Check = ({ host, vms, edit }) => {
 /** The checks by id. */
 export const GUEST_CHECKS = {
   'vsock-ids': vsockIds,
-  'runner-age': runnerAge,
+  'runner-age': helperScriptsMatch,
   virtiofsd,
   'tap-units': tapUnits,
   'gc-roots': gcRoots,

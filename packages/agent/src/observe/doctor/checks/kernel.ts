@@ -10,7 +10,7 @@ import { textOf } from '../survey/subject.ts';
 import type { Check, Guest, Survey } from '../survey/survey.ts';
 
 /** Share of a limit from which a check warns. */
-const NEARLY = 0.8;
+const WARN_SHARE = 0.8;
 
 /** Whether the user of the VMs may open a device. When VMs run in systemd units, that user differs from n3xd's. */
 async function mayOpen(survey: Survey, device: string): Promise<boolean> {
@@ -23,6 +23,7 @@ async function mayOpen(survey: Survey, device: string): Promise<boolean> {
     );
   const { mode, gid } = await stat(path);
   const isInGroup = (await groupName(root, gid)) === 'kvm' || (await groupsOf(root, 'microvm')).has(gid);
+  // Needs read and write permission (6), in the bits of the group or else of others.
   return ((isInGroup ? mode >> 3 : mode) & 6) === 6;
 }
 
@@ -40,13 +41,13 @@ function needsKvm({ hypervisor = 'qemu', script }: Guest): boolean {
 
 const kvm: Check = async (survey) => {
   const { root } = survey.subject;
-  const problem = (await survey.guests()).some(needsKvm) ? bad : warn;
+  const severity = (await survey.guests()).some(needsKvm) ? bad : warn;
   const log = 'journalctl -k --grep kvm';
   if (await exists(join(root, 'dev/kvm'))) {
-    if (!(await mayOpen(survey, '/dev/kvm'))) return [problem(...(await noAccessAdvice(survey, '/dev/kvm')))];
+    if (!(await mayOpen(survey, '/dev/kvm'))) return [severity(...(await noAccessAdvice(survey, '/dev/kvm')))];
     if (survey.host?.facts === undefined || hasKvm(survey.host)) return [ok('VMs can open /dev/kvm')];
     return [
-      problem(
+      severity(
         '/dev/kvm has not run a guest yet, so only emulated VMs run. n3xd tests it again, unless N3X_KVM is set',
         'journalctl -u n3xd --grep daemon.kvm',
       ),
@@ -54,8 +55,8 @@ const kvm: Check = async (survey) => {
   }
   const flag = /\b(vmx|svm)\b/.exec((await textOf(root, 'proc/cpuinfo')) ?? '')?.[1];
   const missing = '/dev/kvm is missing, so only emulated VMs run';
-  if (flag !== undefined) return [problem(missing, `modprobe ${flag === 'vmx' ? 'kvm_intel' : 'kvm_amd'}`)];
-  return [problem(`${missing}: enable virtualization in the firmware, or in the hypervisor below this host`, log)];
+  if (flag !== undefined) return [severity(missing, `modprobe ${flag === 'vmx' ? 'kvm_intel' : 'kvm_amd'}`)];
+  return [severity(`${missing}: enable virtualization in the firmware, or in the hypervisor below this host`, log)];
 };
 
 const vsock: Check = async (survey) => {
@@ -67,10 +68,13 @@ const vsock: Check = async (survey) => {
       (vsockCid !== undefined && ['crosvm', 'kvmtool', 'alioth'].includes(hypervisor)),
   );
   const modules = (await textOf(root, 'proc/modules')) ?? '';
-  const rival = 'vmw_vsock_vmci_transport';
-  if (modules.includes(rival) && !/^vhost_vsock /m.test(modules)) {
+  const vmwareModule = 'vmw_vsock_vmci_transport';
+  if (modules.includes(vmwareModule) && !/^vhost_vsock /m.test(modules)) {
     return [
-      (isNeeded ? bad : warn)(`the module ${rival} may hold vsock`, `modprobe -r ${rival} && modprobe vhost_vsock`),
+      (isNeeded ? bad : warn)(
+        `the module ${vmwareModule} may hold vsock`,
+        `modprobe -r ${vmwareModule} && modprobe vhost_vsock`,
+      ),
     ];
   }
   const isThere = await exists(join(root, 'dev/vhost-vsock'));
@@ -87,6 +91,7 @@ const memoryCgroup: Check = async (survey) => {
   const { root } = survey.subject;
   if (!(await survey.hasUnits())) return [ok('VMs run without units, so they need no control group')];
   const controllers = await textOf(root, 'sys/fs/cgroup/cgroup.controllers');
+  // Look at cgroup v2, and fall back on the list of cgroup v1.
   const isOn =
     controllers?.split(' ').includes('memory') ?? /^memory\s.*\s1$/m.test((await textOf(root, 'proc/cgroups')) ?? '');
   if (isOn) return [ok('the memory controller is on')];
@@ -95,7 +100,7 @@ const memoryCgroup: Check = async (survey) => {
 };
 
 function nearLimit(what: string, used: number, limit: number, remedy: string): CheckResult[] {
-  return used >= limit * NEARLY
+  return used >= limit * WARN_SHARE
     ? [(used >= limit * 0.98 ? bad : warn)(`${what} ${used} of ${limit} files open`, remedy)]
     : [];
 }

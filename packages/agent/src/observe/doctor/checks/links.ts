@@ -1,13 +1,17 @@
-/** Checks that compare this host with the others. */
+/**
+ * The doctor's checks that compare this host with the others. They use a probe of each peer, whose steps are: `port`
+ * (connect), `hello` (its first answer, with its clock), `back` (it connects back to this host) and `passesLarge` (a
+ * large message).
+ */
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { run } from '../../../drivers/network/programs.ts';
 import { isLoopbackOnly } from '../../../transport/announce.ts';
 import { machineNetwork } from '../../../transport/machine-network.ts';
 import { endpointOf } from '../../../transport/probe.ts';
-import { bad, type CheckResult, ok, some, unknown, warn, word } from '../survey/check-result.ts';
+import { bad, type CheckResult, ok, shellWord, some, unknown, warn } from '../survey/check-result.ts';
 import { ownAddresses, type Peer } from '../survey/peers.ts';
-import { marksOf } from '../survey/subject.ts';
+import { identityHashes } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 import { firewall } from './firewall.ts';
 import { vlans } from './vlans.ts';
@@ -16,7 +20,7 @@ import { vlans } from './vlans.ts';
 const CLOCK_WARN_MS = 2_000;
 const CLOCK_BAD_MS = 300_000;
 
-function names(peers: readonly Peer[]): string {
+function peerNames(peers: readonly Peer[]): string {
   return some(peers.map(({ name }) => name));
 }
 
@@ -26,6 +30,7 @@ async function judgePeers(
   judge: (peers: Peer[]) => Promise<CheckResult[]> | CheckResult[],
 ): Promise<CheckResult[]> {
   const { peers, isMember } = await survey.peers();
+  // A probe counts if it has finished its last step, or if it ran out of time after reading the peer's clock.
   const answered = peers.filter((one) => (one.isCutShort ? one.aheadMs : one.passesLarge) !== undefined);
   if (answered.length > 0) return await judge(answered);
   if (peers.some(({ hello }) => hello?.refusal !== undefined))
@@ -41,28 +46,30 @@ async function judgePeers(
 }
 
 /** Returns an unknown result that names the hosts whose probe timed out before it reached the step `result`. */
-function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge'): CheckResult[] {
-  const slow = peers.filter((one) => one.isCutShort && one[result] === undefined);
-  return slow.length === 0 ? [] : [unknown(`the link to ${names(slow)} is too slow for this check`)];
+function tooSlow(peers: readonly Peer[], step: 'hello' | 'back' | 'passesLarge'): CheckResult[] {
+  const slow = peers.filter((one) => one.isCutShort && one[step] === undefined);
+  return slow.length === 0 ? [] : [unknown(`the link to ${peerNames(slow)} is too slow for this check`)];
 }
 
 const peerPort: Check = async (survey) => {
   const { running, token } = survey.subject;
   const found = await judgePeers(survey, (peers) =>
     running === undefined
-      ? [ok(`this host reaches ${names(peers)}; a check of the reverse direction needs a running n3xd`)]
-      : [ok(`connections to and from ${names(peers)} work`)],
+      ? [ok(`this host reaches ${peerNames(peers)}; a check of the reverse direction needs a running n3xd`)]
+      : [ok(`connections to and from ${peerNames(peers)} work`)],
   );
   const { peers } = await survey.peers();
   found.push(...tooSlow(peers, 'back'));
   const blocked = peers.filter(({ back = 'open' }) => back !== 'open');
   if (running !== undefined && blocked.length > 0) {
     const { host, port } = endpointOf(ownAddresses(survey.subject)[0] ?? '');
-    const message = `${names(blocked)} cannot connect to this host at ${host} port ${port}: set services.n3x.openFirewall`;
+    const message = `${peerNames(blocked)} cannot connect to this host at ${host} port ${port}: set services.n3x.openFirewall`;
     found.push(bad(message, `nixos-firewall-tool open tcp ${port}`));
   }
-  // The addresses in a token or on disk may be old, and one member is enough to learn the others.
-  const isEnough = running?.state === undefined && (token === undefined || peers.some(({ port }) => port === 'open'));
+  // An unreachable peer is only a warning if the addresses come from a token or from disk: those may be old, and one
+  // member is enough to learn the others.
+  const isOnlyWarning =
+    running?.state === undefined && (token === undefined || peers.some(({ port }) => port === 'open'));
   for (const { name, addresses, port: result, isDown, hello } of peers) {
     const { host, port } = endpointOf(addresses[0] ?? '');
     const place = `${name === host ? '' : `${name} at `}${host} port ${port}`;
@@ -74,7 +81,7 @@ const peerPort: Check = async (survey) => {
       silent: 'does not answer: see its power and firewall',
       stranger: 'belongs to another host now',
     };
-    found.push((isEnough ? warn : bad)(`${place} ${why[result]}`, `ssh -- ${word(host)} n3xctl doctor`));
+    found.push((isOnlyWarning ? warn : bad)(`${place} ${why[result]}`, `ssh -- ${shellWord(host)} n3xctl doctor`));
   }
   return found;
 };
@@ -83,10 +90,12 @@ const mtu: Check = (survey) =>
   judgePeers(survey, async (peers) => {
     const slow = tooSlow((await survey.peers()).peers, 'passesLarge');
     const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
-    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`), ...slow];
+    if (stuck.length === 0) return [ok(`64 KiB pass to and from ${peerNames(peers)}`), ...slow];
     // A smaller MTU here could break the guests' VXLANs, so the remedy only locates the link with the small MTU.
-    const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
-    return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
+    const remedy = `tracepath -n ${shellWord(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
+    return [
+      bad(`small messages reach ${peerNames(stuck)}, but 64 KiB do not: the network drops large packets`, remedy),
+    ];
   });
 
 const linksSchema = z.array(
@@ -114,6 +123,7 @@ async function deadLink({ subject }: Survey, missing: readonly string[]): Promis
   return `lacks that address, and has no carrier on ${some(unplugged)}: check the cable, or else change listen.announce`;
 }
 
+/** Checks that the addresses that this host announces are its own, and that other hosts can reach them. */
 const address: Check = async (survey) => {
   const addresses = ownAddresses(survey.subject);
   const hosts = addresses.map((one) => endpointOf(one).host);
@@ -131,6 +141,7 @@ const address: Check = async (survey) => {
   // Behind NAT, a host announces an address of its router.
   if (foreign.length === 0 || peers.some(({ back }) => back === 'open'))
     return [ok(`this host announces ${some(hosts)}`)];
+  // The problem is certain only if n3xd runs, and a peer has tried in vain to connect back.
   const isProven = survey.subject.running !== undefined && peers.some(({ back }) => back !== undefined);
   const cause = await deadLink(survey, foreign);
   return [
@@ -144,9 +155,9 @@ const address: Check = async (survey) => {
 /** Checks that no other machine has this host's key or machine id, as happens when a disk is cloned. */
 const clone: Check = (survey) =>
   judgePeers(survey, async (peers) => {
-    const own = await marksOf(survey.subject);
+    const ownIds = await identityHashes(survey.subject);
     const { twins, suspects, peers: all } = await survey.peers();
-    const found = [ok(`this host is not a copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
+    const found = [ok(`this host is not a copy of ${peerNames(peers)}`), ...tooSlow(all, 'hello')];
     for (const { host, port } of suspects.map(endpointOf))
       found.push(
         unknown(
@@ -157,14 +168,16 @@ const clone: Check = (survey) =>
       const message = `the n3xd at ${endpointOf(twin).host} has the key of this host: stop the copy, and remove its data directory`;
       found.push(bad(message, 'systemctl stop n3xd  # only on the copy'));
     }
-    // Daemons with the same boot id run on one machine.
-    const same = peers.filter(
-      ({ hello }) => own.machine !== '' && hello?.marks?.machine === own.machine && hello.marks.boot !== own.boot,
+    // Another host with this machine id is a copy, unless it also has this boot id: then both daemons run on one
+    // machine.
+    const sameMachineId = peers.filter(
+      ({ hello }) =>
+        ownIds.machine !== '' && hello?.marks?.machine === ownIds.machine && hello.marks.boot !== ownIds.boot,
     );
-    if (same.length > 0) {
+    if (sameMachineId.length > 0) {
       found.push(
         warn(
-          `this host has the machine id of ${names(same)}, so DHCP may give both one address`,
+          `this host has the machine id of ${peerNames(sameMachineId)}, so DHCP may give both one address`,
           'systemd-id128 new > /etc/machine-id  # then reboot',
         ),
       );
@@ -174,11 +187,11 @@ const clone: Check = (survey) =>
 
 const clock: Check = (survey) =>
   judgePeers(survey, (peers) => {
-    const far = peers.filter(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCK_WARN_MS);
-    // If half of the others agree with this host, the rest is wrong.
-    if (far.length * 2 <= peers.length)
-      return [ok(`the clock agrees with ${names(peers.filter((one) => !far.includes(one)))}`)];
-    const { aheadMs = 0, name } = far[0] ?? {};
+    const skewed = peers.filter(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCK_WARN_MS);
+    // If at least half of the others agree with this host, its clock counts as right.
+    if (skewed.length * 2 <= peers.length)
+      return [ok(`the clock agrees with ${peerNames(peers.filter((one) => !skewed.includes(one)))}`)];
+    const { aheadMs = 0, name } = skewed[0] ?? {};
     const message = `the clock is ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'behind' : 'ahead of'} ${name}`;
     return [(Math.abs(aheadMs) > CLOCK_BAD_MS ? bad : warn)(message, 'systemctl restart systemd-timesyncd')];
   });
@@ -199,16 +212,18 @@ const join: Check = async (survey) => {
   const hello = (
     peers.find((one) => one.hello?.name !== undefined) ?? peers.find((one) => one.hello?.refusal !== undefined)
   )?.hello;
-  const another = 'n3xctl token create  # on a member';
+  const newTokenCommand = 'n3xctl token create  # on a member';
   if (hello === undefined)
     return [
       peers.some(({ port }) => port === 'open')
         ? unknown('no member answered the probe')
-        : bad('this host reaches no member in the token', another),
+        : bad('this host reaches no member in the token', newTokenCommand),
     ];
   const { code, message = '' } = hello.refusal ?? {};
   if (code === undefined) return [ok('the cluster would accept this host with this token')];
-  return [bad(message, code === 'N3X_CONFLICT' ? survey.edit : code === 'N3X_VERSION' ? 'n3xctl version' : another)];
+  return [
+    bad(message, code === 'N3X_CONFLICT' ? survey.edit : code === 'N3X_VERSION' ? 'n3xctl version' : newTokenCommand),
+  ];
 };
 
 /** The checks by id. */

@@ -8,7 +8,7 @@ import { toolEnvironment } from '../../../base/exec.ts';
 import { exists, isDenied, isMissing } from '../../../base/files.ts';
 import { repositoryOf } from '../../../nix/git-owner.ts';
 import { storeProgram } from '../../../nix/nix-calls.ts';
-import { bad, type CheckResult, ok, some, warn, word } from '../survey/check-result.ts';
+import { bad, type CheckResult, ok, shellWord, some, warn } from '../survey/check-result.ts';
 import { groupsOf } from '../survey/groups.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 
@@ -19,19 +19,20 @@ const DAEMON_SOCKET = 'nix/var/nix/daemon-socket/socket';
 const PING = ['--check-validity', '--print-invalid', `/nix/store/${'0'.repeat(32)}-n3x`];
 
 /** Whether Nix builds as root without its daemon. A daemon may have other settings and groups than n3xd sees. */
-async function buildsAsRoot({ subject: { config, root } }: Survey, store = 'auto'): Promise<boolean> {
+async function buildsWithoutDaemon({ subject: { config, root } }: Survey, store = 'auto'): Promise<boolean> {
   if (process.getuid?.() !== 0 || (config.nix.user ?? 'root') !== 'root') return false;
   if (store !== 'auto') return /^(local\b|\/)/.test(store);
   // Nix prefers its own state directory to the daemon, if it can write there.
   return await access(join(root, 'nix/var/nix'), constants.W_OK).then(() => true, isMissing);
 }
 
+/** Checks that the group of Nix's build users exists and has members, if Nix needs it. */
 async function buildUsersFault(survey: Survey): Promise<CheckResult | undefined> {
   const settings = await survey.nixSettings();
   const group = settings.get('build-users-group') ?? '';
   if (group === '' || settings.get('auto-allocate-uids') === 'true' || settings.get('max-jobs') === '0')
     return undefined;
-  if (!(await buildsAsRoot(survey, settings.get('store')))) return undefined;
+  if (!(await buildsWithoutDaemon(survey, settings.get('store')))) return undefined;
   // Like Nix, getent also knows groups that are not in /etc/group.
   const { code, stdout } = await survey.subject.exec(['getent', 'group', group], {
     timeoutMs: 5_000,
@@ -39,7 +40,7 @@ async function buildUsersFault(survey: Survey): Promise<CheckResult | undefined>
   });
   const isEmpty = code === 0 && stdout.trim().endsWith(':');
   if (code !== NOT_FOUND && !isEmpty) return undefined;
-  const name = word(group);
+  const name = shellWord(group);
   return bad(
     `Nix's build-users-group ${group} ${isEmpty ? 'has no members' : 'does not exist'}, so every build fails: create its users, or change that setting`,
     survey.change(
@@ -58,7 +59,7 @@ async function daemonFault(survey: Survey): Promise<CheckResult | undefined> {
   const user = config.nix.user ?? 'root';
   if (user === 'root' || !(await exists(join(root, DAEMON_SOCKET)))) return undefined;
   try {
-    await survey.asBuilder([storeProgram(config.nix.binary), ...PING]);
+    await survey.runAsNixUser([storeProgram(config.nix.binary), ...PING]);
     return undefined;
   } catch (error) {
     // Only root can ask as another user.
@@ -67,7 +68,7 @@ async function daemonFault(survey: Survey): Promise<CheckResult | undefined> {
       `the user ${user} cannot use the Nix daemon, so no NixOS guest builds (${describeError(error)}): if nix.settings.allowed-users is set, add ${user} to it`,
       survey.change(
         '/etc/nix/nix.conf',
-        `echo ${word(`extra-allowed-users = ${user}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
+        `echo ${shellWord(`extra-allowed-users = ${user}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
       ),
     );
   }
@@ -84,10 +85,15 @@ const nix: Check = async (survey) => {
   return [(await buildUsersFault(survey)) ?? (await daemonFault(survey)) ?? ok('Nix runs and accepts its settings')];
 };
 
-function listed(settings: ReadonlyMap<string, string>, ...names: string[]): string[] {
+/** The words of these settings, without trailing slashes. */
+function settingWords(settings: ReadonlyMap<string, string>, ...names: string[]): string[] {
   return names.flatMap((name) => settings.get(name)?.match(/\S+/g) ?? []).map((one) => one.replace(/\/$/, ''));
 }
 
+/**
+ * Checks that the Nix daemon accepts the binary caches and keys in n3xd's settings. It ignores those that an untrusted
+ * user adds.
+ */
 const nixCaches: Check = async (survey) => {
   const { config, root, running } = survey.subject;
   const fine = [ok('Nix trusts all configured caches')];
@@ -95,10 +101,10 @@ const nixCaches: Check = async (survey) => {
   if (user === 'root' || !(await exists(join(root, DAEMON_SOCKET)))) return fine;
   const [own, system] = await Promise.all([survey.nixSettings(), survey.systemNixSettings()]);
   const names = ['*', user, ...[...(await groupsOf(root, user)).values()].map((group) => `@${group}`)];
-  if (listed(system, 'trusted-users').some((one) => names.includes(one))) return fine;
-  const ignored = (what: string, setting: string, trusted: string) =>
-    listed(own, setting)
-      .filter((one) => !listed(system, setting, trusted).includes(one))
+  if (settingWords(system, 'trusted-users').some((one) => names.includes(one))) return fine;
+  const warnIfIgnored = (what: string, setting: string, trusted: string) =>
+    settingWords(own, setting)
+      .filter((one) => !settingWords(system, setting, trusted).includes(one))
       // The URL of a cache may have a password.
       .map((one) => one.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, ''))
       .map((one) =>
@@ -106,14 +112,14 @@ const nixCaches: Check = async (survey) => {
           `the Nix daemon ignores the ${what} ${one}: add it to nix.settings.${trusted}`,
           survey.change(
             '/etc/nix/nix.conf',
-            `echo ${word(`extra-${trusted} = ${one}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
+            `echo ${shellWord(`extra-${trusted} = ${one}`)} >> /etc/nix/nix.conf && systemctl restart nix-daemon`,
           ),
         ),
       );
   return [
     ...fine,
-    ...ignored('cache', 'substituters', 'trusted-substituters'),
-    ...ignored('key', 'trusted-public-keys', 'trusted-public-keys'),
+    ...warnIfIgnored('cache', 'substituters', 'trusted-substituters'),
+    ...warnIfIgnored('key', 'trusted-public-keys', 'trusted-public-keys'),
   ];
 };
 
@@ -134,6 +140,7 @@ const flakeFiles: Check = async (survey) => {
   const uses = survey.vms.flatMap((vm) =>
     treesOf(vm).map((tree) => ({ tree, name: vm.name, hasFailed: vm.status.phase === 'failed' })),
   );
+  // Without the cluster's state, take each VM's flake from its directory.
   for (const name of survey.subject.running?.state === undefined ? await survey.layout.names() : []) {
     const tree = repositoryOf((await survey.layout.readFile(name, 'flake'))?.trim() ?? '');
     if (tree !== undefined) uses.push({ tree, name, hasFailed: false });
@@ -142,7 +149,7 @@ const flakeFiles: Check = async (survey) => {
     if (!(await exists(join(tree, '.git')))) continue;
     // Turn off `core.fsmonitor`, by which a repository's settings could run a program.
     const git = ['git', '-c', 'core.fsmonitor=false', '-C', tree] as const;
-    const listing = await survey.asBuilder([
+    const listing = await survey.runAsNixUser([
       ...git,
       'ls-files',
       '-z',
@@ -155,7 +162,7 @@ const flakeFiles: Check = async (survey) => {
     const files = listing.split('\0').filter((file) => file !== '');
     if (files.length === 0) continue;
     const message = `Git does not track ${some(files)} in ${tree}, so Nix leaves that out of the flake`;
-    const remedy = `git -C ${word(tree)} add -- ${files.slice(0, 4).map(word).join(' ')}`;
+    const remedy = `git -C ${shellWord(tree)} add -- ${files.slice(0, 4).map(shellWord).join(' ')}`;
     found.push((vms.some(({ hasFailed }) => hasFailed) ? bad : warn)(message, remedy, ...vms.map(({ name }) => name)));
   }
   return found;

@@ -9,12 +9,12 @@ import { stat } from '../../../base/disk.ts';
 import { errorCode, isDenied } from '../../../base/files.ts';
 import { checkConfig } from '../../../config/load.ts';
 import { issuedCredentials } from '../../../http/credentials.ts';
-import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
+import { bad, type CheckResult, ok, shellWord, warn } from '../survey/check-result.ts';
 import { groupName, groupsOf } from '../survey/groups.ts';
 import type { Check } from '../survey/survey.ts';
 
 /** A unit counts as being in a restart loop after this many restarts, until it has run for a minute. */
-const RESTARTS = 3;
+const LOOP_RESTARTS = 3;
 const SETTLED_SECONDS = 60;
 
 /** Explains why the current user may not open the socket at `path`, and how to get access. */
@@ -26,11 +26,11 @@ async function explainNoAccess(root: string, path: string): Promise<CheckResult>
   return (await groupsOf(root, username)).has(gid)
     ? bad(
         `user ${username} is in the group ${group}, but that takes effect only after a new login`,
-        `newgrp ${word(group)}`,
+        `newgrp ${shellWord(group)}`,
       )
     : bad(
         `only the group ${group} may open ${path}: join it, and log in again`,
-        `sudo usermod -aG ${word(group)} ${word(username)}`,
+        `sudo usermod -aG ${shellWord(group)} ${shellWord(username)}`,
       );
 }
 
@@ -59,14 +59,15 @@ const config: Check = async ({ subject }) => {
   if (result.ok) return [ok(`${file} is valid`)];
   // The problem itself may quote a secret.
   const what = result.line === undefined ? 'cannot be read' : `has an error in line ${result.line}`;
-  return [bad(`${file} ${what}, so the next start of n3xd fails`, `n3xd --config ${word(file)} --check-config`)];
+  return [bad(`${file} ${what}, so the next start of n3xd fails`, `n3xd --config ${shellWord(file)} --check-config`)];
 };
 
 const restartLoop: Check = async (survey) => {
   const found = [ok('no unit or VM keeps restarting')];
   for (const { name, power, status } of survey.vms) {
     const { startedAgain = 0, phase, halt } = status;
-    if (power !== 'running' || (startedAgain < RESTARTS && halt?.phase !== 'failed')) continue;
+    // Report a VM that should run, and that has restarted often or that n3x has given up on (`halt`).
+    if (power !== 'running' || (startedAgain < LOOP_RESTARTS && halt?.phase !== 'failed')) continue;
     const what =
       halt === undefined ? `was restarted ${startedAgain} times recently` : 'has failed, and n3x no longer restarts it';
     found.push((phase === 'running' ? warn : bad)(`VM ${name} ${what}`, `n3xctl vm logs ${name}`, name));
@@ -79,12 +80,12 @@ const restartLoop: Check = async (survey) => {
     const restarts = Number(unit.get('NRestarts') ?? 0);
     const state = unit.get('ActiveState');
     const seconds = nowSeconds - Number(unit.get('StateChangeTimestampMonotonic')) / 1e6;
-    if (restarts < RESTARTS || state === 'inactive' || (state === 'active' && seconds > SETTLED_SECONDS)) continue;
+    if (restarts < LOOP_RESTARTS || state === 'inactive' || (state === 'active' && seconds > SETTLED_SECONDS)) continue;
     const vms = /^microvm.*@(.+)\.service$/.exec(id)?.slice(1) ?? [];
     found.push(
       (state === 'active' ? warn : bad)(
         `systemd has restarted ${id} ${restarts} times`,
-        `journalctl -e -u ${word(id)}`,
+        `journalctl -e -u ${shellWord(id)}`,
         ...vms,
       ),
     );
@@ -93,10 +94,10 @@ const restartLoop: Check = async (survey) => {
 };
 
 const fence: Check = ({ host, subject }) => {
-  const trial = host?.facts?.fence;
-  if (trial === undefined) return [];
-  if (trial.works) return [ok('the fencing watchdog works')];
-  const message = `host ${subject.config.name} gets no VMs that may fail over, and cannot resume frozen ones: ${trial.message}`;
+  const lastTest = host?.facts?.fence;
+  if (lastTest === undefined) return [];
+  if (lastTest.works) return [ok('the fencing watchdog works')];
+  const message = `host ${subject.config.name} gets no VMs that may fail over, and cannot resume frozen ones: ${lastTest.message}`;
   return [bad(message, subject.config.fence.kernelWatchdog ? 'modprobe softdog' : 'systemctl restart n3xd')];
 };
 
@@ -118,7 +119,7 @@ const certificate: Check = async ({ subject }) => {
     ];
   } catch (error) {
     if (subject.running === undefined && isDenied(error)) throw error;
-    return [bad(describeError(error), `openssl x509 -noout -text -in ${word(files.certificate)}`)];
+    return [bad(describeError(error), `openssl x509 -noout -text -in ${shellWord(files.certificate)}`)];
   }
 };
 

@@ -5,7 +5,7 @@ import { bad, type CheckResult, ok, some, unknown, warn } from '../survey/check-
 import type { Check } from '../survey/survey.ts';
 
 /** Time limit in ms for smartctl. It is shorter than doctor's limit for a check, so one hanging disk does not hide the others. */
-const WAIT_MS = 5_000;
+const SMARTCTL_TIMEOUT_MS = 5_000;
 
 /** Returns a disk's problem, or the reason why its health is unknown. Empty if there is neither. */
 function problemsOf({ name, report, record }: DiskState): CheckResult[] {
@@ -13,7 +13,7 @@ function problemsOf({ name, report, record }: DiskState): CheckResult[] {
   const trouble = record && troubleOf(name, record);
   if (trouble !== undefined) return [(trouble.isFailing ? bad : warn)(trouble.message, remedy)];
   if (report.type === 'late')
-    return [unknown(`disk ${name} has not answered within ${WAIT_MS / 1000} s`, 'journalctl -k -n 30')];
+    return [unknown(`disk ${name} has not answered within ${SMARTCTL_TIMEOUT_MS / 1000} s`, 'journalctl -k -n 30')];
   if (report.type !== 'unreadable') return [];
   return [unknown(`the health of disk ${name} is not known: ${report.reason}`, `sudo ${remedy}`)];
 }
@@ -36,7 +36,7 @@ function summaryOf(disks: readonly DiskState[]): string {
 
 const diskHealth: Check = async (survey) => {
   const { subject } = survey;
-  const found = await (subject.running?.disks ?? new DiskHealth(subject)).survey(WAIT_MS);
+  const found = await (subject.running?.disks ?? new DiskHealth(subject)).survey(SMARTCTL_TIMEOUT_MS);
   if ('lacksSmartctl' in found) {
     const remedy = survey.change('/etc/os-release', 'apt-get install smartmontools');
     return [

@@ -11,17 +11,17 @@ import { type CheckResult, ok, warn } from '../survey/check-result.ts';
 import type { Survey } from '../survey/survey.ts';
 
 /** Time limit in ms for reading a target's files, which may be on a NAS that hangs. */
-const FILES_MS = 5_000;
+const READ_TIMEOUT_MS = 5_000;
 
 async function problemOf({ settings }: Pick<BackupTarget, 'settings'>, host: string): Promise<string | undefined> {
   const { repository } = settings;
-  const look = async (): Promise<string | undefined> => {
+  const checkFiles = async (): Promise<string | undefined> => {
     await accessTo(settings, host);
     const isThere = !repository.startsWith('/') || (await exists(join(repository, 'config')));
     return isThere ? undefined : `there is no repository at ${repository} on host ${host}: mount its disk`;
   };
   try {
-    return await withDeadline(look(), FILES_MS, 'reading its files', () => undefined);
+    return await withDeadline(checkFiles(), READ_TIMEOUT_MS, 'reading its files', () => undefined);
   } catch (error) {
     if (error instanceof N3xError) return error.message;
     throw error;
@@ -31,10 +31,13 @@ async function problemOf({ settings }: Pick<BackupTarget, 'settings'>, host: str
 /** The verdict on the files of one target. */
 export async function targetFiles({ subject: { config } }: Survey, target: BackupTarget): Promise<CheckResult> {
   const { name } = target;
-  const own = await problemOf(target, config.name);
-  const used = await withStandIns(resticDirectory(config.dataDir), target);
-  const problem = used === target ? own : await problemOf(used, config.name);
+  const configuredProblem = await problemOf(target, config.name);
+  // After a cluster restore, this host may use the files given to that command in place of the configured ones.
+  const effectiveTarget = await withStandIns(resticDirectory(config.dataDir), target);
+  const problem = effectiveTarget === target ? configuredProblem : await problemOf(effectiveTarget, config.name);
   if (problem !== undefined) return warn(`this host cannot use backup target ${name}: ${problem}`);
-  if (own === undefined) return ok('this host can open the files of each backup target');
-  return warn(`backup target ${name} works here only with the files that were given to cluster restore: ${own}`);
+  if (configuredProblem === undefined) return ok('this host can open the files of each backup target');
+  return warn(
+    `backup target ${name} works here only with the files that were given to cluster restore: ${configuredProblem}`,
+  );
 }

@@ -13,11 +13,11 @@ export const vlans: Check = async ({ subject: { running, exec }, host }) => {
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
   const lans = (running.state && hostNetworks(running.state, host?.id).lans?.filter(isTagged)) ?? [];
   if (lans.length === 0) return [ok('no network uses a VLAN on a bridge of this host')];
-  const found = parseLinks(await run(exec, ['ip', '-json', '-details', 'address', 'show']), '');
+  const links = parseLinks(await run(exec, ['ip', '-json', '-details', 'address', 'show']), '');
   const ports = await readPortVlans(exec);
   const problems = lans.flatMap((lan) => {
     const problem =
-      vlanProblem(found, ports, lan) ?? host?.facts?.blockedNetworks?.find((one) => one.network === lan.name);
+      vlanProblem(links, ports, lan) ?? host?.facts?.blockedNetworks?.find((one) => one.network === lan.name);
     if (problem === undefined) return [];
     const remedy = 'command' in problem ? problem.command : `n3xctl network check ${lan.name}`;
     return bad(blockedText({ ...problem, network: lan.name }), remedy);

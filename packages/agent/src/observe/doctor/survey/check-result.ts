@@ -23,7 +23,7 @@ export const bad = withStatus('bad');
 export const unknown = withStatus('unknown');
 
 /** Quotes a string as one word of a shell command, if it needs quoting. */
-export function word(text: string): string {
+export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 

@@ -15,6 +15,7 @@ export async function groupName(root: string, gid: number): Promise<string> {
   return (await rows(root, 'group')).find(([, , id]) => Number(id) === gid)?.[0] ?? String(gid);
 }
 
+/** The lines of a file in /etc, such as `passwd`, each split into its fields. */
 async function rows(root: string, file: string): Promise<string[][]> {
   return ((await textOf(root, 'etc', file)) ?? '').split('\n').map((line) => line.split(':'));
 }

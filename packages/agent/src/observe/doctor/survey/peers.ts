@@ -9,14 +9,14 @@ import { createIdentity } from '../../../transport/identity.ts';
 import { hashTokenSecret } from '../../../transport/join-server.ts';
 import {
   endpointOf,
-  knock,
   type ProbeAnswer,
-  type Probed,
   type ProbeRequest,
+  type ProbeResult,
   Prober,
+  tryConnect,
 } from '../../../transport/probe.ts';
 import { lastBackupAtMs } from './last-backup.ts';
-import { marksOf, type Subject } from './subject.ts';
+import { identityHashes, type Subject } from './subject.ts';
 
 /** Maximum number of hosts to probe. All voters fit. */
 const PEERS_MAX = 8;
@@ -30,7 +30,7 @@ interface Target {
 }
 
 /** Another host, and the result of its probe. */
-export type Peer = Target & Probed;
+export type Peer = Target & ProbeResult;
 
 /** The results of all probes. */
 export interface Peers {
@@ -47,6 +47,10 @@ export function ownAddresses({ running, config: { listen, network } }: Subject):
   return running?.local.addresses ?? announcedAddresses(listen.announce, listen.addresses, clusterNetwork(network));
 }
 
+/**
+ * The hosts to probe: those in the join token, or else the other members with the voters first. Without the cluster's
+ * state, the members come from the identity file.
+ */
 function targetsOf({ running, token }: Subject, identity: Identity | undefined): Target[] {
   const unnamed = (peerId: string, addresses: string[]) => ({
     name: endpointOf(addresses[0] ?? '').host,
@@ -88,7 +92,7 @@ export async function probePeers(subject: Subject): Promise<Peers> {
   const self =
     stored === undefined ? await createIdentity() : { peerId: stored.peerId, privateKey: identityKey(stored, path) };
   const addresses = ownAddresses(subject);
-  const own = await marksOf(subject);
+  const own = await identityHashes(subject);
   const prober = await Prober.start(
     self,
     token && {
@@ -102,8 +106,9 @@ export async function probePeers(subject: Subject): Promise<Peers> {
   const searches = new Map<string, Promise<void>>();
   const twins: string[] = [];
   const suspects: string[] = [];
-  // Probes an address at which other hosts know this host's key, to find a clone of this host.
-  const search = async (address: string) => {
+  // Probes an address at which other hosts know this host's key, to find a clone of this host. A daemon there is a
+  // clone if its boot id or its data directory differs.
+  const lookForClone = async (address: string) => {
     const { hello, port, isCutShort } = await prober.probe(self.peerId, [address]);
     const marks = hello?.marks;
     if (marks !== undefined && (marks.boot !== own.boot || marks.data !== own.data)) twins.push(address);
@@ -112,15 +117,15 @@ export async function probePeers(subject: Subject): Promise<Peers> {
   const onHello = ({ knownAt = [] }: ProbeAnswer) => {
     for (const address of knownAt) {
       const isNew = !addresses.includes(address) && !searches.has(address);
-      if (isNew && searches.size < PEERS_MAX) searches.set(address, search(address));
+      if (isNew && searches.size < PEERS_MAX) searches.set(address, lookForClone(address));
     }
   };
   try {
     const peers = await Promise.all(
       targets.map(async (target) => {
         const probed = await prober.probe(target.peerId, target.addresses, onHello);
-        const told = subject.running?.state === undefined ? probed.hello?.name : undefined;
-        return { ...target, ...probed, name: told ?? target.name };
+        const reportedName = subject.running?.state === undefined ? probed.hello?.name : undefined;
+        return { ...target, ...probed, name: reportedName ?? target.name };
       }),
     );
     await Promise.all(searches.values());
@@ -153,21 +158,24 @@ export async function probeAnswer(
           { ...wish, peerId, secretHash: hashTokenSecret(wish.secret), facts: wish },
           state.cluster,
         );
-  const told = refusal?.ok === false ? { refusal: { code: refusal.error.code, message: refusal.error.message } } : {};
+  const refusalField =
+    refusal?.ok === false ? { refusal: { code: refusal.error.code, message: refusal.error.message } } : {};
   if (wish === undefined && (member === undefined || member.removed !== undefined)) {
     return { refusal: { code: 'N3X_IDENTITY', message: 'this host is not a member' } };
   }
-  // These two refusals occur only after the token was accepted, so their probes are still answered.
-  if (told.refusal !== undefined && !['N3X_CONFLICT', 'N3X_VERSION'].includes(told.refusal.code)) return told;
+  // A name conflict or a version mismatch is found only after the token was accepted, so such a probe still gets a full
+  // answer.
+  if (refusalField.refusal !== undefined && !['N3X_CONFLICT', 'N3X_VERSION'].includes(refusalField.refusal.code))
+    return refusalField;
   const addresses = member?.addresses ?? wish?.addresses ?? [];
   if (type === 'echo') return { padding: request.padding };
-  if (type === 'back') return { back: (await knock(addresses)).result };
+  if (type === 'back') return { back: (await tryConnect(addresses)).result };
   const { port } = endpointOf(addresses[0] ?? '');
   const seen = connectedFrom.map((address) => address.replace(/\/tcp\/.*/, `/tcp/${port}`));
   return {
-    ...told,
+    ...refusalField,
     name: config.name,
-    marks: await marksOf(subject),
+    marks: await identityHashes(subject),
     backupAtMs: await lastBackupAtMs(config.dataDir, state.cluster.id),
     knownAt: [...new Set([...seen, ...addresses])].slice(0, 16),
     nowMs: Date.now(),

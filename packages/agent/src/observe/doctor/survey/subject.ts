@@ -42,7 +42,10 @@ export async function textOf(...path: string[]): Promise<string | undefined> {
  * Returns hashes of the machine id, the boot id and the data directory, which tell machines and daemons apart. They are
  * hashed because machine-id(5) forbids sending the id itself. A hash is empty if its value is unknown.
  */
-export async function marksOf({ root, config }: Subject): Promise<{ machine: string; boot: string; data: string }> {
+export async function identityHashes({
+  root,
+  config,
+}: Subject): Promise<{ machine: string; boot: string; data: string }> {
   const hash = (text = '') => text && createHash('sha256').update(`n3x doctor ${text}`).digest('hex').slice(0, 16);
   return {
     machine: hash(await textOf(root, 'etc/machine-id')),

@@ -12,7 +12,7 @@ import { run } from '../../../drivers/network/programs.ts';
 import { resolveSupervisor } from '../../../drivers/vm/supervise/supervisor-choice.ts';
 import { callNix } from '../../../nix/nix-calls.ts';
 import { findNixUser } from '../../../nix/nix-user.ts';
-import { type CheckResult, word } from './check-result.ts';
+import { type CheckResult, shellWord } from './check-result.ts';
 import { type Peers, probePeers } from './peers.ts';
 import type { Subject } from './subject.ts';
 
@@ -28,9 +28,9 @@ export interface Guest extends RunnerFacts {
   readonly script: string;
 }
 
-const CALL_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
 
-function once<T>(work: () => Promise<T>): () => Promise<T> {
+function lazy<T>(work: () => Promise<T>): () => Promise<T> {
   let result: Promise<T> | undefined;
   return () => {
     result ??= work();
@@ -38,7 +38,7 @@ function once<T>(work: () => Promise<T>): () => Promise<T> {
   };
 }
 
-function pairs(text: string, line: RegExp): Map<string, string> {
+function parsePairs(text: string, line: RegExp): Map<string, string> {
   return new Map([...text.matchAll(line)].map(([, key = '', value = '']) => [key, value]));
 }
 
@@ -58,7 +58,7 @@ export class Survey {
     this.layout = new Layout({ ...config.microvm, owner: undefined });
     this.host = running?.state?.host(running.local.hostId);
     this.vms = [...(running?.state?.vmsOnHost(this.host?.id) ?? [])];
-    this.edit = this.change(config.file ?? '', `$EDITOR ${word(config.file ?? '')}`);
+    this.edit = this.change(config.file ?? '', `$EDITOR ${shellWord(config.file ?? '')}`);
   }
 
   /**
@@ -71,12 +71,12 @@ export class Survey {
     return isGenerated ? 'nixos-rebuild edit && nixos-rebuild switch' : byHand;
   }
 
-  peers: () => Promise<Peers> = once(() => probePeers(this.subject));
+  peers: () => Promise<Peers> = lazy(() => probePeers(this.subject));
 
-  readonly hasSystemd = once(() => exists(join(this.subject.root, 'run/systemd/system')));
+  readonly hasSystemd = lazy(() => exists(join(this.subject.root, 'run/systemd/system')));
 
   /** Whether VMs run in the units of microvm.nix. */
-  readonly hasUnits = once(async () => {
+  readonly hasUnits = lazy(async () => {
     const { running, config, exec } = this.subject;
     const { supervisor, stateDir } = config.microvm;
     const kind =
@@ -85,7 +85,7 @@ export class Survey {
     return kind === 'systemd';
   });
 
-  readonly guests = once(async () => {
+  readonly guests = lazy(async () => {
     const guests: Guest[] = [];
     for (const name of await this.layout.names()) {
       const booted = await this.layout.readLink(name, 'booted');
@@ -98,22 +98,22 @@ export class Survey {
   });
 
   /** Nix's settings for the builds of n3xd. */
-  readonly nixSettings = once(() => this.#nixSettings(this.subject.config.nix.extraConfig));
+  readonly nixSettings = lazy(() => this.#nixSettings(this.subject.config.nix.extraConfig));
   /** Nix's settings without `nix.extra_config`. */
-  readonly systemNixSettings = once(() => this.#nixSettings(''));
+  readonly systemNixSettings = lazy(() => this.#nixSettings(''));
 
   async #nixSettings(extraConfig: string): Promise<Map<string, string>> {
     const { exec, config } = this.subject;
     const { code, stdout, spawnError } = await callNix(exec, { extraConfig }, '/', [config.nix.binary, 'show-config'], {
-      timeoutMs: CALL_MS,
+      timeoutMs: CALL_TIMEOUT_MS,
     });
     // Nix's own error quotes the setting, which may be a token.
     if (code !== 0) throw new Error(spawnError === undefined ? 'Nix does not accept its settings' : 'Nix is missing');
-    return pairs(stdout, /^(\S+) = ?(.*)$/gm);
+    return parsePairs(stdout, /^(\S+) = ?(.*)$/gm);
   }
 
   /** The output of a program that runs as the user who evaluates flakes. Rejects if it fails. */
-  async asBuilder(argv: Parameters<Exec>[0]): Promise<string> {
+  async runAsNixUser(argv: Parameters<Exec>[0]): Promise<string> {
     const { exec, config } = this.subject;
     const user = await findNixUser(config.nix.user ?? undefined);
     return await run((command, options) => callNix(exec, config.nix, '/', command, options, user), argv);
@@ -122,7 +122,7 @@ export class Survey {
   /** Properties of the units with these names or patterns. */
   async units(names: readonly string[], properties: string): Promise<Map<string, string>[]> {
     const text = await run(this.subject.exec, ['systemctl', 'show', `--property=Id,${properties}`, '--', ...names]);
-    return text.split('\n\n').map((block) => pairs(block, /^(\w+)=(.*)$/gm));
+    return text.split('\n\n').map((block) => parsePairs(block, /^(\w+)=(.*)$/gm));
   }
 
   /** Whether the cluster manages this VM here. */

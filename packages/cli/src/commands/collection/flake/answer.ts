@@ -13,20 +13,29 @@ import { parseJson } from '@n3x/core/base/json';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import { readCollections } from './collections.ts';
-import { candidatesOf, checkBuilt, keepUnchanged } from './guests.ts';
+import { candidatesOf, checkChangedGuests, keepUnchanged } from './guests.ts';
 import { flakeGroups } from './options.ts';
-import { FlakeError, Programs, wrongFlake } from './programs.ts';
+import { FlakeError, invalidFlake, Programs } from './programs.ts';
 import { namedSource } from './source.ts';
 import { Systems } from './systems.ts';
 
+/**
+ * Reads the flake's collections and hosts. Guests whose system is unchanged keep their old flake references, and new or
+ * changed ones are evaluated to find errors early.
+ */
 async function contentOf(terminal: Terminal, question: FlakeQuestion): Promise<FlakeContent> {
   const programs = new Programs(terminal, question.nix, question.timeoutMs);
   const source = await namedSource(programs, question.flake);
   const { collections = [], hosts } = await readCollections(programs, flakeGroups(terminal), source, question);
   const declared = collections.flatMap(({ objects }) => objects);
-  const comparing = { programs, source, systems: new Systems(programs, terminal.env), sources: question.sources };
-  await keepUnchanged(comparing, candidatesOf(declared, question.existing, source));
-  await checkBuilt(comparing, declared, question.existing);
+  const comparisonInputs = {
+    programs,
+    source,
+    systems: new Systems(programs, terminal.env),
+    sources: question.sources,
+  };
+  await keepUnchanged(comparisonInputs, candidatesOf(declared, question.existing, source));
+  await checkChangedGuests(comparisonInputs, declared, question.existing);
   return { collections: collections.map(({ collection, objects }) => ({ name: collection, objects })), hosts };
 }
 
@@ -38,7 +47,7 @@ export async function answer(terminal: Terminal): Promise<void> {
   try {
     const content = JSON.stringify({ content: await contentOf(terminal, question) });
     if (Buffer.byteLength(content) > FLAKE_BYTES_MAX)
-      throw wrongFlake('the collections of the flake have more than 32 MiB');
+      throw invalidFlake('the collections of the flake have more than 32 MiB');
     terminal.stdout.write(content);
   } catch (error) {
     if (!(error instanceof FlakeError)) throw error;

@@ -20,7 +20,7 @@ import type { Terminal } from '../../../terminal/terminal.ts';
 import { type Collection, guestSpec, readCollections } from './collections.ts';
 import { withOptionNames } from './option-types.ts';
 import { flakeGroups, type Group } from './options.ts';
-import { wrongFlake } from './programs.ts';
+import { invalidFlake } from './programs.ts';
 
 /**
  * A placeholder for the flake's own reference. A check cannot know the address of its repository, and any valid
@@ -28,10 +28,14 @@ import { wrongFlake } from './programs.ts';
  */
 const REFERENCES = { self: 'flake:self' };
 
+/**
+ * Returns the first reason why any cluster would refuse this guest. `settings` are its volume settings, by volume name.
+ */
 function guestProblem(name: string, spec: VmSpec, settings: object = {}): string | undefined {
   const { source } = spec;
   const volumes = source.kind === 'inline' ? source.volumes.map((one) => one.name) : [];
-  const unknown = hasOwnCode(spec) ? undefined : Object.keys(settings).find((one) => !volumes.includes(one));
+  // Nix code of the user's own may declare further volumes, so no name counts as unknown then.
+  const unknownVolume = hasOwnCode(spec) ? undefined : Object.keys(settings).find((one) => !volumes.includes(one));
   return [
     ...findImpossible(spec),
     ...damagedKeys(spec, undefined).map(({ message }) => message),
@@ -40,7 +44,7 @@ function guestProblem(name: string, spec: VmSpec, settings: object = {}): string
     maxLossProblem(name, spec),
     forwardProblem(name, spec)?.message,
     source.kind === 'inline' ? bootProblem(source) : undefined,
-    unknown && unknownVolumeText(spec, unknown),
+    unknownVolume && unknownVolumeText(spec, unknownVolume),
   ].find((problem) => problem !== undefined);
 }
 
@@ -53,16 +57,18 @@ function problemOf(object: Declaration): string | undefined {
     : undefined;
 }
 
+/** Throws if guests depend on each other in a cycle, so that each must start after another. */
 function refuseCycles(groups: readonly Group[], collections: readonly Collection[]): void {
   const options = groups.flatMap((group) => (group.kind === 'vm' ? group.options : []));
   const all = collections.flatMap(({ objects }) => objects);
   const specs = new Map(all.flatMap((one) => [guestSpec(one) ?? []].flat().map((spec) => [one.name, spec] as const)));
-  const after = (name: string) => [specs.get(name) ?? []].flat().flatMap((spec) => predecessorNames(name, spec));
+  const predecessorsOf = (name: string) =>
+    [specs.get(name) ?? []].flat().flatMap((spec) => predecessorNames(name, spec));
   for (const { objects, places } of collections) {
     for (const { kind, name } of objects.filter(guestSpec)) {
-      const cycle = chainTo(after(name), (one) => one === name, after);
+      const cycle = chainTo(predecessorsOf(name), (one) => one === name, predecessorsOf);
       if (cycle !== undefined)
-        throw wrongFlake(`${places.get(`${kind} ${name}`)}: ${withOptionNames(cycleText(name, cycle), options)}`);
+        throw invalidFlake(`${places.get(`${kind} ${name}`)}: ${withOptionNames(cycleText(name, cycle), options)}`);
     }
   }
 }

@@ -19,8 +19,8 @@ import { declarationOf, draftOf, valuesSchema } from './declarations.ts';
 import { type Values, withOptionNames } from './option-types.ts';
 import type { Group } from './options.ts';
 import { keepPresentOrder } from './present-order.ts';
-import { type Programs, wrongFlake } from './programs.ts';
-import type { References, Source } from './source.ts';
+import { invalidFlake, type Programs } from './programs.ts';
+import type { FlakeSource, References } from './source.ts';
 
 /** The version of the output that this build reads. */
 const VERSION = 1;
@@ -42,8 +42,9 @@ export interface Collection {
 }
 
 /** The parts of the cluster's current state that declarations depend on. */
-export interface Present {
+export interface ClusterContents {
   readonly existing: readonly Declaration[];
+  /** The size of each image, by name. */
   readonly imageBytes: Readonly<Record<string, number>>;
   /** For checks without a cluster: returns why a plan would refuse the object. */
   problemOf?(object: Declaration): string | undefined;
@@ -103,13 +104,16 @@ function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { se
   // Replace the dot, which an attribute in a path cannot contain. This is unambiguous, because names have no
   // underscores.
   const key = name.replace('.', '_');
-  const own = { modules: n3x?.guests.includes(key) ? [...modules, `${self}#n3x.guestModules.${key}`] : modules };
-  if (!OWN_FLAKE.test(String(flake))) return { ...values, ...own };
+  const moduleValues = {
+    modules: n3x?.guests.includes(key) ? [...modules, `${self}#n3x.guestModules.${key}`] : modules,
+  };
+  if (!OWN_FLAKE.test(String(flake))) return { ...values, ...moduleValues };
   const written = String(flake).replace(/^[^#]*#?(?:nixosConfigurations\.)?/, '');
   const attribute = written || nameInProject(name);
   const { output, configuration } = parseAttribute(attribute);
+  // Accept the attribute unless it names a NixOS configuration that the flake is known to lack.
   if (output === 'n3x.guests' || hosts?.includes(configuration) !== false)
-    return { ...values, ...own, flake: `${self}#${attribute}` };
+    return { ...values, ...moduleValues, flake: `${self}#${attribute}` };
   throw new UsageError(`--flake: this flake has no nixosConfigurations.${configuration}`);
 }
 
@@ -121,7 +125,7 @@ function fillDefaults(
   object: Declaration,
   values: Values,
   references: References,
-  { imageBytes }: Present,
+  { imageBytes }: ClusterContents,
   stored: Declaration | undefined,
 ): void {
   const source = guestSpec(object)?.source;
@@ -132,35 +136,46 @@ function fillDefaults(
   }
   const [disk] = source.volumes;
   if (values['image'] === undefined || values['disk'] !== undefined || disk?.image === undefined) return;
-  const before = guestSpec(stored)?.source;
-  const present = before?.kind === 'inline' ? before.volumes.find(({ name }) => name === ROOT_VOLUME) : undefined;
+  const storedSource = guestSpec(stored)?.source;
+  const storedRoot =
+    storedSource?.kind === 'inline' ? storedSource.volumes.find(({ name }) => name === ROOT_VOLUME) : undefined;
   enlargeDisk(
     disk,
     {},
-    present === undefined ? imageBytes[imageNameFor(object.name, disk.image)] : present.sizeMib * MIB,
+    storedRoot === undefined ? imageBytes[imageNameFor(object.name, disk.image)] : storedRoot.sizeMib * MIB,
   );
 }
 
-function checked<Schema extends z.ZodType>(schema: Schema, value: unknown, place: string): z.output<Schema> {
+/**
+ * Validates a value against a schema. Throws `FlakeError` with `place` and the first problem, preferring an unknown
+ * field.
+ */
+function validated<Schema extends z.ZodType>(schema: Schema, value: unknown, place: string): z.output<Schema> {
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issues = describeIssues(parsed.error, schema, value);
-  throw wrongFlake(
+  throw invalidFlake(
     `${place}: ${issueLine([...issues.filter(({ unknownField }) => unknownField), ...issues].slice(0, 1))}`,
   );
 }
 
-interface Reading {
+/** The inputs that all objects of one flake are read with. Each group is one kind of object with its options. */
+interface ReadContext {
   readonly groups: readonly Group[];
   readonly output: Output;
   readonly references: References;
-  readonly present: Present;
+  readonly present: ClusterContents;
 }
 
-async function readObject(reading: Reading, group: Group, written: string, given: Values): Promise<Declaration> {
-  const name = isNamedInProject(group.kind) ? vmNameIn(DEFAULT_PROJECT, written) : written;
+async function readObject(
+  reading: ReadContext,
+  group: Group,
+  nameInFlake: string,
+  given: Values,
+): Promise<Declaration> {
+  const name = isNamedInProject(group.kind) ? vmNameIn(DEFAULT_PROJECT, nameInFlake) : nameInFlake;
   const isGuest = group.kind === 'vm' || group.kind === 'vmset';
-  const values = isGuest ? withOwnFlake(written, given, reading.output, reading.references) : given;
+  const values = isGuest ? withOwnFlake(nameInFlake, given, reading.output, reading.references) : given;
   const object = declarationOf(await draftOf(group, name, values), values['extra']);
   const stored = reading.present.existing.find((one) => one.kind === object.kind && one.name === object.name);
   fillDefaults(object, values, reading.references, reading.present, stored);
@@ -168,11 +183,11 @@ async function readObject(reading: Reading, group: Group, written: string, given
   return object;
 }
 
-async function readCollection(reading: Reading, name: string, written: unknown): Promise<Collection> {
+async function readCollection(reading: ReadContext, name: string, written: unknown): Promise<Collection> {
   const path = `n3x.collections.${nixName(name)}`;
-  const collection = checked(collectionNameSchema, vmNameIn(DEFAULT_PROJECT, name), path);
+  const collection = validated(collectionNameSchema, vmNameIn(DEFAULT_PROJECT, name), path);
   const shape = reading.groups.map((group) => [group.name, z.record(z.string(), z.unknown()).default({})] as const);
-  const members = checked(z.strictObject(Object.fromEntries(shape)), written, path);
+  const members = validated(z.strictObject(Object.fromEntries(shape)), written, path);
   const targets = Object.keys(members['backupTargets'] ?? {});
   const objects: Declaration[] = [];
   const places = new Map<string, string>();
@@ -184,22 +199,24 @@ async function readCollection(reading: Reading, name: string, written: unknown):
       const option = `${group.name}.${nixName(key)}`;
       const file = reading.output.n3x?.places[`${name}/${group.name}/${key}`];
       const place = file === undefined ? `${path}.${option}` : `${file}: ${option}`;
-      const given: Values = { ...defaults, ...checked(schema, values, place) };
-      const refusal = (why: string) => wrongFlake(`${place}: ${withOptionNames(why, group.options)}`);
+      const given: Values = { ...defaults, ...validated(schema, values, place) };
+      const refusal = (why: string) => invalidFlake(`${place}: ${withOptionNames(why, group.options)}`);
       const object = await readObject(reading, group, key, given).catch((error: unknown) => {
         throw error instanceof UsageError ? refusal(error.message) : error;
       });
       const problem = reading.present.problemOf?.(object);
       if (problem !== undefined) throw refusal(problem);
-      const sizes = ['memory', 'vcpu'].filter((one) => given['flake'] !== undefined && one in given);
-      if (sizes.length > 0) unused.set(`${object.kind} ${object.name}`, `${place}: ${sizeFromFlakeText(sizes)}`);
+      // A guest with its own flake takes its size from there, so these options have no effect.
+      const ignoredSizeOptions = ['memory', 'vcpu'].filter((one) => given['flake'] !== undefined && one in given);
+      if (ignoredSizeOptions.length > 0)
+        unused.set(`${object.kind} ${object.name}`, `${place}: ${sizeFromFlakeText(ignoredSizeOptions)}`);
       if (objects.push(object) > DECLARED_MAX)
-        throw wrongFlake(`${path} has more than ${DECLARED_MAX} objects: split it in two`);
+        throw invalidFlake(`${path} has more than ${DECLARED_MAX} objects: split it in two`);
       places.set(`${object.kind} ${object.name}`, file ?? place);
     }
   }
   if (Buffer.byteLength(JSON.stringify(objects)) <= BYTES_MAX) return { collection, objects, places, unused };
-  throw wrongFlake(`${path} has more than 1 MiB, counted with all defaults: split it in two`);
+  throw invalidFlake(`${path} has more than 1 MiB, counted with all defaults: split it in two`);
 }
 
 function refuseDuplicates(collections: readonly Collection[]): void {
@@ -208,14 +225,15 @@ function refuseDuplicates(collections: readonly Collection[]): void {
   );
   const [first, second] = (firstDuplicate(all) ?? []).map((at) => all[at]);
   if (first !== undefined && second !== undefined) {
-    throw wrongFlake(
+    throw invalidFlake(
       `${second.place}: the name ${second.name} is already used at ${first.place}: rename or remove one`,
     );
   }
-  const twice = collections.find(
+  const duplicate = collections.find(
     (one, at) => collections.findIndex((other) => other.collection === one.collection) < at,
   );
-  if (twice !== undefined) throw wrongFlake(`n3x.collections has ${twice.collection} twice: leave "default." out`);
+  if (duplicate !== undefined)
+    throw invalidFlake(`n3x.collections has ${duplicate.collection} twice: leave "default." out`);
 }
 
 /**
@@ -225,24 +243,24 @@ function refuseDuplicates(collections: readonly Collection[]): void {
 export async function readCollections(
   programs: Pick<Programs, 'evaluate'>,
   groups: readonly Group[],
-  source: Source,
-  present: Present,
+  source: FlakeSource,
+  present: ClusterContents,
 ): Promise<{ readonly collections: Collection[] | undefined; readonly hosts: string[] }> {
   const printed = await programs.evaluate({ 'flake.nix': readerText(source.here.self) }, 'content', 'the flake');
-  const output = checked(outputSchema, printed, 'the flake');
+  const output = validated(outputSchema, printed, 'the flake');
   const { n3x } = output;
   const hosts = output.hosts ?? [];
   if (n3x === null) return { collections: undefined, hosts };
   if (n3x.version !== VERSION) {
-    const wayOut =
+    const advice =
       typeof n3x.version === 'number'
         ? 'upgrade n3x, or pin the input n3x to this release'
         : 'see `n3xctl manual flake`';
-    throw wrongFlake(`the output n3x of the flake does not have version ${VERSION}: ${wayOut}`);
+    throw invalidFlake(`the output n3x of the flake does not have version ${VERSION}: ${advice}`);
   }
-  const written = Object.entries(checked(z.record(z.string(), z.unknown()), n3x.collections, 'n3x.collections'));
+  const written = Object.entries(validated(z.record(z.string(), z.unknown()), n3x.collections, 'n3x.collections'));
   if (written.length > FLAKE_COLLECTIONS_MAX)
-    throw wrongFlake(`a flake has at most ${FLAKE_COLLECTIONS_MAX} collections`);
+    throw invalidFlake(`a flake has at most ${FLAKE_COLLECTIONS_MAX} collections`);
   const reading = { groups, output, references: source.there, present };
   const collections: Collection[] = [];
   for (const [name, members] of written) collections.push(await readCollection(reading, name, members));

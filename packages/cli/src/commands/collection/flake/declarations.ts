@@ -16,7 +16,7 @@ import { DEFAULT_PROJECT } from '../../../sdk/requests/project-name.ts';
 import { KEYS, parseNewProject } from '../../../sdk/requests/project-settings.ts';
 import { parseProtection } from '../../../sdk/requests/protection.ts';
 import { scheduleRequest } from '../../../sdk/requests/schedule-request.ts';
-import { setLimits } from '../../../sdk/requests/set-limits.ts';
+import { parseSetLimits } from '../../../sdk/requests/set-limits.ts';
 import { textsOf } from '../../../sdk/requests/vm-flags.ts';
 import { flagOf, vmRequest } from '../../../sdk/requests/vm-request.ts';
 import { parseVolume } from '../../../sdk/requests/volume.ts';
@@ -34,7 +34,8 @@ import {
 } from './option-types.ts';
 import type { Group } from './options.ts';
 
-const BASE: PathBase = { cwd: '/', home: undefined, isRemote: true, withoutFiles: true };
+/** Makes the parsers of flags treat paths as remote, and read no local files. */
+const PATH_BASE: PathBase = { cwd: '/', home: undefined, isRemote: true, withoutFiles: true };
 
 const strings = z.union([z.array(z.string()), z.string()]);
 const textOrNumber = z.union([z.string(), z.int()]);
@@ -57,6 +58,7 @@ const PLAIN_SCHEMAS: Readonly<Record<PlainType, z.ZodType>> = {
   fields: z.record(z.string(), z.unknown()),
 };
 
+/** An option with entries is a set of them by name, a list of them, or a single argument of its flag. */
 function entriesSchema({ fields, short }: EntryKind): z.ZodType {
   const entry = valuesSchema([...fields, ...ENTRY_FIELDS]);
   const named = short === undefined ? entry : z.union([entry, z.string()]);
@@ -90,6 +92,7 @@ function pairTexts(pairs: unknown): string[] {
 function flagValue(option: FlakeOption, value: unknown): unknown {
   const { name, type } = option;
   if (name === 'cloudInit') return value ? 'on' : 'off';
+  // False means that the flag is not given, except for `tpm`, where false is passed on.
   if (type === 'bool') return value || (name === 'tpm' ? false : undefined);
   if (type === 'retention') return retentionText(value);
   const lines = repeatedTexts(option, value);
@@ -106,7 +109,7 @@ function repeatedTexts(option: FlakeOption, value: unknown): string[] | undefine
   if (kind !== undefined) return entriesOf(option, kind, value).map(({ text }) => text);
   if (type === 'pairs') return pairTexts(value);
   const texts = [value].flat().map(String);
-  if (type === 'contents') return texts.flatMap(keyLines);
+  if (type === 'contents') return texts.flatMap(sshKeyLines);
   return type === 'strings' || type === 'modules' ? texts : undefined;
 }
 
@@ -117,7 +120,7 @@ function retentionText(value: unknown): string {
     .join();
 }
 
-function keyLines(text: string): string[] {
+function sshKeyLines(text: string): string[] {
   if (text.includes('PRIVATE KEY')) throw new UsageError('--ssh-key: this is a private key: name its .pub file');
   return text.split('\n').flatMap((line) => (/^\s*(?:#|$)/.test(line) ? [] : line.trim()));
 }
@@ -131,6 +134,7 @@ function flagsOf(options: readonly FlakeOption[], values: Values) {
   );
 }
 
+/** Converts the options of a device on one host to its mapping: a folder, a USB device or PCI functions. */
 function mappingOf([host, values]: [string, unknown]): object {
   const { pci, usb, folder, ...rest }: Values = Object(values);
   if ([pci, usb, folder].filter((one) => one !== undefined).length !== 1) {
@@ -148,22 +152,24 @@ function mappingOf([host, values]: [string, unknown]): object {
 
 function imageOf({ source, sha256, arch, raw }: Values): object {
   const text = String(source);
-  // Nix writes a hash as SRI.
+  // Nix writes a hash in the SRI form, `sha256-BASE64`. Convert that to hex.
   const hex = String(sha256).replace(/^sha256-([\w+/]{43}=)$/, (_, base64) =>
     Buffer.from(base64, 'base64').toString('hex'),
   );
   const digest = parseDigest(sha256 === undefined ? undefined : hex);
-  const isEntry = CATALOGUE_ENTRY.test(text);
-  if (isEntry && digest !== undefined)
+  const isCatalogueEntry = CATALOGUE_ENTRY.test(text);
+  if (isCatalogueEntry && digest !== undefined)
     throw new UsageError(`${text} is checked against its vendor's sums: leave --sha256 out`);
   return {
     source:
-      source && (isEntry ? { type: 'catalogue', entry: text } : { type: 'url', url: urlOf(text), sha256: digest }),
+      source &&
+      (isCatalogueEntry ? { type: 'catalogue', entry: text } : { type: 'url', url: urlOf(text), sha256: digest }),
     system: Object.entries(IMAGE_SYSTEMS).find(([word]) => word === arch)?.[1],
     format: raw ? 'raw' : undefined,
   };
 }
 
+/** Converts the replica, snapshot and backup options of one volume to its stored settings. */
 function protectionOf(settings: unknown): object {
   const { keep, backup, ...others }: Values = Object(settings);
   const texts = pairTexts(keep === undefined ? others : { ...others, keep: retentionText(keep) });
@@ -183,16 +189,17 @@ async function specOf(name: string, flags: Values): Promise<unknown> {
     return { uid, sizeMib, fsType };
   };
   const sources = Object.entries({ nixpkgs, microvm }).filter(([, ref]) => ref !== undefined && ref !== 'default');
-  return (await vmRequest(name, { ...rest, ...Object.fromEntries(sources), start: true }, BASE, findVolume)).spec;
+  return (await vmRequest(name, { ...rest, ...Object.fromEntries(sources), start: true }, PATH_BASE, findVolume)).spec;
 }
 
+/** Builds the fields of a declaration. `values` are its options, and `flags` the same as command-line flags. */
 type Reader = (name: string, values: Values, flags: Values) => object | Promise<object>;
 
 const READERS: Readonly<Record<DeclaredKind, Reader>> = {
   network: (name, _, flags) => networkRequest(name, flags),
   project: (_, values, flags) => ({
     ...parseNewProject(KEYS.flatMap((key) => (values[key] === undefined ? [] : `${key}=${values[key]}`))),
-    approved: parseApprovals(flags, BASE).approve,
+    approved: parseApprovals(flags, PATH_BASE).approve,
   }),
   backuptarget: (_, { repository }, flags) => ({ repository, ...flags }),
   backupschedule: (_, { target }, flags) => {
@@ -217,27 +224,27 @@ const READERS: Readonly<Record<DeclaredKind, Reader>> = {
     template: await specOf(name, flags),
     replicas: count,
     power,
-    ...setLimits(flags),
+    ...parseSetLimits(flags),
   }),
 };
 
 /**
- * Builds the draft of a declaration from the options: without `extra`, and without the defaults of the schema. Rejects
- * with `UsageError`.
+ * Builds the draft of a declaration from the options: without the option `extra`, which patches in raw fields, and
+ * without the defaults of the schema. Rejects with `UsageError`.
  */
 export async function draftOf({ kind, options }: Group, name: string, values: Values): Promise<Values> {
   const draft = await READERS[kind](name, values, flagsOf(options, values));
-  // Without the fields that are undefined.
+  // The round trip through JSON drops undefined fields.
   return JSON.parse(JSON.stringify({ ...draft, kind, name }));
 }
 
-/** A JSON merge patch, as in RFC 7396. */
-export function patched(target: unknown, patch: unknown): unknown {
+/** Applies a JSON merge patch, as in RFC 7396. */
+export function mergePatch(target: unknown, patch: unknown): unknown {
   if (!isRecord(patch)) return patch;
   const fields = new Map(Object.entries(isRecord(target) ? target : {}));
   for (const [key, value] of Object.entries(patch)) {
     if (value === null) fields.delete(key);
-    else if (value !== undefined) fields.set(key, patched(fields.get(key), value));
+    else if (value !== undefined) fields.set(key, mergePatch(fields.get(key), value));
   }
   return Object.fromEntries(fields);
 }
@@ -247,13 +254,17 @@ export function patched(target: unknown, patch: unknown): unknown {
  * field.
  */
 export function declarationOf(draft: Values, extra: unknown = {}): Declaration {
-  const written = normalized(patched(patched(draft, extra), { kind: draft['kind'], name: draft['name'] }));
+  // The second patch keeps `extra` from changing the kind or the name.
+  const written = normalized(mergePatch(mergePatch(draft, extra), { kind: draft['kind'], name: draft['name'] }));
   const parsed = declarationSchema.safeParse(written);
   if (parsed.success) return parsed.data;
   const issues = describeIssues(parsed.error, declarationSchema, written);
   const [issue] = [...issues.filter(({ unknownField }) => unknownField), ...issues];
   const [first, ...steps] = issue?.steps ?? [];
-  const isOfGuest = (draft['kind'] === 'vm' && first === 'spec') || first === 'template';
-  const isOfFlag = isOfGuest && Object.keys(Object(extra)).length === 0;
-  throw new UsageError(isOfFlag ? `${flagOf(['spec', ...steps])}: ${issue?.message}` : issueLine(issue ? [issue] : []));
+  // Name the flag if the problem is in a guest's spec and cannot come from `extra`. Otherwise name the field.
+  const isInGuestSpec = (draft['kind'] === 'vm' && first === 'spec') || first === 'template';
+  const comesFromFlag = isInGuestSpec && Object.keys(Object(extra)).length === 0;
+  throw new UsageError(
+    comesFromFlag ? `${flagOf(['spec', ...steps])}: ${issue?.message}` : issueLine(issue ? [issue] : []),
+  );
 }

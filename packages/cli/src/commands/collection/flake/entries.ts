@@ -8,7 +8,7 @@ import { type EntryKind, type FlakeOption, isRecord, type Values, withOptionName
 
 /** One item of such an option. */
 export interface Entry {
-  /** The text of the flag. */
+  /** The argument of the flag. */
   readonly text: string;
   /** Lower values come first. Among equal values, the file prescribes no order. */
   readonly order: number;
@@ -17,6 +17,7 @@ export interface Entry {
 /** Converts an entry to the argument of its flag. Throws a `UsageError` that names the flag. */
 function textOf(kind: EntryKind, given: Values, name: string | undefined, flag = ''): string {
   const { named, separators } = kind;
+  // `named` is the field that defaults to the name of the entry.
   const entry = named === undefined ? given : { [named]: name, ...given };
   const problem = kind.problem?.(entry, name);
   if (problem !== undefined) throw new UsageError(`${flag}: ${problem}`);
@@ -32,7 +33,7 @@ function textOf(kind: EntryKind, given: Values, name: string | undefined, flag =
 /** The entries in the order that a new object gets. Throws `UsageError` that names the entry. */
 export function entriesOf(option: FlakeOption, kind: EntryKind, value: unknown): Entry[] {
   const { long = '' } = option.flag ?? {};
-  const checked = (given: Values, name: string | undefined, place: string): string => {
+  const validatedText = (given: Values, name: string | undefined, place: string): string => {
     try {
       const text = textOf(kind, given, name, long);
       kind.read(long, text);
@@ -47,15 +48,16 @@ export function entriesOf(option: FlakeOption, kind: EntryKind, value: unknown):
     return items.map((one, order) => {
       if (isRecord(one) && 'order' in one)
         throw new UsageError(`${long}: a list has its own order: leave \`order\` out`);
-      return { text: isRecord(one) ? checked(one, undefined, `[${order}]`) : String(one), order };
+      return { text: isRecord(one) ? validatedText(one, undefined, `[${order}]`) : String(one), order };
     });
   }
   const entries = Object.keys(value)
     .sort()
     .flatMap((name) => {
       const one = value[name];
+      // A bare value in place of an entry sets the field that `kind.short` names.
       const { enable, order = Number.MAX_SAFE_INTEGER, ...given } = isRecord(one) ? one : { [kind.short ?? '']: one };
-      return enable === false ? [] : { text: checked(given, name, `.${nixName(name)}`), order: Number(order) };
+      return enable === false ? [] : { text: validatedText(given, name, `.${nixName(name)}`), order: Number(order) };
     });
   return entries.sort((a, b) => a.order - b.order);
 }
@@ -64,8 +66,8 @@ export function entriesOf(option: FlakeOption, kind: EntryKind, value: unknown):
  * Returns the shortest form of an entry: without optional fields that do not change its meaning, and as a bare value
  * where that is allowed.
  */
-function shortest(kind: EntryKind, entry: Values, name: string | undefined): unknown {
-  const text = (values: Values) => {
+function shortestForm(kind: EntryKind, entry: Values, name: string | undefined): unknown {
+  const meaningOf = (values: Values) => {
     try {
       return JSON.stringify(kind.read('', textOf(kind, values, name)));
     } catch (error) {
@@ -76,9 +78,10 @@ function shortest(kind: EntryKind, entry: Values, name: string | undefined): unk
   const needed = Object.keys(entry).reduce((rest: Values, key) => {
     const { [key]: value, ...others } = rest;
     const isNeeded = key === 'order' || kind.fields.some((one) => one.name === key && one.required);
-    return value !== undefined && (isNeeded || text(others) !== text(rest)) ? rest : others;
+    return value !== undefined && (isNeeded || meaningOf(others) !== meaningOf(rest)) ? rest : others;
   }, entry);
   const keys = Object.keys(needed).join();
+  // In a list, only a forward's `guestPort` may stand as a bare value.
   if (name === undefined) return keys === 'guestPort' ? needed[keys] : needed;
   return keys === kind.short ? needed[keys] : needed;
 }
@@ -88,16 +91,18 @@ function shortest(kind: EntryKind, entry: Values, name: string | undefined): unk
  * would reorder them.
  */
 export function valueOfTexts(kind: EntryKind, texts: readonly string[]): unknown {
-  const read = texts.map((text) => kind.read('', text));
-  if (read.every(({ name }) => name === undefined)) return read.map(({ entry }) => shortest(kind, entry, undefined));
-  const names = read.map(({ name = '' }, at) =>
-    read.findIndex((one) => one.name === name) < at ? `${name}_${at}` : name,
+  const parsed = texts.map((text) => kind.read('', text));
+  if (parsed.every(({ name }) => name === undefined))
+    return parsed.map(({ entry }) => shortestForm(kind, entry, undefined));
+  // A repeated name gets its position as a suffix.
+  const names = parsed.map(({ name = '' }, at) =>
+    parsed.findIndex((one) => one.name === name) < at ? `${name}_${at}` : name,
   );
   const isSorted = names.toSorted().join() === names.join();
   return Object.fromEntries(
-    read.map(({ entry }, at) => [
+    parsed.map(({ entry }, at) => [
       names[at],
-      shortest(kind, { ...entry, order: isSorted ? undefined : at + 1 }, names[at]),
+      shortestForm(kind, { ...entry, order: isSorted ? undefined : at + 1 }, names[at]),
     ]),
   );
 }

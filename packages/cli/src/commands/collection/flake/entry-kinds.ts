@@ -17,19 +17,25 @@ import type { EntryKind, FlakeOption, OptionType, Values } from './option-types.
 
 const field = (name: string, type: OptionType, help: string): FlakeOption => ({ name, type, help });
 const required = (name: string, type: OptionType, help: string) => ({ ...field(name, type, help), required: true });
-const OWN_NAME = '(default: the name of the entry)';
+const DEFAULTS_TO_NAME = '(default: the name of the entry)';
 const PORT: OptionType = { range: [1, 65_535] };
 
+/** Joins the parts, leaving out those that are undefined or false. */
 const joined = (separator: string, ...parts: readonly unknown[]) =>
   parts.filter((part) => part !== undefined && part !== false).join(separator);
 /** `KEY=VALUE` for each value, and for each item of a list. */
 const pairs = (values: Values) =>
   Object.entries(values).flatMap(([key, value]) => [value ?? []].flat().map((one) => `${key}=${one}`));
-const oneOrAll = <Item>(items: readonly Item[]) => (items.length > 1 ? items : items[0]);
+const unwrapSingle = <Item>(items: readonly Item[]) => (items.length > 1 ? items : items[0]);
 
+/**
+ * In each kind, `text` converts an entry to the flag's argument, and `read` converts back. `named` is the field that
+ * defaults to the entry's name, and `short` the field that a bare value sets. No field may contain one of the
+ * `separators`.
+ */
 const VOLUME: EntryKind = {
   fields: [
-    field('name', 'string', `name of the volume ${OWN_NAME}`),
+    field('name', 'string', `name of the volume ${DEFAULTS_TO_NAME}`),
     required('size', 'size', 'it can grow, but never shrink'),
     field('mountPoint', 'string', 'where the guest mounts it (default: nowhere)'),
     field(
@@ -58,21 +64,24 @@ const VOLUME: EntryKind = {
 };
 
 const ADDRESS = field('address', 'strings', 'its addresses on the network, one per IP version (default: free ones)');
-const addressOf = ({ ipv4, ipv6 }: Values) => oneOrAll([ipv4, ipv6].filter((one) => one !== undefined));
+const addressOf = ({ ipv4, ipv6 }: Values) => unwrapSingle([ipv4, ipv6].filter((one) => one !== undefined));
 
+/** The type of an interface: as given, or else as its other fields imply. */
 function interfaceType({ type, network, bridge, link }: Values): unknown {
   return type ?? (bridge && 'bridge') ?? (link && 'macvtap') ?? (network && 'tap');
 }
 
 function interfaceProblem(entry: Values, name: string | undefined): string | undefined {
   const type = interfaceType(entry);
-  const own = type === 'bridge' ? ['bridge'] : type === 'macvtap' ? ['link', 'mode'] : [];
-  const stray = ['bridge', 'link', 'mode'].find((key) => entry[key] !== undefined && !own.includes(key));
-  if (stray !== undefined) return `\`${stray}\` does not go with this type of interface: leave it out`;
+  const fieldsOfType = type === 'bridge' ? ['bridge'] : type === 'macvtap' ? ['link', 'mode'] : [];
+  const foreignField = ['bridge', 'link', 'mode'].find(
+    (key) => entry[key] !== undefined && !fieldsOfType.includes(key),
+  );
+  if (foreignField !== undefined) return `\`${foreignField}\` does not go with this type of interface: leave it out`;
   if ((type ?? name) === undefined) return 'name its `network` or its `type`';
-  const [device] = own;
-  return device && entry[device] === undefined
-    ? `the type ${type} needs \`${device}\`, a device of the hosts`
+  const [deviceField] = fieldsOfType;
+  return deviceField && entry[deviceField] === undefined
+    ? `the type ${type} needs \`${deviceField}\`, a device of the hosts`
     : undefined;
 }
 
@@ -110,7 +119,7 @@ const INTERFACE: EntryKind = {
 };
 
 const RESERVATION: EntryKind = {
-  fields: [field('network', 'string', `network of n3x ${OWN_NAME}`), ADDRESS],
+  fields: [field('network', 'string', `network of n3x ${DEFAULTS_TO_NAME}`), ADDRESS],
   named: 'network',
   separators: /,/,
   text: ({ network, address }) => joined(',', network, ...pairs({ address })),
@@ -139,7 +148,7 @@ const FORWARD: EntryKind = {
 
 const SHARE: EntryKind = {
   fields: [
-    field('name', 'string', `device that is a folder ${OWN_NAME}`),
+    field('name', 'string', `device that is a folder ${DEFAULTS_TO_NAME}`),
     required('mountPoint', 'string', 'where the guest mounts it'),
   ],
   named: 'name',
@@ -167,10 +176,11 @@ const RULE: EntryKind = {
   text: ({ from = 'any', to, ports }) => pairs({ from, to, port: ports }).join(),
   read: (flag, text) => {
     const parts = ruleText(parseRule(flag, text)).split(' ');
-    const all = (key: string) => parts.flatMap((part) => (part.startsWith(key) ? part.slice(key.length) : []));
-    const who = (key: string) => oneOrAll(all(key).filter((word) => word !== 'any'));
-    const ports = all('port=').map((port) => Number(port.replace('/tcp', '')) || port.replace('/tcp', ''));
-    return { entry: { from: who('from='), to: who('to='), ports: ports.length === 0 ? undefined : ports } };
+    const valuesWithKey = (key: string) =>
+      parts.flatMap((part) => (part.startsWith(key) ? part.slice(key.length) : []));
+    const endpoints = (key: string) => unwrapSingle(valuesWithKey(key).filter((word) => word !== 'any'));
+    const ports = valuesWithKey('port=').map((port) => Number(port.replace('/tcp', '')) || port.replace('/tcp', ''));
+    return { entry: { from: endpoints('from='), to: endpoints('to='), ports: ports.length === 0 ? undefined : ports } };
   },
 };
 
@@ -178,9 +188,16 @@ const PER = field('per', { choices: DOMAINS }, 'default: host');
 const WEIGHT = field('weight', { range: [1, WEIGHT_MAX] }, 'default: 50');
 
 /** Returns the entry kind of a placement rule that selects VMs or hosts by a label. `more` are its extra fields. */
-function ofLabel(more: readonly FlakeOption[], parse: (flag: string, text: string) => { label: string }): EntryKind {
+function labelRuleKind(
+  more: readonly FlakeOption[],
+  parse: (flag: string, text: string) => { label: string },
+): EntryKind {
   return {
-    fields: [field('key', 'string', `key of the label ${OWN_NAME}`), required('value', 'string', 'its value'), ...more],
+    fields: [
+      field('key', 'string', `key of the label ${DEFAULTS_TO_NAME}`),
+      required('value', 'string', 'its value'),
+      ...more,
+    ],
     named: 'key',
     ...(more.every((one) => !one.required) && { short: 'value' }),
     separators: /[:=]/,
@@ -193,8 +210,8 @@ function ofLabel(more: readonly FlakeOption[], parse: (flag: string, text: strin
   };
 }
 
-const NEIGHBOUR = ofLabel([], (flag, text) => ({ label: parsePair(flag, text, 'app=web') }));
-const AFFINITY = ofLabel([PER, WEIGHT], parseAffinity);
+const NEIGHBOUR = labelRuleKind([], (flag, text) => ({ label: parsePair(flag, text, 'app=web') }));
+const AFFINITY = labelRuleKind([PER, WEIGHT], parseAffinity);
 
 /** The kind of each such flag. */
 export const ENTRY_KINDS = {
@@ -206,8 +223,8 @@ export const ENTRY_KINDS = {
   allow: RULE,
   near: NEIGHBOUR,
   apart: NEIGHBOUR,
-  atMost: ofLabel([required('max', { range: [1, 10_000] }, 'maximum number of such VMs'), PER], parseLimit),
-  prefer: ofLabel([WEIGHT], parsePrefer),
+  atMost: labelRuleKind([required('max', { range: [1, 10_000] }, 'maximum number of such VMs'), PER], parseLimit),
+  prefer: labelRuleKind([WEIGHT], parsePrefer),
   spread: AFFINITY,
   pack: AFFINITY,
 } as const;

@@ -10,12 +10,12 @@ import { parseWholeFlake } from '../../../sdk/requests/flake-reference.ts';
 import { DEFAULT_PROJECT, vmNameIn } from '../../../sdk/requests/project-name.ts';
 import { printable } from '../../../sdk/texts/printable.ts';
 import { type Progress, startProgress } from '../../../terminal/progress.ts';
-import { type Collection, guestSpec, type Present, readCollections } from './collections.ts';
-import { candidatesOf, checkBuilt, keepUnchanged, referencesIn } from './guests.ts';
+import { type ClusterContents, type Collection, guestSpec, readCollections } from './collections.ts';
+import { candidatesOf, checkChangedGuests, keepUnchanged, referencesIn } from './guests.ts';
 import { flakeGroups } from './options.ts';
 import { Programs } from './programs.ts';
 import { repositoryOf } from './references.ts';
-import { namedSource, type Source, userSource } from './source.ts';
+import { type FlakeSource, namedSource, userSource } from './source.ts';
 import { Systems } from './systems.ts';
 
 /** What the flags ask for. */
@@ -43,7 +43,8 @@ function ignoreForbidden(error: unknown): undefined {
   throw error;
 }
 
-async function presentIn(context: Context): Promise<Present> {
+/** Fetches the cluster's existing objects and the sizes of its images. */
+async function fetchExisting(context: Context): Promise<ClusterContents> {
   const read = { query: context.consistency };
   const { items } = await context.call('exportObjects', read);
   const images = await context.call('listImages', read).catch(ignoreForbidden);
@@ -51,6 +52,7 @@ async function presentIn(context: Context): Promise<Present> {
   return { existing: items.map(({ object }) => object), imageBytes: Object.fromEntries(sizes) };
 }
 
+/** Fetches the references of the nixpkgs and microvm.nix that the cluster builds guests with by default. */
 async function clusterSources(context: Context) {
   const status = await context.call('getCluster', { query: context.consistency }).catch(ignoreForbidden);
   const pins = SOURCE_ROLES.map((role) => [role, status?.cluster.sources?.[role]?.pin] as const);
@@ -68,7 +70,7 @@ function choose(all: readonly Collection[] | undefined, flag: string | undefined
 }
 
 /** The names of the guests that have one of these references. */
-function usersOf(objects: readonly Declaration[], refs: readonly (string | undefined)[]): string[] {
+function guestsUsing(objects: readonly Declaration[], refs: readonly (string | undefined)[]): string[] {
   const uses = (one: Declaration) => [...referencesIn(guestSpec(one)).values()].some((ref) => refs.includes(ref));
   return objects.filter(uses).map(({ name }) => name);
 }
@@ -79,16 +81,16 @@ function usersOf(objects: readonly Declaration[], refs: readonly (string | undef
  */
 async function checkPublished(
   programs: Programs,
-  source: Source,
+  source: FlakeSource,
   objects: readonly Declaration[],
-  { existing }: Present,
+  { existing }: ClusterContents,
 ) {
   const { here, there, unpublished } = source;
-  const remote = (['self', ...SOURCE_ROLES] as const).flatMap((role) =>
+  const remoteOnlyRefs = (['self', ...SOURCE_ROLES] as const).flatMap((role) =>
     here[role] === there[role] ? [] : there[role],
   );
-  const built = usersOf(existing, remote);
-  const guests = usersOf(objects, remote).filter((name) => !built.includes(name));
+  const alreadyUsing = guestsUsing(existing, remoteOnlyRefs);
+  const guests = guestsUsing(objects, remoteOnlyRefs).filter((name) => !alreadyUsing.includes(name));
   if (guests.length === 0) return;
   const refusal = (why: string) =>
     new UsageError(
@@ -101,15 +103,16 @@ async function checkPublished(
 }
 
 /** Whether the user gave the URL of an absolute local path from which the hosts already build guests. */
-function isOnHosts(written: string, ref: string, { existing }: Present): boolean {
+function isOnHosts(written: string, ref: string, { existing }: ClusterContents): boolean {
   const known = existing.flatMap((one) => [...referencesIn(guestSpec(one)).values()].map(repositoryOf));
   return /^(?:path:|git\+file:)\/(?!\/\.)/.test(written) && known.includes(repositoryOf(ref));
 }
 
-async function read(
+/** Evaluates the flake, chooses the collections, and decides which guests keep their stored flake references. */
+async function evaluateFlake(
   context: Context,
   flags: FlakeFlags,
-  present: Present,
+  present: ClusterContents,
   progress: Progress,
 ): Promise<FlakeCollections> {
   const { terminal } = context;
@@ -120,23 +123,26 @@ async function read(
   const { collections: all } = await readCollections(programs, flakeGroups(terminal), source, present);
   const chosen = choose(all, flags.collection);
   const objects = chosen.flatMap((one) => one.objects);
+  // Candidates are guests that differ only in the commit of their references. Without a comparison of systems, all keep
+  // their old references.
   const candidates = candidatesOf(objects, present.existing, source);
   if (!flags.guests) for (const candidate of candidates) candidate.keep();
-  else if (usersOf(objects, [source.there.self]).length + candidates.length > 0) {
+  else if (guestsUsing(objects, [source.there.self]).length + candidates.length > 0) {
     const sources = SOURCE_ROLES.every((role) => source.there[role]) ? {} : await clusterSources(context);
     const comparing = { programs, source, sources, systems: new Systems(programs, terminal.env) };
     await keepUnchanged(comparing, candidates, (name) => progress.update(`comparing the system of ${name}`));
     progress.update('evaluating new and changed guests');
-    await checkBuilt(comparing, objects, present.existing);
+    await checkChangedGuests(comparing, objects, present.existing);
   }
   if (flags.applies) await checkPublished(programs, source, objects, present);
   progress.stop();
+  // A reference is pinned if it names a commit or a hash. Without that, the cluster cannot notice a change.
   const isUnpinned = source.unpublished === undefined && !isPinned(source.there.self);
-  const unpinnedGuests = isUnpinned ? usersOf(present.existing, [source.there.self]) : [];
+  const unpinnedGuests = isUnpinned ? guestsUsing(present.existing, [source.there.self]) : [];
   if (unpinnedGuests.length > 0) {
-    const wayOut = 'commit them, or run `n3xctl vm update NAME --rebuild`';
+    const advice = 'commit them, or run `n3xctl vm update NAME --rebuild`';
     context.tell(
-      `the flake has no commit, so changes of their modules do not reach ${firstFew(unpinnedGuests, 5)}: ${wayOut}`,
+      `the flake has no commit, so changes of their modules do not reach ${firstFew(unpinnedGuests, 5)}: ${advice}`,
     );
   }
   return { all: all ?? [], chosen, notCompared: flags.guests ? [] : candidates.map(({ name }) => name) };
@@ -147,7 +153,7 @@ export async function readFlakeCollections(context: Context, flags: FlakeFlags):
   if (context.options.project !== undefined) {
     throw new UsageError('a flake names the project of each object itself, like vms."shop.db": leave out --project');
   }
-  const present = await presentIn(context);
+  const present = await fetchExisting(context);
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  return await read(context, flags, present, progress).finally(() => progress.stop());
+  return await evaluateFlake(context, flags, present, progress).finally(() => progress.stop());
 }

@@ -12,9 +12,10 @@ import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { guestSpec } from './collections.ts';
 import { FlakeError, type Programs } from './programs.ts';
 import { repositoryOf } from './references.ts';
-import { pin, type Source } from './source.ts';
+import { type FlakeSource, pinReference } from './source.ts';
 import type { Systems } from './systems.ts';
 
+/** What a reference points to: the flake itself, or its nixpkgs or microvm.nix. */
 type Role = 'self' | SourceRole;
 
 /**
@@ -36,8 +37,8 @@ function mapReferences(spec: VmSpec, map: (ref: string, role: Role, at: string) 
 /** The flake references of a spec, by their fields. */
 export function referencesIn(spec: VmSpec | undefined): Map<string, string> {
   const found = new Map<string, string>();
-  const note = (ref: string, _: Role, at: string) => found.set(at, ref) && ref;
-  if (spec !== undefined) mapReferences(spec, note);
+  const collect = (ref: string, _: Role, at: string) => found.set(at, ref) && ref;
+  if (spec !== undefined) mapReferences(spec, collect);
   return found;
 }
 
@@ -45,7 +46,7 @@ export function referencesIn(spec: VmSpec | undefined): Map<string, string> {
  * Returns the values of the fields whose change needs a build. A volume's size and `from` are left out: a volume grows
  * without a build, and an update keeps its origin.
  */
-function builtParts(spec: VmSpec): unknown[] {
+function buildInputs(spec: VmSpec): unknown[] {
   const fields = VM_FIELDS.filter((field) => field.changeIn(spec) === 'build' || field.changeIn(spec) === 'start');
   return JSON.parse(JSON.stringify(fields.map((field) => field.valueIn(spec) ?? null)), (key, value) =>
     key === 'sizeMib' || key === 'from' ? undefined : value,
@@ -67,11 +68,14 @@ function guestSpecs(objects: readonly Declaration[]): Map<string, VmSpec | undef
   return new Map(objects.map((one) => [`${one.kind} ${one.name}`, guestSpec(one)]));
 }
 
-/** The guests among `objects` that may keep their references. A reference without a commit is never kept. */
+/**
+ * The guests among `objects` that may keep their references. A reference without a commit is never kept. `there` has
+ * the references by which hosts would fetch the new commit.
+ */
 export function candidatesOf(
   objects: readonly Declaration[],
   existing: readonly Declaration[],
-  { there }: Source,
+  { there }: FlakeSource,
 ): Candidate[] {
   const specs = guestSpecs(existing);
   return objects.flatMap((object) => {
@@ -80,13 +84,14 @@ export function candidatesOf(
     if (spec === undefined || before === undefined) return [];
     const old = referencesIn(before);
     const kept = mapReferences(spec, (ref, role, at) => {
-      const was = old.get(at) ?? '';
+      const oldRef = old.get(at) ?? '';
       // If the repository has moved from a local path to a server, drop the old reference, so that hosts stop looking
       // for the path.
-      const mayStay = isPinned(was) && (isLocalFlake(ref) || !isLocalFlake(was));
-      return ref === there[role] && mayStay ? was : ref;
+      const mayStay = isPinned(oldRef) && (isLocalFlake(ref) || !isLocalFlake(oldRef));
+      return ref === there[role] && mayStay ? oldRef : ref;
     });
-    if (isDeepStrictEqual(kept, spec) || !isDeepStrictEqual(builtParts(kept), builtParts(before))) return [];
+    // A guest is no candidate if it has no old reference to keep, or if another change needs a build anyway.
+    if (isDeepStrictEqual(kept, spec) || !isDeepStrictEqual(buildInputs(kept), buildInputs(before))) return [];
     return { name: object.name, next: { ...spec }, kept, keep: () => Object.assign(spec, kept) };
   });
 }
@@ -94,8 +99,9 @@ export function candidatesOf(
 /** The tools and inputs for comparing the systems of guests. */
 export interface ComparisonInputs {
   readonly programs: Programs;
+  /** Evaluates the NixOS system of a guest. */
   readonly systems: Systems;
-  readonly source: Source;
+  readonly source: FlakeSource;
   /** The cluster's default sources, for guests that name none. */
   readonly sources: { readonly [Role in SourceRole]?: string | undefined };
 }
@@ -111,14 +117,16 @@ function ignoreReferenceError(error: unknown): undefined {
 }
 
 interface Evaluated {
+  /** The cluster's sources that were filled into the spec. */
   readonly defaults: object;
   readonly system: NixSystem;
   readonly derivation: string;
 }
 
+/** Compares the NixOS system of a guest at the old and the new commit. */
 class Comparison {
   readonly #inputs: ComparisonInputs;
-  readonly #answers = new Map<string, Promise<string | undefined>>();
+  readonly #resolved = new Map<string, Promise<string | undefined>>();
 
   constructor(comparing: ComparisonInputs) {
     this.#inputs = comparing;
@@ -130,9 +138,9 @@ class Comparison {
     const ask = () =>
       isGit
         ? programs.git('ls-remote', '--', ref.replace(/^git\+/, ''), 'HEAD')
-        : pin(programs, ref).catch(ignoreReferenceError);
-    const answer = this.#answers.get(ref) ?? ask();
-    this.#answers.set(ref, answer);
+        : pinReference(programs, ref).catch(ignoreReferenceError);
+    const answer = this.#resolved.get(ref) ?? ask();
+    this.#resolved.set(ref, answer);
     return answer;
   }
 
@@ -140,12 +148,14 @@ class Comparison {
    * Whether the repositories of the kept references still exist. A cache outlives a repository that was renamed or
    * moved, but a host without that cache could not fetch it.
    */
-  async #isStillThere({ kept, next }: Candidate): Promise<boolean> {
-    const now = referencesIn(next);
+  async #oldRepositoriesExist({ kept, next }: Candidate): Promise<boolean> {
+    const newRefs = referencesIn(next);
     for (const [at, ref] of referencesIn(kept)) {
       const repository = repositoryOf(ref);
-      if (repository === repositoryOf(now.get(at) ?? '')) continue;
+      if (repository === repositoryOf(newRefs.get(at) ?? '')) continue;
       const isGit = /^git(?:\+\w+)?:/.test(repository);
+      // Ask Git about a Git repository. For other types, Nix resolves the repository, or the whole reference if it has
+      // a hash.
       if ((await this.#resolve(isGit || !ref.includes('narHash=') ? repository : ref, isGit)) === undefined)
         return false;
     }
@@ -167,8 +177,13 @@ class Comparison {
 
   /** The derivation of a guest. `defaults` are the sources that its spec does not name. */
   #derivation(name: string, spec: VmSpec, defaults: object, system: NixSystem): Promise<string> {
-    const whole = { ...spec, source: { ...spec.source, ...defaults } };
-    return this.#inputs.systems.derivation(name, whole, system, [...referencesIn(whole).values()].every(isPinned));
+    const completeSpec = { ...spec, source: { ...spec.source, ...defaults } };
+    return this.#inputs.systems.derivation(
+      name,
+      completeSpec,
+      system,
+      [...referencesIn(completeSpec).values()].every(isPinned),
+    );
   }
 
   /** Evaluates a guest at the new commit. Undefined if the sources that it would get from the cluster are not known. */
@@ -176,28 +191,31 @@ class Comparison {
     const { source } = this.#inputs;
     const defaults = await this.#defaultsFor(next);
     if (defaults === undefined) return undefined;
+    // Evaluate with this machine's references (`here`) in place of the hosts' (`there`).
     const local = mapReferences(next, (ref, role) => (ref === source.there[role] ? (source.here[role] ?? ref) : ref));
-    const on = async (system: NixSystem) => ({
+    const evaluateFor = async (system: NixSystem) => ({
       defaults,
       system,
       derivation: await this.#derivation(name, local, defaults, system),
     });
-    // The hosts are not known here, and a guest may evaluate only for their architecture.
+    // The hosts are not known here, and a guest may evaluate only for their architecture. So a generated guest that
+    // names none is tried with a second one.
     const { system: named } = next.placement;
     const [first = 'x86_64-linux', second] =
       named === undefined && next.source.kind === 'inline' ? nixSystemSchema.options : [named];
-    return await on(first).catch(async (error: unknown) => {
+    return await evaluateFor(first).catch(async (error: unknown) => {
       if (second === undefined || !isReferenceError(error) || error.problem.retriable) throw error;
-      return (await on(second).catch(ignoreReferenceError)) ?? Promise.reject(error);
+      return (await evaluateFor(second).catch(ignoreReferenceError)) ?? Promise.reject(error);
     });
   }
 
-  async isSame(candidate: Candidate): Promise<boolean> {
+  async hasSameSystem(candidate: Candidate): Promise<boolean> {
     const { name, next, kept } = candidate;
-    const now = (await this.#isStillThere(candidate)) ? await this.evaluate(name, next) : undefined;
-    if (now === undefined) return false;
+    const atNewCommit = (await this.#oldRepositoriesExist(candidate)) ? await this.evaluate(name, next) : undefined;
+    if (atNewCommit === undefined) return false;
     return (
-      now.derivation === (await this.#derivation(name, kept, now.defaults, now.system).catch(ignoreReferenceError))
+      atNewCommit.derivation ===
+      (await this.#derivation(name, kept, atNewCommit.defaults, atNewCommit.system).catch(ignoreReferenceError))
     );
   }
 }
@@ -229,7 +247,7 @@ export async function keepUnchanged(
   await resumable(comparing, async () => {
     for (const candidate of candidates) {
       onNext?.(candidate.name);
-      if (await comparison.isSame(candidate)) candidate.keep();
+      if (await comparison.hasSameSystem(candidate)) candidate.keep();
     }
   });
 }
@@ -238,7 +256,7 @@ export async function keepUnchanged(
  * Evaluates the guests that will be built from this commit, so that an error shows before any host has rebooted for it.
  * Call it after {@link keepUnchanged}. Rejects with `FlakeError`.
  */
-export async function checkBuilt(
+export async function checkChangedGuests(
   comparing: ComparisonInputs,
   objects: readonly Declaration[],
   existing: readonly Declaration[],
@@ -250,7 +268,7 @@ export async function checkBuilt(
       const spec = guestSpec(object);
       if (spec === undefined || ![...referencesIn(spec).values()].includes(comparing.source.there.self ?? '')) continue;
       const before = specs.get(`${object.kind} ${object.name}`);
-      if (before === undefined || !isDeepStrictEqual(builtParts(spec), builtParts(before)))
+      if (before === undefined || !isDeepStrictEqual(buildInputs(spec), buildInputs(before)))
         await comparison.evaluate(object.name, spec);
     }
   });

@@ -1,6 +1,7 @@
 /**
  * `export --nix`: converts declarations back to flake options. The options are then parsed again, and any difference
- * from the declaration goes into `extra`. So no field is lost, not even one that has no flag.
+ * from the declaration goes into the option `extra`, a patch of raw fields. So no field is lost, not even one that has
+ * no flag.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
@@ -15,7 +16,8 @@ import { isRecord, type Values } from './option-types.ts';
 import { valuesOf } from './option-values.ts';
 import type { Group } from './options.ts';
 
-function plain<Value>(value: Value): Value {
+/** Copies a value without its undefined fields. */
+function jsonCopy<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value));
 }
 
@@ -37,40 +39,43 @@ function without(values: Values, name: string): Values {
 
 /** The options of one object. With `withDefaults`, also those that change nothing. */
 async function optionsOf(group: Group, object: Declaration, withDefaults: boolean): Promise<Values> {
-  const read = (values: Values) => draftOf(group, object.name, values).catch(ignoreUsageError);
+  const tryDraft = (values: Values) => draftOf(group, object.name, values).catch(ignoreUsageError);
   const reproducesObject = (draft: Values | undefined, extra: object): boolean => {
     try {
-      return draft !== undefined && isDeepStrictEqual(plain(declarationOf(draft, extra)), object);
+      return draft !== undefined && isDeepStrictEqual(jsonCopy(declarationOf(draft, extra)), object);
     } catch (error) {
       return ignoreUsageError(error) ?? false;
     }
   };
-  const all = plain(valuesOf(group, object));
+  const all = jsonCopy(valuesOf(group, object));
   const optional = Object.keys(all).filter((name) => !group.options.some((one) => one.name === name && one.required));
   // The API accepts a few values and combinations that the flags refuse. Then try without each optional option in turn,
   // and finally without all of them.
   let values = all;
-  let draft = await read(values);
+  let draft = await tryDraft(values);
   for (const leftOut of [...optional.map((name) => [name]), optional]) {
     if (draft !== undefined) break;
     values = leftOut.reduce(without, all);
-    draft = await read(values);
+    draft = await tryDraft(values);
   }
   if (draft === undefined)
     throw new UsageError(`no options describe ${object.kind} ${object.name}: export it without --nix`);
   const base = draft;
+  // `extra` is the smallest patch that turns the draft into the object.
   const extra = reproducesObject(base, {})
     ? {}
-    : plain(withoutDefaults(plain(Object(patchTo(base, object))), (short) => reproducesObject(base, short)));
+    : jsonCopy(withoutDefaults(jsonCopy(Object(patchTo(base, object))), (short) => reproducesObject(base, short)));
+  // Drop each optional option that makes no difference.
   for (const name of withDefaults ? [] : optional.filter((one) => one in values)) {
-    if (reproducesObject(await read(without(values, name)), extra)) values = without(values, name);
+    if (reproducesObject(await tryDraft(without(values, name)), extra)) values = without(values, name);
   }
   const source = guestSpec(object)?.source;
   // Write `default` for each source that comes from the cluster. Otherwise the guest would get the flake's input.
-  const ofCluster = source?.kind === 'inline' && !source.boot ? SOURCE_ROLES.filter((role) => !source[role]) : [];
+  const rolesFromCluster =
+    source?.kind === 'inline' && !source.boot ? SOURCE_ROLES.filter((role) => !source[role]) : [];
   return {
     ...values,
-    ...Object.fromEntries(ofCluster.map((role) => [role, 'default'])),
+    ...Object.fromEntries(rolesFromCluster.map((role) => [role, 'default'])),
     ...(Object.keys(extra).length > 0 && { extra }),
   };
 }
@@ -83,7 +88,7 @@ export async function collectionOf(
 ): Promise<Record<string, Record<string, Values>>> {
   const collection: Record<string, Record<string, Values>> = {};
   for (const group of groups) {
-    for (const object of objects.filter(({ kind }) => kind === group.kind).map(plain)) {
+    for (const object of objects.filter(({ kind }) => kind === group.kind).map(jsonCopy)) {
       // Without `power`, a later apply does not start a VM that somebody has stopped.
       if (!withDefaults && 'power' in object && object.power === 'running') delete object.power;
       const members = collection[group.name] ?? {};

@@ -8,7 +8,14 @@ export function isRecord(value: unknown): value is Values {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The types without parameters. nix/cluster/types.nix defines them. */
+/**
+ * The types without parameters. nix/cluster/types.nix defines them. Those with less obvious names:
+ * - `words`: one or more strings or numbers.
+ * - `hostFile`: a path on the hosts.
+ * - `pairs`: a set of strings.
+ * - `content`, `contents`: one text, or several.
+ * - `fields`: a set with any values.
+ */
 export type PlainType =
   | 'string'
   | 'strings'
@@ -27,6 +34,10 @@ export type PlainType =
   | 'modules'
   | 'fields';
 
+/**
+ * The type of an option. `each` is a set by name whose values have these options. `entries` is a list or set of
+ * arguments for one flag.
+ */
 export type OptionType =
   | PlainType
   | { readonly choices: readonly string[] }
@@ -44,14 +55,14 @@ export interface FlakeOption {
 }
 
 /**
- * Describes the entries of one option, such as the volumes of a VM. An entry is a set of fields that stands for one
- * argument of a flag.
+ * Describes the entries of one option, such as the volumes of a VM. An entry is a set of fields that is converted to
+ * one argument of a flag.
  */
 export interface EntryKind {
   readonly fields: readonly FlakeOption[];
   /** The field whose default is the name of the entry. */
   readonly named?: string;
-  /** The field that a single value in place of the entry means. */
+  /** The field that is set when the entry is written as a bare value. */
   readonly short?: string;
   /** The characters that separate the parts of the flag's argument, and so cannot appear in a field. */
   readonly separators: RegExp;
@@ -66,7 +77,7 @@ export interface EntryKind {
   read(flag: string, text: string): { readonly name?: string; readonly entry: Values };
 }
 
-/** The kind of its entries, if an option has such. */
+/** The entry kind of an option. Undefined if the option has no entries. */
 export function entryKindOf({ type }: FlakeOption): EntryKind | undefined {
   return typeof type === 'object' && 'entries' in type ? type.entries : undefined;
 }

@@ -14,7 +14,7 @@ import type { InlineSource, VmSpec } from '@n3x/core/model/vm/vm';
 import type { Protection } from '@n3x/core/model/volume/protection';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { RESOURCES } from '../../../sdk/requests/project-settings.ts';
-import { presentTexts, secondsText, volumeText } from '../../../sdk/requests/vm-flag-texts.ts';
+import { currentFlagTexts, secondsText, volumeText } from '../../../sdk/requests/vm-flag-texts.ts';
 import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import { DISK_MOUNT } from '../../../sdk/requests/volume.ts';
 import { valueOfTexts } from './entries.ts';
@@ -22,12 +22,12 @@ import { entryKindOf, type FlakeOption, type RETENTION_UNITS, type Values } from
 import type { Group } from './options.ts';
 
 /** Builds an object with sorted keys, because Nix sorts the names of a set. */
-function sorted(entries: readonly (readonly [string, unknown])[]): Values {
+function sortedObject(entries: readonly (readonly [string, unknown])[]): Values {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 /** A list with one item needs no brackets. */
-function oneOrAll(items: readonly unknown[] | undefined): unknown {
+function unwrapSingle(items: readonly unknown[] | undefined): unknown {
   return items?.length === 1 ? items[0] : items;
 }
 
@@ -45,7 +45,7 @@ function ofRetention({
 function ofNetwork({ ipv4, ipv6, dns, holdSeconds, link, rules }: NetworkSpec): Values {
   const gateways = [ipv4?.gateway ?? [], ipv6?.gateway ?? []].flat();
   // On a VLAN, `--gateway` always means an external router. So omit it when the link names no gateway.
-  const isOwn = link?.vlan !== undefined && link.gateway === undefined;
+  const omitsGateway = link?.vlan !== undefined && link.gateway === undefined;
   return {
     ipv4: ipv4?.subnet,
     ipv6: ipv6?.subnet,
@@ -55,13 +55,14 @@ function ofNetwork({ ipv4, ipv6, dns, holdSeconds, link, rules }: NetworkSpec): 
     trunk: link?.trunk && [...(link.untagged ? ['untagged'] : []), ...link.trunk],
     allow: rules?.map(ruleText),
     mtu: link?.mtu,
-    gateway: isOwn ? undefined : gateways.length > 0 ? oneOrAll(gateways) : link?.gateway,
+    gateway: omitsGateway ? undefined : gateways.length > 0 ? unwrapSingle(gateways) : link?.gateway,
     dns,
     exclude: [...(ipv4?.exclude ?? []), ...(ipv6?.exclude ?? [])],
     hold: link?.bridge === undefined ? secondsText(holdSeconds) : undefined,
   };
 }
 
+/** Converts each quota to `MAXIMUM`, or to `GUARANTEED..MAXIMUM`. */
 function ofQuotas(quotas: Quotas): Values {
   return Object.fromEntries(
     Object.entries(RESOURCES).map(([name, resource]) => {
@@ -75,7 +76,7 @@ function ofQuotas(quotas: Quotas): Values {
 function ofMapping(mapping: Mapping): Values {
   if (mapping.type === 'folder') return { folder: mapping.path };
   if (mapping.type === 'usb') return { usb: mapping.id, serial: mapping.serial, port: mapping.port };
-  return { pci: sorted(mapping.functions.map(({ address, id }) => [address, id])), rom: mapping.rom };
+  return { pci: sortedObject(mapping.functions.map(({ address, id }) => [address, id])), rom: mapping.rom };
 }
 
 function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention, backup }: Protection): Values {
@@ -93,13 +94,15 @@ function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention, 
  * express.
  */
 function ofVolumes({ volumes, boot }: InlineSource): Values {
+  // Leave out the volumes that n3x adds to an image-based VM for the machine itself.
   const all = volumes.filter((one) => boot === undefined || !isMachineVolume(one));
   const [first] = all;
-  const isUsual = boot ? first?.fsType === 'none' : first?.mountPoint === DISK_MOUNT && first.fsType === 'ext4';
-  const isDisk = isUsual && first?.name === ROOT_VOLUME && (first.pool ?? first.bus ?? first.keep) === undefined;
+  const hasDiskLayout = boot ? first?.fsType === 'none' : first?.mountPoint === DISK_MOUNT && first.fsType === 'ext4';
+  const fitsDiskOption =
+    hasDiskLayout && first?.name === ROOT_VOLUME && (first.pool ?? first.bus ?? first.keep) === undefined;
   return {
-    ...(isDisk && { disk: formatSizeMib(first.sizeMib), image: first.image }),
-    volumes: all.slice(isDisk ? 1 : 0).map((one) => {
+    ...(fitsDiskOption && { disk: formatSizeMib(first.sizeMib), image: first.image }),
+    volumes: all.slice(fitsDiskOption ? 1 : 0).map((one) => {
       // `volumeText` omits the file system if it is ext4. For an image-based VM the default is `none`, so pass that as
       // ext4 to have it omitted.
       const isDefault = boot !== undefined && one.fsType === 'none';
@@ -108,15 +111,17 @@ function ofVolumes({ volumes, boot }: InlineSource): Values {
   };
 }
 
+/** Returns the value that a spec has for the option of one flag of `vm create`. Undefined if it has none. */
 function ofFlag(option: FlakeOption, spec: VmSpec): unknown {
   const { name, type, flag } = option;
-  const row = VM_FLAGS.find(({ long }) => long === flag?.long);
-  const texts = row === undefined || name === 'zone' ? [] : presentTexts(spec, row);
+  const vmFlag = VM_FLAGS.find(({ long }) => long === flag?.long);
+  const texts = vmFlag === undefined || name === 'zone' ? [] : currentFlagTexts(spec, vmFlag);
   const [text] = texts;
   if (text === undefined) return undefined;
-  if (type === 'pairs') return sorted(texts.map((pair) => [pair.replace(/=.*/, ''), pair.replace(/^.*?=/, '')]));
+  if (type === 'pairs') return sortedObject(texts.map((pair) => [pair.replace(/=.*/, ''), pair.replace(/^.*?=/, '')]));
   if (type === 'strings' || type === 'contents' || entryKindOf(option) !== undefined) return texts;
   if (type === 'words') return text.split(',');
+  // Only a module of the form `FLAKE#ATTRIBUTE` can be written as a string.
   if (type === 'modules') return texts.filter((one) => /^\S+#\S+$/.test(one));
   if (type === 'bool') return text !== 'off';
   return type === 'int' || (typeof type === 'object' && 'range' in type) ? Number(text) : text;
@@ -140,7 +145,7 @@ function withEntries(option: FlakeOption | undefined, value: unknown): unknown {
   }
 }
 
-/** The values for an object. Some are undefined. */
+/** Converts a declaration to the values of its options. Some are undefined. */
 export function valuesOf({ options }: Group, object: Declaration): Values {
   return Object.fromEntries(
     Object.entries(ofObject(options, object)).map(([key, value]) => [
@@ -166,7 +171,7 @@ function ofObject(options: readonly FlakeOption[], object: Declaration): Values 
     case 'backupschedule': {
       const { select, at, keep, timeZone, target, quiesce, copyTo, verifyDays, testDays } = object;
       const days = (count?: number) => count && `${count}d`;
-      const texts = { at: oneOrAll(at), keep: ofRetention(keep), verify: days(verifyDays), test: days(testDays) };
+      const texts = { at: unwrapSingle(at), keep: ofRetention(keep), verify: days(verifyDays), test: days(testDays) };
       return { select, ...texts, timeZone, target, quiesce, copyTo };
     }
     case 'image': {
@@ -179,10 +184,11 @@ function ofObject(options: readonly FlakeOption[], object: Declaration): Values 
       };
     }
     case 'device':
-      return { hosts: sorted(object.mappings.map((one) => [one.host, ofMapping(one)])), grant: object.projects };
+      return { hosts: sortedObject(object.mappings.map((one) => [one.host, ofMapping(one)])), grant: object.projects };
     case 'vm': {
       const { spec, power, volumes } = object;
-      const protection = volumes && sorted(Object.entries(volumes).map(([name, one]) => [name, ofProtection(one)]));
+      const protection =
+        volumes && sortedObject(Object.entries(volumes).map(([name, one]) => [name, ofProtection(one)]));
       return {
         ...ofSpec(options, spec),
         power,

@@ -28,10 +28,10 @@ export interface Group {
 }
 
 /** Differences between an option and its flag. Null: the flag has no option. */
-type Changes = Readonly<Record<string, Partial<FlakeOption> | null>>;
+type OptionOverrides = Readonly<Record<string, Partial<FlakeOption> | null>>;
 
 /** Option types by the placeholder in a flag's usage, such as `<size>`. */
-const BY_USAGE: Readonly<Record<string, PlainType>> = {
+const TYPE_BY_PLACEHOLDER: Readonly<Record<string, PlainType>> = {
   size: 'size',
   duration: 'duration',
   n: 'int',
@@ -40,51 +40,54 @@ const BY_USAGE: Readonly<Record<string, PlainType>> = {
   path: 'hostFile',
 };
 
+/** Derives the type of an option from the definition of its flag. */
 function typeOf({ flags, long, argChoices, parseArg }: Option): OptionType {
-  const [, value] = /<(.*)>/.exec(flags) ?? [];
+  const [, placeholder] = /<(.*)>/.exec(flags) ?? [];
   const { range, unlisted = [] } = VM_FLAGS.find((one) => one.long === long)?.form ?? {};
-  if (value === undefined) return 'bool';
+  if (placeholder === undefined) return 'bool';
   if (argChoices !== undefined) return { choices: [...argChoices, ...unlisted] };
   if (range !== undefined) return { range };
-  return parseArg === undefined ? (BY_USAGE[value] ?? 'string') : 'strings';
+  // A flag with `parseArg` is repeatable.
+  return parseArg === undefined ? (TYPE_BY_PLACEHOLDER[placeholder] ?? 'string') : 'strings';
 }
 
 /** The options for the flags of a verb. */
-function ofVerb(program: Command, words: string, changes: Changes): FlakeOption[] {
+function optionsOfVerb(program: Command, words: string, overrides: OptionOverrides): FlakeOption[] {
   const verb = words
     .split(' ')
     .reduce<Command | undefined>((command, word) => command?.commands.find((one) => one.name() === word), program);
   return (verb?.options ?? []).flatMap((option) => {
     const { long = '', hidden, negate, description, mandatory } = option;
     const key = option.attributeName();
-    if (hidden || negate || changes[key] === null || key === 'wait' || key === 'dryRun') return [];
+    if (hidden || negate || overrides[key] === null || key === 'wait' || key === 'dryRun') return [];
     const help = description.replace(' (repeatable)', '');
     const type = typeOf(option);
-    return { name: key, type, help, flag: { long, key }, required: mandatory, ...changes[key] };
+    return { name: key, type, help, flag: { long, key }, required: mandatory, ...overrides[key] };
   });
 }
 
-function entries(flag: keyof typeof ENTRY_KINDS, help: string): Partial<FlakeOption> {
+function entriesOverride(flag: keyof typeof ENTRY_KINDS, help: string): Partial<FlakeOption> {
   return { type: { entries: ENTRY_KINDS[flag] }, help };
 }
 
-const FROM_FLAKE = 'or "default" for the cluster\'s own (default: the input of this name, if the flake has one)';
+const SOURCE_HELP_SUFFIX =
+  'or "default" for the cluster\'s own (default: the input of this name, if the flake has one)';
 
-const OF_VM: Changes = {
+const VM_OVERRIDES: OptionOverrides = {
   like: null,
   flake: { help: 'flake that defines the whole guest: .#NAME for nixosConfigurations.NAME of this flake, or REF#NAME' },
-  volume: { name: 'volumes', ...entries('volume', 'further disks') },
+  volume: { name: 'volumes', ...entriesOverride('volume', 'further disks') },
   forward: {
     name: 'forwards',
-    ...entries('forward', "ports that lead to the guest. A number in a list is a guest's port"),
+    ...entriesOverride('forward', "ports that lead to the guest. A number in a list is a guest's port"),
   },
-  net: entries('net', 'network interfaces (default: one with user networking)'),
-  near: entries('near', 'affinity: run only beside another VM with this label'),
-  apart: entries('apart', 'anti-affinity: never run beside another VM with this label'),
-  atMost: entries('atMost', 'limit the VMs with this label per host or zone'),
-  prefer: entries('prefer', 'prefer hosts with this label'),
-  spread: entries('spread', 'prefer to spread the VMs with this label'),
-  pack: entries('pack', 'prefer to pack the VMs with this label together'),
+  net: entriesOverride('net', 'network interfaces (default: one with user networking)'),
+  near: entriesOverride('near', 'affinity: run only beside another VM with this label'),
+  apart: entriesOverride('apart', 'anti-affinity: never run beside another VM with this label'),
+  atMost: entriesOverride('atMost', 'limit the VMs with this label per host or zone'),
+  prefer: entriesOverride('prefer', 'prefer hosts with this label'),
+  spread: entriesOverride('spread', 'prefer to spread the VMs with this label'),
+  pack: entriesOverride('pack', 'prefer to pack the VMs with this label together'),
   boot: { type: 'words' },
   memory: { help: 'memory (default: 1G). With --flake, set microvm.mem there instead' },
   vcpu: { help: 'virtual CPUs (default: 1). With --flake, set microvm.vcpu there instead' },
@@ -97,14 +100,14 @@ const OF_VM: Changes = {
   label: { name: 'labels', type: 'pairs' },
   secret: { name: 'secrets' },
   device: { name: 'devices' },
-  share: { name: 'shares', ...entries('share', 'folders from "n3xctl device list"') },
-  nixpkgs: { help: `nixpkgs to build the guest from: a flake reference, ${FROM_FLAKE}` },
-  microvm: { help: `microvm.nix to build the guest with: a flake reference, ${FROM_FLAKE}` },
+  share: { name: 'shares', ...entriesOverride('share', 'folders from "n3xctl device list"') },
+  nixpkgs: { help: `nixpkgs to build the guest from: a flake reference, ${SOURCE_HELP_SUFFIX}` },
+  microvm: { help: `microvm.nix to build the guest with: a flake reference, ${SOURCE_HELP_SUFFIX}` },
   image: { help: 'source of its disk: an image, or an entry of the catalogue like debian/13' },
   iso: { help: 'images in its CD-ROM drives; a change reaches the VM while it runs' },
   userData: { type: 'content' },
   cloudInit: { type: 'bool' },
-  network: { name: 'networks', ...entries('network', 'with --flake: reserve addresses of these networks') },
+  network: { name: 'networks', ...entriesOverride('network', 'with --flake: reserve addresses of these networks') },
   require: { type: 'pairs' },
   feature: { name: 'features' },
   count: { type: { range: [0, 256] }, required: true, help: 'number of its VMs: NAME-0, NAME-1 and so on' },
@@ -116,7 +119,7 @@ const POWER: FlakeOption = {
   help: 'whether it runs (default: a new one runs, and an existing one stays as it is)',
 };
 
-const PROTECTION: readonly FlakeOption[] = [
+const VOLUME_PROTECTION: readonly FlakeOption[] = [
   { name: 'replicate', type: 'string', help: 'time between two replicas, or off' },
   { name: 'replicas', type: { range: [1, REPLICAS_MAX] }, help: 'number of hosts with a replica' },
   { name: 'snapshots', type: 'duration', help: 'time between two scheduled snapshots' },
@@ -143,7 +146,7 @@ function quotaOption(name: string): FlakeOption {
  * create` asks the host.
  */
 function mappingOptions(program: Command): FlakeOption[] {
-  const flags = ofVerb(program, 'device create', {
+  const flags = optionsOfVerb(program, 'device create', {
     host: null,
     grant: null,
     replace: null,
@@ -159,17 +162,17 @@ function mappingOptions(program: Command): FlakeOption[] {
 }
 
 function optionsByKind(program: Command): Record<DeclaredKind, [name: string, options: FlakeOption[]]> {
-  const of = (words: string, changes: Changes = {}) => ofVerb(program, words, changes);
+  const verbOptions = (words: string, overrides: OptionOverrides = {}) => optionsOfVerb(program, words, overrides);
   return {
     network: [
       'networks',
-      of('network create', {
+      verbOptions('network create', {
         vxlan: { type: 'autoOrInt' },
         trunk: {
           type: 'words',
           help: 'with --bridge, for routers: the VLANs that VMs get with tags, such as [ "untagged" 20 "30-32" ]',
         },
-        allow: entries('allow', 'the connections that its VMs may open (default: all)'),
+        allow: entriesOverride('allow', 'the connections that its VMs may open (default: all)'),
       }),
     ],
     project: [
@@ -177,7 +180,7 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
       [
         ...Object.keys(RESOURCES).map(quotaOption),
         { name: 'strategy', type: { choices: STRATEGIES }, help: 'how to choose hosts for its VMs' },
-        ...of('project set', {
+        ...verbOptions('project set', {
           source: { name: 'sources' },
           network: { name: 'networks' },
           image: { name: 'images' },
@@ -196,12 +199,12 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
           required: true,
           help: '/PATH, sftp:USER@HOST:PATH, s3:HOST/BUCKET or rest:https://HOST/PATH',
         },
-        ...of('backup target create', { secrets: null }),
+        ...verbOptions('backup target create', { secrets: null }),
       ],
     ],
     backupschedule: [
       'backupSchedules',
-      of('backup schedule create', {
+      verbOptions('backup schedule create', {
         select: { type: 'pairs' },
         at: { type: 'words', help: 'times of the day, like "02:30" or [ "06:00" "18:00" ]' },
         keep: { type: 'retention', help: 'which backups to keep' },
@@ -215,7 +218,14 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
       'images',
       [
         { name: 'source', type: 'string', help: 'URL, or an entry of the catalogue like debian/13' },
-        ...of('image create', { fromVm: null, volume: null, snapshot: null, quiesce: null, host: null, pool: null }),
+        ...verbOptions('image create', {
+          fromVm: null,
+          volume: null,
+          snapshot: null,
+          quiesce: null,
+          host: null,
+          pool: null,
+        }),
       ],
     ],
     device: [
@@ -228,7 +238,7 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
     vm: [
       'vms',
       [
-        ...of('vm create', { ...OF_VM, count: null, maxUnavailable: null, onFailure: null }),
+        ...verbOptions('vm create', { ...VM_OVERRIDES, count: null, maxUnavailable: null, onFailure: null }),
         POWER,
         {
           name: 'atNextStart',
@@ -242,12 +252,12 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
         },
         {
           name: 'protection',
-          type: { each: PROTECTION },
+          type: { each: VOLUME_PROTECTION },
           help: 'settings of `n3xctl volume set` for each volume. The volume of --disk is root',
         },
       ],
     ],
-    vmset: ['sets', [...of('vm create', OF_VM), POWER]],
+    vmset: ['sets', [...verbOptions('vm create', VM_OVERRIDES), POWER]],
   };
 }
 

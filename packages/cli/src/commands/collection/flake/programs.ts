@@ -15,7 +15,8 @@ import type { Terminal } from '../../../terminal/terminal.ts';
 const HEAP_MAX = '4G';
 const MESSAGE_MAX = 800;
 /** Matches the store path of a flake's source. The store may be below another root directory. */
-const STORED = /(?:\/[\w.-]+)*\/nix\/store\/\w{32}-source\//g;
+const SOURCE_STORE_PATH = /(?:\/[\w.-]+)*\/nix\/store\/\w{32}-source\//g;
+/** Matches Nix's errors about a flake.lock that does not lock all inputs. */
 const UNLOCKED =
   /requires lock file changes|cannot write modified lock file|cannot update (?:unlocked )?flake input|lock file contains (?:unlocked|mutable)/;
 /**
@@ -39,11 +40,11 @@ export class FlakeError extends N3xError {
 }
 
 /** The error for a flake with invalid content. */
-export function wrongFlake(text: string): FlakeError {
+export function invalidFlake(text: string): FlakeError {
   return new FlakeError('BuildFailed', text);
 }
 
-interface Ended {
+interface ProgramResult {
   readonly stdout: string;
   readonly stderr: string;
   /** Absent if it has succeeded. */
@@ -60,7 +61,7 @@ function errorLine(stderr: string): string {
     .replace(/:$/, '');
   // The message of a thrown error has no position, so take it from the trace.
   const place = error.includes('.nix') ? undefined : stderr.match(/(?<=\bat )\S+\.nix:\d+/g)?.at(-1);
-  return `${error}${place === undefined ? '' : ` at ${place}`}`.replace(STORED, '');
+  return `${error}${place === undefined ? '' : ` at ${place}`}`.replace(SOURCE_STORE_PATH, '');
 }
 
 /** Runs Nix and Git for one reading of a flake. All runs share one time limit. */
@@ -81,17 +82,17 @@ export class Programs {
    * Runs a program. `doing` starts the message after a timeout. `mayWait` makes a timeout retriable, because the
    * program may have been waiting for a server.
    */
-  async #run(program: string, args: readonly string[], doing: string, mayWait: boolean): Promise<Ended> {
+  async #run(program: string, args: readonly string[], doing: string, mayWait: boolean): Promise<ProgramResult> {
     const { env, interrupted } = this.#terminal;
-    const late = AbortSignal.timeout(Math.max(0, Math.ceil(this.#endMs - performance.now())));
+    const timeout = AbortSignal.timeout(Math.max(0, Math.ceil(this.#endMs - performance.now())));
     const options = {
       env: { GC_MAXIMUM_HEAP_SIZE: HEAP_MAX, ...env },
-      signal: AbortSignal.any([interrupted, late]),
+      signal: AbortSignal.any([interrupted, timeout]),
       maxBuffer: FLAKE_BYTES_MAX,
-      // An evaluation in a loop does not look at other signals.
+      // Nix ignores other signals while an evaluation is stuck in a loop.
       killSignal: 'SIGKILL',
     } as const;
-    const ended = await new Promise<Ended>((done) => {
+    const ended = await new Promise<ProgramResult>((done) => {
       const child = execFile(program, args, options, (failure, stdout, stderr) => {
         if (options.signal.aborted) child.kill('SIGKILL');
         done({ stdout, stderr, ...(failure && { failure }) });
@@ -99,7 +100,7 @@ export class Programs {
       child.stdin?.end();
     });
     interrupted.throwIfAborted();
-    if (ended.failure === undefined || !late.aborted) return ended;
+    if (ended.failure === undefined || !timeout.aborted) return ended;
     const seconds = Math.ceil(this.#timeoutMs / 1000);
     throw new FlakeError('BuildTimedOut', `${doing} did not end within the limit of ${seconds} s`, mayWait);
   }
@@ -110,8 +111,11 @@ export class Programs {
     return failure === undefined ? stdout.trimEnd() : undefined;
   }
 
-  /** Runs Nix and parses its output as JSON. Turns each kind of failure into a `FlakeError`. */
-  async #json(args: readonly string[], what: string, fetches: boolean): Promise<unknown> {
+  /**
+   * Runs Nix and parses its output as JSON. Turns each kind of failure into a `FlakeError`. `what` names the flake in
+   * messages, and `fetches` is true for a fetch and false for an evaluation.
+   */
+  async #runNixJson(args: readonly string[], what: string, fetches: boolean): Promise<unknown> {
     const all = ['--extra-experimental-features', 'nix-command flakes', ...args];
     const doing = `${fetches ? 'fetching' : 'the evaluation of'} ${what}`;
     const { stdout, stderr, failure } = await this.#run(this.#nix, all, doing, fetches);
@@ -123,40 +127,40 @@ export class Programs {
     if (failure.code === 'ENOENT' || failure.code === 'EACCES') {
       throw new FlakeError('NixMissing', `cannot run ${this.#nix} (${failure.code}): install Nix`, true);
     }
-    if (failure.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') throw wrongFlake(`${doing} prints more than 32 MiB`);
+    if (failure.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') throw invalidFlake(`${doing} prints more than 32 MiB`);
     if (failure.signal === 'SIGKILL') {
       throw new FlakeError('BuildKilled', `${doing} was killed, probably because this machine ran out of memory`, true);
     }
     if (NO_MEMORY.test(stderr)) {
       const limit = this.#terminal.env['GC_MAXIMUM_HEAP_SIZE'] ?? HEAP_MAX;
-      throw wrongFlake(`${doing} needs more memory than its limit of ${limit}: look for an infinite loop`);
+      throw invalidFlake(`${doing} needs more memory than its limit of ${limit}: look for an infinite loop`);
     }
     if (
       /No space left on device|Disk quota exceeded|cannot connect to (?:socket|daemon)|daemon disconnected/.test(stderr)
     ) {
       throw new FlakeError('HostError', `${doing} failed: ${errorLine(stderr)}`, true);
     }
-    const unfetched = fetchProblem(stderr);
-    if (unfetched !== undefined) {
+    const fetchError = fetchProblem(stderr);
+    if (fetchError !== undefined) {
       throw new FlakeError(
         'FlakeNotFound',
-        `cannot fetch ${what} or one of its inputs: ${withoutSecrets(unfetched)}`,
+        `cannot fetch ${what} or one of its inputs: ${withoutSecrets(fetchError)}`,
         true,
       );
     }
     if (UNLOCKED.test(stderr)) {
-      throw wrongFlake(
+      throw invalidFlake(
         `the flake.lock of ${what} does not lock all inputs: run \`nix flake lock\`, and commit the file`,
       );
     }
-    throw wrongFlake(
+    throw invalidFlake(
       `${what} does not evaluate: ${errorLine(stderr) || `Nix ended with ${failure.signal ?? failure.code}`}`,
     );
   }
 
   /** Fetches a flake, and gives the JSON of `nix flake metadata`. Rejects with `FlakeError`. */
   metadata(ref: string, ...flags: readonly string[]): Promise<unknown> {
-    return this.#json(['flake', 'metadata', '--json', ...flags, '--', ref], withoutSecrets(ref), true);
+    return this.#runNixJson(['flake', 'metadata', '--json', ...flags, '--', ref], withoutSecrets(ref), true);
   }
 
   /** The value of an output of the flake in `files`. `what` names it in errors. Rejects with `FlakeError`. */
@@ -175,7 +179,7 @@ export class Programs {
         '--no-eval-cache',
         `path:${encodeURI(directory)}#${output}`,
       ];
-      return await this.#json(args, what, false);
+      return await this.#runNixJson(args, what, false);
     } finally {
       await rm(directory, { recursive: true, force: true });
     }

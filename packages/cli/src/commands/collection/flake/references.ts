@@ -16,6 +16,7 @@ export const lockedSchema = z.looseObject({
 export type Locked = z.infer<typeof lockedSchema>;
 
 const FORGES = ['github', 'gitlab', 'sourcehut'];
+/** The boolean parameters of a Git reference that a pinned one keeps. */
 const SWITCHES = ['allRefs', 'lfs', 'shallow', 'submodules'];
 
 /** Adds or replaces query parameters of a reference. Slashes are not escaped, so that the result stays readable. */
@@ -63,7 +64,9 @@ export function remoteReference(url: string, root: string): string | undefined {
   if (/^https?:\/\//.test(url)) return `git+${url.replace(/(?<=^\w+:\/\/)[^/]*@/, '')}`;
   if (/^(?:ssh|file):\/\//.test(url)) return `git+${url}`;
   if (/^(?:git|git\+ssh):\/\//.test(url)) return url;
+  // Any other scheme, or a remote helper such as `ext::`, is not supported.
   if (/^[\w+-]+(?::\/\/|::)/.test(url)) return undefined;
+  // What remains is the scp form `LOGIN:PATH`, or a local path.
   const [, login, path] = /^([^/:]+):(.+)$/.exec(url) ?? [];
   if (login === undefined || path === undefined)
     return `git+${new URL(encodeURI(url), `file://${encodeURI(root)}/`).href}`;

@@ -5,7 +5,7 @@ import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { isLocalFlake } from '@n3x/core/model/names';
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
 import { z } from 'zod';
-import { type Programs, wrongFlake } from './programs.ts';
+import { invalidFlake, type Programs } from './programs.ts';
 import { type Locked, lockedSchema, pinnedReference, remoteReference, withParameters } from './references.ts';
 
 /** An input is a node of the lock file, or the path of the input that it follows. */
@@ -24,7 +24,7 @@ type Metadata = z.infer<typeof metadataSchema>;
 export type References = { readonly self: string } & { readonly [Role in SourceRole]?: string };
 
 /** The current version of a flake, as references for this machine and for the hosts. */
-export interface Source {
+export interface FlakeSource {
   /** What this machine evaluates. */
   readonly here: References;
   /** What hosts fetch. */
@@ -35,7 +35,7 @@ export interface Source {
 
 const parameterOf = (ref: string, name: string) => new URLSearchParams(ref.split('?')[1]).get(name) ?? undefined;
 
-/** The node that a path of inputs leads to. */
+/** The node of the lock file that a path of inputs leads to. `depth` stops a cycle of inputs that follow each other. */
 function nodeAt(locks: Metadata['locks'], path: readonly string[], depth = 0): string | undefined {
   let node: string | undefined = locks.root;
   for (const name of path) {
@@ -55,11 +55,16 @@ function inputReference(locked: Locked, self: string): string | undefined {
   return isInside ? withParameters(self, { dir: posix.join(dir, locked.path ?? '') }) : pinnedReference(locked);
 }
 
+/**
+ * Returns `self` with the references of the flake's nixpkgs and microvm.nix. Throws `FlakeError` if an input is not
+ * locked.
+ */
 function referencesOf({ locks }: Metadata, self: string): References {
-  // Nix only warns of an input that it cannot lock.
+  // Nix only warns of an input that it cannot lock, so check here. An input needs a pinned reference, or a hash if it
+  // is not in Git.
   for (const [name, { locked }] of Object.entries(locks.nodes)) {
     if (locked === undefined || (locked.type !== 'git' && locked.narHash) || inputReference(locked, self)) continue;
-    throw wrongFlake(
+    throw invalidFlake(
       `flake.lock has no commit for the input ${name}: commit its changes, and run \`nix flake update\``,
     );
   }
@@ -72,12 +77,12 @@ function referencesOf({ locks }: Metadata, self: string): References {
 
 async function metadataOf(programs: Programs, ref: string, ...flags: readonly string[]): Promise<Metadata> {
   const metadata = metadataSchema.safeParse(await programs.metadata(ref, ...flags)).data;
-  if (metadata === undefined) throw wrongFlake(`Nix does not say which commit ${withoutSecrets(ref)} has`);
+  if (metadata === undefined) throw invalidFlake(`Nix does not say which commit ${withoutSecrets(ref)} has`);
   return metadata;
 }
 
 /** Resolves a reference to its current commit or hash. Undefined if it has neither. Rejects with `FlakeError`. */
-export async function pin(programs: Programs, ref: string): Promise<string | undefined> {
+export async function pinReference(programs: Programs, ref: string): Promise<string | undefined> {
   return pinnedReference((await metadataOf(programs, ref, '--no-write-lock-file')).locked);
 }
 
@@ -85,8 +90,8 @@ export async function pin(programs: Programs, ref: string): Promise<string | und
  * Resolves a flake whose reference hosts can use directly, and pins it to its commit. A plain directory has no commit,
  * and stays unpinned. Rejects with `FlakeError`.
  */
-export async function namedSource(programs: Programs, ref: string): Promise<Source> {
-  // Nix would take a branch from its cache for an hour.
+export async function namedSource(programs: Programs, ref: string): Promise<FlakeSource> {
+  // Without `--refresh`, Nix would take a branch from its cache for an hour.
   const metadata = await metadataOf(
     programs,
     ref,
@@ -121,9 +126,9 @@ function lines(text = ''): string[] {
 async function branchWith(git: Git, remote: string, commit: string, wanted: string) {
   const prefix = `refs/remotes/${remote}/`;
   const short = (ref: string) => ref.replace(prefix, '').replace(/^refs\/heads\//, '');
-  const holders = lines(await git('for-each-ref', '--format=%(refname)', '--contains', commit, prefix)).map(short);
-  const holder = [short(wanted), ...holders].find((one) => one !== 'HEAD' && holders.includes(one));
-  return { branch: holder ?? short(wanted), isPushed: holder !== undefined };
+  const branches = lines(await git('for-each-ref', '--format=%(refname)', '--contains', commit, prefix)).map(short);
+  const chosenBranch = [short(wanted), ...branches].find((one) => one !== 'HEAD' && branches.includes(one));
+  return { branch: chosenBranch ?? short(wanted), isPushed: chosenBranch !== undefined };
 }
 
 /**
@@ -137,10 +142,13 @@ async function checkoutOf(programs: Programs, ref: string) {
   const [root, prefix = ''] = lines(await programs.git('-C', folder, 'rev-parse', '--show-toplevel', '--show-prefix'));
   if (root === undefined) return undefined;
   const git: Git = (...args) => programs.git('-C', root, ...args);
+  // A `git+file:` reference must name the root of the checkout.
   if (scheme !== 'path') return prefix === '' ? { root, git, ref, hasChanges: false } : undefined;
   const dir = posix.join(prefix, parameterOf(ref, 'dir') ?? '').replace(/^\.$|\/$/, '');
+  // A `path:` reference counts as a checkout only if Git tracks the flake and has a remote.
   if (!(await git('ls-files', '--', posix.join(dir, 'flake.nix'))) || !(await git('remote'))) return undefined;
-  // `path:` has the files of submodules, and also those that Git does not track.
+  // A `path:` reference includes the files of submodules and untracked files. So the Git reference needs `submodules`,
+  // and untracked files count as changes.
   const submodules = Boolean(await git('ls-files', '--', '.gitmodules'));
   const hasChanges = (await git('status', '--porcelain')) !== '';
   return { root, git, ref: withParameters(`git+file://${encodeURI(root)}`, { dir, submodules }), hasChanges };
@@ -150,7 +158,7 @@ async function checkoutOf(programs: Programs, ref: string) {
  * Resolves the flake that a user named in a command. `ref` is the result of `absoluteFlake`. For a checkout on this
  * machine, hosts fetch from its Git remote, if it has one. Rejects with `FlakeError`.
  */
-export async function userSource(programs: Programs, ref: string): Promise<Source> {
+export async function userSource(programs: Programs, ref: string): Promise<FlakeSource> {
   // Resolve an alias here, because the hosts have a different flake registry.
   const isAlias = /^(?:flake:|[^:]*(?:\?|$))/.test(ref);
   const resolved = (isAlias && (await metadataOf(programs, ref, '--no-update-lock-file')).resolvedUrl) || ref;
@@ -166,7 +174,7 @@ export async function userSource(programs: Programs, ref: string): Promise<Sourc
   if (remote === undefined) return { here, there: here };
   const address = remoteReference(remote.url, root);
   if (address === undefined)
-    throw wrongFlake(`Nix cannot fetch the remote ${remote.name}: give --flake the URL of the repository`);
+    throw invalidFlake(`Nix cannot fetch the remote ${remote.name}: give --flake the URL of the repository`);
   const commit = (pinned && metadata.locked.rev) ?? (await git('rev-parse', '--verify', '--quiet', 'HEAD')) ?? '';
   const { branch, isPushed } = await branchWith(
     git,

@@ -13,7 +13,7 @@ import type { Terminal } from '../../../terminal/terminal.ts';
 import type { Programs } from './programs.ts';
 
 /** Maximum number of cached derivations. Beyond that, the least recently used half is deleted. */
-const REMEMBERED_MAX = 4096;
+const CACHE_ENTRIES_MAX = 4096;
 const DERIVATION = /^\/\S+\.drv$/;
 const RUNNER = 'config.microvm.declaredRunner.drvPath';
 const OUTPUT = 'n3xDerivation';
@@ -30,19 +30,24 @@ function dummyAllocation({ interfaces, forwards }: InlineSource): Allocation {
   };
 }
 
-/** A flake whose {@link OUTPUT} is the derivation of a guest's runner. A generated guest must name its sources. */
+/**
+ * Returns the files of a flake whose {@link OUTPUT} is the derivation of a guest's runner. A generated guest must name
+ * its sources.
+ */
 function flakeOf(name: string, spec: VmSpec, system: NixSystem): Readonly<Record<string, string>> {
   const { source } = spec;
   if (source.kind === 'flake') {
     const { attribute } = source;
     const missing = nixString(`${attribute} names no guest: the host has no microvm.vms.${guestName(attribute, name)}`);
+    // If the attribute leads to a host's configuration without the guest, the result has `guests`, and the flake
+    // throws.
     const outputs = `{ self, it }:
       let found = (${findGuest(attribute, name)}) it.${configurationPath(attribute)};
       in { ${OUTPUT} = if found ? guests then throw ${missing} else found.${RUNNER}; }`;
     return { 'flake.nix': `{ inputs.it.url = ${nixString(source.ref)}; outputs = ${outputs}; }\n` };
   }
-  const fixed = { uid: 'compared', hardware: NEWEST_HARDWARE, nixpkgs: '', microvm: '' };
-  const input = { ...fixed, name, spec, system, allocation: dummyAllocation(source) };
+  const placeholders = { uid: 'compared', hardware: NEWEST_HARDWARE, nixpkgs: '', microvm: '' };
+  const input = { ...placeholders, name, spec, system, allocation: dummyAllocation(source) };
   return writeFlake(input, { [OUTPUT]: expression(`inputs.self.nixosConfigurations.${nixString(name)}.${RUNNER}`) })
     .files;
 }
@@ -55,7 +60,7 @@ function ignoreDiskError<Value>(work: Promise<Value>): Promise<Value | undefined
   });
 }
 
-/** The systems of guests. */
+/** Evaluates the NixOS systems of guests to derivations, with a cache in the user's cache directory. */
 export class Systems {
   /** The number of derivations that this instance has evaluated and added to the cache. */
   remembered = 0;
@@ -70,33 +75,34 @@ export class Systems {
 
   /**
    * Returns the derivation of a guest's runner. The cache is used only with `isPinned`, which says that all references
-   * of the spec are pinned. Rejects with `FlakeError`.
+   * of the spec name a commit or a hash. Rejects with `FlakeError`.
    */
   async derivation(name: string, spec: VmSpec, system: NixSystem, isPinned: boolean): Promise<string> {
     const files = flakeOf(name, spec, system);
     const key = createHash('sha256').update(JSON.stringify(files)).digest('hex');
     const directory = isPinned ? this.#directory : undefined;
-    const known = directory && (await ignoreDiskError(recall(join(directory, key))));
-    if (known && DERIVATION.test(known)) return known;
+    const cached = directory && (await ignoreDiskError(readCacheEntry(join(directory, key))));
+    if (cached && DERIVATION.test(cached)) return cached;
     const found = String(await this.#programs.evaluate(files, OUTPUT, `the guest ${name}`));
-    if (directory && (await ignoreDiskError(remember(directory, key, found)))) this.remembered += 1;
+    if (directory && (await ignoreDiskError(writeCacheEntry(directory, key, found)))) this.remembered += 1;
     return found;
   }
 }
 
-async function recall(file: string): Promise<string> {
+/** Reads a cache entry, and marks it as recently used. */
+async function readCacheEntry(file: string): Promise<string> {
   const now = new Date();
   await utimes(file, now, now);
   return await readFile(file, 'utf8');
 }
 
-async function remember(directory: string, key: string, derivation: string): Promise<true> {
+async function writeCacheEntry(directory: string, key: string, derivation: string): Promise<true> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await writeFile(join(directory, key), derivation);
   const files = (await readdir(directory)).map((name) => join(directory, name));
-  if (files.length <= REMEMBERED_MAX) return true;
-  const aged = await Promise.all(files.map(async (file) => ({ file, usedMs: (await stat(file)).mtimeMs })));
-  for (const { file } of aged.sort((a, b) => b.usedMs - a.usedMs).slice(REMEMBERED_MAX / 2))
+  if (files.length <= CACHE_ENTRIES_MAX) return true;
+  const withUseTimes = await Promise.all(files.map(async (file) => ({ file, usedMs: (await stat(file)).mtimeMs })));
+  for (const { file } of withUseTimes.sort((a, b) => b.usedMs - a.usedMs).slice(CACHE_ENTRIES_MAX / 2))
     await rm(file, { force: true });
   return true;
 }

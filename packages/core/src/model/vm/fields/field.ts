@@ -44,14 +44,17 @@ export interface Cloned<Value> {
 export interface Row<Value> {
   readonly change: Change | ((spec: VmSpec) => Change);
   /**
-   * Set if a new value must match the build. It then stays pending for as long as a new build waits for the next start.
+   * Set if the value must match the build, as a readiness probe must. A new value then stays pending for as long as a
+   * new build waits for the next start.
    */
   readonly suitsBuild?: true;
+  /** The value that a clone gets. */
   readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
   /** Whether the VM keeps its current value when it rolls back to the `earlier` spec. */
   readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
   /** Its value in the test of a backup, which has no network and must not affect other VMs. */
   readonly test: 'kept' | ((value: Value) => Value);
+  /** Returns why this value prevents a live migration, if it does. `false` if no value does. */
   readonly blocksLiveMigration: false | ((value: Value) => SpecObstacle | undefined);
   /** Yields a sentence for each access that the value gives beyond the VM: to its host, or to other projects. */
   readonly privileged: false | ((value: Value, approvals: Approvals, spec: VmSpec) => Iterable<string>);
@@ -72,7 +75,7 @@ export interface SpecPart<Part> {
   write(spec: VmSpec, part: Part): VmSpec;
 }
 
-/** A row, applied to whole specs. */
+/** A row, applied to whole specs. {@link Row} explains the rules. */
 export interface VmField {
   readonly path: readonly string[];
   readonly isPrivate: boolean;
@@ -84,8 +87,11 @@ export interface VmField {
   cloned(spec: VmSpec): Cloned<VmSpec>;
   /** `spec` with the value that `other` has. */
   takenFrom(other: VmSpec, spec: VmSpec): VmSpec;
+  /** The spec `earlier`, with the `present` value if a rollback keeps this field. */
   rolledBack(earlier: VmSpec, present: VmSpec): VmSpec;
-  tested(spec: VmSpec): VmSpec;
+  /** The spec as the test VM of a backup gets it. */
+  forBackupTest(spec: VmSpec): VmSpec;
+  /** Why this field's value prevents a live migration, if it does. */
   obstacleIn(spec: VmSpec): SpecObstacle | undefined;
   privilegesIn(spec: VmSpec, approvals: Approvals): Iterable<string>;
 }
@@ -102,8 +108,8 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
   };
   const takenFrom = (other: VmSpec, spec: VmSpec): VmSpec => {
     const part = read(spec);
-    const given = read(other);
-    return part === undefined || given === undefined ? spec : withValue(spec, part, given[key]);
+    const otherPart = read(other);
+    return part === undefined || otherPart === undefined ? spec : withValue(spec, part, otherPart[key]);
   };
   return {
     path: [...path, key],
@@ -121,10 +127,11 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
     },
     takenFrom,
     rolledBack(earlier, present) {
+      // `restored`, or a test that says no, leaves the earlier value in place.
       if (rollback === 'restored' || (rollback !== 'kept' && !rollback(earlier))) return earlier;
       return takenFrom(present, earlier);
     },
-    tested(spec) {
+    forBackupTest(spec) {
       const part = read(spec);
       return part === undefined || test === 'kept' ? spec : withValue(spec, part, test(part[key]));
     },

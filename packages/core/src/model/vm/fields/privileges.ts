@@ -1,6 +1,7 @@
 /**
- * Checks which values of a VM's fields need the role `privileged`. Each function yields one sentence for every reason
- * that it finds, or for the approval that would lift it, and nothing if the value is allowed.
+ * Checks which values of a VM's fields need the role `privileged`. Each function yields nothing if the value is
+ * allowed. Otherwise it yields sentences for the refusal: the reason, or the approval that would allow the value. The
+ * latter begin with "Or", because they name an alternative to getting the role.
  */
 
 import { pastedWord } from '../../../base/shell-word.ts';
@@ -9,7 +10,8 @@ import type { VmSpec } from '../vm.ts';
 import type { Forward, GuestModule, Interface } from '../vm-source.ts';
 import type { Approvals } from './field.ts';
 
-function* ofFlake(ref: string, attribute: string | undefined, { project, approved }: Approvals): Generator<string> {
+/** Checks that the project has approved a flake, or this one output of it. */
+function* checkFlake(ref: string, attribute: string | undefined, { project, approved }: Approvals): Generator<string> {
   const exact = attribute === undefined ? ref : `${ref}#${attribute}`;
   // Only an exact match counts. A reference that merely begins with an approved one can name a commit of a fork, or
   // another server.
@@ -18,25 +20,25 @@ function* ofFlake(ref: string, attribute: string | undefined, { project, approve
 }
 
 /** Checks that the project has approved the flake that defines a guest. */
-export function ofOwnFlake(ref: string, approvals: Approvals, { source }: VmSpec): Iterable<string> {
-  return ofFlake(ref, source.kind === 'flake' ? source.attribute : undefined, approvals);
+export function checkOwnFlake(ref: string, approvals: Approvals, { source }: VmSpec): Iterable<string> {
+  return checkFlake(ref, source.kind === 'flake' ? source.attribute : undefined, approvals);
 }
 
 /** Checks that the project has approved a flake that replaces the host's nixpkgs or microvm.nix. */
-export function ofInput(ref: string | undefined, approvals: Approvals): Iterable<string> {
-  return ref === undefined ? [] : ofFlake(ref, undefined, approvals);
+export function checkInput(ref: string | undefined, approvals: Approvals): Iterable<string> {
+  return ref === undefined ? [] : checkFlake(ref, undefined, approvals);
 }
 
 /** Checks that each module comes from an approved flake, because hosts run parts of a guest's configuration as root. */
-export function* ofModules(modules: readonly GuestModule[], approvals: Approvals): Generator<string> {
+export function* checkModules(modules: readonly GuestModule[], approvals: Approvals): Generator<string> {
   for (const one of modules) {
-    if (one.kind === 'flake') yield* ofFlake(one.ref, one.attribute, approvals);
+    if (one.kind === 'flake') yield* checkFlake(one.ref, one.attribute, approvals);
     else yield 'Its module could run programs as root on the host';
   }
 }
 
 /** Checks that the project has approved each network. */
-export function* ofNetworks(
+export function* checkNetworks(
   choices: readonly { readonly network: string }[] | undefined,
   { project, approved }: Approvals,
 ): Generator<string> {
@@ -47,13 +49,13 @@ export function* ofNetworks(
 }
 
 /** Checks that each interface uses user networking, or is a tap that an approved network filters. */
-export function* ofInterfaces(interfaces: readonly Interface[], approvals: Approvals): Generator<string> {
+export function* checkInterfaces(interfaces: readonly Interface[], approvals: Approvals): Generator<string> {
   for (const one of interfaces) {
     if (one.type === 'user') continue;
     if (one.type !== 'tap') yield 'It is attached to a link of the host';
     else if (one.routed === true) yield 'Its routed tap has none of the filters of a network';
     else if (one.network === undefined) yield 'It has a tap without a network';
-    else yield* ofNetworks([{ network: one.network }], approvals);
+    else yield* checkNetworks([{ network: one.network }], approvals);
   }
 }
 
@@ -63,7 +65,7 @@ function isReserved(port: number): boolean {
 }
 
 /** Checks for forwards that take a port of the cluster's virtual IP, or a reserved port of the host. */
-export function* ofForwards(forwards: readonly Forward[]): Generator<string> {
+export function* checkForwards(forwards: readonly Forward[]): Generator<string> {
   for (const { hostPort, clusterPort } of forwards) {
     if (clusterPort !== undefined) yield `It takes port ${clusterPort} of the cluster's virtual IP`;
     if (hostPort !== undefined && isReserved(hostPort)) yield `It takes port ${hostPort} of the host`;
@@ -71,7 +73,7 @@ export function* ofForwards(forwards: readonly Forward[]): Generator<string> {
 }
 
 /** Checks for probes that run a program on the host, or whose pattern could keep the host busy. */
-export function* ofProbe(probe: Probe | undefined): Generator<string> {
+export function* checkProbe(probe: Probe | undefined): Generator<string> {
   if (probe?.type === 'command') yield 'Its probe runs a program on the host';
   if (probe?.type !== 'console') return;
   if (DEFAULT_READINESS.type === 'console' && probe.pattern === DEFAULT_READINESS.pattern) return;
@@ -80,6 +82,6 @@ export function* ofProbe(probe: Probe | undefined): Generator<string> {
 }
 
 /** Checks for a priority above the default, which can preempt other VMs. */
-export function ofPriority(priority = 0): string[] {
+export function checkPriority(priority = 0): string[] {
   return priority > 0 ? ['Its priority lets it preempt the VMs of other projects'] : [];
 }

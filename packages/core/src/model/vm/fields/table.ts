@@ -1,8 +1,10 @@
 /**
  * A table with one row for every field of a VM's spec, which says how updates, clones, rollbacks, backup tests, live
- * migrations and permissions treat it. `field.ts` explains the columns. A field without a row fails the type check.
- * `apply` reads this table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMigration`
- * needs a new command format.
+ * migrations and permissions treat it. `field.ts` explains the columns; `test` is the value in the VM that tests a
+ * backup. A field without a row fails the type check.
+ *
+ * The state machine reads this table when it applies commands. So a change of an existing row's `change`, `clone`,
+ * `rollback` or `blocksLiveMigration` needs a new command format.
  */
 import type { Boot } from '../boot.ts';
 import { DEFAULT_READINESS } from '../health.ts';
@@ -11,14 +13,14 @@ import type { InlineSource, Interface } from '../vm-source.ts';
 import { clonedForwards, clonedInterfaces, clonedLabels, clonedVolumes, leftOutAs } from './clones.ts';
 import { type Change, fieldsOf, type Rows, type SpecObstacle, type VmField } from './field.ts';
 import {
-  ofForwards,
-  ofInput,
-  ofInterfaces,
-  ofModules,
-  ofNetworks,
-  ofOwnFlake,
-  ofPriority,
-  ofProbe,
+  checkForwards,
+  checkInput,
+  checkInterfaces,
+  checkModules,
+  checkNetworks,
+  checkOwnFlake,
+  checkPriority,
+  checkProbe,
 } from './privileges.ts';
 
 /**
@@ -43,7 +45,7 @@ const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => un
 /** Like `POLICY`, but it must suit the guest, so a rollback restores it with the build. */
 const FOR_GUEST = { ...POLICY, rollback: 'restored', suitsBuild: true } as const;
 /** The row for a resource of the host that the VM uses, such as a device. */
-const BORROWED = {
+const HOST_RESOURCE = {
   ...BUILT,
   test: () => undefined,
   blocksLiveMigration: (list: readonly unknown[] = []) => (list.length > 0 ? 'device' : undefined),
@@ -70,31 +72,31 @@ function networkObstacle(interfaces: readonly Interface[]): SpecObstacle | undef
   return interfaces.some((one) => one.type === 'tap' && one.routed === true) ? 'routedTap' : undefined;
 }
 
-const FLAKE: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
+const FLAKE_ROWS: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
   kind: BUILT,
-  ref: { ...OF_SYSTEM, privileged: ofOwnFlake },
+  ref: { ...OF_SYSTEM, privileged: checkOwnFlake },
   attribute: OF_SYSTEM,
-  networks: { ...BUILT, privileged: ofNetworks },
+  networks: { ...BUILT, privileged: checkNetworks },
 };
 
-const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
+const INLINE_ROWS: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   kind: BUILT,
   hypervisor: { ...BUILT, blocksLiveMigration: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
-  nixpkgs: { ...OF_SYSTEM, privileged: ofInput },
-  microvm: { ...OF_SYSTEM, privileged: ofInput },
-  modules: { ...OF_SYSTEM, privileged: ofModules },
+  nixpkgs: { ...OF_SYSTEM, privileged: checkInput },
+  microvm: { ...OF_SYSTEM, privileged: checkInput },
+  modules: { ...OF_SYSTEM, privileged: checkModules },
   volumes: { ...BUILT, clone: clonedVolumes },
   interfaces: {
     ...BUILT,
     clone: clonedInterfaces,
     test: () => [],
     blocksLiveMigration: networkObstacle,
-    privileged: ofInterfaces,
+    privileged: checkInterfaces,
   },
-  forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: ofForwards },
-  devices: { ...BORROWED, clone: leftOutAs('the device') },
+  forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: checkForwards },
+  devices: { ...HOST_RESOURCE, clone: leftOutAs('the device') },
   // Several VMs can share a folder.
-  shares: BORROWED,
+  shares: HOST_RESOURCE,
   sshKeys: {
     ...BUILT,
     change: ({ source }) => (bootOf(source) === undefined ? 'build' : 'agent'),
@@ -108,7 +110,7 @@ const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   diskIops: AT_START,
 };
 
-const BOOT: Rows<Boot> = {
+const BOOT_ROWS: Rows<Boot> = {
   firmware: BUILT,
   tpm: BUILT,
   os: BUILT,
@@ -132,7 +134,7 @@ const BOOT: Rows<Boot> = {
   },
 };
 
-const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
+const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   vcpu: { ...BUILT, change: changeOfSize },
   cpu: AT_START,
   memoryMib: { ...BUILT, change: changeOfSize },
@@ -142,17 +144,18 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
     ...FOR_GUEST,
     // A `process` probe says nothing about the guest, and the other three need a network.
     test: (probe) => (['process', 'tcp', 'http', 'command'].includes(probe.type) ? DEFAULT_READINESS : probe),
-    privileged: ofProbe,
+    privileged: checkProbe,
   },
   readyTimeoutSeconds: { ...FOR_GUEST, test: 'kept' },
-  health: { ...FOR_GUEST, privileged: (health) => ofProbe(health?.probe) },
+  health: { ...FOR_GUEST, privileged: (health) => checkProbe(health?.probe) },
   restart: POLICY,
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   switch: POLICY,
-  priority: { ...POLICY, privileged: ofPriority },
+  priority: { ...POLICY, privileged: checkPriority },
   reserve: POLICY,
   disposable: POLICY,
   sharedStorage: { ...POLICY, test: 'kept' },
+  /** `stay` is the stored name for no failover. */
   failover: { ...POLICY, test: () => 'stay' },
   hostLossGraceSeconds: POLICY,
   maxLossSeconds: POLICY,
@@ -160,7 +163,7 @@ const SPEC: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   afterTimeoutSeconds: POLICY,
 };
 
-const PLACEMENT: Rows<VmSpec['placement']> = {
+const PLACEMENT_ROWS: Rows<VmSpec['placement']> = {
   host: POLICY,
   requireLabels: { ...POLICY, test: () => ({}) },
   system: { ...FOR_GUEST, test: 'kept' },
@@ -178,23 +181,23 @@ const PLACEMENT: Rows<VmSpec['placement']> = {
 
 /** All fields. Messages name them in this order. */
 export const VM_FIELDS: readonly VmField[] = [
-  ...fieldsOf(FLAKE, {
+  ...fieldsOf(FLAKE_ROWS, {
     path: ['source'],
     read: ({ source }) => (source.kind === 'flake' ? source : undefined),
     write: (spec, source) => ({ ...spec, source }),
   }),
-  ...fieldsOf(INLINE, {
+  ...fieldsOf(INLINE_ROWS, {
     path: ['source'],
     read: ({ source }) => (source.kind === 'inline' ? source : undefined),
     write: (spec, source) => ({ ...spec, source }),
   }),
-  ...fieldsOf(BOOT, {
+  ...fieldsOf(BOOT_ROWS, {
     path: ['source', 'boot'],
     read: ({ source }) => bootOf(source),
     write: (spec, boot) => (spec.source.kind === 'inline' ? { ...spec, source: { ...spec.source, boot } } : spec),
   }),
-  ...fieldsOf(SPEC, { path: [], read: (spec) => spec, write: (_before, spec) => spec }),
-  ...fieldsOf(PLACEMENT, {
+  ...fieldsOf(SPEC_ROWS, { path: [], read: (spec) => spec, write: (_before, spec) => spec }),
+  ...fieldsOf(PLACEMENT_ROWS, {
     path: ['placement'],
     read: ({ placement }) => placement,
     write: (spec, placement) => ({ ...spec, placement }),

@@ -1,7 +1,7 @@
 /** Keeps the page connected to the VNC console of a VM, and reconnects after the VM restarts or migrates. */
 import type { ErrorBody } from '@n3x/core/base/errors';
 import RFB from '@novnc/novnc';
-import { guestSocket, type Remark } from '../../../api/guest-socket.ts';
+import { type ControlMessage, guestSocket } from '../../../api/guest-socket.ts';
 
 /**
  * Pauses between connection attempts. The first are short, because installers wait only briefly for a key press. The
@@ -12,8 +12,11 @@ const PAUSES_MS = [250, 250, 250, 250, 500, 500, 1000, 1000, 2000, 4000, 8000, 1
 const STEADY_MS = 5000;
 const FATAL_CODES: readonly ErrorBody['code'][] = ['N3X_FORBIDDEN', 'N3X_UNAUTHENTICATED', 'N3X_REFUSED'];
 
-/** `waiting`: the VM has no process. `closed`: no further attempt follows. */
-export interface LinkState extends Remark {
+/**
+ * The state of the connection, with the server's last status message (a `ControlMessage`). `waiting`: the VM has no process.
+ * `closed`: no further attempt follows.
+ */
+export interface LinkState extends ControlMessage {
   readonly phase: 'waiting' | 'connecting' | 'connected' | 'closed';
   readonly screen?: RFB;
 }
@@ -32,20 +35,21 @@ export interface ScreenLink {
 export function linkScreen(target: HTMLElement, name: string, show: (state: LinkState) => void): ScreenLink {
   let socket: WebSocket | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let expected = false;
+  let vmRuns = false;
   let failures = 0;
-  const onClosed = ({ error }: Remark) => {
+  const onClosed = ({ error }: ControlMessage) => {
     socket = undefined;
-    if (!expected) return show({ phase: 'waiting' });
+    if (!vmRuns) return show({ phase: 'waiting' });
+    // No further attempt follows after a fatal error, or once all pauses are used up.
     const pauseMs = error && FATAL_CODES.includes(error.code) ? undefined : PAUSES_MS[failures++];
     if (pauseMs !== undefined) timer = setTimeout(connect, pauseMs);
     show({ phase: pauseMs === undefined ? 'closed' : 'connecting', ...(error && { error }) });
   };
   const connect = () => {
-    let last: Remark = {};
+    let lastRemark: ControlMessage = {};
     let connectedAtMs = Number.POSITIVE_INFINITY;
     const thisSocket = guestSocket('openVmScreen', name, (remark) => {
-      last = remark;
+      lastRemark = remark;
       if (remark.error !== undefined) return;
       const screen = new RFB(target, thisSocket);
       screen.background = 'none';
@@ -59,13 +63,13 @@ export function linkScreen(target: HTMLElement, name: string, show: (state: Link
     });
     thisSocket.addEventListener('close', () => {
       if (performance.now() - connectedAtMs > STEADY_MS) failures = 0;
-      if (socket === thisSocket) onClosed(last);
+      if (socket === thisSocket) onClosed(lastRemark);
     });
     socket = thisSocket;
   };
   return {
     expect: (runs) => {
-      expected = runs;
+      vmRuns = runs;
       failures = 0;
       clearTimeout(timer);
       if (socket !== undefined) return;

@@ -24,7 +24,8 @@ function press(picture: HTMLElement | null, character: string): void {
   for (const key of keys.toReversed()) canvas?.dispatchEvent(new KeyboardEvent('keyup', key));
 }
 
-function problemOf(text: string): string {
+/** Returns why the text cannot be typed, or an empty string if it can. */
+function validationMessage(text: string): string {
   if (text.length > CHARACTERS_MAX) return `The text may have at most ${CHARACTERS_MAX} characters.`;
   const missing = [...text].find((character) => strokeOf(character) === undefined);
   return missing === undefined
@@ -34,10 +35,11 @@ function problemOf(text: string): string {
 
 /**
  * An input field with a Type button. The field keeps the characters that are not typed yet, even if the connection
- * ends.
+ * ends. `picture` is the element that contains noVNC's canvas.
  */
 export function Typist({ screen, picture }: { screen: RFB | undefined; picture: HTMLElement | null }): View {
   const [text, setText] = useState('');
+  // The connection on which Type was pressed. Typing stops when that connection ends.
   const [target, setTarget] = useState<RFB>();
   const typing = target !== undefined && target === screen;
   useEffect(() => {
@@ -55,7 +57,7 @@ export function Typist({ screen, picture }: { screen: RFB | undefined; picture: 
     return () => clearInterval(timer);
   }, [typing]);
   const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }) => {
-    currentTarget.setCustomValidity(problemOf(currentTarget.value));
+    currentTarget.setCustomValidity(validationMessage(currentTarget.value));
     setText(currentTarget.value);
   };
   const onSubmit = (event: Event) => {

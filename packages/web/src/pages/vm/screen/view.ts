@@ -4,16 +4,19 @@ import { h } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { session } from '../../../api/session.ts';
 import { useCell } from '../../../live/cell.ts';
-import { epoch } from '../../../live/connection.ts';
+import { watchGeneration } from '../../../live/connection.ts';
 import { announce } from '../../../parts/dialog.ts';
 import { badge, box, button, dim, type Tone, type View } from '../../../parts/elements.ts';
 import { type LinkState, linkScreen, type ScreenLink } from './screen-link.ts';
 import { Typist } from './typist.ts';
 
 /** The keysym of the Enter key. */
-const RETURN = 0xff0d;
+const ENTER_KEYSYM = 0xff0d;
 
-/** Returns the badge's tone, the badge's label and a hint for the state of the connection. */
+/**
+ * Returns the badge's tone, the badge's label and a hint for the state of the connection. `input` says whether the
+ * console takes input, and `others` names its other users.
+ */
 function describe({ phase, input, others, error }: LinkState, vm: VmView): [Tone, string, string] {
   if (phase === 'waiting') return ['quiet', phase, `The VNC console opens when ${vm.name} starts.`];
   if (phase === 'connecting') return ['busy', phase, error?.message ?? ''];
@@ -42,12 +45,13 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
     return link.current?.close;
   }, [vm.name]);
   const connect = () => link.current?.expect(runs);
-  useEffect(connect, [vm.name, runs, vm.hostName, vm.status.pid, useCell(epoch)]);
+  // Try again when the VM's process or host changes, and when this tab may have missed changes (`watchGeneration` then grows).
+  useEffect(connect, [vm.name, runs, vm.hostName, vm.status.pid, useCell(watchGeneration)]);
   useLayoutEffect(() => {
     // Focus the console, unless the user is typing in a field or a dialog: those keys must not go to the guest.
     if (!document.activeElement?.closest('input, dialog')) screen?.focus({ preventScroll: true });
   }, [screen]);
-  const [isZoomed, zoom] = useState(false);
+  const [isZoomed, setIsZoomed] = useState(false);
   useEffect(() => {
     if (screen === undefined) return;
     screen.scaleViewport = !isZoomed;
@@ -65,13 +69,15 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
   };
   // noVNC releases held keys only when the window loses the focus. The guest would keep Ctrl pressed.
   const onBlurCapture = () => dispatchEvent(new Event('blur'));
-  const onFocus = () => screen?.focus();
+  const focusScreen = () => screen?.focus();
   const sendCtrlAltDel = () => {
     screen?.sendCtrlAltDel();
-    onFocus();
+    focusScreen();
   };
-  const enlarge = () =>
-    toggleFullScreen(container.current).then(onFocus, (error) => announce('bad', 'No full screen', [String(error)]));
+  const onFullScreenClick = () =>
+    toggleFullScreen(container.current).then(focusScreen, (error) =>
+      announce('bad', 'No full screen', [String(error)]),
+    );
   const [tone, word, hint] = describe(state, vm);
   return h(
     'div',
@@ -85,13 +91,13 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
         // A phone shows its keyboard only for the text field, which cannot hold the Enter key.
         h(
           'button',
-          { type: 'button', disabled: screen === undefined, onClick: () => screen?.sendKey(RETURN, 'Enter') },
+          { type: 'button', disabled: screen === undefined, onClick: () => screen?.sendKey(ENTER_KEYSYM, 'Enter') },
           'Enter',
         ),
         h('button', { type: 'button', disabled: screen === undefined, onClick: sendCtrlAltDel }, 'Ctrl-Alt-Del'),
       ],
-      button(isZoomed ? 'Fit' : 'Actual size', () => zoom(!isZoomed)),
-      button('Full screen', enlarge),
+      button(isZoomed ? 'Fit' : 'Actual size', () => setIsZoomed(!isZoomed)),
+      button('Full screen', onFullScreenClick),
     ),
     h('div', {
       class: 'picture',
@@ -99,7 +105,7 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
       role: 'application',
       'aria-label': `VNC console of ${vm.name}`,
       tabIndex: state.input ? 0 : -1,
-      onFocus,
+      onFocus: focusScreen,
       onBlurCapture,
       onKeyDownCapture,
     }),

@@ -24,18 +24,23 @@ const TASKS_MAX = 256;
  * The uid in the sandbox, which neither distributions nor systemd give out. With `nobody`, other processes of that user
  * could look into the sandbox.
  */
-const USER = 65_533;
+const SANDBOX_UID = 65_533;
+/** Time limit for a run that only starts a program, such as with `--help`. */
 const START_MS = 60_000;
+/** The package that contains a program, for the advice when it is missing. */
 const PACKAGES: Readonly<Record<string, string>> = {
   bwrap: 'bubblewrap',
   prlimit: 'util-linux',
   setpriv: 'util-linux',
   'qemu-img': 'qemu-utils',
 };
-/** Ends a service when its standard input closes, as it does with the end of n3xd or of systemd-run. */
-const LIFELINE = 'exec 3<&0; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&- </dev/null';
+/**
+ * A shell script that runs its arguments, and kills its process group when standard input closes. So the service ends
+ * when n3xd or systemd-run does.
+ */
+const KILL_ON_EOF = 'exec 3<&0; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&- </dev/null';
 /** A harmless warning that qemu-img always prints first in the sandbox. */
-const NO_DEVICES = /^.*\/dev\/null for OFD lock probing.*/;
+const DEV_NULL_WARNING = /^.*\/dev\/null for OFD lock probing.*/;
 
 type Command = readonly [string, ...string[]];
 
@@ -48,7 +53,8 @@ export interface Confinement extends Pick<RunOptions, 'timeoutMs' | 'output' | '
   readonly signal: AbortSignal;
 }
 
-async function locate(program: string): Promise<string> {
+/** Returns the real path of a program in `PATH`. Throws if the host lacks it. */
+async function findProgram(program: string): Promise<string> {
   for (const directory of commandPath().split(':').filter(isAbsolute)) {
     const path = await unlessMissing(realpath(join(directory, program)), 'EACCES');
     if (path !== undefined) return path;
@@ -67,22 +73,22 @@ async function filesOf(program: string): Promise<string[]> {
 }
 
 /** The command that starts a program in the sandbox, without the program's arguments. */
-async function sandbox(name: string, { reads, writes }: Confinement, isRoot: boolean): Promise<Command> {
-  const program = await locate(name);
-  const setpriv = await locate('setpriv');
+async function sandboxCommand(name: string, { reads, writes }: Confinement, isRoot: boolean): Promise<Command> {
+  const program = await findProgram(name);
+  const setpriv = await findProgram('setpriv');
   const files = new Set([...(await filesOf(program)), ...(isRoot ? await filesOf(setpriv) : [])]);
   // The folders that bubblewrap makes by itself may be closed to other users.
   const folders = new Set([...files].map((file) => resolve(file, '..')));
   const limits = [`--as=${MEMORY_BYTES}`, `--fsize=${writes?.bytes ?? 0}`, '--core=0'];
-  const withoutRoot = [
+  const dropRootArgs = [
     ...['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID', '--'],
-    ...[setpriv, `--reuid=${USER}`, `--regid=${USER}`, '--clear-groups', '--inh-caps=-setuid,-setgid'],
+    ...[setpriv, `--reuid=${SANDBOX_UID}`, `--regid=${SANDBOX_UID}`, '--clear-groups', '--inh-caps=-setuid,-setgid'],
   ];
   return [
-    await locate('prlimit'),
+    await findProgram('prlimit'),
     ...limits,
     ...(isRoot ? [`--nproc=${TASKS_MAX}`] : []),
-    await locate('bwrap'),
+    await findProgram('bwrap'),
     ...['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--die-with-parent'],
     // Otherwise glibc reserves 64 MiB of the address space for each thread.
     ...['--clearenv', '--setenv', 'MALLOC_ARENA_MAX', '1'],
@@ -91,12 +97,13 @@ async function sandbox(name: string, { reads, writes }: Confinement, isRoot: boo
     ...['--ro-bind', resolve(reads), INPUT],
     ...(writes === undefined ? [] : ['--bind', resolve(writes.path), OUTPUT]),
     ...['--remount-ro', '/', '--chdir', '/'],
-    ...(isRoot ? withoutRoot : ['--unshare-user']),
+    ...(isRoot ? dropRootArgs : ['--unshare-user']),
     '--',
     program,
   ];
 }
 
+/** Wraps a command so that it runs as a transient systemd service. */
 function asService(command: Command): Command {
   const settings = [`MemoryMax=${MEMORY_BYTES}`, 'Nice=19', 'OOMScoreAdjust=1000', 'KillSignal=SIGKILL'];
   return [
@@ -106,31 +113,36 @@ function asService(command: Command): Command {
     // For other types, an end by SIGTERM counts as success.
     '--service-type=oneshot',
     ...settings.map((setting) => `--property=${setting}`),
-    // systemd would replace variables.
-    ...['/bin/sh', '-c', LIFELINE, 'sh', ...command].map((word) => word.split('$').join('$$')),
+    // Each `$` is doubled, because systemd would expand it as a variable.
+    ...['/bin/sh', '-c', KILL_ON_EOF, 'sh', ...command].map((word) => word.split('$').join('$$')),
   ];
 }
 
 /** Returns the first line of a failed program's stderr, or otherwise how it ended. */
 export function complaint({ stderr, spawnError, signal, code }: RunResult): string {
   return printable(
-    stderr.replace(NO_DEVICES, '').trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`),
+    stderr.replace(DEV_NULL_WARNING, '').trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`),
   );
 }
 
 /**
- * Runs a program from `PATH` that knows `--help`. Resolves when it has ended by itself, with any exit code. Rejects when
- * it is missing, is killed, or cannot be confined.
+ * Runs a program from `PATH` in the sandbox. The program must accept `--help`. Resolves when it has ended by itself,
+ * with any exit code. Rejects when it is missing, is killed, or cannot be confined.
  */
 export async function runConfined([name, ...args]: Command, confinement: Confinement): Promise<RunResult> {
   const { reads, writes, signal, ...options } = confinement;
   const isRoot = process.getuid?.() === 0;
   const isService = isRoot && (await exists('/run/systemd/system'));
-  const start = await sandbox(name, confinement, isRoot);
-  const run = async (words: readonly string[], how: RunOptions) => {
-    const command: Command = [...start, ...words];
-    const rank = { isBackground: true, isExpendable: true };
-    const result = await exec(isService ? asService(command) : command, { ...how, ...rank, signal, stdin: 'open' });
+  const prefix = await sandboxCommand(name, confinement, isRoot);
+  const run = async (words: readonly string[], runOptions: RunOptions) => {
+    const command: Command = [...prefix, ...words];
+    const lowPriority = { isBackground: true, isExpendable: true };
+    const result = await exec(isService ? asService(command) : command, {
+      ...runOptions,
+      ...lowPriority,
+      signal,
+      stdin: 'open',
+    });
     signal.throwIfAborted();
     return result;
   };
@@ -148,6 +160,7 @@ export async function runConfined([name, ...args]: Command, confinement: Confine
     const text = `the host cannot run ${name} in a sandbox (${complaint(trial)}): allow namespaces, or add a raw image`;
     throw new DriverFailure('Unsupported', text, trial.timedOut);
   }
+  // An exit code above 128 means that a signal has killed the program in the sandbox.
   if (result.code === null || result.code > 128) {
     const text = `${name} was killed (${complaint(result)}): check the host's memory, or add a raw image`;
     throw new DriverFailure('ConversionFailed', text, true);

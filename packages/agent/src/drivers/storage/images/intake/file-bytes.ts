@@ -1,4 +1,4 @@
-/** Reads files whose content nobody has checked. */
+/** Reads bytes from untrusted files, for the code that parses images. */
 import { type FileHandle, open } from '../../../../base/disk.ts';
 import { countTransferred } from '../../copy/chunk-memory.ts';
 import type { ByteRange } from '../../pools/pool-driver.ts';
@@ -7,7 +7,7 @@ const CHUNK_BYTES = 256 * 1024;
 /** Bytes in a sector of a disk, and in a block of tar. */
 export const SECTOR = 512;
 
-/** An open file. */
+/** A file that is open for reading. */
 export interface Content {
   readonly file: FileHandle;
   readonly size: number;
@@ -31,7 +31,7 @@ export async function withContent<T>(path: string, work: (content: Content) => P
   }
 }
 
-/** A range of a file, in chunks that the caller may keep. */
+/** Yields a range of a file. Each chunk is a new buffer, so the caller may keep it. */
 export async function* chunksOf(file: FileHandle, { offset, length }: ByteRange, signal: AbortSignal) {
   for (let done = 0; done < length; ) {
     signal.throwIfAborted();
@@ -44,12 +44,12 @@ export async function* chunksOf(file: FileHandle, { offset, length }: ByteRange,
   }
 }
 
-/** Whether `magic`, with a character for each byte, is at an offset. */
+/** Whether the signature `magic` is at `offset`. Each of its characters means one byte. */
 export function hasMagic(bytes: Buffer, magic: string, offset = 0): boolean {
   return bytes.toString('latin1', offset, offset + magic.length) === magic;
 }
 
-/** The whole records of a table. */
+/** Splits a table into records of `length` bytes. An incomplete last one is dropped. */
 export function recordsOf(table: Buffer, length: number): Buffer[] {
   return Array.from({ length: Math.floor(table.length / length) }, (_, n) =>
     table.subarray(n * length, (n + 1) * length),

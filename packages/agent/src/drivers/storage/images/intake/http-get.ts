@@ -10,7 +10,7 @@ import { DriverFailure } from '../../../../base/failure.ts';
 import { sendRequest, UntrustedServer } from '../../../../base/http-client.ts';
 import { Reach } from './reach.ts';
 
-const REDIRECTS = [301, 302, 303, 307, 308];
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;
 const STALL_MS = 60_000;
 
@@ -23,6 +23,7 @@ export interface RequestLimits {
 
 /** The last answer of a chain of redirects. The caller must destroy `response`. */
 export interface Answer {
+  /** The host and port that answered, for messages. */
   readonly server: string;
   readonly response: IncomingMessage;
 }
@@ -42,13 +43,13 @@ export function webUrl(text: string, from?: URL): URL {
   if (from?.protocol === 'https:' && url.protocol === 'http:') {
     throw downloadFailed(`${from.host} redirects from https to plain http: use another URL, or upload the file`, false);
   }
-  url.username = withLiteralPercents(url.username);
-  url.password = withLiteralPercents(url.password);
+  url.username = escapeStrayPercents(url.username);
+  url.password = escapeStrayPercents(url.password);
   return url;
 }
 
-/** In a login, a % that begins no valid escape stands for itself. */
-function withLiteralPercents(text: string): string {
+/** Escapes each % in a user name or password that begins no valid UTF-8 escape, so that it is taken literally. */
+function escapeStrayPercents(text: string): string {
   return text.replace(/%[0-7][0-9a-f]|(?:%[89a-f][0-9a-f])+|%/gi, (escapes) => {
     const isValid = escapes !== '%' && isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex'));
     return isValid ? escapes : escapes.replaceAll('%', '%25');
@@ -59,26 +60,27 @@ function stalled(server: string, ms: number): DriverFailure {
   return downloadFailed(`${server} has sent nothing for ${ms / 1000} s: check the network, and try again`, true);
 }
 
-async function ask(
+/** Sends one GET without following redirects, to an address that `reach` allows. Resolves when the headers arrive. */
+async function getOnce(
   url: URL,
   reach: Reach,
   headers: Record<string, string>,
   { signal, stallMs = STALL_MS }: RequestLimits,
 ) {
-  const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(), stallMs);
+  const stallAbort = new AbortController();
+  const timer = setTimeout(() => stallAbort.abort(), stallMs);
   try {
     return await sendRequest(url, {
       method: 'GET',
       headers: { 'user-agent': 'n3x', accept: '*/*', 'accept-encoding': 'identity', ...headers },
       ca: undefined,
       lookup: reach.lookupFor(url),
-      signal: AbortSignal.any([signal, silence.signal]),
+      signal: AbortSignal.any([signal, stallAbort.signal]),
       proxyMs: 2 * stallMs,
     });
   } catch (error) {
     if (error instanceof DriverFailure) throw error;
-    if (silence.signal.aborted) throw stalled(url.host, stallMs);
+    if (stallAbort.signal.aborted) throw stalled(url.host, stallMs);
     if (error instanceof UntrustedServer) {
       const advice = "add its authority to the host's certificates, or upload the file";
       throw downloadFailed(`the certificate of ${url.host} is not trusted: ${advice}`, false);
@@ -93,25 +95,25 @@ async function ask(
  * Sends a GET, follows redirects, and resolves with any other status. A login in the URL is sent only to the first
  * server.
  */
-export async function get(first: URL, headers: Record<string, string>, patience: RequestLimits): Promise<Answer> {
-  const reach = new Reach(first);
-  let url = first;
+export async function get(firstUrl: URL, headers: Record<string, string>, limits: RequestLimits): Promise<Answer> {
+  const reach = new Reach(firstUrl);
+  let url = firstUrl;
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const response = await ask(url, reach, headers, patience);
+    const response = await getOnce(url, reach, headers, limits);
     const { location } = response.headers;
-    if (location === undefined || !REDIRECTS.some((code) => code === response.statusCode))
+    if (location === undefined || !REDIRECT_STATUSES.some((code) => code === response.statusCode))
       return { server: url.host, response };
     response.destroy();
     url = webUrl(location, url);
-    if (url.origin === first.origin) {
-      url.username = first.username;
-      url.password = first.password;
+    if (url.origin === firstUrl.origin) {
+      url.username = firstUrl.username;
+      url.password = firstUrl.password;
     }
   }
-  throw downloadFailed(`${first.host} redirects more than ${REDIRECTS_MAX} times: check the URL`, false);
+  throw downloadFailed(`${firstUrl.host} redirects more than ${REDIRECTS_MAX} times: check the URL`, false);
 }
 
-/** The failure for an unwanted status. `what` was asked for. */
+/** The failure for an unwanted status. `what` names the requested thing, such as "the image". */
 export function wrongStatus({ server, response: { statusCode = 0 } }: Answer, what: string): DriverFailure {
   const isTemporary = statusCode >= 500 || statusCode === 408 || statusCode === 429;
   const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ''}`.trim();
@@ -123,16 +125,16 @@ export function wrongStatus({ server, response: { statusCode = 0 } }: Answer, wh
 
 /** The content of an answer. The time that the caller takes for a chunk does not count as silence. */
 export async function* bodyOf({ server, response }: Answer, { signal, stallMs = STALL_MS }: RequestLimits) {
-  const watch = () => setTimeout(() => response.destroy(stalled(server, stallMs)), stallMs);
+  const startStallTimer = () => setTimeout(() => response.destroy(stalled(server, stallMs)), stallMs);
   const chunks: AsyncIterable<Buffer> = response;
-  let timer = watch();
+  let timer = startStallTimer();
   let bytes = 0;
   try {
     for await (const chunk of chunks) {
       clearTimeout(timer);
       bytes += chunk.length;
       yield chunk;
-      timer = watch();
+      timer = startStallTimer();
     }
     // An answer without a length ends without an error when an abort closes its connection.
     signal.throwIfAborted();

@@ -15,9 +15,10 @@ import type { Content } from './file-bytes.ts';
 import { damaged, printable, refused } from './refusals.ts';
 
 const ENTRIES_MAX = 256;
+/** Maximum size of a tar extension: an entry that only describes the next one, for example with a long name. */
 const EXTENSION_BYTES_MAX = 16_384;
-/** macOS adds a file that begins with `._` for each other one. */
-const DISK = /^(?!\._).*\.(?:vmdk|qcow2|vhdx?|vdi|img|raw)(?:\.(?:gz|xz|zst|bz2))?$/i;
+/** Matches the name of a disk image. Names that begin with `._` are metadata that macOS adds for each file. */
+const DISK_NAME = /^(?!\._).*\.(?:vmdk|qcow2|vhdx?|vdi|img|raw)(?:\.(?:gz|xz|zst|bz2))?$/i;
 
 function unusable(what: string): Error {
   return refused(`the archive has ${what}: unpack it with tar, and add each disk as an image`);
@@ -25,7 +26,7 @@ function unusable(what: string): Error {
 
 /** Whether an entry is a disk. Throws unless it is a plain file, a directory or a global header. */
 function isDisk({ path, type, isFile }: TarEntry): boolean {
-  if (isFile) return DISK.test(basename(path));
+  if (isFile) return DISK_NAME.test(basename(path));
   if (type === TAR_TYPE.directory || type === TAR_TYPE.globalPax) return false;
   if (type === TAR_TYPE.sparse) throw unusable('a sparse file');
   throw refused(`${printable(path)} in the archive is a link or a special file: add the disk itself`);

@@ -2,7 +2,7 @@
 import type { FileHandle } from '../../../../base/disk.ts';
 import { countTransferred } from '../../copy/chunk-memory.ts';
 import { isZero } from '../../copy/copy-frames.ts';
-import { cut, endOf, span, union } from '../../copy/ranges.ts';
+import { cutAtMultiples, endOf, span, union } from '../../copy/ranges.ts';
 
 /** The smallest hole. Each hole splits an extent, and a clone takes time for each extent. */
 export const HOLE_BYTES = 64 * 1024;
@@ -14,7 +14,7 @@ const SYNC_BYTES = 64 * 2 ** 20;
 export interface SparseOptions {
   /** The size that the file has already. Default: 0. */
   readonly start?: number;
-  /** Rejects unless this many more bytes of data may be written. */
+  /** Is called before each write of data, with its size. It rejects to forbid the write. */
   readonly admit?: (bytes: number) => Promise<void>;
   /** Called when the file is durable up to `bytes`. */
   readonly onDurable?: (bytes: number) => Promise<void>;
@@ -27,13 +27,13 @@ export class SparseFile {
   readonly #buffer = Buffer.allocUnsafe(BUFFER_BYTES);
   /** Where the buffer belongs in the file. */
   #offset: number;
-  #filled = 0;
-  #unsynced = 0;
+  #bufferedBytes = 0;
+  #unsyncedBytes = 0;
   /**
    * Chains all writes, so that a failure also fails the later ones. The kernel reports a lost write only once, so a
    * later sync would prove nothing.
    */
-  #written = Promise.resolve();
+  #lastWrite = Promise.resolve();
 
   constructor(file: FileHandle, options: SparseOptions = {}) {
     this.#file = file;
@@ -43,15 +43,15 @@ export class SparseFile {
 
   /** The size with all that was appended. */
   get bytes(): number {
-    return this.#offset + this.#filled;
+    return this.#offset + this.#bufferedBytes;
   }
 
   async append(chunk: Buffer): Promise<void> {
     for (let at = 0; at < chunk.length; ) {
-      const copied = chunk.copy(this.#buffer, this.#filled, at);
+      const copied = chunk.copy(this.#buffer, this.#bufferedBytes, at);
       at += copied;
-      this.#filled += copied;
-      if (this.#filled === BUFFER_BYTES) await this.#flush(SYNC_BYTES);
+      this.#bufferedBytes += copied;
+      if (this.#bufferedBytes === BUFFER_BYTES) await this.#flush(SYNC_BYTES);
     }
     countTransferred(chunk.length);
   }
@@ -62,25 +62,28 @@ export class SparseFile {
   }
 
   #flush(syncBytes: number): Promise<void> {
-    this.#written = this.#written.then(() => this.#write(syncBytes));
-    return this.#written;
+    this.#lastWrite = this.#lastWrite.then(() => this.#write(syncBytes));
+    return this.#lastWrite;
   }
 
+  /** Writes the buffer's blocks that are not all zeros. Then syncs, if at least `syncBytes` bytes are unsynced. */
   async #write(syncBytes: number): Promise<void> {
-    const part = (from: number, to: number) => this.#buffer.subarray(from - this.#offset, to - this.#offset);
-    const blocks = [...cut(span(this.#offset, this.bytes), HOLE_BYTES)];
-    const data = blocks.filter((block) => !isZero(part(block.offset, endOf(block))));
+    const bufferRange = (from: number, to: number) => this.#buffer.subarray(from - this.#offset, to - this.#offset);
+    const blocks = [...cutAtMultiples(span(this.#offset, this.bytes), HOLE_BYTES)];
+    const data = blocks.filter((block) => !isZero(bufferRange(block.offset, endOf(block))));
+    // The union merges adjacent blocks into one write.
     for (const run of union(data, [])) {
       await this.#options.admit?.(run.length);
       for (let at = run.offset, end = endOf(run); at < end; ) {
-        at += (await this.#file.write(part(at, end), 0, end - at, at)).bytesWritten;
+        at += (await this.#file.write(bufferRange(at, end), 0, end - at, at)).bytesWritten;
       }
-      this.#unsynced += run.length;
+      this.#unsyncedBytes += run.length;
     }
     this.#offset = this.bytes;
-    this.#filled = 0;
-    if (this.#unsynced < syncBytes) return;
-    this.#unsynced = 0;
+    this.#bufferedBytes = 0;
+    if (this.#unsyncedBytes < syncBytes) return;
+    this.#unsyncedBytes = 0;
+    // This extends the file if it ends in a hole.
     await this.#file.truncate(this.bytes);
     await this.#file.datasync();
     await this.#options.onDurable?.(this.bytes);

@@ -28,15 +28,16 @@ export interface Bounds {
 
 type Append = (chunk: Buffer) => Promise<void>;
 
+/** Creates a sparse file from the chunks that `fill` appends, within `bounds`. */
 async function writeSparse(path: string, bounds: Bounds, fill: (append: Append) => Promise<void>): Promise<void> {
   await using file = await open(path, 'wx', 0o600);
-  let checkedBytes = 0;
+  let roomLeftBytes = 0;
   const admit = async (bytes: number): Promise<void> => {
-    if (checkedBytes < bytes) {
+    if (roomLeftBytes < bytes) {
       await bounds.checkRoom(SPACE_STEP_BYTES);
-      checkedBytes = SPACE_STEP_BYTES;
+      roomLeftBytes = SPACE_STEP_BYTES;
     }
-    checkedBytes -= bytes;
+    roomLeftBytes -= bytes;
   };
   const sparse = new SparseFile(file, { admit });
   await fill(async (chunk) => {
@@ -66,26 +67,28 @@ function gunzip(from: string, append: Append, signal: AbortSignal): Promise<void
     const unpacked = createGunzip({ chunkSize: 256 * 1024 });
     // Errors of the pipeline are ignored here, because they also end the loop below. zlib also stops early if a
     // signature trails the data, and that is not an error.
-    const fed = pipeline(chunksOf(file, { offset: 0, length: size }, signal), unpacked).catch(() => undefined);
+    const feeding = pipeline(chunksOf(file, { offset: 0, length: size }, signal), unpacked).catch(() => undefined);
     try {
       for await (const chunk of unpacked) await append(chunk);
     } catch (error) {
       throw hasCode(error, 'Z_BUF_ERROR', 'Z_DATA_ERROR') ? damaged('gzip cannot unpack it') : error;
     } finally {
-      await fed;
+      await feeding;
     }
   });
 }
 
-async function runUnpacker(packing: keyof typeof PROGRAMS, reads: string, append: Append, outer: AbortSignal) {
-  const failed = new AbortController();
-  const signal = AbortSignal.any([outer, failed.signal]);
-  // After a failure, it discards the remaining output, because a program counts as running until its output is read.
+/** Decompresses the file `reads` with its program in the sandbox. */
+async function runUnpacker(packing: keyof typeof PROGRAMS, reads: string, append: Append, callerSignal: AbortSignal) {
+  const appendAbort = new AbortController();
+  const signal = AbortSignal.any([callerSignal, appendAbort.signal]);
+  // After a failure, the remaining output is read and discarded, because a program counts as running until its output
+  // is read.
   const output = new Writable({
     write(chunk: Buffer, _encoding, done) {
       if (signal.aborted) return done();
       void append(chunk)
-        .catch((error: unknown) => failed.abort(error))
+        .catch((error: unknown) => appendAbort.abort(error))
         .then(() => done());
     },
   });
@@ -95,7 +98,10 @@ async function runUnpacker(packing: keyof typeof PROGRAMS, reads: string, append
   if (result.code !== 0) throw damaged(complaint(result));
 }
 
-/** Unpacks a file in a private directory to a new one. */
+/**
+ * Decompresses `from` to the new file `to`. The directory must be private, because the sandbox needs `from` to be
+ * readable by all users.
+ */
 export function unpack(packing: Packing, from: string, to: string, bounds: Bounds): Promise<void> {
   return writeSparse(to, bounds, (append) =>
     packing === 'gz' ? gunzip(from, append, bounds.signal) : runUnpacker(packing, from, append, bounds.signal),

@@ -1,7 +1,7 @@
 /**
  * Reads and writes a snapshot's data map: a file in its directory that lists the byte ranges with data. Without a map,
- * a store has to scan the whole device. The map of a base snapshot plus the changes since then give a new map without a
- * scan. A missing or damaged map only costs the time of a scan.
+ * LVM or ZFS has to scan the whole device. The map of a base snapshot plus the changes since then give a new map
+ * without a scan. A missing or damaged map only costs the time of a scan.
  */
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -16,8 +16,8 @@ import { coarsen } from './range-list.ts';
 /** Name of the map in its directory. */
 export const MAP_FILE = 'data-map.json.gz';
 /**
- * Maximum number of ranges in a map, which keeps it small, since each replica writes one. Beyond it, the shortest holes
- * count as data.
+ * Maximum number of ranges in a map. A map must stay small, because one is written for each replica. Beyond this
+ * number, the shortest holes count as data.
  */
 export const MAP_RANGES_MAX = 250_000;
 
@@ -28,7 +28,10 @@ const mapSchema = z.object({
   runs: z.array(z.int().nonnegative()),
 });
 
-/** The ranges of the snapshot `device` that may hold data. Undefined unless the directory has a sound map of it. */
+/**
+ * Returns the ranges of the snapshot `device` that may hold data. Undefined unless the directory has an intact map of
+ * it.
+ */
 export async function readMap(directory: string, device: string): Promise<ByteRange[] | undefined> {
   const packed = await readFile(join(directory, MAP_FILE)).catch(ignoreDiskError);
   // The checksum of gzip finds damage.

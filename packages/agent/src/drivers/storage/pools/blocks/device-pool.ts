@@ -1,10 +1,13 @@
-/** A pool whose images are block devices. The directory of an image has a record of its device, and a link to it. */
+/**
+ * A pool whose images are block devices in a store (LVM or ZFS). The directory of an image has a record, which is a
+ * file that names its device, and a link to the device. `PoolDriver` describes the public methods.
+ */
 
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PoolAbilities, PoolHealth } from '@n3x/core/model/volume/pool';
 import { syncDirectory } from '../../../../base/atomic-file.ts';
-import { lstat, open, readlink, rename, rm, separateDisk, symlink } from '../../../../base/disk.ts';
+import { lstat, open, readlink, registerDisk, rename, rm, symlink } from '../../../../base/disk.ts';
 import { DriverFailure, failedOutcome } from '../../../../base/failure.ts';
 import { exists, unlessMissing } from '../../../../base/files.ts';
 import { joinRanges } from '../extents.ts';
@@ -18,40 +21,42 @@ import { unrecordedDevices } from './unrecorded-devices.ts';
 
 const MIB = 1_048_576;
 /** The share of a pool that is left to running guests. Their writes fail when the pool is full. */
-const KEPT_FREE = 0.05;
+const RESERVED_FRACTION = 0.05;
 /** How long, in ms, the cached list of all device sizes is valid. The host asks for each volume in turn. */
-const SIZES_MS = 5_000;
+const SIZES_CACHE_MS = 5_000;
 /**
  * How long, in ms, polls use the cached state of the store. While the pool has volumes, the poll of its free space
  * refreshes it sooner.
  */
-const STATE_MS = 15_000;
+const STATE_CACHE_MS = 15_000;
 /** How long udev may take to make the link of a device, and how often n3xd looks, in ms. */
 const APPEAR_MS = 120_000;
 const POLL_MS = 20;
 /** Time in ms until the next search for devices without a record, after a search has found none. */
-const RECORDED_MS = 600_000;
+const SEARCH_INTERVAL_MS = 600_000;
 
 /** A pool whose images are block devices. */
 export class DevicePool implements PoolDriver {
   readonly #store: DeviceStore;
   readonly #path: string;
-  #sizes: { readonly all: Promise<ReadonlyMap<string, DeviceSize>>; until: number } | undefined;
-  #recordedUntil = 0;
-  #last: { readonly state: Promise<StoreState>; readonly until: number } | undefined;
+  #cachedSizes: { readonly all: Promise<ReadonlyMap<string, DeviceSize>>; until: number } | undefined;
+  #nextSearchMs = 0;
+  #cachedState: { readonly state: Promise<StoreState>; readonly until: number } | undefined;
 
   /** `path` is the directory of the pool. */
   constructor(store: DeviceStore, path: string) {
     this.#store = store;
     this.#path = path;
-    // A flush never returns while the pool is suspended.
-    separateDisk(dirname(store.path(newDeviceName())));
+    // The directory of the devices is registered as a disk that may hang, because a flush never returns while the pool
+    // is suspended.
+    registerDisk(dirname(store.path(newDeviceName())));
   }
 
   async verify(): Promise<void> {
     const recent = await this.#recentState().catch(() => undefined);
-    // A repair must show at the next poll.
-    const { refusal } = recent === undefined || recent.refusal?.reason === 'PoolFailed' ? await this.#state() : recent;
+    // A cached failure is not trusted, so that a repair shows at the next poll.
+    const { refusal } =
+      recent === undefined || recent.refusal?.reason === 'PoolFailed' ? await this.#readState() : recent;
     if (refusal?.reason === 'PoolFailed') throw refusal;
     if (await exists(this.#path)) return;
     throw new DriverFailure(
@@ -64,7 +69,7 @@ export class DevicePool implements PoolDriver {
   async abilities(): Promise<PoolAbilities> {
     const { backend } = this.#store;
     try {
-      const { refusal } = await this.#state();
+      const { refusal } = await this.#readState();
       // A full pool keeps its abilities.
       if (refusal !== undefined && refusal.reason !== 'DiskFull') throw refusal;
       return { backend, snapshots: 'instant', changes: true };
@@ -75,31 +80,33 @@ export class DevicePool implements PoolDriver {
   }
 
   async room(): Promise<PoolRoom> {
-    const { sizeBytes, freeBytes, refusal } = await this.#state();
-    const usable = Math.max(0, Math.floor(freeBytes - sizeBytes * KEPT_FREE));
+    const { sizeBytes, freeBytes, refusal } = await this.#readState();
+    const usable = Math.max(0, Math.floor(freeBytes - sizeBytes * RESERVED_FRACTION));
     return { sizeBytes, freeBytes: usable, ...(refusal && { refusal }) };
   }
 
   async health(): Promise<PoolHealth> {
     const { refusal } = await this.#recentState();
     const health = { ...(await this.#store.health()), ...(refusal && { refusal: refusal.message }) };
-    if (health.keptSpace !== undefined || performance.now() < this.#recordedUntil) return health;
+    // `keptSpace` describes space that no volume or snapshot accounts for. If the store reports none, search for
+    // devices without a record.
+    if (health.keptSpace !== undefined || performance.now() < this.#nextSearchMs) return health;
     const keptSpace = await unrecordedDevices(this.#store, this.#path).catch((error: unknown) => {
-      // The volume with the damaged record has its own failure.
+      // A damaged record is ignored here, because its volume reports the failure.
       if (!(error instanceof DriverFailure)) throw error;
     });
     if (keptSpace !== undefined) return { ...health, keptSpace };
-    this.#recordedUntil = performance.now() + RECORDED_MS;
+    this.#nextSearchMs = performance.now() + SEARCH_INTERVAL_MS;
     return health;
   }
 
   create(directory: string, bytes: number): Promise<void> {
     return this.#changing(async () => {
       await this.#remove(directory);
-      await this.#admit(bytes);
+      await this.#assertRoom(bytes);
       const name = await this.#reserveName(directory);
       await this.#store.create(name, bytes);
-      await this.#ready(directory, name);
+      await this.#waitAndLink(directory, name);
     });
   }
 
@@ -107,10 +114,10 @@ export class DevicePool implements PoolDriver {
     return this.#changing(async () => {
       // Images left by an earlier attempt are from a different point in time.
       for (const { to } of pairs) await this.#remove(to);
-      await this.#admit();
+      await this.#assertRoom();
       const devices = [];
       for (const { from, to } of pairs) {
-        devices.push({ from: await this.#flushed(from), to: await this.#reserveName(to), directory: to });
+        devices.push({ from: await this.#flushDevice(from), to: await this.#reserveName(to), directory: to });
       }
       await this.#store.snapshot(devices);
       for (const { directory, to } of devices) await this.#link(directory, to);
@@ -124,15 +131,15 @@ export class DevicePool implements PoolDriver {
   clone({ from, to }: ImagePair): Promise<void> {
     return this.#changing(async () => {
       await this.#remove(to);
-      await this.#admit();
-      const pair = { from: await this.#flushed(from), to: await this.#reserveName(to) };
+      await this.#assertRoom();
+      const pair = { from: await this.#flushDevice(from), to: await this.#reserveName(to) };
       await this.#store.clone(pair);
-      await this.#ready(to, pair.to);
+      await this.#waitAndLink(to, pair.to);
     });
   }
 
   seal(directory: string): Promise<void> {
-    return this.#changing(async () => this.#store.seal(await this.#flushed(directory)));
+    return this.#changing(async () => this.#store.seal(await this.#flushDevice(directory)));
   }
 
   open(directory: string): Promise<string> {
@@ -140,10 +147,10 @@ export class DevicePool implements PoolDriver {
       const name = await this.#requireName(directory);
       if (!(await this.#isActive(name))) {
         // Rejects if the store's encryption key is not loaded. The device would never appear then.
-        await this.#state();
+        await this.#readState();
         await this.#store.activate(name);
       }
-      await this.#ready(directory, name);
+      await this.#waitAndLink(directory, name);
       return join(directory, IMAGE_FILE);
     });
   }
@@ -153,16 +160,19 @@ export class DevicePool implements PoolDriver {
     if (name === undefined) return undefined;
     // Rejects if the encryption key is not loaded. ZFS would list the volumes even then.
     await this.#recentState();
-    const known = this.#sizes !== undefined && performance.now() < this.#sizes.until ? this.#sizes.all : undefined;
+    const cached =
+      this.#cachedSizes !== undefined && performance.now() < this.#cachedSizes.until
+        ? this.#cachedSizes.all
+        : undefined;
     // Only a new list proves that a device does not exist.
-    return (await known)?.get(name) ?? (await this.#listSizes(name)).get(name);
+    return (await cached)?.get(name) ?? (await this.#listSizes(name)).get(name);
   }
 
   grow(directory: string, bytes: number): Promise<void> {
     return this.#changing(async () => {
       const name = await this.#requireName(directory);
       if ((await this.#measure(name)).bytes >= bytes) return;
-      await this.#admit(bytes);
+      await this.#assertRoom(bytes);
       await this.#store.grow(name, bytes);
     });
   }
@@ -172,10 +182,10 @@ export class DevicePool implements PoolDriver {
   }
 
   async data(directory: string, signal?: AbortSignal): Promise<readonly ByteRange[]> {
-    const name = await this.#flushed(directory);
+    const name = await this.#flushDevice(directory);
     const { bytes } = await this.#measure(name);
-    const mapped = await readMap(directory, name);
-    if (mapped !== undefined) return mapped;
+    const fromMap = await readMap(directory, name);
+    if (fromMap !== undefined) return fromMap;
     const isSealed = await this.#store.isSealed(name);
     const found = await this.#store.data(name, signal).catch((error: unknown) => {
       // ZFS needs a snapshot to list the data. If the pool is too full for one, the whole device counts as data, so
@@ -189,35 +199,38 @@ export class DevicePool implements PoolDriver {
   }
 
   async changes(base: string, directory: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
-    const old = await readRecord(base);
-    if (old?.backend !== this.#store.backend || old.place !== this.#store.place) return undefined;
-    const name = await this.#flushed(directory);
+    const baseRecord = await readRecord(base);
+    if (baseRecord?.backend !== this.#store.backend || baseRecord.place !== this.#store.place) return undefined;
+    const name = await this.#flushDevice(directory);
     const { bytes, usedBytes } = await this.#measure(name);
     const isSealed = await this.#store.isSealed(name);
-    const found = await this.#store.changes(old.name, name, signal);
+    const found = await this.#store.changes(baseRecord.name, name, signal);
     if (found === undefined) return undefined;
     const written = joinRanges(found.written, bytes);
     const holes = joinRanges(found.holes, bytes);
     const baseHoles = joinRanges(found.baseHoles, bytes);
-    // Callers check every byte of the result, including holes that may be unchanged. If those holes are larger than the
-    // device's data, it is cheaper to build a missing map.
-    const mapOf = (image: string, device: string, doubtful: readonly ByteRange[]) =>
-      doubtful.reduce((sum, { length }) => sum + length, 0) > usedBytes
+    // The store also reports holes that may be unchanged. A data map (data-map.ts) rules those out, which matters
+    // because callers check every byte of the result. A missing map is built only if those holes are larger than the
+    // device's data.
+    const mapOf = (image: string, device: string, reportedHoles: readonly ByteRange[]) =>
+      reportedHoles.reduce((sum, { length }) => sum + length, 0) > usedBytes
         ? this.data(image, signal)
         : readMap(image, device);
-    const before = await mapOf(base, old.name, holes);
-    const now = await mapOf(directory, name, baseHoles);
-    if (isSealed && now === undefined && before !== undefined && baseHoles.length === 0) {
-      await writeMap(directory, name, joinRanges(unite(subtract(before, holes), written), bytes));
+    const baseData = await mapOf(base, baseRecord.name, holes);
+    const currentData = await mapOf(directory, name, baseHoles);
+    // Derive this snapshot's map from that of the base, which saves a scan later.
+    if (isSealed && currentData === undefined && baseData !== undefined && baseHoles.length === 0) {
+      await writeMap(directory, name, joinRanges(unite(subtract(baseData, holes), written), bytes));
     }
-    return unite(written, intersect(holes, before ?? holes), intersect(baseHoles, now ?? baseHoles));
+    // A hole is a change only where the other device has data. Without a map, the whole hole counts.
+    return unite(written, intersect(holes, baseData ?? holes), intersect(baseHoles, currentData ?? baseHoles));
   }
 
   /**
    * Reads and caches the state of the store. Rejects if the pool's directory lies below the store's mount point while
    * that is not mounted.
    */
-  #state(): Promise<StoreState> {
+  #readState(): Promise<StoreState> {
     const state = this.#store.state().then(async (found) => {
       const { unmounted } = found;
       const isBelow = unmounted !== undefined && join(this.#path, '/').startsWith(join(unmounted.path, '/'));
@@ -226,30 +239,32 @@ export class DevicePool implements PoolDriver {
       if (isBelow && !(await exists(join(this.#path, MARK_FILE)))) throw unmounted.failure;
       return found;
     });
-    this.#last = { state, until: performance.now() + STATE_MS };
+    this.#cachedState = { state, until: performance.now() + STATE_CACHE_MS };
     return state;
   }
 
   #recentState(): Promise<StoreState> {
-    return this.#last !== undefined && performance.now() < this.#last.until ? this.#last.state : this.#state();
+    return this.#cachedState !== undefined && performance.now() < this.#cachedState.until
+      ? this.#cachedState.state
+      : this.#readState();
   }
 
-  /** Refuses a new device, or a new size, that the pool cannot bear. */
-  async #admit(bytes?: number): Promise<void> {
+  /** Rejects unless the pool can take a new device, or a device of `bytes`. */
+  async #assertRoom(bytes?: number): Promise<void> {
     const { backend, place } = this.#store;
-    const { sizeBytes, freeBytes, unit, refusal } = await this.#state();
+    const { sizeBytes, freeBytes, unit, refusal } = await this.#readState();
     if (refusal !== undefined) throw refusal;
-    if (freeBytes <= sizeBytes * KEPT_FREE) {
+    if (freeBytes <= sizeBytes * RESERVED_FRACTION) {
       const full = `the ${backend} pool ${place} is ${Math.floor(100 - (100 * freeBytes) / sizeBytes)} % full`;
       const message = `${full}, and running guests need the rest: enlarge it, or delete snapshots or volumes`;
       throw new DriverFailure('DiskFull', message, true);
     }
-    // A guest would use the bytes that rounding adds, and no copy of its volume would have them.
+    // The store would round the size up. A guest would use the added bytes, and no copy of its volume would have them.
     if (bytes !== undefined && unit !== undefined && bytes % unit.bytes !== 0) {
       const rule = `the sizes of volumes in ${place} must be multiples of ${unit.bytes / MIB} MiB`;
       const next = (Math.ceil(bytes / unit.bytes) * unit.bytes) / MIB;
-      const wayOut = `set ${next}M with n3xctl volume grow, or ${unit.wayOut}`;
-      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is not: ${wayOut}`, true);
+      const advice = `set ${next}M with n3xctl volume grow, or ${unit.wayOut}`;
+      throw new DriverFailure('Unsupported', `${rule}, and ${bytes / MIB} MiB is not: ${advice}`, true);
     }
   }
 
@@ -268,7 +283,10 @@ export class DevicePool implements PoolDriver {
     if (name !== undefined) await syncDirectory(directory);
   }
 
-  /** The device of a directory. Rejects when the image was made under another configuration of the pool. */
+  /**
+   * Returns the name of a directory's device, or undefined if it has no image. Rejects when the image was made under
+   * another configuration of the pool.
+   */
   async #nameIn(directory: string): Promise<string | undefined> {
     const { backend, place } = this.#store;
     const record = await readRecord(directory);
@@ -288,7 +306,7 @@ export class DevicePool implements PoolDriver {
   }
 
   /** Flushes the kernel's cached writes to the directory's device, and returns the device's name. */
-  async #flushed(directory: string): Promise<string> {
+  async #flushDevice(directory: string): Promise<string> {
     const name = await this.#requireName(directory);
     await using device = await unlessMissing(open(this.#store.path(name), 'r'));
     await device?.sync().catch(async (error: unknown) => {
@@ -306,11 +324,11 @@ export class DevicePool implements PoolDriver {
 
   async #listSizes(wanted: string): Promise<ReadonlyMap<string, DeviceSize>> {
     const sizes = { all: this.#store.sizes(wanted), until: Number.POSITIVE_INFINITY };
-    this.#sizes = sizes;
+    this.#cachedSizes = sizes;
     try {
       return await sizes.all;
     } finally {
-      sizes.until = performance.now() + SIZES_MS;
+      sizes.until = performance.now() + SIZES_CACHE_MS;
     }
   }
 
@@ -321,7 +339,7 @@ export class DevicePool implements PoolDriver {
   }
 
   /** Waits for a device, and links it into its directory. */
-  async #ready(directory: string, name: string): Promise<void> {
+  async #waitAndLink(directory: string, name: string): Promise<void> {
     const until = performance.now() + APPEAR_MS;
     while (!(await this.#isActive(name))) {
       if (performance.now() > until) {
@@ -354,7 +372,7 @@ export class DevicePool implements PoolDriver {
       if (error instanceof DriverFailure || outcome.ok) throw error;
       throw new DriverFailure(outcome.reason === 'DiskFull' ? 'DiskFull' : 'HostError', outcome.message, true, error);
     } finally {
-      this.#sizes = undefined;
+      this.#cachedSizes = undefined;
     }
   }
 }

@@ -16,7 +16,9 @@ export const RECORD_FILE = 'device.json';
 
 const recordSchema = z.object({
   format: z.literal(1),
+  /** The type of the store: `lvm-thin` or `zfs`. */
   backend: z.string(),
+  /** The store's name: `GROUP/POOL` in LVM, or a dataset in ZFS. */
   place: z.string(),
   // The runners' user can write to the directory, and must not lead n3xd to the host's own devices.
   name: z.string().regex(DEVICE_NAME),

@@ -25,12 +25,16 @@ export interface DeviceSize {
 export interface DeviceChanges {
   /** Either may have data here. */
   readonly written: readonly ByteRange[];
-  /** Holes of the device. The base may have had them too: ZFS names holes that were never written, which may be terabytes. */
+  /**
+   * Holes of the device. The base may have had them too: ZFS also reports holes that were never written, which may be
+   * terabytes.
+   */
   readonly holes: readonly ByteRange[];
-  /** Holes of the base, which the device may have too. Only a base that is not its ancestor has any. */
+  /** Holes of the base, which the device may have too. This is empty if the base is an ancestor of the device. */
   readonly baseHoles: readonly ByteRange[];
 }
 
+/** The free space and the condition of a store. */
 export interface StoreState {
   readonly sizeBytes: number;
   readonly freeBytes: number;
@@ -64,11 +68,15 @@ export interface DeviceStore {
   health(): Promise<PoolHealth>;
   /** Where a device is while it is active. */
   path(name: string): string;
-  /** The sizes of the devices. During a change some may be left out, but never `wanted`. */
+  /**
+   * The sizes of the devices, by name. During a change some may be missing from the list, but `wanted` is listed if it
+   * exists.
+   */
   sizes(wanted?: string): Promise<ReadonlyMap<string, DeviceSize>>;
   create(name: string, bytes: number): Promise<void>;
   snapshot(pairs: readonly DevicePair[]): Promise<void>;
   clone(pair: DevicePair): Promise<void>;
+  /** Turns a writable device into a read-only snapshot. */
   seal(name: string): Promise<void>;
   /** Whether the device is a snapshot, or was sealed. */
   isSealed(name: string): Promise<boolean>;

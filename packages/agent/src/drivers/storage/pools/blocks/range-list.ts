@@ -1,4 +1,7 @@
-/** Set operations on lists of byte ranges, and a collector for the ranges that were written or freed on a device. */
+/**
+ * Set operations on lists of byte ranges, and a collector for the ranges that were written or freed on a device. Lists
+ * are sorted and have no overlaps, unless a function says otherwise.
+ */
 import type { ByteRange } from '../pool-driver.ts';
 
 /** Maximum number of ranges that are collected in one list. */
@@ -34,8 +37,9 @@ export class EffectList {
   free(offset: number, length: number): void {
     append(this.#freed, offset, length);
     if (this.#freed.length <= this.#max) return;
-    const short = this.#freed.sort((one, other) => other.length - one.length).splice(this.#max >> 1);
-    this.#written = coarsen(unite(this.#written, short), this.#max >> 1);
+    // Keep the longest half of the freed ranges, and count the rest as written.
+    const shortest = this.#freed.sort((one, other) => other.length - one.length).splice(this.#max >> 1);
+    this.#written = coarsen(unite(this.#written, shortest), this.#max >> 1);
   }
 
   effect(): Effect {
@@ -57,14 +61,16 @@ export function coarsen(ranges: readonly ByteRange[], max: number): ByteRange[] 
     ranges.slice(1),
     ({ offset }, at) => offset - endOf(ranges[at] ?? { offset, length: 0 }),
   );
-  const longest = gaps.sort()[excess - 1] ?? 0;
-  let ties = excess - gaps.indexOf(longest);
+  // Gaps shorter than this are closed. Of the gaps with exactly this length, only as many are closed as needed.
+  const longestClosedGap = gaps.sort()[excess - 1] ?? 0;
+  let equalGapsToClose = excess - gaps.indexOf(longestClosedGap);
   const joined: MutableRanges = [];
   for (const { offset, length } of ranges) {
     const last = joined.at(-1);
     const gap = last === undefined ? Number.POSITIVE_INFINITY : offset - endOf(last);
-    if (gap === longest) ties -= 1;
-    if (last !== undefined && (gap < longest || (gap === longest && ties >= 0))) last.length += gap + length;
+    if (gap === longestClosedGap) equalGapsToClose -= 1;
+    if (last !== undefined && (gap < longestClosedGap || (gap === longestClosedGap && equalGapsToClose >= 0)))
+      last.length += gap + length;
     else joined.push({ offset, length });
   }
   return joined;

@@ -10,24 +10,24 @@ const SECTOR_BYTES = 512;
 const READ_TIMEOUT_MS = 1_800_000;
 const LINE_MAX = 4096;
 /** Elements that name no block, or only blocks that two volumes share. */
-const OTHER_ELEMENTS = new Set(['device', 'diff', 'same', 'def', 'ref']);
+const IGNORED_ELEMENTS = new Set(['device', 'diff', 'same', 'def', 'ref']);
 
 /** Serialises the reads of each thin pool, because a pool can have only one metadata snapshot at a time. */
-const readers = new KeyedQueue();
+const readQueue = new KeyedQueue();
 
 /** Parses the XML of thin_dump(8) or thin_delta(8), which has one element on each line. */
 export class BlockList extends Writable {
   readonly #list = new EffectList();
-  #rest = '';
+  #partialLine = '';
   #blockBytes = Number.NaN;
   #hasVolume = false;
-  #hasEnded = false;
+  #hasClosingTag = false;
   #isUnderstood = true;
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
-    const lines = (this.#rest + chunk.toString('latin1')).split('\n');
-    this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
-    for (const line of lines) this.#read(line);
+    const lines = (this.#partialLine + chunk.toString('latin1')).split('\n');
+    this.#partialLine = (lines.pop() ?? '').slice(0, LINE_MAX);
+    for (const line of lines) this.#parseLine(line);
     done();
   }
 
@@ -36,21 +36,23 @@ export class BlockList extends Writable {
    * Undefined unless the whole output was understood.
    */
   effect(): Effect | undefined {
-    const hasEnded = this.#hasEnded || this.#rest.trim() === '</superblock>';
-    return this.#isUnderstood && this.#hasVolume && hasEnded ? this.#list.effect() : undefined;
+    const isComplete = this.#hasClosingTag || this.#partialLine.trim() === '</superblock>';
+    return this.#isUnderstood && this.#hasVolume && isComplete ? this.#list.effect() : undefined;
   }
 
-  #read(line: string): void {
+  #parseLine(line: string): void {
     const element = /^\s*<(\/?\w+)[^<]*$/.exec(line)?.[1] ?? line.trim();
-    const number = (key: string): number => Number(new RegExp(` ${key}="(\\d+)"`).exec(line)?.[1]);
+    const attribute = (key: string): number => Number(new RegExp(` ${key}="(\\d+)"`).exec(line)?.[1]);
     if (element === 'device' || element === 'diff') this.#hasVolume = true;
-    if (element === 'superblock') this.#blockBytes = number('data_block_size') * SECTOR_BYTES;
-    else if (element === '/superblock') this.#hasEnded = true;
-    else if (element === 'single_mapping') this.#add('write', number('origin_block'), 1);
-    else if (element === 'range_mapping') this.#add('write', number('origin_begin'), number('length'));
-    else if (element === 'left_only') this.#add('free', number('begin'), number('length'));
-    else if (/^(?:different|right_only)$/.test(element)) this.#add('write', number('begin'), number('length'));
-    else if (element !== '' && !OTHER_ELEMENTS.has(element.replace('/', ''))) this.#isUnderstood = false;
+    if (element === 'superblock') this.#blockBytes = attribute('data_block_size') * SECTOR_BYTES;
+    else if (element === '/superblock') this.#hasClosingTag = true;
+    // thin_dump lists the mappings of one volume. thin_delta lists the blocks that only its first volume has
+    // (`left_only`), that only the second has (`right_only`), or that differ.
+    else if (element === 'single_mapping') this.#add('write', attribute('origin_block'), 1);
+    else if (element === 'range_mapping') this.#add('write', attribute('origin_begin'), attribute('length'));
+    else if (element === 'left_only') this.#add('free', attribute('begin'), attribute('length'));
+    else if (/^(?:different|right_only)$/.test(element)) this.#add('write', attribute('begin'), attribute('length'));
+    else if (element !== '' && !IGNORED_ELEMENTS.has(element.replace('/', ''))) this.#isUnderstood = false;
   }
 
   #add(how: 'write' | 'free', block: number, blocks: number): void {
@@ -65,15 +67,15 @@ export class BlockList extends Writable {
 export class ThinMetadata {
   readonly #exec: Exec;
   /** The pool's name in the device mapper, which doubles the dashes within LVM's names. */
-  readonly #mapped: string;
+  readonly #mapperName: string;
 
   constructor(group: string, pool: string, exec: Exec) {
     this.#exec = exec;
-    this.#mapped = [group, pool].map((name) => name.replaceAll('-', '--')).join('-');
+    this.#mapperName = [group, pool].map((name) => name.replaceAll('-', '--')).join('-');
   }
 
   /** Returns the ranges of a volume that have blocks allocated, as `written`. */
-  mapped(id: string, signal?: AbortSignal): Promise<Effect | undefined> {
+  allocated(id: string, signal?: AbortSignal): Promise<Effect | undefined> {
     return this.#read(['thin_dump', '--metadata-snap', '--dev-id', id], signal);
   }
 
@@ -85,13 +87,14 @@ export class ThinMetadata {
     return this.#read(['thin_delta', '--metadata-snap', '--snap1', one, '--snap2', other], signal);
   }
 
+  /** Runs a tool on a new snapshot of the pool's metadata, and parses its output. */
   #read(call: ToolCall, signal?: AbortSignal): Promise<Effect | undefined> {
-    return readers.run(this.#mapped, async () => {
+    return readQueue.run(this.#mapperName, async () => {
       signal?.throwIfAborted();
-      await this.#reserve();
+      await this.#reserveSnapshot();
       const output = new BlockList();
       try {
-        await runTool(this.#exec, [...call, `/dev/mapper/${this.#mapped}_tmeta`], {
+        await runTool(this.#exec, [...call, `/dev/mapper/${this.#mapperName}_tmeta`], {
           output,
           timeoutMs: READ_TIMEOUT_MS,
           ...(signal && { signal }),
@@ -104,7 +107,7 @@ export class ThinMetadata {
     });
   }
 
-  async #reserve(): Promise<void> {
+  async #reserveSnapshot(): Promise<void> {
     try {
       await this.#send('reserve_metadata_snap');
     } catch (error) {
@@ -116,6 +119,6 @@ export class ThinMetadata {
   }
 
   async #send(message: string): Promise<void> {
-    await runTool(this.#exec, ['dmsetup', 'message', `${this.#mapped}-tpool`, '0', message]);
+    await runTool(this.#exec, ['dmsetup', 'message', `${this.#mapperName}-tpool`, '0', message]);
   }
 }

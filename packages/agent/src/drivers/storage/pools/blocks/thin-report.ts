@@ -1,4 +1,7 @@
-/** Reads what lvs(8) says about a thin pool and its volumes. */
+/**
+ * Parses what lvs(8) says about a thin pool and its volumes. The letters of `lv_attr`, by index: 0 the type, 1 the
+ * permission, 4 the state (`-` is inactive), 7 zeroing, 8 the health (`p` means that a disk is missing).
+ */
 import { z } from 'zod';
 import { DriverFailure } from '../../../../base/failure.ts';
 import type { DeviceSize, StoreState } from './device-store.ts';
@@ -6,11 +9,11 @@ import type { DeviceSize, StoreState } from './device-store.ts';
 /** A thin pool can no longer be changed once its metadata is full, so n3x stops at this percentage. */
 const METADATA_PERCENT_MAX = 90;
 /** From this percentage on, the pool counts as degraded. */
-const METADATA_PERCENT_SHORT = 80;
+const METADATA_PERCENT_DEGRADED = 80;
 /** The types of segments that have no second copy of their data. */
 const UNMIRRORED = /^(?:linear|striped|raid0)/;
 /** The hidden volumes of a thin pool: its data, also below a cache or a write cache, and its metadata. */
-const PARTS = ['tdata', 'tdata_corig', 'tdata_wcorig', 'tmeta'];
+const HIDDEN_SUFFIXES = ['tdata', 'tdata_corig', 'tdata_wcorig', 'tmeta'];
 /**
  * Prefix of the LVM tag that records how many bytes a snapshot uses. LVM reports the usage only while a volume is
  * active.
@@ -58,7 +61,7 @@ export interface ThinVolume extends DeviceSize {
 export interface ThinReport {
   /** Undefined while the pool is not active. */
   readonly state: StoreState | undefined;
-  /** Why it needs a person, although it may work. */
+  /** Why the pool needs an admin's attention, although it may work. */
   readonly degraded: string | undefined;
   readonly volumes: ReadonlyMap<string, ThinVolume>;
   /** The disks of the volume group that are in use. */
@@ -68,21 +71,22 @@ export interface ThinReport {
 /** Reads the report of a volume group. Throws `PoolMissing` when the group has no such thin pool. */
 export function parseReport(text: string, group: string, pool: string): ThinReport {
   const rows = reportSchema.parse(JSON.parse(text)).report.flatMap(({ seg }) => seg);
-  const own = rows.find(({ lv_name, lv_attr }) => lv_name === pool && lv_attr.startsWith('t'));
-  if (own === undefined) {
+  const poolRow = rows.find(({ lv_name, lv_attr }) => lv_name === pool && lv_attr.startsWith('t'));
+  if (poolRow === undefined) {
     const message = `the volume group ${group} has no thin pool ${pool}: create it with lvcreate --type thin-pool`;
     throw new DriverFailure('PoolMissing', message, true);
   }
   const volumes = new Map<string, ThinVolume>();
   for (const row of rows.filter(({ pool_lv }) => pool_lv === pool)) {
     const tag = row.lv_tags.split(',').find((one) => one.startsWith(USED_TAG));
+    // An inactive volume has no percentage, so use its tag.
     const usedBytes = row.data_percent === '' ? Number(tag?.slice(USED_TAG.length)) || 0 : usedOf(row);
     const isWritable = row.lv_attr[1] === 'w';
     const isActive = row.lv_attr[4] !== '-';
     volumes.set(row.lv_name, { id: row.thin_id, bytes: Number(row.lv_size), usedBytes, isWritable, isActive });
   }
-  const parts = rows.filter(({ lv_name }) => PARTS.some((part) => lv_name === `[${pool}_${part}]`));
-  const found = { row: own, parts, group, place: `${group}/${pool}` };
+  const parts = rows.filter(({ lv_name }) => HIDDEN_SUFFIXES.some((part) => lv_name === `[${pool}_${part}]`));
+  const found = { row: poolRow, parts, group, place: `${group}/${pool}` };
   const disks = new Set(rows.flatMap(({ devices = '' }) => devices.match(/\/dev\/[^(,]+/g) ?? []));
   return { state: stateOf(found), degraded: degradationOf(found), volumes, disks: [...disks] };
 }
@@ -94,6 +98,7 @@ interface PoolRows {
   readonly row: Row;
   readonly parts: readonly Row[];
   readonly group: string;
+  /** `GROUP/POOL`. */
   readonly place: string;
 }
 
@@ -127,16 +132,17 @@ function metadataText({ row, place }: PoolRows): string {
 function degradationOf(pool: PoolRows): string | undefined {
   const { row, parts, group } = pool;
   const missing = missingDiskText(pool);
-  const isShort = Number(row.metadata_percent) >= METADATA_PERCENT_SHORT;
-  // LVM enlarges nothing while a disk is missing.
-  const also = isShort ? `. Its metadata is ${Math.floor(Number(row.metadata_percent))} % full too` : '';
-  if (missing !== undefined) return missing + also;
-  const partWith = (letter: string) => parts.find(({ lv_attr }) => lv_attr[8] === letter)?.lv_name.slice(1, -1);
-  const failed = partWith('r');
+  const isMetadataLow = Number(row.metadata_percent) >= METADATA_PERCENT_DEGRADED;
+  // LVM enlarges nothing while a disk is missing, so low metadata is only mentioned after a disk's problem, without
+  // advice.
+  const metadataNote = isMetadataLow ? `. Its metadata is ${Math.floor(Number(row.metadata_percent))} % full too` : '';
+  if (missing !== undefined) return missing + metadataNote;
+  const partWithHealth = (letter: string) => parts.find(({ lv_attr }) => lv_attr[8] === letter)?.lv_name.slice(1, -1);
+  const failed = partWithHealth('r');
   if (failed !== undefined)
-    return `a disk of the RAID ${group}/${failed} has failed: replace it as lvmraid(7) describes, or run lvchange --refresh if it works again${also}`;
-  if (isShort) return metadataText(pool);
-  const differing = partWith('m');
+    return `a disk of the RAID ${group}/${failed} has failed: replace it as lvmraid(7) describes, or run lvchange --refresh if it works again${metadataNote}`;
+  if (isMetadataLow) return metadataText(pool);
+  const differing = partWithHealth('m');
   return (
     differing && `the disks of the RAID ${group}/${differing} differ: check them, and run lvchange --syncaction repair`
   );
@@ -154,12 +160,13 @@ function refusalOf(pool: PoolRows): DriverFailure | undefined {
     return new DriverFailure('PoolFailed', message, true);
   }
   const isMetadataFull = Number(metadata_percent) >= METADATA_PERCENT_MAX;
-  // The kernel enlarges no metadata that needs a check.
+  // The state `c` or `C` means that the metadata needs a check. The kernel does not enlarge such metadata.
   const needsCheck = /^.{4}[cC]/.test(lv_attr);
   if (isMetadataFull && !needsCheck) return new DriverFailure('DiskFull', metadataText(pool), true);
+  // The health `F` means failed, `M` read-only metadata, and `X` unknown.
   if (needsCheck || /^.{8}[FMX]/.test(lv_attr)) {
-    const then = isMetadataFull ? ', and then enlarge its full metadata with lvextend --poolmetadatasize' : '';
-    const message = `the thin pool ${place} is damaged (${lv_attr} in lvs): repair it as lvmthin(7) describes${then}`;
+    const enlargeAdvice = isMetadataFull ? ', and then enlarge its full metadata with lvextend --poolmetadatasize' : '';
+    const message = `the thin pool ${place} is damaged (${lv_attr} in lvs): repair it as lvmthin(7) describes${enlargeAdvice}`;
     return new DriverFailure('PoolFailed', message, true);
   }
   if (lv_attr[4] === 's') {

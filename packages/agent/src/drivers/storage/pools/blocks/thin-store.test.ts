@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Exec, RunResult } from '../../../../base/exec.ts';
 import { scratch } from '../../../../base/test-scratch.ts';
-import { bytesToFill } from '../pool-driver.ts';
+import { usableFreeBytes } from '../pool-driver.ts';
 import { DevicePool } from './device-pool.ts';
 import { RECORD_FILE, writeRecord } from './device-record.ts';
 import { BlockList } from './thin-metadata.ts';
@@ -97,8 +97,8 @@ t.test('a pool that would harm guests gets nothing new, and can be emptied', asy
     await t.rejects(pool.clone(pair), { reason, message });
     await t.rejects(pool.grow(image, 128 * MIB), { reason, message });
     t.same([calls, await readdir(empty)], [[], []]);
-    if (String(message).includes('95')) t.equal(await bytesToFill(pool), 0);
-    else await t.rejects(bytesToFill(pool), { reason, message }, 'the cause is not taken for a lack of space');
+    if (String(message).includes('95')) t.equal(await usableFreeBytes(pool), 0);
+    else await t.rejects(usableFreeBytes(pool), { reason, message }, 'the cause is not taken for a lack of space');
     await pool.remove(image);
     t.match(calls, [new RegExp(`lvremove .* lab-vg/${NAME}$`)]);
   }

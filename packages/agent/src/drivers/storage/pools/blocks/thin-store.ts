@@ -15,9 +15,15 @@ import {
 import { ThinMetadata } from './thin-metadata.ts';
 import { parseReport, REPORT_OPTIONS, type ThinReport, type ThinVolume, USED_TAG } from './thin-report.ts';
 
-/** Without this, every replica would add two files to /etc/lvm/archive. Old metadata cannot restore a thin pool anyway. */
+/**
+ * Without this, every change, such as the snapshot for a replica, would add files to /etc/lvm/archive. Old metadata
+ * cannot restore a thin pool anyway.
+ */
 const NO_ARCHIVE = ['--config', 'backup/archive=0'];
-/** A boot must not show the host a guest's disk, so only n3xd activates it. lvcreate refuses `--setautoactivation` for thin volumes. */
+/**
+ * Keeps LVM from activating a volume at boot, which would show the host a guest's disk. Only n3xd activates it.
+ * lvcreate refuses `--setautoactivation` for thin volumes.
+ */
 const NOT_AT_BOOT = ['--setactivationskip', 'y', '--ignoreactivationskip'];
 
 /** Devices in a thin pool of LVM. */
@@ -72,7 +78,7 @@ export class ThinStore implements DeviceStore {
   async snapshot(pairs: readonly DevicePair[]): Promise<void> {
     const report = await this.#measuredReport();
     for (const { from, to } of pairs) {
-      const sealed = sealedOptions(this.#volume(report, from));
+      const sealed = sealedOptions(this.#requireVolume(report, from));
       await this.#lvm('lvcreate', '--name', to, ...sealed, '--snapshot', this.#fullName(from));
     }
   }
@@ -83,16 +89,17 @@ export class ThinStore implements DeviceStore {
   }
 
   async seal(name: string): Promise<void> {
-    const volume = this.#volume(await this.#report(), name);
+    const volume = this.#requireVolume(await this.#report(), name);
     if (volume.isWritable) await this.#lvm('lvchange', ...sealedOptions(volume), this.#fullName(name));
   }
 
   async isSealed(name: string): Promise<boolean> {
-    return !this.#volume(await this.#report(), name).isWritable;
+    return !this.#requireVolume(await this.#report(), name).isWritable;
   }
 
   async activate(name: string): Promise<void> {
-    this.#volume(await this.#activeReport(), name);
+    // This throws if the volume is gone.
+    this.#requireVolume(await this.#activeReport(), name);
     await this.#activate([name]);
   }
 
@@ -114,13 +121,14 @@ export class ThinStore implements DeviceStore {
   }
 
   async data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
-    return (await this.#metadata.mapped(this.#volume(await this.#activeReport(), name).id, signal))?.written;
+    return (await this.#metadata.allocated(this.#requireVolume(await this.#activeReport(), name).id, signal))?.written;
   }
 
   async changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined> {
     const report = await this.#activeReport();
-    const old = report.volumes.get(base);
-    const effect = old && (await this.#metadata.differing(old.id, this.#volume(report, name).id, signal));
+    const baseVolume = report.volumes.get(base);
+    const effect =
+      baseVolume && (await this.#metadata.differing(baseVolume.id, this.#requireVolume(report, name).id, signal));
     return effect && { written: effect.written, holes: effect.freed, baseHoles: [] };
   }
 
@@ -132,12 +140,13 @@ export class ThinStore implements DeviceStore {
     const { place } = this;
     await this.#lvm('lvchange', '--activate', 'y', place).catch((error: unknown) => {
       const failureText = error instanceof DriverFailure ? error.message : '';
-      // A check of the metadata that was cut short leaves the parts active. So does a repair, which n3x must not disturb.
+      // An interrupted check of the metadata leaves the pool's hidden volumes active. So does a running repair, which
+      // n3x must not disturb.
       if (failureText.includes('is prohibited while')) {
         const wayOut = `unless LVM is checking or repairing it, run lvchange --activate n ${place}_tmeta ${place}_tdata`;
         throw new DriverFailure('PoolMissing', `only a part of the thin pool ${place} is active: ${wayOut}`, true);
       }
-      // The disk may only be late. Its RAID would have to be copied again if n3x went on without it.
+      // The disk may only be late. If n3x went on without it, the RAID would have to be rebuilt.
       if (failureText.includes('activation of partial LV')) {
         const wayOut = `reconnect it. If a RAID has all data without it, run lvchange --activate y --activationmode partial ${place}`;
         throw new DriverFailure('PoolMissing', `a disk of the thin pool ${place} is missing: ${wayOut}`, true);
@@ -154,11 +163,11 @@ export class ThinStore implements DeviceStore {
    */
   async #measuredReport(): Promise<ThinReport> {
     const report = await this.#report();
-    const idle = [...report.volumes]
+    const inactive = [...report.volumes]
       .filter(([name, { isWritable, isActive }]) => DEVICE_NAME.test(name) && isWritable && !isActive)
       .map(([name]) => name);
-    if (report.state === undefined || idle.length === 0) return report;
-    await this.#activate(idle).catch((error: unknown) => {
+    if (report.state === undefined || inactive.length === 0) return report;
+    await this.#activate(inactive).catch((error: unknown) => {
       if (!(error instanceof DriverFailure)) throw error;
     });
     return await this.#report();
@@ -182,7 +191,7 @@ export class ThinStore implements DeviceStore {
     return report;
   }
 
-  #volume({ volumes }: ThinReport, name: string): ThinVolume {
+  #requireVolume({ volumes }: ThinReport, name: string): ThinVolume {
     const volume = volumes.get(name);
     if (volume === undefined) throw new DriverFailure('VolumeMissing', `${this.path(name)} is gone`, true);
     return volume;
@@ -201,7 +210,7 @@ export class ThinStore implements DeviceStore {
     const disks = this.#disks;
     if (disks.length === 0 || options.includes('--activate')) return;
     await runTool(this.#exec, ['sync', ...disks]).catch((error: unknown) => {
-      // Each disk has the records, and a RAID goes on without one.
+      // With several disks, a failed flush is tolerated: each disk has LVM's metadata, and a RAID works without one.
       if (disks.length === 1 || !(error instanceof DriverFailure)) throw error;
     });
   }

@@ -1,12 +1,13 @@
 /**
- * The datasets of a pool on ZFS, and how n3x gets rid of removed ones.
+ * The datasets of a pool on ZFS, and how n3x gets rid of removed ones. ROOT is the pool's dataset, and NAME is a
+ * device's name.
  *
- * An image is the volume `ROOT/NAME`. A snapshot is `ROOT/ANY@NAME`. Once it was opened, it also has the read-only volume
- * `ROOT/NAME`, which is its device.
+ * An image is the volume `ROOT/NAME`. A snapshot is `ROOT/VOLUME@NAME`, on whichever volume has it now. Once it was
+ * opened, it also has the read-only volume `ROOT/NAME`, which is its device.
  *
  * ZFS destroys no volume that has snapshots, and no snapshot that has clones. So n3x lets a clone inherit the snapshots
- * of a removed volume (zfs-promote(8)), and then destroys the volume. A removed snapshot is destroyed by ZFS together with
- * its last clone. It stays only while two living branches begin at it.
+ * of a removed volume (zfs-promote(8)), and then destroys the volume. A removed snapshot is destroyed by ZFS together
+ * with its last clone. It stays only while at least two volumes still descend from it.
  */
 import { DEVICE_NAME, type DeviceSize } from './device-store.ts';
 
@@ -21,16 +22,20 @@ export interface Dataset extends DeviceSize {
   readonly path: string;
   /** The last part of its name. */
   readonly name: string;
-  /** The path of the volume. */
+  /** The path of the volume itself, or of a snapshot's volume. */
   readonly volume: string;
   readonly isSnapshot: boolean;
   /** The path of the snapshot that a volume was cloned from. */
   readonly origin: string | undefined;
+  /** Whether n3x has removed it, and ZFS has yet to destroy it. */
   readonly isRemoved: boolean;
   readonly isWritable: boolean;
 }
 
-/** Reads the output of `zfs list -H -p`, and sorts it from old to new. Ignores all that is not within a volume of n3x. */
+/**
+ * Parses the output of `zfs list -H -p`, and sorts it from old to new by `createtxg`. Keeps only n3x's volumes and
+ * their snapshots.
+ */
 export function parseDatasets(text: string, root: string): Dataset[] {
   const rows = text.split('\n').map((line) => line.split('\t'));
   return rows
@@ -47,7 +52,8 @@ export function parseDatasets(text: string, root: string): Dataset[] {
         origin: origin === '-' ? undefined : origin,
         bytes: Number(bytes),
         usedBytes: Number(usedBytes),
-        // Snapshots inherit the property from their volume, so it says nothing about them.
+        // A volume is removed if it has n3x's property. Snapshots inherit that property, so a snapshot is removed only
+        // if its destruction is deferred.
         isRemoved: snapshot === undefined ? isMarked === 'yes' : isDeferred === 'on',
         isWritable: snapshot === undefined && isReadOnly === 'off',
       };
@@ -58,6 +64,7 @@ export function parseDatasets(text: string, root: string): Dataset[] {
 export function sizesOf(all: readonly Dataset[]): Map<string, DeviceSize> {
   const sizes = new Map<string, DeviceSize>();
   for (const { name, bytes, usedBytes, isSnapshot } of all) {
+    // A snapshot and its read-only volume have the same name. The snapshot's size wins.
     if (isSnapshot || !sizes.has(name)) sizes.set(name, { bytes, usedBytes });
   }
   for (const { name, isRemoved } of all) if (isRemoved) sizes.delete(name);
@@ -82,16 +89,16 @@ export function keptSnapshots(all: readonly Dataset[]): Dataset[] {
 
 /** A snapshot and all that it descends from, newest first. */
 export function lineage(all: readonly Dataset[], path: string): Dataset[] {
-  const line: Dataset[] = [];
-  for (let next: string | undefined = path; next !== undefined && line.length < all.length; ) {
+  const ancestors: Dataset[] = [];
+  for (let next: string | undefined = path; next !== undefined && ancestors.length < all.length; ) {
     const volume: string | undefined = next.split('@')[0];
     const snapshots = all.filter((one) => one.isSnapshot && one.volume === volume);
     const at = snapshots.findIndex((one) => one.path === next);
     if (at < 0) break;
-    line.push(...snapshots.slice(0, at + 1).reverse());
+    ancestors.push(...snapshots.slice(0, at + 1).reverse());
     next = all.find((one) => one.path === volume)?.origin;
   }
-  return line;
+  return ancestors;
 }
 
 /**
@@ -115,6 +122,7 @@ export function nextStep(all: readonly Dataset[], volume: Dataset): Step | undef
   const [removed] = clones;
   if (removed !== undefined) return nextStep(all, removed);
   if (newest.isRemoved) return undefined;
-  // A snapshot that n3x has not named ends with its volume.
+  // A snapshot of n3x gets a clone, which can inherit it. A snapshot that n3x has not named is destroyed with its
+  // volume.
   return { action: DEVICE_NAME.test(newest.name) ? 'view' : 'drop', dataset: newest };
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the data and the changes of snapshots on ZFS. Only a send stream tells them, and that reads the data which it
- * names. A lineage is a snapshot and its ancestors, newest first.
+ * Finds the ranges with data, and the changed ranges, of snapshots on ZFS. Only the stream of `zfs send` lists them,
+ * and making that stream reads all their data. A lineage is a snapshot and its ancestors, newest first.
  */
 import type { Exec } from '../../../../base/exec.ts';
 import type { ByteRange } from '../pool-driver.ts';
@@ -12,7 +12,10 @@ import { SendStream } from './zfs-stream.ts';
 
 const SEND_TIMEOUT_MS = 24 * 3_600_000;
 
-/** The bytes of a snapshot that have blocks. Reads them all. Undefined when the stream does not tell. */
+/**
+ * Returns the allocated ranges of the first snapshot of a lineage, which reads all its data. Undefined when the stream
+ * is not understood.
+ */
 export async function dataOf(
   exec: Exec,
   [snapshot]: readonly Dataset[],
@@ -28,21 +31,25 @@ export async function dataOf(
 export async function changesOf(
   exec: Exec,
   baseLineage: readonly Dataset[],
-  line: readonly Dataset[],
+  targetLineage: readonly Dataset[],
   signal?: AbortSignal,
 ): Promise<DeviceChanges | undefined> {
   // Only the names of n3x are unique. `zfs snapshot -r` gives one name to a snapshot of every volume.
-  const names = new Set(line.map(({ name }) => name).filter((name) => name.startsWith('n3x_')));
+  const names = new Set(targetLineage.map(({ name }) => name).filter((name) => name.startsWith('n3x_')));
   const ancestor = baseLineage.find(({ name }) => names.has(name));
   if (ancestor === undefined) return undefined;
-  const since = async ([snapshot = ancestor]: readonly Dataset[]): Promise<Effect | undefined> =>
+  const changesSinceAncestor = async ([snapshot = ancestor]: readonly Dataset[]): Promise<Effect | undefined> =>
     snapshot.name === ancestor.name
       ? { written: [], freed: [] }
       : await send(exec, ['-i', ancestor.path, snapshot.path], signal);
-  const old = await since(baseLineage);
-  const now = old && (await since(line));
-  if (old === undefined || now === undefined) return undefined;
-  return { written: unite(old.written, now.written), holes: now.freed, baseHoles: subtract(old.freed, now.freed) };
+  const baseChanges = await changesSinceAncestor(baseLineage);
+  const targetChanges = baseChanges && (await changesSinceAncestor(targetLineage));
+  if (baseChanges === undefined || targetChanges === undefined) return undefined;
+  return {
+    written: unite(baseChanges.written, targetChanges.written),
+    holes: targetChanges.freed,
+    baseHoles: subtract(baseChanges.freed, targetChanges.freed),
+  };
 }
 
 async function send(exec: Exec, args: readonly string[], signal?: AbortSignal): Promise<Effect | undefined> {

@@ -23,21 +23,27 @@ import {
 } from './zfs-datasets.ts';
 import { changesOf, dataOf } from './zfs-ranges.ts';
 
-/** The kernel makes no devices for a guest's partitions or for snapshots, and zfs-auto-snapshot leaves the volume alone. */
+/**
+ * The properties of each new volume. With them, the kernel makes no devices for a guest's partitions or for snapshots,
+ * and zfs-auto-snapshot leaves the volume alone.
+ */
 const PROPERTIES = ['volmode=dev', 'snapdev=hidden', 'com.sun:auto-snapshot=false'].flatMap((one) => ['-o', one]);
 const STATE_COLUMNS = 'type,used,available,volmode,keystatus,encryptionroot,readonly,canmount,mounted,mountpoint';
-/** Lets udev look at all volumes again. Without its link, n3x cannot tell the device of a volume. */
+/** Makes udev create the missing links of all volumes. n3x finds a volume's device only by its link. */
 const RELINK = ['udevadm', 'trigger', '--action=change', '--subsystem-match=block', '--sysname-match=zd*'] as const;
 /** Suffix of a temporary snapshot, which exists only while n3x reads or clones it. */
 const TEMPORARY_SUFFIX = '_now';
-/** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
+/**
+ * udev opens a device for a moment after each change, which makes it busy. So n3x tries this many times to destroy it,
+ * with a pause of this many ms.
+ */
 const DESTROY_TRIES = 10;
 const DESTROY_WAIT_MS = 500;
 /**
  * The list of datasets is cached for this many ms, or until n3x changes something. Making one replica needs the list a
  * dozen times.
  */
-const LISTED_MS = 2_000;
+const LIST_CACHE_MS = 2_000;
 
 /** Serialises the changes below each dataset, because a promotion renames snapshots. */
 const changeQueue = new KeyedQueue();
@@ -50,9 +56,9 @@ export class ZfsStore implements DeviceStore {
   readonly #exec: Exec;
   /** The snapshots that each running read needs under their present names. */
   readonly #reads = new Set<readonly Dataset[]>();
-  #listed: { readonly all: readonly Dataset[]; readonly untilMs: number } | undefined;
+  #cachedList: { readonly all: readonly Dataset[]; readonly untilMs: number } | undefined;
   /** Counts completed changes. A list is not cached if a change completed while it was being read. */
-  #changes = 0;
+  #changeCount = 0;
 
   /** `place` is the dataset that holds the volumes. */
   constructor(place: string, exec: Exec) {
@@ -63,11 +69,11 @@ export class ZfsStore implements DeviceStore {
   async state(): Promise<StoreState> {
     const { place } = this;
     const values = (await this.#list('-o', STATE_COLUMNS)).trim().split('\t');
-    const [type, used, free, mode, key, keyRoot, readOnly, canMount, mounted, mountPoint = ''] = values;
+    const [type, used, free, volMode, keyStatus, keyRoot, readOnly, canMount, mounted, mountPoint = ''] = values;
     if (type !== 'filesystem') {
       throw new DriverFailure('PoolMissing', `${place} is a ${type}: set dataset to a ZFS file system`, true);
     }
-    if (key === 'unavailable') {
+    if (keyStatus === 'unavailable') {
       const message = `the key of the dataset ${place} is not loaded: run zfs load-key ${keyRoot}, and then zfs mount -a`;
       throw new DriverFailure('PoolMissing', message, true);
     }
@@ -84,10 +90,11 @@ export class ZfsStore implements DeviceStore {
       const message = `the dataset ${place} is read-only: run zfs set readonly=off ${place}, or import its pool for writing`;
       return { ...room, refusal: new DriverFailure('PoolFailed', message, true) };
     }
-    if (mode === 'dev') return room;
-    // ZFS makes a device in the inherited mode, and replaces it a moment after `zfs create` or `zfs clone` has ended.
-    // n3x does not set the mode itself, because that would also change the other volumes in the dataset.
-    const message = `the dataset ${place} has volmode=${mode}, and n3x needs dev to hide the partitions of guests: run zfs set volmode=dev ${place}`;
+    if (volMode === 'dev') return room;
+    // The dataset itself needs `volmode=dev`: ZFS first makes a device in the inherited mode, and replaces it only a
+    // moment after `zfs create` or `zfs clone` has ended. n3x does not set the dataset's mode, because that would also
+    // change the other volumes in it.
+    const message = `the dataset ${place} has volmode=${volMode}, and n3x needs dev to hide the partitions of guests: run zfs set volmode=dev ${place}`;
     return { ...room, refusal: new DriverFailure('Unsupported', message, true) };
   }
 
@@ -103,14 +110,14 @@ export class ZfsStore implements DeviceStore {
    */
   async #keptSpace(): Promise<string | undefined> {
     if (!(await this.#datasets()).some(({ isRemoved }) => isRemoved)) return undefined;
-    // A released hold frees its snapshot, and nothing else would remove the volume then.
+    // Releasing a hold destroys its removed snapshot, but not the removed volume. Nothing else would clean that up.
     await changeQueue.run(this.place, () => this.#collectGarbage());
     const [oldest] = keptSnapshots(await this.#datasets());
     if (oldest === undefined) return undefined;
     const [, tag] = (await runTool(this.#exec, ['zfs', 'holds', '-H', oldest.path])).split('\t');
     const cause = tag === undefined ? 'a clone' : `the hold ${tag}`;
-    const wayOut = tag === undefined ? 'destroy or promote the clone' : 'run zfs release';
-    return `${cause} on ${oldest.path} keeps deleted data: ${wayOut}, and keep other tools off ${this.place}`;
+    const advice = tag === undefined ? 'destroy or promote the clone' : 'run zfs release';
+    return `${cause} on ${oldest.path} keeps deleted data: ${advice}, and keep other tools off ${this.place}`;
   }
 
   path(name: string): string {
@@ -124,7 +131,7 @@ export class ZfsStore implements DeviceStore {
     if (wanted === undefined || sizes.has(wanted)) return sizes;
     // A list misses a snapshot that a promotion renames meanwhile.
     this.#forgetList();
-    return await this.#changing(async (all) => sizesOf(all));
+    return await this.#inQueue(async (all) => sizesOf(all));
   }
 
   create(name: string, bytes: number): Promise<void> {
@@ -132,17 +139,17 @@ export class ZfsStore implements DeviceStore {
   }
 
   snapshot(pairs: readonly DevicePair[]): Promise<void> {
-    return this.#changing(async (all) => {
+    return this.#inQueue(async (all) => {
       const paths = [];
-      for (const { from, to } of pairs) paths.push(`${await this.#volume(all, from)}@${to}`);
+      for (const { from, to } of pairs) paths.push(`${await this.#ensureVolume(all, from)}@${to}`);
       // One call takes them at one moment.
       if (paths.length > 0) await this.#zfs('snapshot', ...paths);
     });
   }
 
   clone({ from, to }: DevicePair): Promise<void> {
-    return this.#changing(async (all) => {
-      const source = this.#device(all, from);
+    return this.#inQueue(async (all) => {
+      const source = this.#requireDevice(all, from);
       const origin = source.isSnapshot ? source.path : await this.#temporarySnapshot(source);
       await this.#zfs('clone', ...PROPERTIES, origin, `${this.place}/${to}`);
       if (!source.isSnapshot) await this.#zfs('destroy', '-d', origin);
@@ -150,20 +157,20 @@ export class ZfsStore implements DeviceStore {
   }
 
   seal(name: string): Promise<void> {
-    return this.#changing(async (all) => {
-      if (!this.#device(all, name).isSnapshot) await this.#zfs('snapshot', `${this.place}/${name}@${name}`);
+    return this.#inQueue(async (all) => {
+      if (!this.#requireDevice(all, name).isSnapshot) await this.#zfs('snapshot', `${this.place}/${name}@${name}`);
       const volume = all.find((one) => one.name === name && one.isWritable);
       if (volume !== undefined) await this.#zfs('set', 'readonly=on', volume.path);
     });
   }
 
   isSealed(name: string): Promise<boolean> {
-    return this.#changing(async (all) => this.#device(all, name).isSnapshot);
+    return this.#inQueue(async (all) => this.#requireDevice(all, name).isSnapshot);
   }
 
   async activate(name: string): Promise<void> {
-    const hadVolume = await this.#changing(async (all) => {
-      const path = await this.#volume(all, name);
+    const hadVolume = await this.#inQueue(async (all) => {
+      const path = await this.#ensureVolume(all, name);
       return all.some((one) => one.path === path);
     });
     // udev makes no link when it cannot open a device, as during the import of a pool. It does not try again.
@@ -175,7 +182,7 @@ export class ZfsStore implements DeviceStore {
   }
 
   remove(name: string): Promise<void> {
-    return this.#changing(async (all) => {
+    return this.#inQueue(async (all) => {
       const named = all.filter((one) => one.name === name && !one.isRemoved);
       const [snapshot, volume] = [true, false].map((is) => named.find(({ isSnapshot }) => isSnapshot === is));
       // Remove the snapshot first, so that a crash cannot leave a live snapshot with a removed volume of the same name.
@@ -186,7 +193,7 @@ export class ZfsStore implements DeviceStore {
   }
 
   data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
-    return this.#reading(name, undefined, (line) => dataOf(this.#exec, line, signal));
+    return this.#reading(name, undefined, (deviceLineage) => dataOf(this.#exec, deviceLineage, signal));
   }
 
   changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined> {
@@ -197,15 +204,15 @@ export class ZfsStore implements DeviceStore {
   async #reading<T>(
     name: string,
     base: string | undefined,
-    read: (line: Dataset[], old: Dataset[]) => Promise<T>,
+    read: (line: Dataset[], baseLineage: Dataset[]) => Promise<T>,
   ): Promise<T> {
-    const { line, old, needed } = await this.#changing(async (before) => {
-      const device = this.#device(before, name);
+    const { line, old, needed } = await this.#inQueue(async (before) => {
+      const device = this.#requireDevice(before, name);
       const path = device.isSnapshot ? device.path : await this.#temporarySnapshot(device);
       const all = device.isSnapshot ? before : await this.#datasets();
-      const since = base === undefined ? undefined : findDevice(all, base);
+      const baseDevice = base === undefined ? undefined : findDevice(all, base);
       const line = lineage(all, path);
-      const old = since === undefined ? [] : lineage(all, since.path);
+      const old = baseDevice === undefined ? [] : lineage(all, baseDevice.path);
       const needed = [...line, ...old];
       this.#reads.add(needed);
       return { line, old, needed };
@@ -219,20 +226,20 @@ export class ZfsStore implements DeviceStore {
   }
 
   /**
-   * Destroys removed volumes and temporary snapshots, including what a crash has left. Rejects only when it fails at
-   * the device `own`. Any other device that fails stays marked, until its own failed removal is retried.
+   * Destroys removed volumes and temporary snapshots, including what a crash has left. Rejects only when it fails for
+   * the device `requiredName`. Any other device that fails stays marked as removed, and is tried again later.
    */
-  async #collectGarbage(own?: string): Promise<void> {
+  async #collectGarbage(requiredName?: string): Promise<void> {
     const failed = new Set<string>();
     let all = await this.#datasets();
     // A volume takes at most three steps, and one more for each snapshot.
-    for (let left = 4 * all.length; left > 0; left -= 1) {
-      const [dataset, step] = this.#nextWork(all, failed) ?? [];
+    for (let stepsLeft = 4 * all.length; stepsLeft > 0; stepsLeft -= 1) {
+      const [dataset, step] = this.#nextCleanUp(all, failed) ?? [];
       if (dataset === undefined || step === undefined) return;
       try {
-        await this.#performStep(step, step.dataset.name === own ? DESTROY_TRIES : 1);
+        await this.#performStep(step, step.dataset.name === requiredName ? DESTROY_TRIES : 1);
       } catch (error) {
-        if (dataset.name === own) throw error;
+        if (dataset.name === requiredName) throw error;
         failed.add(dataset.path);
       }
       all = await this.#datasets();
@@ -243,7 +250,7 @@ export class ZfsStore implements DeviceStore {
    * Returns the next dataset to clean up and the step for it. Skips failed datasets, and steps that would disturb a
    * running read.
    */
-  #nextWork(all: readonly Dataset[], failed: ReadonlySet<string>): [Dataset, Step] | undefined {
+  #nextCleanUp(all: readonly Dataset[], failed: ReadonlySet<string>): [Dataset, Step] | undefined {
     const needed = [...this.#reads].flat();
     for (const dataset of all) {
       const { isSnapshot, isRemoved, name, path } = dataset;
@@ -253,14 +260,16 @@ export class ZfsStore implements DeviceStore {
       if (!isGarbage || failed.has(path)) continue;
       const step: Step | undefined = isSnapshot ? { action: 'drop', dataset } : nextStep(all, dataset);
       if (step === undefined) continue;
-      const renamed = step.action === 'promote' ? step.dataset.origin?.split('@')[0] : step.dataset.path;
-      if (!needed.some((one) => one.volume === renamed || one.path === renamed)) return [dataset, step];
+      // A promotion moves the snapshots of the volume that the clone came from. Other steps affect only their own
+      // dataset.
+      const affected = step.action === 'promote' ? step.dataset.origin?.split('@')[0] : step.dataset.path;
+      if (!needed.some((one) => one.volume === affected || one.path === affected)) return [dataset, step];
     }
     return undefined;
   }
 
   async #performStep({ action, dataset }: Step, tries: number): Promise<void> {
-    if (action === 'view') return await this.#view(dataset);
+    if (action === 'view') return await this.#cloneReadOnly(dataset);
     if (action === 'drop') return await this.#zfs('destroy', '-d', dataset.path);
     for (let left = tries - 1; ; left -= 1) {
       try {
@@ -273,15 +282,15 @@ export class ZfsStore implements DeviceStore {
   }
 
   /** Returns the path of a device's volume. Creates the volume for a snapshot that has none. */
-  async #volume(all: readonly Dataset[], name: string): Promise<string> {
-    const device = this.#device(all, name);
+  async #ensureVolume(all: readonly Dataset[], name: string): Promise<string> {
+    const device = this.#requireDevice(all, name);
     const path = `${this.place}/${name}`;
-    if (!all.some((one) => one.path === path)) await this.#view(device);
+    if (!all.some((one) => one.path === path)) await this.#cloneReadOnly(device);
     return path;
   }
 
   /** Clones a snapshot into the read-only volume that serves as its device. */
-  #view({ path, name }: Dataset): Promise<void> {
+  #cloneReadOnly({ path, name }: Dataset): Promise<void> {
     return this.#zfs('clone', ...PROPERTIES, '-o', 'readonly=on', path, `${this.place}/${name}`);
   }
 
@@ -291,28 +300,28 @@ export class ZfsStore implements DeviceStore {
     return path;
   }
 
-  #device(all: readonly Dataset[], name: string): Dataset {
+  #requireDevice(all: readonly Dataset[], name: string): Dataset {
     const device = findDevice(all, name);
     if (device === undefined) throw new DriverFailure('VolumeMissing', `${this.path(name)} is gone`, true);
     return device;
   }
 
   /** Runs `work` in the queue of changes, with the current list of datasets. */
-  #changing<T>(work: (all: readonly Dataset[]) => Promise<T>): Promise<T> {
+  #inQueue<T>(work: (all: readonly Dataset[]) => Promise<T>): Promise<T> {
     return changeQueue.run(this.place, async () => work(await this.#datasets()));
   }
 
   async #datasets(): Promise<readonly Dataset[]> {
-    if (this.#listed !== undefined && performance.now() < this.#listed.untilMs) return this.#listed.all;
-    const changes = this.#changes;
+    if (this.#cachedList !== undefined && performance.now() < this.#cachedList.untilMs) return this.#cachedList.all;
+    const changes = this.#changeCount;
     const all = parseDatasets(await this.#list('-t', 'volume,snapshot', '-d', '2', '-o', COLUMNS), this.place);
-    if (changes === this.#changes) this.#listed = { all, untilMs: performance.now() + LISTED_MS };
+    if (changes === this.#changeCount) this.#cachedList = { all, untilMs: performance.now() + LIST_CACHE_MS };
     return all;
   }
 
   #forgetList(): void {
-    this.#listed = undefined;
-    this.#changes += 1;
+    this.#cachedList = undefined;
+    this.#changeCount += 1;
   }
 
   #list(...options: string[]): Promise<string> {

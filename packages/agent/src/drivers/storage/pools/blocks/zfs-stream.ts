@@ -7,6 +7,7 @@ import { type Effect, EffectList } from './range-list.ts';
 
 const RECORD_BYTES = 312;
 const MAGIC = 0x2f5bacbacn;
+/** The types of records. */
 const BEGIN = 0;
 const OBJECT = 1;
 const FREE_OBJECTS = 2;
@@ -16,22 +17,25 @@ const END = 5;
 /** The object that holds the data of a volume. */
 const DATA_OBJECT = 1;
 
-/** Takes the stream of one snapshot of a volume. It may be compressed, but neither raw nor with embedded blocks. */
+/**
+ * Parses the stream of one snapshot of a volume. The stream may be compressed, but must neither be raw nor have
+ * embedded blocks.
+ */
 export class SendStream extends Writable {
   readonly #record = Buffer.alloc(RECORD_BYTES);
   readonly #list = new EffectList();
-  #filled = 0;
-  #skip = 0;
+  #recordBytesRead = 0;
+  #payloadBytesLeft = 0;
   #state: 'new' | 'begun' | 'ended' | 'unknown' = 'new';
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     for (let at = 0; at < chunk.length && this.#state !== 'unknown'; ) {
-      const skipped = Math.min(this.#skip, chunk.length - at);
-      const copied = chunk.copy(this.#record, this.#filled, at + skipped);
-      this.#skip -= skipped;
-      this.#filled = (this.#filled + copied) % RECORD_BYTES;
+      const skipped = Math.min(this.#payloadBytesLeft, chunk.length - at);
+      const copied = chunk.copy(this.#record, this.#recordBytesRead, at + skipped);
+      this.#payloadBytesLeft -= skipped;
+      this.#recordBytesRead = (this.#recordBytesRead + copied) % RECORD_BYTES;
       at += skipped + copied;
-      if (copied > 0 && this.#filled === 0) this.#read();
+      if (copied > 0 && this.#recordBytesRead === 0) this.#parseRecord();
     }
     done();
   }
@@ -44,29 +48,33 @@ export class SendStream extends Writable {
     return this.#state === 'ended' ? this.#list.effect() : undefined;
   }
 
-  #read(): void {
+  /** Handles one complete record, and notes how long the payload after it is. */
+  #parseRecord(): void {
     const record = this.#record;
     const type = record.readUInt32LE(0);
-    const number = (at: number): number => Number(record.readBigUInt64LE(at));
-    const object = number(8);
+    const uint64At = (at: number): number => Number(record.readBigUInt64LE(at));
+    const object = uint64At(8);
     if (this.#state === 'new' && type === BEGIN && record.readBigUInt64LE(8) === MAGIC) {
       this.#state = 'begun';
-      this.#skip = record.readUInt32LE(4);
+      this.#payloadBytesLeft = record.readUInt32LE(4);
     } else if (this.#state !== 'begun') {
       this.#state = 'unknown';
     } else if (type === OBJECT) {
-      this.#skip = Math.ceil(record.readUInt32LE(28) / 8) * 8;
+      // The payload is the object's bonus buffer, padded to 8 bytes.
+      this.#payloadBytesLeft = Math.ceil(record.readUInt32LE(28) / 8) * 8;
     } else if (type === WRITE) {
+      // A write has its offset at 24, its length at 32, its compression at 50, and its compressed length at 96.
       const isCompressed = record.readUInt8(50) !== 0;
-      this.#skip = number(isCompressed ? 96 : 32);
-      if (object === DATA_OBJECT) this.#list.write(number(24), number(32));
+      this.#payloadBytesLeft = uint64At(isCompressed ? 96 : 32);
+      if (object === DATA_OBJECT) this.#list.write(uint64At(24), uint64At(32));
     } else if (type === FREE) {
-      // The largest length means: to the end.
-      const offset = Math.min(number(16), Number.MAX_SAFE_INTEGER);
-      if (object === DATA_OBJECT) this.#list.free(offset, Math.min(number(24), Number.MAX_SAFE_INTEGER - offset));
+      // This record has its offset at 16 and its length at 24. The largest length means: to the end.
+      const offset = Math.min(uint64At(16), Number.MAX_SAFE_INTEGER);
+      if (object === DATA_OBJECT) this.#list.free(offset, Math.min(uint64At(24), Number.MAX_SAFE_INTEGER - offset));
     } else if (type === END) {
       this.#state = 'ended';
-    } else if (type !== FREE_OBJECTS || (object <= DATA_OBJECT && object + number(16) > DATA_OBJECT)) {
+    } else if (type !== FREE_OBJECTS || (object <= DATA_OBJECT && object + uint64At(16) > DATA_OBJECT)) {
+      // Any other record makes the result unknown, except one that frees only objects other than the data.
       this.#state = 'unknown';
     }
   }
