@@ -240,7 +240,7 @@ export class HostLoop {
   }
 
   /**
-   * Sets the clock for leases, in ms. Call it before each input for which `restsOnClock` is true and, with the option
+   * Sets the clock for leases, in ms. Call it before each input for which `dependsOnClock` is true and, with the option
    * `reads` set to `lease`, also before every {@link flush}. Read the time after the input has arrived, from a clock
    * that keeps running while the process is stopped and while the machine sleeps. It must be the same clock that the
    * fencing watchdog uses.
