@@ -691,7 +691,7 @@
     };
     afterTimeout = {
       type = "duration";
-      description = "start anyway after waiting this long for --start-after (default: 5m)";
+      description = "start anyway after waiting this long for `after` (default: 5m)";
     };
     ready = {
       type = "string";
@@ -1256,7 +1256,7 @@
     };
     afterTimeout = {
       type = "duration";
-      description = "start anyway after waiting this long for --start-after (default: 5m)";
+      description = "start anyway after waiting this long for `after` (default: 5m)";
     };
     ready = {
       type = "string";

@@ -134,5 +134,4 @@ export const NEEDLESS_FLAGS: ReadonlyMap<string, string> = new Map([
     (words) => [`vm ${words}`, 'a VM starts with its host unless you have stopped it'] as const,
   ),
   ['vm clone --full', 'a clone never depends on its source'],
-  ['vm stop --force', 'a guest that does not shut down is killed after its --stop-timeout'],
 ]);

@@ -230,7 +230,7 @@ const roundTimes: Reduction = {
         list.map((item) => ({ ...item, atMs: Math.round(item.atMs / unit) * unit }));
       const { faults, operations } = run.request;
       if (run.fails({ faults: rounded(faults), operations: rounded(operations) })) return;
-      if (run.fails({ operations: rounded(operations) })) continue;
+      run.fails({ operations: rounded(operations) });
     }
   },
 };
