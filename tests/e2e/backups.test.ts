@@ -66,7 +66,7 @@ t.test('a restore in place takes a running, protected VM back, and keeps its new
   t.match(await ctl(second, 'backup restore db --in-place --as x'), { code: 2, stderr: /leave out --as/ });
   t.match(
     await ok(second, 'backup restore db --in-place'),
-    new RegExp(`^vm db: restored .* starts; .* stay as ${old}`),
+    new RegExp(`^vm db: restored .* starts; .* are kept as ${old}`),
   );
   t.equal(await lastBoot(), 'boot 2 of this volume');
   const after = await second.vm('db');

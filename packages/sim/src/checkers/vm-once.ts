@@ -11,7 +11,7 @@ export const VM_ONCE = rule('S3 vm-once', {
   promise:
     'A host runs VMs that may fail over only under its lease. The lease has certainly expired when the leader assigns them to another host. So each VM runs at most once at any moment of true time.',
   broken:
-    'A VM ran on two hosts at the same time. Look at when the first host last renewed its lease and from when it counted, at when its fencing watchdog should have ended the VM, and at why the leader considered the lease expired.',
+    'A VM ran on two hosts at the same time. Look at when the first host last renewed its lease and which moment it took as the start, at when its fencing watchdog should have frozen the VM, and at why the leader considered the lease expired.',
   shows: ['heartbeats', 'applies'],
 });
 

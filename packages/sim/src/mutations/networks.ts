@@ -87,8 +87,8 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     { ...COMMON, budget: 80 },
     {
       file: 'control/hold-expiry',
-      find: 'seenAtMs: nowMs, sinceMs: null }',
-      replace: 'seenAtMs: nowMs, sinceMs: last?.sinceMs ?? null }',
+      find: 'sinceMs: null,',
+      replace: 'sinceMs: last?.sinceMs ?? null,',
     },
   ),
   bug('address-released-on-request', 'a VM gives its address back before it is off its host', COMMON, {

@@ -10,7 +10,7 @@ export const SET_MUTATIONS: readonly Mutation[] = [
     'kept-member-goes-back',
     'a member returns to old programs against the wish of its set',
     { budget: 120, ...SETS, profile: 'calm' },
-    { find: 'back === undefined || keeps ?', replace: 'back === undefined ?' },
+    { find: 'back === undefined || keeps', replace: 'back === undefined' },
   ),
   bug('member-stops-at-once', 'a member stops while hosts still send it clients', SERVICES, {
     file: 'host/vm/stop-delay',

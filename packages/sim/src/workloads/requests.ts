@@ -120,8 +120,8 @@ export function vmRead(source: OperationSource): Operation {
 }
 
 /**
- * Returns a write that creates, changes or deletes a VM. `power` applies only to new VMs, and `randomPower` chooses at
- * random.
+ * Returns a write that creates, changes or deletes a VM. `power` is the power state of a new VM, and `'either'` picks
+ * one at random.
  */
 export function vmWrite(source: OperationSource, power: 'running' | 'stopped' | 'either'): Operation {
   const { random, sequence } = source;

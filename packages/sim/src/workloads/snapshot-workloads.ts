@@ -1,6 +1,6 @@
 /**
  * Defines the workloads that copy a VM: snapshots, replicas, standbys and backups. {@link Workload} explains the
- * fields. `aims` adds faults at critical moments, with chances in permille.
+ * fields. `aims` adds faults at critical moments. Its numbers are chances in permille.
  */
 import type { Workload } from './operation.ts';
 import { vmRead } from './requests.ts';

@@ -179,8 +179,8 @@ async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKe
   const state = await call.stateFor('linearizable');
   const key = findKeyToRevoke(state, call.caller, name);
   if (key === undefined || !ownedBy(call.caller)(key)) requireRevokingOthers(call.caller, name);
-  // Requiring the right in the key's project puts the request into that project's audit log. The right is not
-  // mandatory, because a former member may still revoke their own key.
+  // `require` cannot fail here. It only puts the request into the audit log of the key's project. A former member
+  // lacks that right, and may still revoke their own key.
   const inProject = { action: 'key.revoke', name, project: key?.grant?.project };
   if (call.caller.allows(inProject)) call.caller.require(inProject);
   // An id is accepted even if its key is gone, so that a repeated request gets its first answer.

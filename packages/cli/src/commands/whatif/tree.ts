@@ -22,14 +22,14 @@ export function addWhatif(program: Command, terminal: Terminal): void {
       description: 'show what would happen if a host died or were drained now',
       examples: ['n3xctl whatif host n2 dies', 'n3xctl whatif host n2 drains --quick --check'],
       notes:
-        'The simulator runs on this computer, and needs the permission for backups. Without it, the scheduler answers.',
+        'The simulation runs on this computer, with a copy of the state. Without the permission for cluster backups, you get the answer of --quick.',
       load: async () => (await import('./verbs.ts')).host,
     }),
   )
     .argument('<host>', 'name of the host')
     .addArgument(new Argument('<event>', 'what happens to it').choices(['dies', 'drains']))
     .addOption(
-      new Option('--quick', 'ask only the scheduler, which gives no times').conflicts(['runs', 'time', 'shape']),
+      new Option('--quick', 'ask only the scheduler, without estimates of time').conflicts(['runs', 'time', 'shape']),
     );
   const vm = add({
     name: 'vm',
@@ -62,7 +62,7 @@ The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: 
   withSimulationFlags(
     add({
       name: 'shape',
-      description: 'show what would happen if a host had a link profile for a minute',
+      description: 'show what would happen if a host had a slow or lossy link for a minute',
       examples: ['n3xctl whatif shape n3 satellite'],
       notes: 'With --check, it also fails if a host is lost or a VM is frozen for a moment.',
       load: async () => (await import('./verbs.ts')).shape,

@@ -19,7 +19,7 @@ export interface PendingChange {
   readonly flag?: VmFlag | undefined;
   /** Such as `1G -> 8G`, or `adds 443`. */
   readonly text: string;
-  /** When the change takes effect: at the VM's next start, or once its host confirms its fencing watchdog. */
+  /** When the change takes effect: at the VM's next start, or once its host's fencing watchdog has the change. */
   readonly waitsFor: 'start' | 'fence';
 }
 

@@ -7,7 +7,7 @@
 import { VM_FIELDS } from '../vm/fields/table.ts';
 import type { Vm, VmSpec } from '../vm/vm.ts';
 
-/** Changes to these fields take effect once the host confirms its fencing watchdog. They need no restart. */
+/** Changes to these fields need no restart. They take effect once the host reports that its fencing watchdog has them. */
 export const FENCE_FIELDS: readonly string[] = ['failover', 'maxLossSeconds'];
 
 /** The names that users see for fields whose own names differ from their flags. */
