@@ -54,7 +54,7 @@ export class PoolMoveRules implements WorldObserver {
   applied(changes: readonly ObjectChange[]): void {
     const state = this.#state();
     for (const old of changes.flatMap(({ before }) => volumesIn(before))) {
-      // Look only at volumes whose move this entry has ended, or has replaced with a new one.
+      // Look only at volumes whose move this entry has ended, or has sent back to a fresh copy with a new index.
       const { volume, vm } = (state && old.poolMove && volumeOf(state, old.uid)) ?? {};
       if (volume === undefined || volume.poolMove?.index === old.poolMove?.index) continue;
       this.#checkEnd(volume);

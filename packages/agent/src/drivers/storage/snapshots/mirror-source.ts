@@ -74,7 +74,7 @@ export class MirrorSource implements CopySource {
     await to.driver.seal(to.directory);
   }
 
-  /** Copies the device. The copy stays writable. */
+  /** Copies the device, also while a guest writes. The copy stays writable, so that QEMU can add the later writes. */
   async clone(to: PooledImage): Promise<void> {
     const { signal, checkRoom } = this.#limits;
     await this.sync();

@@ -32,6 +32,7 @@ export class FullPools {
         .filter(({ pool }) => pool === name)
         .reduce((sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB), 0);
       const current = { sizeMib: Math.floor(room.sizeBytes / MIB), freeMib: Math.floor(room.freeBytes / MIB) };
+      // The last report keeps the warning from flapping, and small changes out of the log.
       const space = lowSpace(
         current,
         reserveMib,
