@@ -104,7 +104,7 @@ t.test(
     const to = cluster.hosts.map(({ name }) => name).find((name) => name !== from) ?? '';
     await ok(['host', 'undrain', to]);
     const leaving = await any.ctl(['cluster', 'leave', from]);
-    t.match(leaving.stderr, new RegExp(`still has the volumes ${uid}: move them with .n3xctl volume move.`));
+    t.match(leaving.stderr, new RegExp(`still has the volumes ${uid}: .* a detached volume with .n3xctl volume move.`));
     await ok(['volume', 'move', 'data', '--to', to]);
     await hostOf(to).kill('SIGKILL');
     await hostOf(to).start();

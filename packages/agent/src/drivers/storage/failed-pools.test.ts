@@ -95,7 +95,7 @@ t.test('a pool that is not mounted does not look empty', async (t) => {
   const { hdd, inspect, goesOn } = await hostOf(t);
   await rename(hdd, `${hdd}.away`);
   await mkdir(hdd);
-  t.match((await inspect()).failed, [{ pool: 'hdd', message: /is not there in .*: mount its disk/ }]);
+  t.match((await inspect()).failed, [{ pool: 'hdd', message: /is missing from .*: mount its disk/ }]);
   await goesOn(t);
 });
 

@@ -154,7 +154,7 @@ t.test('a final failure leaves no file', async (t) => {
     [/not an http or https/, (_, response) => response.writeHead(302, { location: 'data:,x' }).end()],
     [/not an http or https/, serving(OLD), { url: 'disk.img' }],
     [/has the sha256/, serving(OLD), { checksum: { sha256: hex(NEW) } }],
-    [/has 300000 bytes/, serving(OLD), { limitBytes: PART }],
+    [/has 293 KiB, which is more than the limit of 98 KiB/, serving(OLD), { limitBytes: PART }],
     [/has more than the limit/, (_, response) => response.write(OLD), { limitBytes: PART }],
   ];
   for (const [message, answer, more] of cases) {
