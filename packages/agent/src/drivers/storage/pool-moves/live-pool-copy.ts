@@ -161,7 +161,11 @@ export class LivePoolCopy {
     const { isReady, jobs } = await withControl(this.#guest, async (control) => ({
       isReady: await areJobsReady(control, 1),
       jobs: await ownJobs(control),
-    }));
+    })).catch(async (error: unknown) => {
+      // QEMU forgets why a job has halted when its guest continues, so ask the pool.
+      await this.#copy.requireFreeSpace();
+      throw error;
+    });
     const { offset = 0, len = 0 } = jobs[0] ?? {};
     await this.#copy.check(len === 0 ? 0 : (this.#copy.source.bytes * offset) / len);
     return { isReady, leftBytes: len - offset };

@@ -92,11 +92,17 @@ export class PoolCopy {
     return join(this.target.directory, IMAGE_FILE);
   }
 
+  /** Rejects if the target pool is full, or down to its reserve. */
+  async requireFreeSpace(): Promise<void> {
+    const { pool } = this.#order;
+    const minBytes = Math.max(MIB, reserveBytesOf(this.#store, pool));
+    if ((await usableFreeBytes(this.target.driver)) < minBytes) throw becameFull(pool);
+  }
+
   /** Call this often. It records the progress, and rejects once the pool is down to its reserve, which other guests need. */
   async check(doneBytes: number): Promise<void> {
     if (performance.now() - this.#checkedMs < CHECK_MS) return;
-    const { pool } = this.#order;
-    if ((await usableFreeBytes(this.target.driver)) < reserveBytesOf(this.#store, pool)) throw becameFull(pool);
+    await this.requireFreeSpace();
     const chunks = Math.floor(Math.min(doneBytes, this.source.bytes) / CHUNK_BYTES);
     if (chunks > this.target.have) await this.target.sync(chunks);
     this.#checkedMs = performance.now();
