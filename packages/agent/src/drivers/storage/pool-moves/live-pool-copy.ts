@@ -47,6 +47,8 @@ const BACKLOG_BYTES = 8 * 1_048_576;
  * ms.
  */
 const STUCK_MS = 60_000;
+/** A mirror job writes up to this much at a time (its default `buf-size`), so it can fail while a little space is left. */
+const JOB_BUFFER_BYTES = 16 * 1_048_576;
 
 const recordSchema = z.object({
   vm: z.string(),
@@ -163,7 +165,7 @@ export class LivePoolCopy {
       jobs: await ownJobs(control),
     })).catch(async (error: unknown) => {
       // QEMU forgets why a job has halted when its guest continues, so ask the pool.
-      await this.#copy.requireFreeSpace();
+      await this.#copy.requireFreeSpace(JOB_BUFFER_BYTES);
       throw error;
     });
     const { offset = 0, len = 0 } = jobs[0] ?? {};

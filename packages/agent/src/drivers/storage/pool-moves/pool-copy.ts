@@ -92,10 +92,10 @@ export class PoolCopy {
     return join(this.target.directory, IMAGE_FILE);
   }
 
-  /** Rejects if the target pool is full, or down to its reserve. */
-  async requireFreeSpace(): Promise<void> {
+  /** Rejects unless the target pool has `extraBytes` free beyond its reserve. */
+  async requireFreeSpace(extraBytes = 0): Promise<void> {
     const { pool } = this.#order;
-    const minBytes = Math.max(MIB, reserveBytesOf(this.#store, pool));
+    const minBytes = reserveBytesOf(this.#store, pool) + extraBytes;
     if ((await usableFreeBytes(this.target.driver)) < minBytes) throw becameFull(pool);
   }
 
