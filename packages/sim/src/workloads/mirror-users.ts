@@ -82,7 +82,11 @@ export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | St
   }
   for (const volume of state.table('volume').all()) {
     const { uid, deleting, place, mirror } = volume;
-    if (deleting === true) continue;
+    if (deleting === true) {
+      // A host that has left will never confirm the deletion, so the user repeats it.
+      if (state.host(place?.hostId) === undefined) commands.push({ type: 'volumeDelete', uid });
+      continue;
+    }
     const newHost = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
     if (mustGo(volume)) commands.push({ type: 'volumeDelete', uid });
     // A volume whose host has left the cluster moves to another host.
