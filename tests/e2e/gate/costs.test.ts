@@ -18,7 +18,7 @@ type Counts = Work & { ticks: number };
 /** About a quarter above the counts of this build. Threads also write to wake each other, so system calls have more room. */
 const LIMITS = {
   tick: { calls: 3_500, allocatedBytes: 104_000, writeCalls: 10, writtenBytes: 150 },
-  write: { calls: 2_900, allocatedBytes: 94_000, writeCalls: 4, writtenBytes: 6_400 },
+  write: { calls: 2_900, allocatedBytes: 79_000, writeCalls: 4, writtenBytes: 6_400 },
   read: { calls: 790, allocatedBytes: 22_000, writeCalls: 1.3, writtenBytes: 630 },
 };
 /** Requests that go out with one system call, so that they arrive as one batch on any machine. */
