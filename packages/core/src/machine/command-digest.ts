@@ -19,7 +19,9 @@ export function isDigestOf(digest: number, command: Command): boolean {
   return digest === digestOf(command) || digest === digestWithoutUid(command);
 }
 
-/** The digest of all commands before format 8. It leaves out the uid, because each retry of a creation draws a new one. */
+/**
+ * The digest of all commands before format 8. It leaves out the uid, because each retry of a creation draws a new one.
+ */
 export function digestWithoutUid(command: Command): number {
   if (command.type === 'collectionApply') return command.request;
   // `draft` holds values that differ in each retry, such as a newly encrypted secret. The host that takes the request

@@ -54,7 +54,9 @@ function covers({ only }: Marker, value: unknown, owner: unknown): boolean {
   return typeof only === 'function' ? only(value, owner) : only.includes(value);
 }
 
-/** The parts of `whole` that are newer than `format`. A part comes before the parts inside it, and lists are in order. */
+/**
+ * The parts of `whole` that are newer than `format`. A part comes before the parts inside it, and lists are in order.
+ */
 export function markedValues(format: number, root: Schema, whole: unknown): MarkedValue[] {
   const found: MarkedValue[] = [];
   const visit = (schema: Schema | undefined, value: unknown, owner: unknown, path: readonly Key[]): void => {

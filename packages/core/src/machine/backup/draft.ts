@@ -313,8 +313,8 @@ interface HostOption {
 }
 
 /**
- * Returns the fewest drops with which `spec` fits the host, or undefined if no drops are enough. `misfitsOf` returns the
- * misfits of a spec.
+ * Returns the fewest drops with which `spec` fits the host, or undefined if no drops are enough. `misfitsOf` returns
+ * the misfits of a spec.
  */
 function fewestDrops(
   spec: VmSpec,

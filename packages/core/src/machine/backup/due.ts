@@ -21,14 +21,16 @@ const TRIES_MAX = 3;
 const RETRY_MS = 15 * 60_000;
 /** Every schedule runs at least daily. Its backup is overdue after this many hours. */
 export const OVERDUE_HOURS = 30;
-/** Time in ms after which the jobs of an unreachable host fail. */
+/** Time in ms after which the jobs of an unreachable host fail, or pause ({@link waitsForHost}). */
 export const ABANDONED_MS = 5 * 60_000;
 /**
  * Time in ms after which a backup or restore that has begun fails if its host is unreachable. It outlasts the reboot of
  * a slow machine.
  */
 export const GONE_MS = 60 * 60_000;
-/** A stored time that is more than this many ms in the future comes from a clock that has jumped. It counts as unknown. */
+/**
+ * A stored time that is more than this many ms in the future comes from a clock that has jumped. It counts as unknown.
+ */
 const AHEAD_MS = 3_600_000;
 
 /** The host that has the data of a VM, or would have it. */
@@ -107,7 +109,9 @@ export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slo
   return hasFailed && last.tries < TRIES_MAX && nowMs - latest(clockMs, [last.triedAtMs]) >= RETRY_MS && isIdle();
 }
 
-/** The time since which a schedule has made no good backup of a VM, in ms since 1970. Times in the future do not count. */
+/**
+ * The time since which a schedule has made no good backup of a VM, in ms since 1970. Times in the future do not count.
+ */
 export function withoutBackupSinceMs(schedule: BackupSchedule, vm: Vm, nowMs: number): number {
   return latest(nowMs, [scheduleProgressOf(vm, schedule.name).goodAtMs ?? 0, schedule.createdAtMs, vm.createdAtMs]);
 }

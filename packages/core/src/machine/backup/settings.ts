@@ -148,7 +148,6 @@ function forgetTests(tx: Transaction, schedule: string): void {
   }
 }
 
-/** Applies `backupScheduleAdd`. */
 export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupCommand<'backupScheduleAdd'>): Verdict {
   const project = projectOf(name);
   if (findProject(tx.state, project) === undefined) return unknownProject(project);

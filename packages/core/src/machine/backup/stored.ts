@@ -81,8 +81,8 @@ export function meantByName(state: ClusterState, named: readonly StoredBackup[])
 
 /**
  * Whether the cluster's state proves that a backup (or its original) is the newest of its VM, whatever the targets in
- * `unlistedTargets` contain, which were not listed. Once a target's last good backup is deleted, the state knows nothing about
- * that target. A recovery may have lost the record of a later backup.
+ * `unlistedTargets` contain, which were not listed. Once a target's last good backup is deleted, the state knows
+ * nothing about that target. A recovery may have lost the record of a later backup.
  */
 export function isLastGood(state: ClusterState, backup: StoredBackup, unlistedTargets: readonly string[]): boolean {
   const { vm, order = 0 } = backup;

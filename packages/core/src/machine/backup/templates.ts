@@ -21,8 +21,8 @@ function backupIn({ backups }: Image, target: string | undefined): string | unde
 }
 
 /**
- * Returns the templates that a job must store unless its target has them. With `includesKnown`, also returns those that the
- * cluster's state already records in that target. Only templates with a complete copy on the job's host count.
+ * Returns the templates that a job must store unless its target has them. With `includesKnown`, also returns those that
+ * the cluster's state already records in that target. Only templates with a complete copy on the job's host count.
  */
 export function templatesFor(state: ClusterState, job: BackupJob, includesKnown: boolean): Image[] {
   const { hostId, target, index } = job;

@@ -34,8 +34,8 @@ export interface AwaitedBuild {
 }
 
 /**
- * Returns the builds that `steps` must wait for. Builds on unreachable hosts are ignored, and so are failed builds of
- * guests that are not ready anyway.
+ * Returns the builds that `steps` must wait for. Builds on unreachable hosts are ignored, and so are failed or retried
+ * builds of guests that are not ready anyway.
  */
 export function awaitedBuilds(state: ClusterState, change: Change, steps: readonly FollowStep[]): AwaitedBuild[] {
   return buildsFor(change, steps).flatMap((build) => {

@@ -184,7 +184,6 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
   return done();
 }
 
-/** Applies `followPause`. */
 export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   if (follow.paused) return unchanged();
   tx.put({ ...follow, paused: true, pausedAtMs: inForce(tx.state, UNATTENDED_SINCE) ? tx.atMs : undefined });

@@ -15,7 +15,9 @@ import { effectiveStatus } from '../vm/effective.ts';
 export interface GateBlock {
   readonly hasFailed: boolean;
   readonly message: string;
-  /** Set if the guest cannot start, which may last for days: its host is `away`, it has `noHost`, or its host `retries`. */
+  /**
+   * Set if the guest cannot start, which may last for days: its host is `away`, it has `noHost`, or its host `retries`.
+   */
   readonly stuck?: 'away' | 'noHost' | 'retries' | undefined;
 }
 

@@ -15,7 +15,6 @@ function oldestSpentToken(tx: Transaction): Token | undefined {
     .sort((a, b) => a.modifiedIndex - b.modifiedIndex || (a.id < b.id ? -1 : 1))[0];
 }
 
-/** Applies `tokenCreate`. */
 export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCreate'>): Verdict {
   const { id, secretHash, expiresAtMs, role } = command;
   const existing = tx.state.table('token').get(id);
@@ -52,7 +51,6 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
   return done();
 }
 
-/** Applies `tokenRevoke`. */
 export function applyTokenRevoke(tx: Transaction, command: HostCommand<'tokenRevoke'>): Verdict {
   const token = tx.state.table('token').get(command.id);
   if (token === undefined) return notFound('token', command.id, '`n3xctl token list` shows those that do');

@@ -133,7 +133,6 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
   return waitingVerdict(next, claim);
 }
 
-/** Applies `lockRenew`. */
 export function applyLockRenew(tx: Transaction, command: LockCommand<'lockRenew'>): Verdict {
   const { name, holder, token } = command;
   const lock = tx.state.table('lock').get(name);

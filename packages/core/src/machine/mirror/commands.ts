@@ -13,7 +13,10 @@ const name = mirrorNameSchema;
 const revision = z.int().min(1);
 
 export const MIRROR_COMMANDS = [
-  /** A user wants another peer for a volume on DRBD, and for the other ones of its VM. Without `host`, the cluster chooses. */
+  /**
+   * A user wants another peer for a volume on DRBD, and for the other ones of its VM. Without `host`, the cluster
+   * chooses.
+   */
   z.strictObject({ type: z.literal('volumeReplacePeer'), uid: volumeUidSchema, host: nameSchema.optional() }),
   /**
    * The host of a volume asks for its mirror. It also asks for a new peer if a user wants that, or if the old peer has

@@ -10,7 +10,9 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { choosePairing } from './pair.ts';
 
-/** Why new volumes on a host would get no peer; undefined when they would. `vm` has the volumes that stay beside them. */
+/**
+ * Why new volumes on a host would get no peer; undefined when they would. `vm` has the volumes that stay beside them.
+ */
 export function peerProblem(
   state: ClusterState,
   host: Host,

@@ -28,7 +28,9 @@ export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, vol
   return { ...volume, place: { hostId: host.id, host: host.name, since: tx.index }, mirror: next };
 }
 
-/** Whether the receiver of the live migration with this index has opened the mirror of a volume, and the log knows that. */
+/**
+ * Whether the receiver of the live migration with this index has opened the mirror of a volume, and the log knows that.
+ */
 export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, moveIndex: number): boolean {
   return state.table('mirror').get(mirror?.name)?.incoming?.epoch === moveIndex;
 }
@@ -64,7 +66,9 @@ export function catchingUp(state: ClusterState, vm: Vm): string | undefined {
   return peers.find(({ hostId }) => state.host(hostId)?.reachable === true)?.host;
 }
 
-/** Deletes the mirrored volumes that a removed host still had to delete. Other hosts then delete what is left of them. */
+/**
+ * Deletes the mirrored volumes that a removed host still had to delete. Other hosts then delete what is left of them.
+ */
 export function finishMirroredDeletions(tx: Transaction, host: Host): void {
   if (!inForce(tx.state, 6)) return;
   const due = [...tx.state.table('volume').all()]

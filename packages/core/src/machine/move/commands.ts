@@ -21,7 +21,7 @@ const plannedMoveSchema = z.strictObject({ name: vmNameSchema, uid, epoch, targe
 const OF_MOVE = { hostId, name: vmNameSchema, uid, index: z.int() } as const;
 
 export const MOVE_COMMANDS = [
-  /** Starts to move a VM off its host. Has no effect if the VM no longer has the assignment from `epoch`. */
+  /** Starts to move a VM off its host. Refused if the VM no longer has the assignment from `epoch`. */
   z.strictObject({
     type: z.literal('vmMove'),
     name: vmNameSchema,

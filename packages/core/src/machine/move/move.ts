@@ -212,7 +212,6 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }
 
-/** Applies `vmMove`. */
 export function applyVmMove(tx: Transaction, command: MoveCommand<'vmMove'>): Verdict {
   const vm = tx.state.vm(command.name);
   const conflict = vm === undefined ? undefined : staleRequestRefusal('VM', vm, command.ifModifiedIndex);
@@ -271,7 +270,6 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   return done();
 }
 
-/** Applies `vmMoveCancel`. */
 export function applyVmMoveCancel(tx: Transaction, command: MoveCommand<'vmMoveCancel'>): Verdict {
   const found = findMove(tx.state, command);
   // The move is complete, or was cancelled before.

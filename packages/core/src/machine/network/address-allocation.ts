@@ -203,8 +203,8 @@ export function unknownNetworkHint(state: ClusterState, name: string): string {
 }
 
 /**
- * Allocates the addresses of one interface, or returns a refusal. `ownedAddress` returns an address of the given IP version that
- * the VM already has.
+ * Allocates the addresses of one interface, or returns a refusal. `ownedAddress` returns an address of the given IP
+ * version that the VM already has.
  */
 function allocateInterface(
   draft: Draft,

@@ -39,7 +39,6 @@ export function needsHostUpdate(state: ClusterState, network: Network): boolean 
   return missing.length > 0 || hasFormer;
 }
 
-/** Applies `networkHosts`. */
 export function applyNetworkHosts(tx: Transaction, { name, createdIndex }: NetworkCommand<'networkHosts'>): Verdict {
   const network = tx.state.table('network').get(name);
   if (network?.createdIndex !== createdIndex || carrierOf(network) === undefined) {

@@ -140,7 +140,6 @@ function isImmutable({ link }: NetworkSpec, path: string): boolean {
   return /^(?:link\b|ipv[46](?:\.subnet)?$)/.test(path);
 }
 
-/** `networkCreate`. */
 export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'networkCreate'>): Verdict {
   const { name } = command;
   const spec = withNetworkDefaults(command.spec);
@@ -308,7 +307,6 @@ function vlanRefusal(
   return refuse('is not on a bridge, so its VLAN cannot change');
 }
 
-/** `networkSet`. */
 export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkCommand<'networkSet'>): Verdict {
   const network = tx.state.table('network').get(name);
   if (network === undefined) return unknownNetwork(name);

@@ -23,7 +23,6 @@ export function profileRefusal({ cluster }: ClusterState, name: string | null | 
   return no(ERROR_CODES.invalid, unknownProfileText(name), { name });
 }
 
-/** `linkProfileCreate`. */
 export function applyLinkProfileCreate(
   tx: Transaction,
   { name, links }: NetworkCommand<'linkProfileCreate'>,
@@ -48,7 +47,6 @@ export function applyLinkProfileCreate(
   return done();
 }
 
-/** `linkProfileDelete`. */
 export function applyLinkProfileDelete(
   tx: Transaction,
   { name }: NetworkCommand<'linkProfileDelete'>,

@@ -23,8 +23,8 @@ import { misfitsOfReturn } from './return.ts';
 export type DecidedBy = Pick<PlacementDecision, 'maker' | 'cause' | 'weighing'>;
 
 /**
- * Assigns a VM to a host. If a rule forbids it, nothing changes. `messageSuffix` is appended to the message about the assignment,
- * as in ` by hand`. It is empty for an ordinary decision of the scheduler.
+ * Assigns a VM to a host. If a rule forbids it, nothing changes. `messageSuffix` is appended to the message about the
+ * assignment, as in ` by hand`. It is empty for an ordinary decision of the scheduler.
  */
 export function assign(
   tx: Transaction,

@@ -128,7 +128,6 @@ function settingsText({ quotas, strategy, approved }: Project): string {
   return parts.join('; ');
 }
 
-/** `projectCreate`. */
 export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'projectCreate'>): Verdict {
   const { name, strategy } = command;
   const quotas = withoutEmptyQuotas(command.quotas);
@@ -183,7 +182,6 @@ export function unknownProject(name: string): Verdict {
   );
 }
 
-/** `projectSet`. */
 export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projectSet'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -219,7 +217,6 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
   return done();
 }
 
-/** `projectDelete`. */
 export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'projectDelete'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;

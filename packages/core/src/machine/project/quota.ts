@@ -112,7 +112,9 @@ export function deletableText(state: ClusterState, project: string, resource: Qu
     : `${vmsAndImages} or detached volumes (${formatSizeMib(detachedMib)})`;
 }
 
-/** The refusal of a request about `name`. Its message begins with `messageStart`, such as `VM web cannot be created`. */
+/**
+ * The refusal of a request about `name`. Its message begins with `messageStart`, such as `VM web cannot be created`.
+ */
 function excessRefusal(
   state: ClusterState,
   project: string,
@@ -128,7 +130,8 @@ function excessRefusal(
 
 /**
  * Refuses to create or change a VM if the result, `after`, exceeds its project's quotas. `before` is the current VM,
- * absent for a new one. `action` completes the message, as in `be created`. `attachedVolumes` are the detached volumes that it gets.
+ * absent for a new one. `action` completes the message, as in `be created`. `attachedVolumes` are the detached volumes
+ * that it gets.
  */
 export function quotaRefusal(
   state: ClusterState,
@@ -221,7 +224,10 @@ export function vmSetQuotaExcess(
   return undefined;
 }
 
-/** The quotas that are exceeded when a VM grows from `before` to `after`. `attachedVolumes` are the detached volumes that it gets. */
+/**
+ * The quotas that are exceeded when a VM grows from `before` to `after`. `attachedVolumes` are the detached volumes
+ * that it gets.
+ */
 export function growthExcesses(
   state: ClusterState,
   before: Vm | undefined,
@@ -257,8 +263,8 @@ export function builtOverQuotaText(state: ClusterState, vmName: string, exceeded
 
 /**
  * The guarantee that protects `victims` from being preempted for `vm`, as text; undefined when there is none. VMs in
- * the same project as `vm` are never protected. Others are, if their project would fall below its guarantee. `preempted`
- * are VMs that are already being preempted.
+ * the same project as `vm` are never protected. Others are, if their project would fall below its guarantee.
+ * `preempted` are VMs that are already being preempted.
  */
 export function protectingGuarantee(
   state: ClusterState,

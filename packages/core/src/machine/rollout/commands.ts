@@ -103,8 +103,8 @@ export type ControlOf<T extends RolloutControl['type']> = Extract<RolloutControl
 /** One schema for each command type. */
 export const ROLLOUT_COMMANDS = [
   /**
-   * Creates a rollout over the named hosts and those with all of the labels; over all hosts when neither is given. Its
-   * hosts start to build. With `plan`, they only build until a user starts the rollout.
+   * Creates a rollout over the hosts that are named in `hosts` and also have all labels of `select`. An absent field
+   * excludes no host. Its hosts start to build. With `plan`, they only build until a user starts the rollout.
    */
   z.strictObject({
     type: z.literal('rolloutCreate'),

@@ -20,7 +20,9 @@ export function startDrain(tx: Transaction, { name, cordonedSinceMs }: Host, sec
   return cordonedSinceMs === undefined;
 }
 
-/** Ends the drains of a rollout that pauses. Their hosts stay cordoned. A host that a user has cordoned is left alone. */
+/**
+ * Ends the drains of a rollout that pauses. Their hosts stay cordoned. A host that a user has cordoned is left alone.
+ */
 export function suspendDrains(tx: Transaction, rollout: Rollout): void {
   if (!inForce(tx.state, 6)) return;
   for (const { step, drained, hostId } of hostsOf(tx.state, rollout)) {

@@ -9,7 +9,10 @@ import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
 import { hostOf, takenHosts } from './guard.ts';
 
-/** Maximum number of hosts of a rollout that build at the same time. Each one asks the flake's origin and the binary cache. */
+/**
+ * Maximum number of hosts of a rollout that build at the same time. Each one asks the flake's origin and the binary
+ * cache.
+ */
 export const BUILDERS_MAX = 64;
 /** Time in ms, per agent, until all agents have a relay and a spare relay again after a server was away. */
 const RETURN_MS_PER_AGENT = 90;

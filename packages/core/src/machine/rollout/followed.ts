@@ -10,8 +10,8 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /**
- * Returns the follow whose current commit this rollout deploys, if any. A `DeployingFollow` is a follow with a `change`, the
- * deployment of a commit.
+ * Returns the follow whose current commit this rollout deploys, if any. A `DeployingFollow` is a follow with a
+ * `change`, the deployment of a commit.
  */
 export function followOf(state: ClusterState, { createdIndex }: Rollout): DeployingFollow | undefined {
   if (state.table('follow').size === 0) return undefined;

@@ -120,7 +120,6 @@ function dropOldestIfFull(tx: Transaction): Verdict | undefined {
   return undefined;
 }
 
-/** `rolloutCreate`. */
 export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rolloutCreate'>): Verdict {
   const { spec, plan } = command;
   const name = command.name ?? `r${tx.index}`;

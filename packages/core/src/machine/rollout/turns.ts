@@ -142,8 +142,8 @@ export function whyNotYet(state: ClusterState, rollout: Rollout, host: Host, vie
 }
 
 /**
- * The next host whose turn it is, or why none begins. The leader goes last, because each change of leaders costs a moment
- * without writes. `held`: the hosts that could begin, but have a reason to wait.
+ * The next host whose turn it is, or why none begins. The leader goes last, because each change of leaders costs a
+ * moment without writes. `held`: the hosts that could begin, but have a reason to wait.
  */
 export function nextTurn(
   state: ClusterState,

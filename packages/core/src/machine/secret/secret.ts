@@ -72,7 +72,6 @@ function keepValue(
   return done({ version, restarts: 0 });
 }
 
-/** `secretSet`. */
 export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSet'>): Verdict {
   const { state } = tx;
   const { name, draft } = command;
@@ -110,7 +109,6 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
   return done({ version, restarts: secret.follow === 'restart' ? restartVms(tx, secret, uses.get(name) ?? []) : 0 });
 }
 
-/** `secretDelete`. */
 export function applySecretDelete(tx: Transaction, { name, draft }: SecretCommand<'secretDelete'>): Verdict {
   const { state } = tx;
   const secret = state.table('secret').get(name);

@@ -68,7 +68,6 @@ export function templateRefusal(state: ClusterState, name: string, template: VmS
   );
 }
 
-/** `vmSetCreate`. */
 export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCreate'>): Verdict {
   const { name, template, replicas, maxUnavailable, onFailure, power } = command;
   if (name.length > NAME_MAX) {
@@ -148,7 +147,6 @@ function findTarget(
   return set.deleting ? { refusal: beingDeleted(set) } : { set };
 }
 
-/** `vmSetScale`. */
 export function applyVmSetScale(tx: Transaction, command: VmSetCommand<'vmSetScale'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -179,7 +177,6 @@ function markReplaced(revisions: readonly TemplateRevision[], number: number): T
   );
 }
 
-/** `vmSetUpdate`. */
 export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUpdate'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -225,7 +222,6 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   return done({ revision: number });
 }
 
-/** `vmSetRollback`. */
 export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSetRollback'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -303,7 +299,6 @@ export function applyVmSetRun(tx: Transaction, command: VmSetCommand<'vmSetRun'>
   return done();
 }
 
-/** `vmSetDelete`. */
 export function applyVmSetDelete(tx: Transaction, command: VmSetCommand<'vmSetDelete'>): Verdict {
   const shouldKeepVolumes = command.keepVolumes === true;
   const before = tx.state.table('vmset').get(command.name);

@@ -32,7 +32,6 @@ function refused(set: VmSet, why: string): Verdict {
   return no(ERROR_CODES.refused, `a step of the set ${set.name} no longer applies: ${why}`, { name: set.name });
 }
 
-/** `vmSetStep`. */
 export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep'>, { cluster }: Entry): Verdict {
   const { name, uid, step } = command;
   const set = tx.state.table('vmset').get(name);

@@ -52,7 +52,7 @@ export const SNAPSHOT_COMMANDS = [
   /**
    * A VM continues on another host, with the data of its newest replica. `snapshot` must name that replica. Unless the
    * loss is accepted, the replica must be within the VM's `maxLossSeconds`. Without `host`, it goes to the first holder
-   * that it fits on. The result has `hostId` and `lossMs`.
+   * that it fits on, or else to another host. The result has `hostId` and `lossMs`.
    */
   z.strictObject({
     type: z.literal('vmUseReplica'),

@@ -73,8 +73,8 @@ function mayStillRunProblem(state: ClusterState, vm: Vm): string | undefined {
 }
 
 /**
- * Why a quota forbids a failover. It never does once the VM's host is lost. But users can repeat the failover of a stopped
- * VM from a working host, and each one leaves volumes behind.
+ * Why a quota forbids a failover. It never does once the VM's host is lost. But users can repeat the failover of a
+ * stopped VM from a working host, and each one leaves volumes behind.
  */
 function quotaProblem(state: ClusterState, { name, assignment }: Vm): string | undefined {
   if (state.host(assignment?.hostId)?.reachable !== true) return undefined;

@@ -18,7 +18,10 @@ export const LONG_WAIT_FACTOR = 5;
  */
 const OUTAGE_RETURN_MS = 30_000;
 
-/** Why a VM waits. `lost`: its host may come back. `heard`: its host is slow, but alive. `outage`: the whole cluster was down. */
+/**
+ * Why a VM waits. `lost`: its host may come back. `heard`: its host is slow, but alive. `outage`: the whole cluster was
+ * down.
+ */
 export type WaitCause = 'lost' | 'heard' | 'outage';
 
 /** The remaining time of a wait, and its cause. */

@@ -31,8 +31,8 @@ export function longestInterval(maxLossSeconds: number): number {
 }
 
 /**
- * The shortest interval and the highest count that any volume of the VM asks for, directly or through its pool. Undefined
- * when none asks for replicas. With `maxLossSeconds`, the interval is at most a third of that.
+ * The shortest interval and the highest count that any volume of the VM asks for, directly or through its pool.
+ * Undefined when none asks for replicas. With `maxLossSeconds`, the interval is at most its {@link longestInterval}.
  */
 export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefined {
   const { maxLossSeconds = Number.POSITIVE_INFINITY, disposable } = vm.spec;

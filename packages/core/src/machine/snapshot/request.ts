@@ -209,14 +209,12 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
   return done({ id });
 }
 
-/** `volumeSnapshot`. */
 export function applyVolumeSnapshot(tx: Transaction, { uid, as, quiesce }: SnapshotCommand<'volumeSnapshot'>): Verdict {
   const found = volumeOf(tx.state, uid);
   if (found === undefined) return unknownVolume(uid);
   return requestSnapshot(tx, { vm: found.vm, volumes: [found.volume], purpose: 'user', name: as, quiesce });
 }
 
-/** `vmSnapshot`. */
 export function applyVmSnapshot(tx: Transaction, { name, as, quiesce }: SnapshotCommand<'vmSnapshot'>): Verdict {
   const vm = tx.state.vm(name);
   return vm === undefined ? unknownVm(name) : requestSnapshot(tx, { vm, purpose: 'user', name: as, quiesce });

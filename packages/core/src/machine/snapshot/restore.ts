@@ -266,7 +266,8 @@ function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Rest
 }
 
 /**
- * Restores to a new volume without a VM, named `as`. It goes to the host `preferredHostId`, that of the old volume, if possible.
+ * Restores to a new volume without a VM, named `as`. It goes to the host `preferredHostId`, that of the old volume, if
+ * possible.
  */
 function restoreAs(
   tx: Transaction,

@@ -73,7 +73,6 @@ export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'sn
   return done();
 }
 
-/** `snapshotFailed`. */
 export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'snapshotFailed'>): Verdict {
   const { hostId, id, failure } = command;
   const snapshot = tx.state.table('snapshot').get(id);
@@ -186,7 +185,6 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
   return `it is a replica of VM ${owner.vm?.name}. To end replication: \`n3xctl volume set ${owner.volume.uid} replicate=off\``;
 }
 
-/** `snapshotDelete`. */
 export function applySnapshotDelete(tx: Transaction, { id }: SnapshotCommand<'snapshotDelete'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
   if (snapshot === undefined) return unknownSnapshot(id);

@@ -11,8 +11,8 @@ import { no, type Verdict } from '../verdict.ts';
 import { cycleOf, predecessorsOf, successorsOf, vmOrSet } from './graph.ts';
 
 /**
- * Why the VM or set `name` cannot start after the VMs in `spec`. Only the predecessors that `before` lacks are checked: one
- * that was deleted since must not block other changes.
+ * Why the VM or set `name` cannot start after the VMs in `spec`. Only the predecessors that `before` lacks are checked:
+ * one that was deleted since must not block other changes.
  */
 export function startOrderRefusal(
   state: ClusterState,
@@ -45,7 +45,9 @@ export function renamedSuccessors(state: ClusterState, vm: Vm, to: string): Vm[]
     }));
 }
 
-/** The sets that start after a VM. Only an update changes a template, so they do not follow a rename. Sorted by name. */
+/**
+ * The sets that start after a VM. Only an update changes a template, so they do not follow a rename. Sorted by name.
+ */
 export function setsAfter(state: ClusterState, name: string): string[] {
   const sets = [...state.table('vmset').all()].map((set) => set.name);
   return sets.filter((set) => predecessorsOf(state, set).includes(name)).sort();

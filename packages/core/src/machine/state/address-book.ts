@@ -19,8 +19,8 @@ import type { HostAddress, Network, NetworkSpec, ReleasedAddress } from '../../m
 export interface SubnetPlan {
   readonly subnet: Subnet;
   /**
-   * Addresses that no VM gets, even by request: both ends of the subnet, the gateway, addresses of hosts, and excluded ones.
-   * Sorted, no overlaps.
+   * Addresses that no VM gets, even by request: both ends of the subnet, the gateway, addresses of hosts, and excluded
+   * ones. Sorted, no overlaps.
    */
   readonly barred: readonly AddressRange[];
   /** `barred` plus addresses that are only given out by request: the name servers in the spec's `dns`. */

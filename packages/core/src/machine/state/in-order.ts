@@ -15,8 +15,8 @@ export function copyOf<T extends object>(value: T): { -readonly [Key in keyof T]
 }
 
 /**
- * Use this in a for-in loop to read the loop's key from another object. With brackets, the V8 of Node 24 can compile and
- * discard the function over and over.
+ * Use this in a for-in loop to read the loop's key from another object. With brackets, the V8 of Node 24 can compile
+ * and discard the function over and over.
  */
 function readKey(value: Readonly<Record<string, unknown>> | undefined, key: string): unknown {
   return value?.[key];

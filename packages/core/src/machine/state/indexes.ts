@@ -98,7 +98,9 @@ export class VmIndexes implements Loads {
   readonly #lookups = new Set<string>();
   readonly #successors = new Map<string, Set<string>>();
 
-  /** By the name of a VM or set, which need not exist: the names of the VMs that start after it, in no particular order. */
+  /**
+   * By the name of a VM or set, which need not exist: the names of the VMs that start after it, in no particular order.
+   */
   get successors(): ReadonlyMap<string, ReadonlySet<string>> {
     return this.#successors;
   }

@@ -40,8 +40,8 @@ export function encodeValue(value: unknown): Uint8Array {
 }
 
 /**
- * Encodes a value in canonical form without a copy. The bytes never change, but they share a buffer with other values, and
- * keep all of it in memory.
+ * Encodes a value in canonical form without a copy. The bytes never change, but they share a buffer with other values,
+ * and keep all of it in memory.
  */
 export function encodeShared(value: unknown): Uint8Array {
   return packr.pack(value);

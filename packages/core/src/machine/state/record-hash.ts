@@ -11,7 +11,7 @@ import { type Fields, WORDING, WORDING_INSIDE } from './wording.ts';
 
 /** Prefix of each value, so that values of different types have different hashes. */
 const TAG = { text: 1, whole: 2, fraction: 3, true: 4, false: 5, null: 6, list: 7, object: 8, end: 9 } as const;
-/** All tags are below this, so `tag + length * TAGS` fits a tag and a length into one word. */
+/** All tags are below this, so `tag + length * TAG_LIMIT` fits a tag and a length into one word. */
 const TAG_LIMIT = 16;
 
 const FNV_PRIME = 0x01000193;

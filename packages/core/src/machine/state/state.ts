@@ -94,7 +94,10 @@ export class ClusterState {
     return this.#tables.cluster;
   }
 
-  /** The host with this id. Like the other lookups, it finds nothing for a missing key, such as the host of a pending VM. */
+  /**
+   * The host with this id. Like the other lookups, it finds nothing for a missing key, such as the host of a pending
+   * VM.
+   */
   host(id: number | null | undefined): Host | undefined {
     return id == null ? undefined : this.#tables.hosts.get(id);
   }

@@ -171,7 +171,6 @@ export function revokeKey(tx: Transaction, key: Key, why: string): void {
   for (const made of [...keys.all()]) if (made.type === 'invitation' && made.maker === maker) tx.delete(made);
 }
 
-/** `keyRevoke`. */
 export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>): Verdict {
   const key = tx.state.table('key').get(id);
   if (key === undefined) return notFound('key', id, '`n3xctl key list` shows all keys');

@@ -33,7 +33,6 @@ export function applyPolicySet(tx: Transaction, { name, text, language }: UserCo
   return done();
 }
 
-/** `policyDelete`. */
 export function applyPolicyDelete(tx: Transaction, { name }: UserCommand<'policyDelete'>): Verdict {
   const policy = tx.state.table('policy').get(name);
   if (policy === undefined) return notFound('policy', name, '`n3xctl policy list` shows all policies');

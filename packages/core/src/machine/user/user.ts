@@ -67,7 +67,6 @@ function dropInvitationsBy(tx: Transaction, name: string): void {
   for (const key of keys) if (key.type === 'invitation' && key.maker === name) tx.delete(key);
 }
 
-/** `userCreate`. */
 export function applyUserCreate(tx: Transaction, { name }: UserCommand<'userCreate'>): Verdict {
   if (tx.state.table('user').get(name) !== undefined) return unchanged();
   const refusal = tooManyUsers(tx);
@@ -108,7 +107,6 @@ export function applyUserSet(tx: Transaction, { name, disabled }: UserCommand<'u
   return done();
 }
 
-/** `userDelete`. */
 export function applyUserDelete(tx: Transaction, { name }: UserCommand<'userDelete'>): Verdict {
   const user = tx.state.table('user').get(name);
   if (user === undefined) return unknownUser(name);
@@ -121,7 +119,6 @@ export function applyUserDelete(tx: Transaction, { name }: UserCommand<'userDele
   return done();
 }
 
-/** `userGrant`. */
 export function applyUserGrant(tx: Transaction, { name, grant }: UserCommand<'userGrant'>): Verdict {
   const user = tx.state.table('user').get(name);
   const refusal = cannotGive(tx, grant) ?? tooManyGrants(user, grant);

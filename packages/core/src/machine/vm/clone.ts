@@ -250,7 +250,6 @@ function withSnapshotOrigin(vm: Vm, snapshot: string, data: CloneData): Vm {
   return { ...vm, volumes };
 }
 
-/** `vmClone`. */
 export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Verdict {
   const { state } = tx;
   const { name, to, quiesce } = command;

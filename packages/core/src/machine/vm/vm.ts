@@ -139,7 +139,7 @@ export type VmDraft =
 
 /** Where a new VM comes from. */
 interface Origin {
-  /** Its volumes get their data from a backup, and so need no image. */
+  /** Its volumes get their data from a backup, a file or a snapshot, and so need no image. */
   readonly isRestored?: true;
   /** It is a copy of another VM. The VMs that it should start after may be gone. */
   readonly isClone?: true;
@@ -237,7 +237,6 @@ export function draftVm(
   return { type: 'new', vm, nextVmOrdinal, addresses: addressDraft.draft, taken: drafted.taken };
 }
 
-/** `vmCreate`. */
 export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & Origin, { cluster }: Entry): Verdict {
   const { name, power } = command;
   const draft = draftVm(tx.state, cluster, command, tx);
@@ -320,7 +319,6 @@ export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   return done();
 }
 
-/** `vmRestart`. */
 export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
@@ -351,7 +349,6 @@ export function keepsVolumes(vm: Vm): boolean {
   return vmVolumes(vm).every(({ keep }) => keep === true);
 }
 
-/** `vmDelete`. */
 export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): Verdict {
   const vm = tx.state.vm(command.name);
   const shouldKeepVolumes = command.keepVolumes === true;

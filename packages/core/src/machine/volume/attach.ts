@@ -112,7 +112,7 @@ function withDeclaredVolumes({ state }: Transaction, vm: Vm, volumes: VmVolume[]
 }
 
 /**
- * Returns the VM with a new list of volumes: `asked` in its spec, and `volumes` as their records. A stopped VM stays
+ * Returns the VM with a new list of volumes: `specs` in its spec, and `volumes` as their records. A stopped VM stays
  * stopped.
  */
 export function withVolumeList(tx: Transaction, vm: Vm, specs: readonly Volume[], volumes: VmVolume[]): Vm {

@@ -107,7 +107,7 @@ export const VOLUME_COMMANDS = [
     mountPoint: volumeSchema.shape.mountPoint,
     ifModifiedIndex: z.int().optional(),
   }),
-  /** Creates a new, empty volume for an existing VM. */
+  /** Creates a new volume for an existing VM, empty or from an image. */
   z.strictObject({
     type: z.literal('volumeCreate'),
     name: vmNameSchema,
@@ -175,7 +175,9 @@ export const VOLUME_COMMANDS = [
     index: z.int().min(1),
     pool: nameSchema,
   }),
-  /** A user turns existing images and shares of a VM into volumes. The result has the transfer's index in `transfer`. */
+  /**
+   * A user turns existing images and shares of a VM into volumes. The result has the transfer's index in `transfer`.
+   */
   z.strictObject({
     type: z.literal('vmAdoptVolumes'),
     name: vmNameSchema,
@@ -195,7 +197,7 @@ export const VOLUME_COMMANDS = [
   }),
   /** A user enlarges a volume. Its VM may be running. */
   z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),
-  /** A user changes the replicas or the scheduled snapshots of a volume. */
+  /** A user changes a volume's settings for replicas, scheduled snapshots and backups. */
   z.strictObject({ type: z.literal('volumeSet'), uid: volumeUidSchema, changes: protectionChangesSchema }),
   /**
    * The host has filled the image of a volume from its `origin`, or says in `problem` why it could not. A VM may start

@@ -10,8 +10,8 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /**
- * Refuses an operation on a VM whose volumes differ from its record. `participle` is the participle for the message, such as
- * `restarted`.
+ * Refuses an operation on a VM whose volumes differ from its record. `participle` names the operation in the message,
+ * such as `restarted`.
  */
 export function volumesDifferRefusal(vm: Vm, participle: string): Verdict | undefined {
   const { name } = vm;
