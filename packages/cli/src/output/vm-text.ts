@@ -97,7 +97,7 @@ export function reasonText(status: Pick<VmView['status'], 'reason' | 'message'>)
 export function vmLine(vm: VmView, pastAction: string): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const ports = vm.ports.length === 0 || vm.hostName === null ? '' : `, ports ${portsText(vm)}`;
-  // Omit the phase if it would repeat `done`, as in "stopped (stopped)".
+  // Omit the phase if it would repeat `pastAction`, as in "stopped (stopped)".
   const phase = vm.deleting ? 'being deleted' : vm.phase === pastAction ? '' : vm.phase;
   const state = `${phase}${where}${ports}`.trim();
   const reason = vm.status.reason.toLowerCase() === pastAction ? '' : vm.status.reason;

@@ -1,4 +1,4 @@
-/** Opens the n3xd side (the "far end") of a WebSocket from the web UI: a console, a screen or an upload. */
+/** Opens the n3xd side (the "far end") of a WebSocket from the web UI: a serial or VNC console, or an upload. */
 import { ROUTES } from '@n3x/core/api/routes';
 import type { BridgedOperation, FarEnd, Filter } from '@n3x/serve/bridge';
 import type { ApiClient } from '../sdk/client/api-client.ts';
@@ -13,7 +13,7 @@ function readOnlyFilter(operation: BridgedOperation): Filter {
   throw readOnlyError();
 }
 
-/** Rejects with the error of n3xd, or with `N3X_FORBIDDEN` for an upload of a read-only page. */
+/** Rejects with the error of n3xd, or with `N3X_FORBIDDEN` for an upload from a read-only web UI. */
 export async function openFarEnd(
   client: ApiClient,
   {

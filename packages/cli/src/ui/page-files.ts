@@ -1,11 +1,11 @@
-/** Loads the web page. */
+/** Loads the files of the web UI. */
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { BUILT, type PageFiles, ROOT, readPage } from '@n3x/serve/built-files';
 
-/** The script that bundles the page. It exists only in a Git clone of n3x. */
+/** The script that bundles the web UI. It exists only in a Git clone of n3x. */
 const BUNDLER = join(ROOT, 'scripts/page.ts');
 const BUNDLER_LIMITS = { maxBuffer: 16 * 1024 * 1024, timeout: 120_000 };
 

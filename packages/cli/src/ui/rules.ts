@@ -55,7 +55,7 @@ export function assertRouteAllowed(method: string, path: string, readOnly: boole
   if (readOnly && ![...routes, ...resolved].every(onlyReads)) throw readOnlyError();
 }
 
-/** The refusal of a read-only page. */
+/** The refusal of a read-only web UI. */
 export function readOnlyError(): N3xError {
   return new N3xError('N3X_FORBIDDEN', 'this web UI is read-only: start "n3xctl ui" without --read-only');
 }

@@ -1,4 +1,4 @@
-/** The loopback server of `n3xctl ui`: the files of the page and the manual, sessions, and the proxy to n3xd. */
+/** The loopback server of `n3xctl ui`: the files of the web UI and the manual, sessions, and the proxy to n3xd. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -31,7 +31,7 @@ export interface UiOptions {
   readonly sessions: Sessions;
   /** Time limit in ms of requests that name none. */
   readonly timeoutMs?: number | undefined;
-  /** The page gets this with its token. `context` and `project` are null if none was chosen. */
+  /** The web UI gets this with its token. `context` and `project` are null if none was chosen. */
   readonly about: { readonly readOnly: boolean; readonly context: string | null; readonly project: string | null };
 }
 
@@ -78,7 +78,8 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
 }
 
 /**
- * Checks the session of a WebSocket upgrade, and returns how to open the console, screen or upload that it asks for.
+ * Checks the session of a WebSocket upgrade, and returns how to open the serial console, VNC console or upload that
+ * it asks for.
  */
 function upgradeTargetOf({ sessions, client, about }: UiOptions, request: IncomingMessage): FarEndOpener {
   const { pathname } = urlOf(request);

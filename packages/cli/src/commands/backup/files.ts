@@ -1,4 +1,4 @@
-/** `vm export` and `vm import`. These commands only transfer the file. The host checks its content. */
+/** `vm export` and `vm import`. n3xctl only transfers a file of `vm export`. The host checks its content. */
 
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';

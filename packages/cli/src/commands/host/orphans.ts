@@ -30,7 +30,7 @@ interface HostOrphans {
   readonly oldCopies?: readonly OldCopyView[] | undefined;
 }
 
-/** Time limit in ms for scanning a host, or for stopping its orphans. */
+/** Time limit in ms for scanning a host, and for deleting its orphans. */
 const SCAN_TIMEOUT_MS = 30_000;
 const CLEAN_TIMEOUT_MS = 120_000;
 

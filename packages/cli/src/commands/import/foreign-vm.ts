@@ -9,7 +9,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 export interface Part {
   /** Its name in the configuration, and for `--disk`. */
   readonly key: string;
-  /** A hint that tells the user where to find the file. */
+  /** Its path on the original host, or in an export. */
   readonly path?: string | undefined;
   /** A hint that tells the user where to find the file. */
   readonly where: string;
@@ -26,8 +26,8 @@ export interface ForeignDisk extends Part {
   readonly isExcluded?: boolean;
 }
 
-/** Its name in messages, like `net0`. */
 export interface ForeignNic {
+  /** Its name in messages, like `net0`. */
   readonly key: string;
   readonly model: string;
   readonly mac: string | undefined;

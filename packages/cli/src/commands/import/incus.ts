@@ -163,7 +163,7 @@ function isContainer(type: string | undefined, config: Settings): boolean {
   return config['image.type'] === 'squashfs' || Object.keys(config).some((key) => key.startsWith('volatile.idmap.'));
 }
 
-/** Maps `image.os` to the type of guest. An empty name, BSD, pfSense, OPNsense and macOS are `nonRootPart`. */
+/** Maps `image.os` to the type of guest. An empty name, BSD, pfSense, OPNsense and macOS are `other`. */
 function guestOsOf(name = ''): ForeignVm['os'] {
   return /windows/i.test(name) ? 'windows' : /^$|bsd|sense|mac ?os|darwin/i.test(name) ? 'other' : 'linux';
 }

@@ -44,7 +44,7 @@ export async function repair(context: Context, args: readonly string[], flags: K
         silent ??= node;
         continue;
       }
-      // `memberPattern` means that the node has its data, but is not ready.
+      // `member` means that the node has its data, but is not ready.
       if (state === 'member') {
         // The node may have lost only its password. Without the old secret, k3s stores the node's new password.
         await k3s.run(server, [

@@ -147,7 +147,7 @@ class LockRun {
     const timer = setInterval(() => this.#tick(child), everyMs);
     const code = await child.ended;
     clearInterval(timer);
-    // The command has ended. The other processes of its group must end too.
+    // If the command was stopped because the lock was lost, the other processes of its group must end too.
     if (this.#sentTerm) child.signal('SIGKILL');
     if (!this.#hasClaimEnded) await this.#release(this.#sentTerm ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
     if (this.#lostReason === undefined) return code;

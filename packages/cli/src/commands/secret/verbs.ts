@@ -161,8 +161,8 @@ export async function remove(context: Context, [name = '']: readonly string[], {
 }
 
 /**
- * `secret recovery-key`. Fetches the new key first and activates it in a second request, so that a lost response cannot
- * leave the cluster with a key that nobody has.
+ * `secret recovery-key`. Fetches the new key first and activates it in a second request, so that a retry after a lost
+ * response activates the same key. The key is printed only after that request has succeeded.
  */
 export async function recoveryKey(
   context: Context,

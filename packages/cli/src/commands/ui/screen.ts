@@ -15,7 +15,7 @@ export interface ScreenFlags extends UiFlags {
  * the VM starts.
  */
 export async function screen(context: Context, [name = '']: readonly string[], flags: ScreenFlags): Promise<void> {
-  // Like the console, the screen needs no quorum.
+  // Like the serial console, the VNC console needs no quorum.
   const vm = await context.call('getVm', { params: { name }, query: { consistency: 'stale' } });
   requireScreen(vm);
   await throwIfForbidden(context, { action: 'vm.console', name });

@@ -1,4 +1,4 @@
-/** The verbs that open the web page: `ui` and `vm screen`. */
+/** The verbs that open the web UI: `ui` and `vm screen`. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { PAGES } from '../../ui/pages.ts';

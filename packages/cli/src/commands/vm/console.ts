@@ -14,8 +14,8 @@ const ESCAPE = 0x1d;
 type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
 
 /**
- * `vm console NAME`. On a terminal, every key goes to the guest, including Ctrl-C. Ctrl-] detaches. Piped input is sent
- * unchanged, and the console stays open after it ends, because the guest's answer comes later.
+ * `vm console NAME`. On a terminal, every key goes to the guest, including Ctrl-C. Ctrl-] detaches, also as a byte
+ * in piped input. The console stays open after piped input ends, because the guest's answer comes later.
  */
 export async function attach(context: Context, [name = '']: readonly string[]): Promise<void> {
   const { stdin, interrupted } = context.terminal;

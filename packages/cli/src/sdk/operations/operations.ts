@@ -20,7 +20,7 @@ export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
 export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';
 /** Protocol name of the `Upgrade` that opens a tunnel to a port of a guest. */
 export const TUNNEL_UPGRADE = 'n3x-tunnel';
-/** Protocol name of the `Upgrade` that opens a screen. */
+/** Protocol name of the `Upgrade` that opens a VNC console. */
 export const SCREEN_UPGRADE = 'n3x-screen';
 /** Header of the answer that opens a tunnel: since when the guest's process runs. */
 export const GUEST_STARTED_HEADER = 'n3x-guest-started';

@@ -41,7 +41,7 @@ function valueAt(value: unknown, path: readonly string[]): unknown {
   return path.reduce((part, key) => Reflect.get(Object(part), key), value);
 }
 
-/** Returns a copy of `value` with `next` at the path. If `next` is undefined, the field is removed. */
+/** Returns a copy of `value` with `replacement` at the path. If that is undefined, the field is removed. */
 function withValue(value: unknown, [field = '', ...rest]: readonly string[], replacement: unknown): unknown {
   const { [field]: old, ...others } = Object(value);
   const part = rest.length === 0 ? replacement : withValue(old, rest, replacement);

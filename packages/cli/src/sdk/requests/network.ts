@@ -104,8 +104,8 @@ export function parsePort(flag: string, text: string): number {
 }
 
 /**
- * Reads `[HOST:]GUEST[/tcp|/udp][,cluster]`; without HOST the cluster chooses a port of the host. With `cluster`, HOST is a
- * port of the cluster's address, by default the guest's. Throws `UsageError`.
+ * Reads `[HOST:]GUEST[/tcp|/udp][,cluster]`; without HOST the cluster chooses a port of the host. With `cluster`,
+ * HOST is a port of the virtual IP, by default the guest's. Throws `UsageError`.
  */
 export function parseForward(text: string): ForwardInput {
   const match = /^(?:([^:/,]+):)?([^:/,]+)(?:\/(tcp|udp))?(,cluster)?$/.exec(text);

@@ -50,13 +50,13 @@ export function guestFlags(flags: VmFlags): string[] {
   return VM_FLAGS.filter(({ inline, name }) => inline && textsOf(flags, name).length > 0).map(({ long }) => long);
 }
 
-/** The source volume of a copy (`from=`). */
+/** An existing volume that a new VM takes over with `from=`. It is not copied. */
 export type KnownVolume = Pick<VmVolume, 'uid' | 'sizeMib' | 'fsType'>;
 /** Finds a volume by what a user calls it. */
 export type FindVolume = (ref: string) => Promise<KnownVolume>;
 type KnownVolumes = ReadonlyMap<string, KnownVolume>;
 
-/** A volume as the API takes it. A copy has the size and file system of the original. */
+/** A volume as the API takes it. With `from=`, size and file system default to those of the existing volume. */
 function volumeInput(parsed: ParsedVolume, originals: KnownVolumes): VolumeInput {
   const { from, sizeMib } = parsed;
   const original = from === undefined ? undefined : originals.get(from);
@@ -73,7 +73,7 @@ function volumeInput(parsed: ParsedVolume, originals: KnownVolumes): VolumeInput
   return { ...parsed, sizeMib: size, fsType: parsed.fsType ?? original.fsType, from: original.uid };
 }
 
-/** The volumes to copy from, by their names in the flags. */
+/** The existing volumes that `from=` names, by their names in the flags. */
 async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): Promise<KnownVolumes> {
   const found = new Map<string, KnownVolume>();
   for (const { from } of flags.volume?.map((text) => parseVolume(text)) ?? []) {

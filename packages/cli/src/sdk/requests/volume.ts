@@ -11,7 +11,7 @@ type InlineInput = Extract<VmSpecInput['source'], { kind: 'inline' }>;
 /** A volume as the API takes it. */
 export type VolumeInput = NonNullable<InlineInput['volumes']>[number];
 
-/** A parsed `--volume`. It may lack a size, because a copy takes its size and file system from the volume in `from`. */
+/** A parsed `--volume`. It may lack a size if `from` names an existing volume, which has one already. */
 export type ParsedVolume = Omit<VolumeInput, 'sizeMib'> & { readonly sizeMib?: number };
 
 const EXAMPLES = 'for example data:10G:/var/lib/data:ext4, or name=data,size=10G,mount=/var/lib/data,pool=fast,keep';

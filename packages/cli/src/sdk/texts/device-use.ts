@@ -1,4 +1,4 @@
-/** How a VM uses a device, for n3xctl and the web page. */
+/** How a VM uses a device, for n3xctl and the web UI. */
 import type { DeviceView } from '@n3x/core/api/device-routes';
 
 /**

@@ -1,4 +1,4 @@
-/** The machine of a VM in words. The web page shows them too. */
+/** The machine of a VM in words. The web UI shows them too. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { Boot } from '@n3x/core/model/vm/boot';
 import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';

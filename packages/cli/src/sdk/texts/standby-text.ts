@@ -1,4 +1,4 @@
-/** Standby hosts as text for people. The web page uses it too. */
+/** Standby hosts as text for people. The web UI uses it too. */
 import type { VmFate } from '@n3x/core/api/forecast-routes';
 import type { StandbyView } from '@n3x/core/api/standby-view';
 
