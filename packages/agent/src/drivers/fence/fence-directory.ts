@@ -316,7 +316,7 @@ export class FenceDirectory {
     await this.#list('units', unit, unitText(process));
   }
 
-  /** Whether a unit with this main process was registered since this directory was opened. */
+  /** Whether a unit is registered with this main process. */
   knowsUnit(unit: string, process?: ListedProcess): boolean {
     return this.#listed.get(join('units', unit)) === unitText(process);
   }

@@ -17,7 +17,6 @@ const MAX_MESSAGE_LENGTH = 256;
 /** Time in ms after an unchanged deadline until a check whether the watchdog fired, since killing takes a moment. */
 const FIRED_CHECK_MS = 1_000;
 
-/** Options of a host's fencing watchdog. */
 export interface HostFenceOptions {
   readonly directory: FenceDirectory;
   /** The watchdog itself: a plain process or a systemd service. */

@@ -111,7 +111,7 @@ export class KernelWatchdog {
     return (await this.#processes())[0];
   }
 
-  /** `devNull`: no resetter is recorded. `awake`: all its processes run. `lost`: one of them is dead or stopped. */
+  /** `none`: no resetter is recorded. `awake`: all its processes run. `lost`: one of them is dead or stopped. */
   async #state(): Promise<'none' | 'awake' | 'lost'> {
     const awake = await Promise.all((await this.#processes()).map(isAwake));
     if (awake.length === 0) return 'none';

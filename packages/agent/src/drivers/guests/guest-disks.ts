@@ -71,8 +71,8 @@ export async function announceSize(guest: RunningGuest, image: string, bytes: nu
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);
     if (disk === undefined) return;
-    // QEMU cannot resize a disk that has a view (a frozen picture of it; see disk-views.ts). A view may last for hours,
-    // and a guest with a full disk cannot wait. So end the view. The backup or replica that reads it starts again.
+    // QEMU cannot resize a disk that has a view (disk-views.ts). A view may last for hours, and a guest with a full
+    // disk cannot wait. So end the view. The backup or replica that reads it starts again.
     await endViews(control);
     await control.execute('block_resize', { device: disk.device, size: bytes });
   });

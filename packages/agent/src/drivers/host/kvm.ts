@@ -30,7 +30,6 @@ interface KvmTestResult extends KvmResult {
   readonly lasting: boolean;
 }
 
-/** Options of {@link probeKvm}. */
 export interface KvmProbeOptions {
   /** File that keeps a success until the host reboots. */
   readonly cacheFile?: string;

@@ -432,8 +432,8 @@ export class Layout {
 
   /**
    * Removes the files that n3x made for a VM, and the relative paths in `givenUp`, whose data may be deleted. Moves all
-   * other files aside, and returns the path to which they were moved. The marker is removed last, so that the removal
-   * is repeated after a crash.
+   * other files aside, and returns the path to which they were moved. The marker and the mark are removed last, so that
+   * the removal is repeated after a crash.
    */
   async remove(name: string, givenUp: readonly string[] = []): Promise<string | undefined> {
     // Runs in the queue of marker changes, so that no marker is written into a half-removed directory.

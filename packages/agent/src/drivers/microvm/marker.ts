@@ -14,7 +14,10 @@ export const MARKER_FILE = 'n3x.json';
 
 /** A process of the VM, with enough detail to tell it from a later process with the same pid. */
 const runSchema = z.strictObject({
-  /** Random id of this start. The process has it in its environment as `N3X_RUN_ID`. */
+  /**
+   * The id of this start. With `direct`, it is random, and the process has it in its environment as `N3X_RUN_ID`. With
+   * `systemd`, it is the unit's `InvocationID`, and empty until the process runs.
+   */
   id: z.string(),
   supervisor: z.enum(['direct', 'systemd']),
   /** Set for a process that n3x did not start, and that therefore has no `N3X_RUN_ID`. */
@@ -87,7 +90,7 @@ export interface StartCause {
   readonly generation: number;
   /** Whether it restarts because its process had ended. */
   readonly again: boolean;
-  /** Whether the fencing watchdog must end it. */
+  /** Whether the fencing watchdog must freeze or kill it when the host's lease runs out. */
   readonly fenced: boolean;
   /** Whether the guest counts as ready once it notifies its unit. */
   readonly notified?: boolean;

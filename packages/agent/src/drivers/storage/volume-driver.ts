@@ -354,7 +354,7 @@ export class VolumeDriver implements VolumePort {
         this.#options.journal.log('error', 'volume.actionFailed', fields);
       }
     }
-    // Report the results first, so that whoever learns of the completion finds current facts.
+    // Report the action's effect first, so that whoever learns of the completion finds current facts.
     await this.observe();
     if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
   }

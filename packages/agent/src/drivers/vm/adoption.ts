@@ -200,7 +200,8 @@ export class Adoption {
   }
 
   /**
-   * Hands a VM back by removing n3x's files, the marker last. The process keeps running, and n3x no longer stops it.
+   * Hands a VM back by removing n3x's files, the marker and the mark last. The process keeps running, and n3x no longer
+   * stops it.
    */
   async release(name: string, uid: string): Promise<void> {
     const { layout, supervisorOf } = this.#context;

@@ -446,7 +446,7 @@ export class MicrovmDriver implements DriverPort {
       this.#builds.delete(token);
       if (action.type === 'remove') this.kept.refresh();
       if (action.type === 'plug') this.#observer.volumesChanged();
-      // Report the results first, so that whoever learns of the completion finds current facts.
+      // Report the action's effect first, so that whoever learns of the completion finds current facts.
       await this.#observer.observe();
       if (!this.#abort.signal.aborted) this.#options.onDone(token, outcome);
     });

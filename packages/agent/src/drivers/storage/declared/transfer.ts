@@ -1,6 +1,6 @@
 /**
  * Turns a place (an image or a shared folder in a VM's directory) into a volume (adopt), and back (release). Neither
- * changes the source.
+ * deletes or overwrites the source.
  */
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';

@@ -84,7 +84,7 @@ export class ImageDriver implements ImagePort {
       // An abort or a missing program says nothing about the source, so another attempt or host may succeed.
       const isLocalFailure = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
       const reported = isLocalFailure ? { ...outcome, retriable: true } : outcome;
-      // Report the results first, so that whoever learns of the completion finds current facts.
+      // Report the action's effect first, so that whoever learns of the completion finds current facts.
       await this.#watcher.observe();
       if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: reported });
     });

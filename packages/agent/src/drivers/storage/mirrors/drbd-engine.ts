@@ -70,7 +70,6 @@ const setupSchema = z.strictObject({
   compares: z.literal(true).optional(),
 });
 
-/** Options of the engine. */
 export interface DrbdOptions {
   /** Directory of the pool. */
   readonly path: string;

@@ -7,7 +7,6 @@ import { makeFileSystem } from '../pools/file-system.ts';
 import { type Engine, readMirrorStamp, stampMirror } from './engine.ts';
 import { HeldDevice, type MirrorLocation, type RawImage } from './held-device.ts';
 
-/** The options of {@link MirrorData}. */
 export interface MirrorDataOptions {
   readonly exec: Exec;
   readonly pool: (name: string) => { readonly engine: Pick<Engine, 'inspect'>; readonly path: string } | undefined;

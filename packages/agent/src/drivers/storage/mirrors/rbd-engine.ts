@@ -67,7 +67,6 @@ export async function cephRoom(exec: Exec, access: CephAccess): Promise<{ sizeBy
   return { sizeBytes: stats.stored + stats.max_avail, freeBytes: stats.max_avail };
 }
 
-/** Options of the engine. */
 export interface RbdOptions {
   /** Directory of the pool. */
   readonly path: string;

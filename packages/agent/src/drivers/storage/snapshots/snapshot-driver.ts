@@ -103,7 +103,7 @@ export class SnapshotDriver implements SnapshotPort {
       this.#running.delete(running);
       if (action.type === 'drop' && !outcome.ok) this.#dropErrors.set(id, outcome.message);
       else this.#dropErrors.delete(id);
-      // Report the results first, so that whoever learns of the completion finds current facts.
+      // Report the action's effect first, so that whoever learns of the completion finds current facts.
       await this.observe();
       if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
     });

@@ -2,7 +2,7 @@
  * Stores the snapshots in the pools of a host:
  *
  *     <pool>/snapshots/<id>/snapshot.json      the record (snapshot-record.ts)
- *     <pool>/snapshots/<id>/n3x-host.json      the mark that names its creator (../mark.ts)
+ *     <pool>/snapshots/<id>/n3x-host.json      the mark that names its creator (../../../base/mark.ts)
  *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume
  *
  * Instead of an image, a volume may have a view, which reads from the volume itself (volume-view.ts), or a layer, which

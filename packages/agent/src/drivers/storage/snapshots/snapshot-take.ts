@@ -50,8 +50,8 @@ async function checkCopyRoom(
   );
   const freeMib = Math.floor((await store.freeBytes({ pool })) / MIB);
   const assignedMib = volumes.reduce((sum, { sizeMib = 0 }) => sum + sizeMib, 0) - unfillableMib;
-  // Without volumes, the pool's size is not asked for. A Ceph pool's directory has none, and its driver would report
-  // the size of Ceph instead of the directory's.
+  // Without volumes, the pool's size is not asked for. A Ceph pool's directory has no volumes, and its driver would
+  // report the size of Ceph instead of the directory's.
   const isOvercommitted =
     volumes.length > 0 && assignedMib > (await store.driver(pool).room()).sizeBytes / MIB - reserveMib;
   const promisedMib = isOvercommitted ? 0 : Math.max(0, Math.ceil(unwrittenMib - unfillableMib));

@@ -4,11 +4,11 @@
  *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
  *     <pool>/<uid>/stamp.json   the stamp: which volume it is, and its last writer
  *     <pool>/.<uid>.new/        a volume being created. For a restore, it survives a failure (fill-progress.ts)
- *     <pool>/.<uid>.copy/       a copy from another host (copy-store.ts)
+ *     <pool>/.<uid>.copy/       a copy from another host or pool (../copy/copy-store.ts)
  *     <pool>/.<uid>.removed/    a volume being removed
  *
- * Each directory has a mark, a file that names its creator (../mark.ts). If another cluster or host already uses the
- * uid, the name continues with `@` and some digits (volume-places.ts).
+ * Each directory has a mark, a file that names its creator (../../../base/mark.ts). If another cluster or host already
+ * uses the uid, the name continues with `@` and some digits (volume-places.ts).
  *
  * A volume is created under another name. It is renamed when its image, stamp and names are durable, so after a crash
  * it either exists completely or not at all. A runner reaches the image through a link in the VM's state directory.

@@ -127,8 +127,8 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const finalSync = new AbortController();
   const synced = Promise.all(copies.map((copy) => keepSynced(copy, session, finalSync.signal)));
   synced.catch((error: unknown) => session.end(error));
-  // With this capability, QEMU starts to use the other drives only at `cont`, and then drops what this host has cached
-  // of a mirror.
+  // With this capability, QEMU starts to use the drives that it does not export only at `cont`, and then drops what
+  // this host has cached of a mirror.
   await enableCapabilities(qemu, 'late-block-activate');
   await qemu.execute('nbd-server-start', { addr: { type: 'unix', data: { path: DISKS_SOCKET } } });
   const drives = await drivesToCopy(qemu, order.volumes);

@@ -202,8 +202,8 @@ async function throughKernel(cid: number, port: number, device: string): Promise
     child.once('error', (error: NodeJS.ErrnoException) =>
       fail(error.code === 'ENOENT' ? 'socat is not in the PATH of n3xd' : describeError(error)),
     );
-    // Wait for `close`, because `exit` may come before the last output on standard error. socat marks errors with ` E
-    // `.
+    // Wait for `close`, because `exit` may come before the last output on standard error. socat marks errors with an
+    // `E`.
     child.once('close', () => fail(/ E (.*)/.exec(stderrText)?.[1] ?? 'socat ended'));
     child.stderr.on('data', (chunk: Buffer) => {
       if (stderrText.length < 4096) stderrText += chunk.toString();

@@ -33,8 +33,8 @@ export interface RunningProcess {
 export interface Supervisor {
   readonly kind: SupervisorKind;
   /**
-   * Starts the `current` runner. Resolves once its process runs. If `cause.fenced`, the fencing watchdog is told about
-   * the VM before the process exists.
+   * Starts `runner`: the `current` one, or for an incoming live migration the one that the guest has booted. Resolves
+   * once its process runs. If `cause.fenced`, the fencing watchdog is told about the VM before the process exists.
    */
   start(name: string, runner: string, cause: StartCause): Promise<void>;
   /**

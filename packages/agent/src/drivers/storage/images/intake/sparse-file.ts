@@ -10,7 +10,6 @@ const BUFFER_BYTES = 2 ** 20;
 /** Bytes written between two syncs, so that other syncs on the disk stay short. Raft's log may be there too. */
 const SYNC_BYTES = 64 * 2 ** 20;
 
-/** Options of a {@link SparseFile}. */
 export interface SparseOptions {
   /** The size that the file has already. Default: 0. */
   readonly start?: number;

@@ -133,8 +133,8 @@ function degradationOf(pool: PoolRows): string | undefined {
   const { row, parts, group } = pool;
   const missing = missingDiskText(pool);
   const isMetadataLow = Number(row.metadata_percent) >= METADATA_PERCENT_DEGRADED;
-  // LVM enlarges nothing while a disk is missing, so low metadata is only mentioned after a disk's problem, without
-  // advice.
+  // LVM enlarges nothing while a disk is missing. So if a disk has a problem too, that comes first, and the lack of
+  // space for metadata follows without advice.
   const metadataNote = isMetadataLow ? `. Its metadata is ${Math.floor(Number(row.metadata_percent))} % full too` : '';
   if (missing !== undefined) return missing + metadataNote;
   const partWithHealth = (letter: string) => parts.find(({ lv_attr }) => lv_attr[8] === letter)?.lv_name.slice(1, -1);
