@@ -413,7 +413,7 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
       return vmUpdateNeeds(volumeOf(state, command.uid)?.vm?.name);
     case 'backupScheduleAdd':
       return maintenanceNeeds(state, command.name, command.settings);
-    // The schedule may also have backups of VMs that are gone.
+    // `backup.delete` is needed for the whole project, because the schedule may also have backups of VMs that are gone.
     case 'backupScheduleSet': {
       const schedule = state.table('backupschedule').get(command.name);
       const need = {

@@ -1,5 +1,5 @@
 /**
- * The backup format: `GET /v1/cluster/backup` sends it and `n3xd restore` reads it. A backup is {@link BACKUP_MAGIC}
+ * A cluster backup: `GET /v1/cluster/backup` sends it and `n3xd restore` reads it. It is {@link BACKUP_MAGIC}
  * and then frames: a header, records and a trailer. Each frame has a type (1 byte), the length of its content (4), a
  * CRC-32 (4) over its number, type and content, and the content. Numbers are big-endian. A frame's number is in its
  * checksum only, so a frame that was lost, doubled or moved fails its checksum.

@@ -57,7 +57,7 @@ export const followViewSchema = z.object({
    * history. `startsEmpty`: it gives an object an empty volume, although a former guest has left a volume behind.
    */
   approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty']) }).nullable(),
-  /** The current period in which its deployment window is open, or else the next such period. */
+  /** The current period in which its maintenance window is open, or else the next such period. */
   opening: openingSchema.nullable(),
   /** The outcomes of its latest commits, oldest first. */
   outcomes: z.array(outcomeSchema),
@@ -93,7 +93,7 @@ export const followDetailSchema = followViewSchema.extend({
       collection: collectionNameSchema,
       /**
        * What the pending commit has yet to do to the object. `interrupts` means that a guest restarts or stops, which
-       * waits for the deployment window. `deletes` and `startsEmpty` wait for an approval.
+       * waits for the maintenance window. `deletes` and `startsEmpty` wait for an approval.
        */
       pending: followItemSchema
         .pick({ action: true, fields: true, startsEmpty: true })

@@ -29,7 +29,10 @@ export const projectViewSchema = projectSchema.extend({
   used: amountsSchema,
   /** The part of `used.diskMib` that is in volumes without a VM. */
   detachedMib: z.int().optional(),
-  /** Resources of its VMs that have a host. The guaranteed amounts of its quotas are compared with these. */
+  /**
+   * Resources of its VMs that have a host and will keep it. The guaranteed amounts of its quotas are compared with
+   * these.
+   */
   standing: amountsSchema,
 });
 /** A project as clients see it. */

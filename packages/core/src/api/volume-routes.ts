@@ -42,7 +42,7 @@ export const volumeViewSchema = z.object({
   name: z.string(),
   state: volumeStateSchema,
   vm: z.string().nullable(),
-  /** The deleted VM that it belonged to. */
+  /** For a volume without a VM: its last VM, which may still exist. */
   formerVm: z.string().nullable(),
   /** Set if it never had a VM. `formerVm` is then its own name, with its project. */
   standalone: z.literal(true).optional(),
@@ -62,7 +62,9 @@ export const volumeViewSchema = z.object({
   usedBytes: z.int().nullable(),
   /** Epoch of the last VM that wrote to it; 0 until a VM has started with it. A restored volume has data even at 0. */
   writer: z.int(),
-  /** The snapshot, replica, backup or file that it was restored from. Absent when none is known. */
+  /**
+   * The snapshot, replica, backup, file, image or cloned VM that its first data came from. Absent when none is known.
+   */
   madeFrom: volumeSourceSchema.optional(),
   /** Raft index since which the data has been on this host. */
   since: z.int().nullable(),

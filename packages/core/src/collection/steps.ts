@@ -37,8 +37,8 @@ import { specSteps } from './spec-steps.ts';
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 
 /**
- * Resolves `vxlan: auto` to the highest unused id. Normally `autoVxlanId` means the index of the log entry, but all networks
- * of a plan share that index.
+ * Resolves `vxlan: auto` to the highest unused id. Normally `auto` derives the id from the index of the log entry, but
+ * all networks of a plan share that index.
  */
 function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
   if (spec.link?.vxlan !== 'auto') return spec;

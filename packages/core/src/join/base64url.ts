@@ -2,7 +2,6 @@
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 
-/** Encodes bytes. */
 export function toBase64url(bytes: Uint8Array): string {
   let text = '';
   let bitCount = 0;

@@ -138,7 +138,7 @@ function choiceText(options: readonly string[], value: unknown): string {
 
 const EXCLUSIVE = { 'at least': 'more than', 'at most': 'less than' } as const;
 
-/** Words a violated minimum or maximum, to follow "must". `origin` is zod's name for the type of the value. */
+/** Words a violated minimum or maximum, to follow "must". `valueType` is zod's name for the type of the value. */
 function boundText(
   valueType: string,
   word: keyof typeof EXCLUSIVE,

@@ -39,7 +39,7 @@ export function relocationNotes(state: ClusterState, vm: Vm, hostId: number | un
 }
 
 /**
- * Returns notes on what a copy restored from a backup lacks on its host, compared with the original VM `of`, if that
+ * Returns notes on what a copy restored from a backup lacks on its host, compared with the VM `originalName`, if that
  * still exists.
  */
 export function copyNotes(

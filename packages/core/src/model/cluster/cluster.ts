@@ -117,7 +117,10 @@ export const clusterSchema = z.strictObject({
    */
   commandFormat: z.int().min(1),
   settings: clusterSettingsSchema,
-  /** The longest time in ms that a leader ever had to wait for a lease to expire, if longer than the default. */
+  /**
+   * The longest time in ms that a leader must wait for a lease to expire, under any settings that the cluster has had.
+   * Absent until the settings first change.
+   */
   longestLeaseMs: z.int().optional(),
   /**
    * The wall-clock time at which the whole cluster last came back from an outage, while it had VMs with a maximum data

@@ -1,6 +1,6 @@
 /**
- * Formats the sources that guests are built from (nixpkgs and microvm.nix), for events, n3xctl and the web page. A
- * "pin" is a flake reference (`ref`) with the revision (`locked`) and the store path (`stored`) that it resolved to.
+ * Formats the sources that guests are built from (nixpkgs and microvm.nix), for events, n3xctl and the web UI. A "pin"
+ * is a flake reference (`ref`) with the revision (`locked`) and the store path (`stored`) that it resolved to.
  */
 
 import { firstFew } from '../../base/first-few.ts';

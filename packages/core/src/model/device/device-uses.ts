@@ -1,6 +1,6 @@
 /**
  * Helpers for the devices that a VM's spec uses, and for their mappings. A mapping says which hardware or folder a
- * device is on one host. This file imports no schema, so the web page can import it.
+ * device is on one host. This file imports no schema, so the web UI can import it.
  */
 
 import type { InlineSource, VmSpec } from '../vm/vm.ts';

@@ -1,4 +1,4 @@
-/** Formats a host's hardware for display. n3xctl and the web page use this, so it loads no schemas. */
+/** Formats a host's hardware for display. n3xctl and the web UI use this, so it loads no schemas. */
 
 import { roughSizeMib } from '../quantity.ts';
 import type { HostHardware } from './hardware.ts';

@@ -1,6 +1,6 @@
 /**
  * The messages for a host that answers but does not keep up with the log. This file has no schema, so that n3xctl and
- * the web page can load it cheaply.
+ * the web UI can load it cheaply.
  */
 import type { HostTrouble } from './host-trouble.ts';
 

@@ -1,4 +1,4 @@
-/** Formats the state of a live migration. n3xctl and the web page use this, so it loads no schemas. */
+/** Formats the state of a live migration. n3xctl and the web UI use this, so it loads no schemas. */
 
 import { roughSizeMib } from '../quantity.ts';
 import type { Move } from './move.ts';

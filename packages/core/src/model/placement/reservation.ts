@@ -10,8 +10,8 @@ export const NO_ROOM = 'NoRoom';
 
 /**
  * Whether a VM is at rest: its host will not start it before a user's next request. It is stopped, or halted, which
- * means that n3x has given up starting it. A halted VM with a pending update does not count, because a rollback may
- * still restart it.
+ * means that n3x has given up starting it. A halted VM whose revision is still `pending` does not count, because a
+ * rollback may still restart it.
  */
 export function isAtRest(vm: Vm): boolean {
   return vm.power === 'stopped' || (isHalted(vm) && vm.revision?.state !== 'pending');
@@ -38,8 +38,8 @@ export function withRoom(vm: Vm): Vm {
 }
 
 /**
- * Whether a VM's vCPUs and memory are not known yet, because its own flake sets them and its pending update has not
- * been built.
+ * Whether a VM's vCPUs and memory are not known yet, because its own flake sets them and the revision of its latest
+ * update has not been built.
  */
 export function isUnsized({ spec, revision, status }: Vm): boolean {
   if (spec.source.kind !== 'flake' || revision?.state !== 'pending') return false;

@@ -51,7 +51,10 @@ export type HostShare = z.infer<typeof hostShareSchema>;
 
 /** What a rollout does, and how carefully. */
 export const rolloutSpecSchema = z.strictObject({
-  /** The flake with the configurations. Each host takes `nixosConfigurations.<its name>`. Absent for `reboot`. */
+  /**
+   * The flake with the configurations. Each host takes `nixosConfigurations.<its name>`, or else the configuration of
+   * its class. Absent for `reboot`.
+   */
   flake: flakeRefSchema.optional(),
   /**
    * `switch`: to the new configuration. `test`: try it, then go back. `reboot`: restart hosts into the system that is

@@ -1,4 +1,4 @@
-/** Which VMs have a screen. n3xctl and the web page read this without loading a schema. */
+/** Which VMs have a screen. n3xctl and the web UI read this without loading a schema. */
 import { N3xError } from '../../base/errors.ts';
 import type { Vm } from './vm.ts';
 

@@ -119,7 +119,7 @@ export const forwardSchema = z.strictObject({
   protocol: z.enum(['tcp', 'udp']).default('tcp'),
   hostPort: portSchema.optional(),
   guestPort: portSchema,
-  /** This port of the cluster's address also leads to the guest, on any host. Unique in the cluster. */
+  /** This port of the cluster's virtual IP also leads to the guest, on any host. Unique in the cluster. */
   clusterPort: since(6, 'refuse', portSchema.optional()),
 });
 

@@ -90,7 +90,10 @@ export const vmSpecSchema = z
     priority: z.int().min(-1000).max(1000).optional(),
     /** It keeps its vCPUs and memory while it is stopped, whatever the cluster's setting is. */
     reserve: since(8, 'refuse', z.literal(true).optional()),
-    /** Whether its disks may be deleted when it is preempted. Default: true if it has none. */
+    /**
+     * Whether its data may be lost whenever it gets another host, as in a preemption or a failover. Default: true for
+     * an inline source without volumes.
+     */
     disposable: z.boolean().optional(),
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
     sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),

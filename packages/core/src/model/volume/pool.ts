@@ -1,4 +1,6 @@
-/** Pools: the directories of a host that hold volumes, and how much of each may be used. */
+/**
+ * Pools: the storage for volumes on a host, such as a directory or an LVM thin pool, and how much of each may be used.
+ */
 
 import { z } from 'zod';
 import { mirrorEngineSchema } from '../mirror/mirror.ts';

@@ -155,7 +155,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   reserve: POLICY,
   disposable: POLICY,
   sharedStorage: { ...POLICY, test: 'kept' },
-  /** `stay` is the stored name for no failover. */
+  /** With `stay`, the test VM of a backup never fails over, and a drain does not move it. */
   failover: { ...POLICY, test: () => 'stay' },
   hostLossGraceSeconds: POLICY,
   maxLossSeconds: POLICY,
