@@ -199,5 +199,4 @@ function FormDialog({ form }: { form: Form }): View {
   );
 }
 
-/** Shows a form. */
 export const openForm = (form: Form): void => openDialog(form.title, h(FormDialog, { form }));

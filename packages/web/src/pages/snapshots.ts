@@ -66,8 +66,8 @@ function actions(one: SnapshotView): View {
 }
 
 /**
- * Whether the UI lists the snapshot: only if a user or a schedule took it. The others serve replicas, moves and
- * backups.
+ * Whether the UI lists the snapshot: only if a user or a schedule took it. The others serve replicas, moves, backups,
+ * clones and images.
  */
 export const isShown = ({ purpose }: SnapshotView): boolean => purpose === 'user' || purpose === 'schedule';
 

@@ -195,7 +195,7 @@ export async function createVm(): Promise<Form> {
       ];
       // The network choice replaces the field for `--net`.
       const taken = ['net', ...mainFields.flatMap((field) => (field ? field.name : []))];
-      // For `otherFields`, `mainFields` means an image-based VM.
+      // For `otherFields`, `own` means an image-based VM.
       return [...mainFields, ...otherFields(taken, from === 'flake' || from === 'nixos' ? from : 'own')];
     },
     steps: async (values, file) => {
