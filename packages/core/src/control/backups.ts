@@ -84,7 +84,7 @@ function choosePruneHost(state: ClusterState, target: string, wanted: number | u
 
 /**
  * Chooses the host for a maintenance job in `target`. The candidates are the hosts with a successful job in `target` or
- * in the schedule's `primaryTarget` target, and the leader. After failures in `target`, they take turns.
+ * in `primaryTarget` (the schedule's first target), and the leader. After failures in `target`, they take turns.
  */
 function chooseMaintenanceHost(state: ClusterState, primaryTarget: string, target: string, selfId: number): number {
   const jobs = [...state.table('backup').all()].sort((a, b) => b.index - a.index);

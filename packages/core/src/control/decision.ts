@@ -12,7 +12,7 @@ import type { ConfChange, ConfState, LogIndex, NodeId } from '../raft/types.ts';
 export interface PeerView {
   /** Highest log index that the node is known to have. */
   readonly match: LogIndex;
-  /** Monotonic time of its last message; null if there was none, or its stream has broken since. */
+  /** Monotonic time of its last message; null if there was none. */
   readonly lastHeardMs: number | null;
   /** Monotonic time since which its messages have arrived without a gap; null if there was none. */
   readonly heardSinceMs: number | null;
@@ -44,7 +44,7 @@ export interface LeaderView {
   readonly confSinceMs: number;
   /** Monotonic time of this leader's last attempt to transfer leadership; null if there was none. */
   readonly transferTriedMs: number | null;
-  /** Monotonic time at which it became leader. */
+  /** Monotonic time of its first pass as leader, or of its first pass after a suspension. */
   readonly leaderSinceMs: number;
   /** Monotonic time at which it last continued after a suspension as leader, if ever. */
   readonly wokeMs?: number | undefined;

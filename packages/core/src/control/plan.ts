@@ -3,10 +3,10 @@
  * depends only on the present state and not on events, so it may be called at any time and as often as needed, but only
  * on the leader.
  *
- * The caller carries out each decision once. It keeps the decision's key in `view.inFlight` until the result of the
- * command was applied, the command was dropped, or this node is no longer leader; for a `confChange`, until it was
- * applied or refused. After a refusal, the next plan starts from the current state. `loop/refusals.ts` delays
- * repetitions.
+ * The caller carries out each decision once. It keeps the key of a `command` in `view.inFlight` until the result of the
+ * command was applied, the command was dropped, or this node is no longer leader. A `confChange` shows in
+ * `view.confChangePending` instead. After a refusal, the next plan starts from the current state. `loop/refusals.ts`
+ * delays repetitions.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isSafeChange, type SafetyRule } from './change-safety.ts';

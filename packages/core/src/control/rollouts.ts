@@ -75,7 +75,7 @@ function whyPause(state: ClusterState, rollout: Rollout, participants: readonly 
 
 /**
  * Whether the rollout can skip this host: it is no longer in the cluster, or it is unreachable and was not changed. In
- * the latter case, the last parameter must say that only unreachable hosts are left.
+ * the latter case, `othersAreThrough` must say that only unreachable hosts are left.
  */
 function canSkip({ one, host, isGone }: Participant, rollout: Rollout, othersAreThrough: boolean): boolean {
   if (isHostDone(one)) return false;

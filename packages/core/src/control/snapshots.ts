@@ -4,7 +4,7 @@
  * targets, and safety does not depend on them.
  *
  * A round is one snapshot taken to replicate a VM. A snapshot's `holders` have it, and its `targets` still have to
- * fetch it. A view is a temporary snapshot that stores no copy, and can be read only once.
+ * fetch it. A view is a temporary snapshot that stores no copy, and can end at any time.
  */
 
 import type { Command } from '../machine/command.ts';

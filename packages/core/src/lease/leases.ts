@@ -6,8 +6,8 @@
  *    requests (`lease-keeper.ts`).
  * 3. The host counts the lease from when it asked, and arms its fencing watchdog for the end (`ports/fence.ts`). Until
  *    then it may run fenced VMs.
- * 4. The leader counts from when it granted, and for longer than any host's clock can be wrong. Then no fenced guest
- *    executes on that host, and its VMs may start elsewhere (`machine/vm/failover.ts`).
+ * 4. The leader counts from when it received the request, and adds a margin for the error of the clocks. After that,
+ *    no fenced guest executes on that host, and its VMs may start elsewhere (`machine/vm/failover.ts`).
  * 5. Before planned work a host gets a longer lease (`restart-lease.ts`, `planned-work.ts`).
  * 6. The only host of a cluster needs no fence (`single-host.ts`).
  *

@@ -23,7 +23,6 @@ export class CommitNotices {
   /** For each follower, the index up to which somebody waits for commits. */
   readonly #awaited = new Map<NodeId, LogIndex>();
 
-  /** `send` sends a message. */
   constructor(send: (message: Message) => void) {
     this.#send = send;
   }

@@ -5,7 +5,7 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** Where the core logs. */
 export interface JournalPort {
-  /** `event` is a stable dotted name such as `raft.becameLeader`; `fields` are its details. */
+  /** `event` is a stable dotted name such as `raft.leading`; `fields` are its details. */
   log(level: LogLevel, event: string, fields: Readonly<Record<string, unknown>>): void;
   /** The loop cannot continue safely. The process must exit with this reason. */
   fatal(event: string, fields: Readonly<Record<string, unknown>>): void;

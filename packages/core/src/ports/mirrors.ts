@@ -141,7 +141,7 @@ export interface ObservedDrbd {
 export interface ObservedMirror {
   readonly name: string;
   readonly pool: string;
-  /** The last epoch for which this host opened it, or 0. */
+  /** The last epoch for which this host opened or stamped it, or 0. */
   readonly epoch: number;
   /** Whether this host is primary, or has the image mapped. */
   readonly isOpen: boolean;

@@ -39,13 +39,13 @@ export interface RaftOptions {
    * `electionTick`, at least one.
    */
   readonly leaseMarginTicks?: number;
-  /** Maximum payload of a MsgApp, not counting its first entry. Default 1 MiB. */
+  /** Maximum payload of a MsgApp, unless its only entry is larger. Default 1 MiB. */
   readonly maxSizePerMsg?: number;
   /** Maximum number of unacknowledged MsgApp messages per follower, at least one. Default 256. */
   readonly maxInflightMsgs?: number;
   /** Maximum unacknowledged payload per follower; at least `maxSizePerMsg`. Default 64 MiB. */
   readonly maxInflightBytes?: number;
-  /** Maximum payload that is handed out but not yet applied, not counting the first entry. Default `maxSizePerMsg`. */
+  /** Maximum payload that is handed out but not yet applied. One entry may exceed it. Default `maxSizePerMsg`. */
   readonly maxCommittedSizePerReady?: number;
   /** Maximum payload of the leader's uncommitted entries. Beyond it, proposals are refused. Default 64 MiB. */
   readonly maxUncommittedEntriesSize?: number;

@@ -153,7 +153,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Entries from `low` on, with at most `maxBytes` after the first; undefined when `low` is compacted. */
+  /** Entries from `low` on, with at most `maxBytes` unless the first is larger; undefined when `low` is compacted. */
   entriesFrom(low: LogIndex, maxBytes: number): readonly Entry[] | undefined {
     const last = this.lastIndex();
     if (low > last) return NO_ENTRIES;

@@ -62,7 +62,6 @@ export class MemoryStorage implements RaftStorage {
     this.#confState = confState;
   }
 
-  /** Replaces the hard state. */
   setHardState(hardState: HardState): void {
     this.#hardState = hardState;
   }

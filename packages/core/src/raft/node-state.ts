@@ -35,7 +35,7 @@ export class NodeState {
   leader: NodeId = NONE;
   /** The target of the current leadership transfer. */
   leadTransferee: NodeId = NONE;
-  /** A transfer was started in this term, so voters may ignore the lease from now on. */
+  /** This leader has told a successor to campaign in this term, so voters may ignore the lease from now on. */
   leaseForfeited = false;
   /** No configuration change may be proposed before this index is applied. */
   pendingConfIndex: LogIndex = 0;

@@ -62,12 +62,10 @@ export class RawNode {
     this.#handed = { soft: state.softState(), hard: state.hardState() };
   }
 
-  /** The node's id. */
   get id(): NodeId {
     return this.#state.id;
   }
 
-  /** The current term. */
   get term(): Term {
     return this.#state.term;
   }
@@ -77,7 +75,6 @@ export class RawNode {
     return this.#state.softState();
   }
 
-  /** The current role. */
   get role(): Role {
     return this.#state.role;
   }

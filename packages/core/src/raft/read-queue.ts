@@ -48,7 +48,6 @@ export class ReadQueue {
     return this.#postponed.length + this.#waiting.length - this.#head;
   }
 
-  /** Whether the queue is full. */
   full(): boolean {
     return this.size >= this.#max;
   }

@@ -314,7 +314,7 @@ export interface Ready {
 export interface RaftStorage {
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
   /**
-   * Entries in `[low, high)`: at least one, and at most `maxBytes` of payload after the first. Throws {@link
+   * Entries in `[low, high)`: at least one, and at most `maxBytes` of payload unless the first is larger. Throws {@link
    * RaftStorageError} `compacted` or `unavailable`.
    */
   entries(low: LogIndex, high: LogIndex, maxBytes: number): readonly Entry[];

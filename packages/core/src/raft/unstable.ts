@@ -151,7 +151,10 @@ export class Unstable {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** Entries in `[low, high)`: at least one if the range is not empty, and at most `maxBytes` after the first. */
+  /**
+   * Entries in `[low, high)`: at least one if the range is not empty, and at most `maxBytes` unless the first is
+   * larger.
+   */
   slice(low: LogIndex, high: LogIndex, maxBytes: number): readonly Entry[] {
     if (!(low >= this.#offset && high <= this.#offset + this.length))
       throw new InvariantError(`[${low}, ${high}) is not in the unstable log`);

@@ -55,7 +55,6 @@ export class PayloadReader {
     return value;
   }
 
-  /** A boolean. */
   bool(): boolean {
     const tag = this.#byte();
     if (tag === 0xc2) return false;

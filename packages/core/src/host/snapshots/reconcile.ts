@@ -101,7 +101,7 @@ function promisedMibField({ state, hostId }: SnapshotInput, { id, purpose, parts
 
 type VolumeToTake = Extract<SnapshotAction, { type: 'take' }>['volumes'][number];
 
-/** The volumes of a `addTakeStep`, or why it must fail. Undefined while this host opens a mirror for it. */
+/** The volumes of a `take` action, or why it must fail. Undefined while this host opens a mirror for it. */
 function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[] | string | undefined {
   const { state, hostId, mirrors } = input;
   // Only user and scheduled snapshots respect promised capacity. The others soon free their space, and a backup must

@@ -99,7 +99,7 @@ export class RelayClient {
   }
 
   /**
-   * Like {@link leader}, but remembered twice as long. A lease outlasts that time, and the first answer after an
+   * Like {@link leader}, but remembered twice as long. A lease outlasts the shorter time, and the first answer after an
    * election must renew it.
    */
   get lastLeader(): NodeId {

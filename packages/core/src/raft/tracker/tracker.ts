@@ -104,7 +104,6 @@ export class Tracker {
     return isVoter(this.config.voters, id);
   }
 
-  /** Clears all votes. */
   resetVotes(): void {
     this.#votes.clear();
   }
