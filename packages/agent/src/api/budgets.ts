@@ -58,7 +58,7 @@ export class Budgets {
    * connection if necessary.
    */
   connect(stream: Duplex, entrance: Entrance): boolean {
-    // Each host and each user has its own set of connections. For the other entrances this is false.
+    // Each host and each user has its own set of connections. For the other entrances, `owner` is false.
     const owner = 'hostId' in entrance ? entrance.hostId : 'user' in entrance && entrance.user;
     const name = `${entrance.via} ${owner}`;
     const pool = this.#connections.get(name) ?? new Set();

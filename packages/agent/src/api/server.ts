@@ -1,4 +1,4 @@
-/** The HTTP API of one n3xd, on a Unix socket and, for other hosts, through tunnels. */
+/** The HTTP API of one n3xd, on Unix sockets, on the ports of the remote API and, for other hosts, through tunnels. */
 
 import { createServer as createHttpServer, type Server as HttpServer, type IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:net';

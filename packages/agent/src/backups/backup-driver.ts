@@ -1,5 +1,5 @@
 /**
- * The backups port: runs restic, and reads and writes the files of exports. The host's control loop decides which
+ * The backups port: runs restic, and reads and writes the files of exports. The host's loop decides which
  * action to run, and when. It identifies each action by a token.
  */
 

@@ -19,7 +19,7 @@ export interface Work {
   /** The cluster's images on this host. `whole` returns a complete one by its id. */
   readonly templates: Pick<ImageStore, 'whole'>;
   readonly mirrors: Pick<MirrorData, 'restore'>;
-  /** The host's control loop, for the current state and Raft term. */
+  /** The host's loop, for the current state and Raft term. */
   loop(): { readonly state: ClusterState; readonly status: { readonly term: number } };
   restic(target: Restic['target']): Restic;
   /** The folder in which this job may stage files. */

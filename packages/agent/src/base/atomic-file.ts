@@ -52,7 +52,8 @@ export async function replaceFile(
 
 /**
  * Writes `content` to `path` by way of a temporary file beside it. Durable when it resolves.
- * Rejects with the error of the file system; `path` then has its old content.
+ * Rejects with the error of the file system; `path` then has its old content, unless only the final sync of the
+ * directory has failed.
  */
 export async function writeFileAtomically(path: string, content: string, mode: number): Promise<void> {
   await replaceFile(path, mode, async (file) => {

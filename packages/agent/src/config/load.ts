@@ -136,9 +136,9 @@ export function planReload(old: LoadedConfig, next: LoadedConfig): ReloadPlan {
 }
 
 /**
- * Returns the configuration with the host's name set to `member`, its name in the cluster, if it has joined one. That
- * name is fixed at the join, and does not follow the machine's host name. Throws `N3X_CONFIG` when the file asks for a
- * different name.
+ * Returns the configuration with the host's name set to `memberName`, its name in the cluster, if it has joined one.
+ * That name is fixed at the join, and does not follow the machine's host name. Throws `N3X_CONFIG` when the file asks
+ * for a different name.
  */
 export function withMemberName(loaded: LoadedConfig, memberName: string | undefined): LoadedConfig {
   const { values } = loaded;

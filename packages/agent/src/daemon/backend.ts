@@ -56,7 +56,7 @@ export interface BackendDaemon extends DiagnosedDaemon {
     readonly api: { readonly socket: string };
   };
   /**
-   * The parts that run only while this host belongs to a cluster; null otherwise. Its `shell` runs the control loop,
+   * The parts that run only while this host belongs to a cluster; null otherwise. Its `shell` runs the loop,
    * and has the state.
    */
   readonly member: Member | null;

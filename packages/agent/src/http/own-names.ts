@@ -13,7 +13,7 @@ export interface HostSituation {
   readonly name: string;
   /** Announced multiaddrs. */
   readonly addresses: readonly string[];
-  /** The address that follows the leader. */
+  /** The virtual IP, which follows the leader. */
   readonly clusterAddress: string | undefined;
   /** `none` while it belongs to no cluster. */
   readonly role: 'server' | 'agent' | 'none';
@@ -66,7 +66,7 @@ export function ownUrls(
   const namesAt = (host: string): readonly string[] => {
     if (certified.length > 0) return certified;
     if (!isWildcard(host)) return [host];
-    // Leave out the cluster's address, because it can move to a host with another TLS key.
+    // Leave out the virtual IP, because it can move to a host with another TLS key.
     const all = [...announcedNames(situation), ...config.names].filter((name) => name !== clusterAddress);
     // Keep DNS names, and the IP addresses of the wildcard's own family.
     return all.filter((name) => isIP(name) === 0 || isIP(name) === isIP(host));
@@ -79,7 +79,7 @@ export function ownUrls(
   return [...new Set(urls)].slice(0, URLS_MAX);
 }
 
-/** The URL at the cluster's address, if one of the open ports would answer there. Undefined if `api.urls` is set. */
+/** The URL at the virtual IP, if one of the open ports would answer there. Undefined if `api.urls` is set. */
 export function clusterUrlOf(
   { config, clusterAddress }: HostSituation,
   ports: RemoteConfig['listen'],

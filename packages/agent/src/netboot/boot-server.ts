@@ -69,7 +69,7 @@ export class BootServer implements NetbootPort {
     this.#running.get(token)?.end.abort();
   }
 
-  /** Ends builds and servers. The daemon's event loop must have stopped, so that no new action arrives. */
+  /** Ends builds and servers. The host's loop must have stopped, so that no new action arrives. */
   async stop(): Promise<void> {
     for (const token of this.#running.keys()) this.cancel(token);
     await Promise.all([...this.#running.values()].map(({ done }) => done));

@@ -140,7 +140,7 @@ function lossText(assessment: Assessment): string {
   );
 }
 
-/** The comparison of survivors. `here` is the id of the host that prints it, if that is one of them. */
+/** The comparison of survivors. `ownHostId` is the id of the host that prints it, if that is one of them. */
 export function assessmentText(assessment: Assessment, ownHostId: number | undefined, nowMs: number): string {
   const warnings = assessment.warnings.map((warning) => `WARNING  ${warning}\n`).join('');
   return (

@@ -12,7 +12,7 @@ function padded(parts: readonly Uint8Array[], step: number): Buffer {
 
 /** A regular file that only root can read. */
 function tarEntry(name: string, content: Uint8Array): Buffer {
-  // Use a modification time above 0, about which GNU tar would warn.
+  // Use a modification time above 0, because GNU tar would warn about 0.
   return padded([tarHeader(name, content.length, 1000, { mode: 0o400 }), content], TAR_BLOCK);
 }
 

@@ -18,7 +18,7 @@ export interface SecretsHost {
   /** The directory of the socket. */
   readonly runDir: string;
   readonly journal: Pick<JournalPort, 'log'>;
-  /** The daemon's handle on the host's main loop. */
+  /** The daemon's handle on the host's loop. */
   readonly shell: {
     readonly state: ClusterState;
     readonly status: { readonly leaderId: number };

@@ -1,6 +1,6 @@
 /**
  * Manages the backups and snapshots that a host has open for restoring single files. It works on request, outside the
- * host's main loop.
+ * host's loop.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';

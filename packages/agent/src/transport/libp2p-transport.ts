@@ -256,7 +256,7 @@ export class Libp2pTransport implements TransportPort {
     return peer && { ...peer, addresses: this.#addressesOf(peer) };
   }
 
-  /** Holds back incoming messages until {@link resume}, because the host's main loop has too many waiting inputs. */
+  /** Holds back incoming messages until {@link resume}, because the host's loop has too many waiting inputs. */
   pause(): void {
     this.#acceptor.pause();
   }

@@ -13,7 +13,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { createdIndexOf, type StoredVolume } from '@n3x/core/model/volume/volume';
 import { copiesFields } from './warning-view.ts';
 
-/** Lists the hosts that are taking, hold (`completeCopies`), have lost or are copying the snapshot. */
+/** Lists the hosts that are taking, hold (`whole`), have lost or are copying the snapshot. */
 function hostRows(state: ClusterState, snapshot: Snapshot): SnapshotView['hosts'] {
   const row = (id: number, stage: SnapshotView['hosts'][number]['state'], name = `host ${id}`, problem?: string) => {
     const host = state.host(id);

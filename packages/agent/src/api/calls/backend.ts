@@ -115,7 +115,7 @@ export interface HostDiagnosis {
   examine(sees: (vm: string) => boolean, token?: JoinToken): Promise<Examination>;
   /** `logs` names the VMs whose consoles are wanted. */
   collect(sees: (vm: string) => boolean, logs: readonly string[]): Promise<SupportPart>;
-  /** Records a complete backup. Never rejects. */
+  /** Records a complete cluster backup. Never rejects. */
   backedUp(clusterId: string): Promise<void>;
 }
 
@@ -219,7 +219,7 @@ export interface NetworkProbes {
   largestPacket(address: string, maxBytes: number, signal: AbortSignal): Promise<number>;
   /** The link that has this address of the host, and its largest packet in bytes. */
   linkWith(address: string): Promise<{ readonly name: string; readonly mtu: number } | undefined>;
-  /** Why this host could not take a new address of the cluster; undefined when it could. */
+  /** Why this host could not take a new virtual IP; undefined when it could. */
   addressProblem(address: string): Promise<string | undefined>;
   neighbours(network: HostNetwork, signal: AbortSignal): Promise<Neighbours>;
 }

@@ -166,7 +166,7 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
   const restart = restartOf(before, volumeOf(before, uid)?.vm, body.restart && body.as === undefined);
   const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as, ...restart });
   const state = await call.stateAt(result.index);
-  // The value `shutdownNotes` names a VM that must shut down first. Then nothing has been replaced yet.
+  // The value `stops` names a VM that must shut down first. Then nothing has been replaced yet.
   const stopping = state.vm(String(result.values?.['stops']));
   if (result.values?.['stops'] !== undefined && stopping !== undefined)
     return { ...changedVolume(state, uid, result), replaced: [], stopping: vmView(state, stopping) };

@@ -138,8 +138,8 @@ export class Listeners {
       if (files === null) {
         this.#keys ??= await openTlsKeys(this.#host.dataDir);
         this.#credentials = ownCredentials(this.#keys, ownNames(situation), this.#credentials);
-        // Store the certificate only once the host is a server. A host that is starting does not know the cluster's
-        // address yet.
+        // Store the certificate only once the host is a server. A host that is starting does not know the virtual IP
+        // yet.
         if (situation.role === 'server' && this.#credentials !== this.#storedCredentials) {
           this.#storedCredentials = await keepCertificate(this.#host.dataDir, this.#credentials);
           this.#credentials = this.#storedCredentials;

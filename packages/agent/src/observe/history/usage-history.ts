@@ -1,5 +1,5 @@
 /**
- * Records and serves the usage history of a member. It runs outside the member's main loop, so a failure loses only
+ * Records and serves the usage history of a member. It runs outside the member's loop, so a failure loses only
  * history.
  */
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * Counts and times what passes between a host's main loop and its ports: storage, transport and VM driver. The caller
+ * Counts and times what passes between a host's loop and its ports: storage, transport and VM driver. The caller
  * provides the clock, so it also runs in the simulator.
  */
 import type { HostLoop } from '@n3x/core/loop/host-loop';

@@ -1,4 +1,4 @@
-/** Turns the steps of a host's main loop into tracing spans. */
+/** Turns the steps of a host's loop into tracing spans. */
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { TracedEntry, TracePort } from '@n3x/core/ports/trace';

@@ -45,7 +45,7 @@ async function judgePeers(
   ];
 }
 
-/** Returns an unknown result that names the hosts whose probe timed out before it reached the step `result`. */
+/** Returns an unknown result that names the hosts whose probe timed out before it reached `step`. */
 function tooSlow(peers: readonly Peer[], step: 'hello' | 'back' | 'passesLarge'): CheckResult[] {
   const slow = peers.filter((one) => one.isCutShort && one[step] === undefined);
   return slow.length === 0 ? [] : [unknown(`the link to ${peerNames(slow)} is too slow for this check`)];

@@ -1,4 +1,4 @@
-/** The time at which this host last delivered a complete backup. */
+/** The time at which this host last delivered a complete cluster backup. */
 
 import { join } from 'node:path';
 import { writeFile } from '../../../base/disk.ts';
