@@ -29,8 +29,8 @@ export async function benchFaults(): Promise<Figure[]> {
   const count = (key: 'twice' | 'disturbed') => ({ value: results.flatMap((one) => [...one[key]]).length, unit: '' });
   return [
     { name, ...seconds(0.5) },
-    { name: `${name}, least`, ...seconds(0) },
-    { name: `${name}, most`, ...seconds(1) },
+    { name: `${name}, minimum`, ...seconds(0) },
+    { name: `${name}, maximum`, ...seconds(1) },
     { name: `times that a VM ran twice in ${ROUNDS} rounds`, ...count('twice'), aim: '0' },
     { name: 'VMs that were frozen or restarted on hosts without a fault', ...count('disturbed'), aim: '0' },
   ];

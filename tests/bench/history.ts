@@ -103,7 +103,7 @@ async function costsOf(host: Host) {
     own: 100 * perMs('ownMs'),
     all: 100 * perMs('allMs'),
     memory: median(memory),
-    most: Math.max(...memory),
+    peak: Math.max(...memory),
     written: (perMs('written') * 86_400_000) / MIB,
   };
 }
@@ -126,7 +126,7 @@ export async function benchHistory(): Promise<Figure[]> {
       ['added processor time, with child processes', 'all', '% of a core', 'under 1'],
       ['added processor time of n3xd alone', 'own', '% of a core'],
       ['added unshared memory, median', 'memory', 'MiB', 'under 10'],
-      ['added unshared memory, highest', 'most', 'MiB'],
+      ['added unshared memory, highest', 'peak', 'MiB'],
       ['added writes to the disk', 'written', 'MiB per day'],
     ] as const;
     const size = files.reduce((sum, { blocks }) => sum + blocks * 512, 0);

@@ -27,19 +27,19 @@ async function residentMib(pid: number | undefined): Promise<number> {
   return Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
 }
 
-/** Uploads a file, and returns the most memory that both programs had meanwhile, in MiB. */
+/** Uploads a file, and returns the peak memory that both programs had meanwhile, in MiB. */
 async function upload(host: Host, name: string, file: string, pool: string): Promise<{ n3xd: number; n3xctl: number }> {
   const args = [N3XCTL, '--socket', host.socket, 'image', 'create', name, file, '--pool', pool];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   await once(child, 'spawn');
-  const most = { n3xd: 0, n3xctl: 0 };
+  const peak = { n3xd: 0, n3xctl: 0 };
   while (child.exitCode === null && child.signalCode === null) {
-    most.n3xd = Math.max(most.n3xd, await residentMib(host.pid));
-    most.n3xctl = Math.max(most.n3xctl, await residentMib(child.pid));
+    peak.n3xd = Math.max(peak.n3xd, await residentMib(host.pid));
+    peak.n3xctl = Math.max(peak.n3xctl, await residentMib(child.pid));
     await sleep(LOOK_MS);
   }
   if (child.exitCode !== 0) throw new Error(`the upload of ${file} has failed`);
-  return most;
+  return peak;
 }
 
 /** Waits for the copy of an image to a host. Returns its seconds with the check of the digest, by the journal. */
@@ -56,9 +56,9 @@ async function copySeconds(host: Host, name: string): Promise<number> {
 /** Leaves the images `small` and `large` in the pool with clones. */
 async function uploads(one: Host, two: Host, file: string, mib: number): Promise<Figure[]> {
   const add = async (name: string, from: string) => {
-    const most = await upload(one, name, from, CLONES);
+    const peak = await upload(one, name, from, CLONES);
     await copySeconds(two, name);
-    return most;
+    return peak;
   };
   const small = `${file}.small`;
   const packed = `${file}.zst`;
@@ -70,9 +70,9 @@ async function uploads(one: Host, two: Host, file: string, mib: number): Promise
   await truncate(file, mib * MIB);
   await tool('zstd', '-1', file, '-o', packed);
   const unpacking = await add('packed', packed);
-  const more = (program: keyof typeof usual, most: typeof usual, during: string): Figure => ({
+  const more = (program: keyof typeof usual, peak: typeof usual, during: string): Figure => ({
     name: `more memory of ${program} during an upload of ${during}`,
-    value: round(most[program] - usual[program]),
+    value: round(peak[program] - usual[program]),
     unit: 'MiB',
     aim: 'under 50',
   });

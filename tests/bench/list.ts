@@ -130,7 +130,7 @@ export async function benchList(cluster: Cluster): Promise<Figure[]> {
       unit: 'ms',
     });
     const mib = median(list.map((one) => one.mib));
-    if (mib > 0) figures.push({ name: `${name}, ${VMS} VMs, most memory`, value: round(mib, 0), unit: 'MiB' });
+    if (mib > 0) figures.push({ name: `${name}, ${VMS} VMs, peak memory`, value: round(mib, 0), unit: 'MiB' });
   }
   const size = (await stat(file)).size / 1_048_576;
   figures.push({ name: 'size of that answer', value: round(size), unit: 'MiB' });

@@ -221,7 +221,7 @@ export const SECTIONS = {
   simulator: {
     title: 'Simulator',
     about: 'Five hosts with the workload `mixed` and the faults `lossy`, on one thread and with all checkers.',
-    hidden: /least|most|wall clock|: processor time|after (50|75) %/,
+    hidden: /minimum|maximum|wall clock|: processor time|after (50|75) %/,
   },
 } as const satisfies Record<string, Section>;
 

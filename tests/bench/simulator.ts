@@ -64,8 +64,8 @@ function collector(): () => void {
 function spread(name: string, unit: string, values: readonly number[], aim?: string): Figure[] {
   return [
     { name: `${name}, median`, value: round(median(values), 0), unit, ...(aim === undefined ? {} : { aim }) },
-    { name: `${name}, least`, value: round(Math.min(...values), 0), unit },
-    { name: `${name}, most`, value: round(Math.max(...values), 0), unit },
+    { name: `${name}, minimum`, value: round(Math.min(...values), 0), unit },
+    { name: `${name}, maximum`, value: round(Math.max(...values), 0), unit },
   ];
 }
 
