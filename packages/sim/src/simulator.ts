@@ -418,7 +418,7 @@ class Run {
     this.#convergedAfterMs = world.timeline.nowMs - faultsEndedMs;
   }
 
-  /** Runs a final quiet second, in which nothing may change. */
+  /** Runs a final second without load or faults, and then checks the invariants on the whole state. */
   #runQuietSecond(): void {
     this.#advance(this.#world.timeline.nowMs + SECOND_MS);
     this.#checkers.reference?.recount();

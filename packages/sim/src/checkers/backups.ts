@@ -1,7 +1,7 @@
 /**
  * Checks that what n3x reports as saved can be restored. It compares the log with the simulated repositories, where a
- * `KeptBackup` is one stored backup. A backup is either *whole*, or a *step*: a partial backup from which a later attempt
- * continues.
+ * `KeptBackup` is one stored backup. A backup is either *whole*, or a *step*: a partial backup from which a later
+ * attempt continues.
  *
  * It orders backups by the log indexes of their snapshots, and treats a schedule that is removed and created again as a
  * new one.

@@ -1,7 +1,7 @@
 /**
- * Checks the log entry that fails a VM over to a replica. The VM's process must really have ended, and the VM must get
- * its newest replica. That replica is within the VM's limit of loss (`maxLossSeconds`), unless a user accepts the loss.
- * A failover that loses writes must first wait for the lost host, and must raise a warning.
+ * Checks the log entry that fails a VM over to a replica. The VM's process must really have ended or be frozen, and the
+ * VM must get its newest replica. That replica is within the VM's limit of loss (`maxLossSeconds`), unless a user
+ * accepts the loss. A failover that loses writes must first wait for the lost host, and must raise a warning.
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
@@ -77,7 +77,7 @@ export class FailoverRules implements WorldObserver {
   };
   readonly #history: DataHistory;
   readonly #isLeaseTrusted: boolean;
-  /** The hosts on which each VM has a process, by its uid. */
+  /** The hosts on which each VM executes, by its uid. A frozen process does not count. */
   readonly #running = new Map<string, Set<ObservedHost>>();
   /** The present daemon of each host, and when it started. */
   readonly #starts = new Map<ObservedHost, { readonly loop: object; readonly atMs: number }>();
@@ -187,7 +187,7 @@ export class FailoverRules implements WorldObserver {
   }
 
   /**
-   * Returns a member on which the VM has a process. Removed hosts do not count: the user who removes a host is
+   * Returns a member on which the VM executes. Removed hosts do not count: the user who removes a host is
    * responsible for the VMs on it.
    */
   #runsOn(state: ClusterState, { uid }: Vm): ObservedHost | undefined {

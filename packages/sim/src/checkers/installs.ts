@@ -44,8 +44,8 @@ export class InstallRules {
   }
 
   /**
-   * Checks an installer that wipes the disks with the serial numbers `serials`. `allSerials` are the serial numbers of all
-   * disks in its machine.
+   * Checks an installer that wipes the disks with the serial numbers `serials`. `allSerials` are the serial numbers of
+   * all disks in its machine.
    */
   wiped(peerId: string, createdIndex: number, serials: readonly string[], allSerials: readonly string[]): void {
     const violation = (how: string) => new Violation(NAMED_DISKS, `${peerId} wipes ${serials.join(' and ')} ${how}`);

@@ -60,8 +60,8 @@ export class Quorums {
   }
 
   /**
-   * Checks a host that has just won an election, or has advanced its commit index as leader. `knownCommitted` is the highest
-   * index that was known to be committed before.
+   * Checks a host that has just won an election, or has advanced its commit index as leader. `knownCommitted` is the
+   * highest index that was known to be committed before.
    */
   settled(host: ObservedHost, status: LoopStatus, log: LogView, knownCommitted: LogIndex): void {
     const { role, term, commitIndex, confState } = status;

@@ -126,7 +126,7 @@ export class ReferenceMachine {
     return this.#state;
   }
 
-  /** Number of requests that have taken effect. */
+  /** Number of remembered requests, including refused ones. */
   get requests(): number {
     return this.#requests.size;
   }

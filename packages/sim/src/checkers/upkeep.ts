@@ -101,8 +101,8 @@ export class UpkeepRules {
   readonly #rebooting = new Set<number>();
 
   /**
-   * Processes the changes of one entry. `isFromController` says whether the leader's rollout controller proposed it. Throws
-   * `Violation`.
+   * Processes the changes of one entry. `isFromController` says whether the leader's rollout controller proposed it.
+   * Throws `Violation`.
    */
   applied(changes: readonly ObjectChange[], state: ClusterState, isFromController: boolean): void {
     if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
@@ -219,8 +219,8 @@ export class UpkeepRules {
   }
 
   /**
-   * Checks that no VM is still down because of the rollout. With `expectsReturns`, the rollout is done with its earlier hosts,
-   * so their VMs must have returned too.
+   * Checks that no VM is still down because of the rollout. With `expectsReturns`, the rollout is done with its earlier
+   * hosts, so their VMs must have returned too.
    */
   #assertVmsReady(
     state: ClusterState,

@@ -11,7 +11,8 @@ function hostNamesOf(fault: Fault): readonly string[] {
 
 /**
  * Refuses a fault on a host that never exists in a run that begins with `hosts` hosts, since it would silently do
- * nothing. Higher host numbers are allowed if the schedule or the run (`hostsMayJoin`) lets hosts join. Throws `N3X_INVALID`.
+ * nothing. Higher host numbers are allowed if the schedule or the run (`hostsMayJoin`) lets hosts join. Throws
+ * `N3X_INVALID`.
  */
 export function checkFaultHosts(schedule: readonly TimedFault[], hosts: number, hostsMayJoin: boolean): void {
   const maxHostNumber =

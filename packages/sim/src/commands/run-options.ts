@@ -60,8 +60,8 @@ function hostsOf(seed: number): number {
 }
 
 /**
- * Chooses from `from` by name. For `auto`, the index `at` selects one of `autoNames`, wrapping around. Throws `N3X_INVALID`
- * for an unknown name.
+ * Chooses from `from` by name. For `auto`, the index `at` selects one of `autoNames`, wrapping around. Throws
+ * `N3X_INVALID` for an unknown name.
  */
 function choose<T>(
   kind: string,

@@ -57,7 +57,10 @@ export const LASTING_FAULTS = [
   'full-driver',
   /** The fencing watchdog takes no new deadline. */
   'broken-switch',
-  /** The host is cut off, and its fencing watchdog does not fire in that time, or dies. Only its daemon can freeze the VMs. */
+  /**
+   * The host is cut off, and its fencing watchdog does not fire in that time, or dies. Only its daemon can freeze the
+   * VMs.
+   */
   'late-switch',
   'dead-switch',
   /** The daemon is stalled, and its fencing watchdog dies. Only the kernel's watchdog can stop the VMs. */

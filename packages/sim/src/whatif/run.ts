@@ -69,7 +69,9 @@ export class Run {
   /** The last time at which a host was rebooting. That host's return may restore the quorum. */
   #rebootedMs = 0;
 
-  /** Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run. */
+  /**
+   * Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run.
+   */
   constructor(original: Original, seed: number, check: () => void) {
     this.original = original;
     this.random = new SeededRandom(seed);

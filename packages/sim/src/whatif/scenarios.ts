@@ -27,7 +27,7 @@ type QuestionOf<T extends Question['type']> = Extract<Question, { type: T }>;
 
 /** How long a reboot takes, in seconds. The cluster does not record it. */
 export const REBOOT_SECONDS = [30, 90] as const;
-/** How long a host's link stays shaped in a `playShaping` question. */
+/** How long a host's link stays shaped in a `shaped` question. */
 export const SHAPED_SECONDS = 60;
 /**
  * For a rollout that loses a host: the maximum time in ms from the start of a randomly chosen host's turn to that loss.

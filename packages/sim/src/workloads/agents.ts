@@ -19,7 +19,7 @@ import { Recurring } from './recurring.ts';
 const PAUSE_MS = 100;
 /** Time limit for a command, in ms. */
 const TIMEOUT_MS = 5_000;
-/** Number of servers below which no host becomes an agent. */
+/** Minimum number of servers. No host becomes an agent if fewer would remain. */
 const SERVERS_MIN = 3;
 const VM_COUNT = 8;
 const SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64 });

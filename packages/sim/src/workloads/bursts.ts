@@ -74,8 +74,8 @@ class Bursts extends Recurring {
 }
 
 /**
- * Adds bursts to a run. Without faults (`hasNoFaults`), a burst must cost no host its lease, and must not keep other users
- * waiting.
+ * Adds bursts to a run. Without faults (`hasNoFaults`), a burst must cost no host its lease, and must not keep other
+ * users waiting.
  */
 export function burstParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { burstChanges: 0, lateChanges: 0 };

@@ -16,8 +16,8 @@ const STEPS = { count: 72, everyMs: 500, byMs: 12.5 };
 const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
 
 /**
- * Adds congestion to a run. Without other faults (`hasNoFaults`), it checks that a slow link freezes no VM on other hosts,
- * and that only a slow leader causes an election.
+ * Adds congestion to a run. Without other faults (`hasNoFaults`), it checks that a slow link freezes no VM on other
+ * hosts, and that only a slow leader causes an election.
  */
 export function congestionParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { slowLeadersReplaced: 0, leadersKept: 0 };

@@ -3,7 +3,7 @@
  * - `lan` has too few addresses for the VMs that clients create and delete on it. It is full most of the time, and each
  *   address passes from one VM to the next. Some clients request a specific address.
  * - On `inner`, the VMs stay and the rules change.
- * - On `home`, a bridge of some hosts, VMs compete for ports of the cluster's address.
+ * - On `home`, a bridge of some hosts, VMs compete for ports of the virtual IP.
  * - Running VMs join and leave `roamed`, and so pass its few addresses on.
  */
 
@@ -27,7 +27,8 @@ const LAN_SPEC = networkSpecSchema.parse({
   link: { vxlan: 'auto' },
 });
 /**
- * VMs request one of `VM_ADDRESS_COUNT` addresses, whose last bytes begin at this value. The hosts have the lower addresses.
+ * VMs request one of `VM_ADDRESS_COUNT` addresses, whose last bytes begin at this value. The hosts have the lower
+ * addresses.
  */
 const FIRST_VM_BYTE = 7;
 const VM_ADDRESS_COUNT = 5;
@@ -95,7 +96,7 @@ export class NetworkClients {
     return { addressesRefused: this.#refused };
   }
 
-  /** Sets the cluster's address and creates the four networks. Starts the clients of each network once it exists. */
+  /** Sets the virtual IP and creates the four networks. Starts the clients of each network once it exists. */
   start(): void {
     const random = this.#random.fork('network');
     this.#send(random, { type: 'clusterSet', settings: { address: '192.0.2.254' } }, () => undefined);
@@ -132,7 +133,7 @@ export class NetworkClients {
     });
   }
 
-  /** Creates and deletes a VM that forwards one of two ports of the cluster's address, again and again. */
+  /** Creates and deletes a VM that forwards one of two ports of the virtual IP, again and again. */
   #cyclePublishedVm(random: Random, name: string): void {
     if (this.#stopping) return;
     const forwards = [{ guestPort: 80, clusterPort: 443 + random.below(2) }];

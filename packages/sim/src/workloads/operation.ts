@@ -108,7 +108,7 @@ export interface Workload {
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */
   readonly sets?: true;
-  /** With `sets`: the sets are on a network, and compete for ports of the cluster's address. */
+  /** With `sets`: the sets are on a network, and compete for ports of the virtual IP. */
   readonly published?: true;
   /** With `sets`: the bad templates name a host that does not exist. */
   readonly stuck?: true;
@@ -140,7 +140,9 @@ export interface Workload {
   readonly secrets?: true;
   /** Adds users who apply files. */
   readonly collections?: true;
-  /** Pools can take snapshots. Adds users who mostly work with those, with replicas or clones, or against protected VMs. */
+  /**
+   * Pools can take snapshots. Adds users who mostly work with those, with replicas or clones, or against protected VMs.
+   */
   readonly data?: 'snapshots' | 'replicas' | 'protected' | 'clones';
   /**
    * With `data`: the disks are fragmented, so replicas and backups of running VMs use views. A view exposes a volume's

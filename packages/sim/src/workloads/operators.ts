@@ -91,8 +91,8 @@ export class Operators {
   }
 
   /**
-   * Like `wipe`, but keeps the disks of its VMs. After the host has left the cluster, `reuseMachine` reuses the machine and
-   * calls its argument when done.
+   * Like `wipe`, but keeps the disks of its VMs. After the host has left the cluster, `reuseMachine` reuses the machine
+   * and calls its argument when done.
    */
   reinstall(host: SimulatedHost, reuseMachine: (done: () => void) => void): void {
     host.reinstall('power');

@@ -24,7 +24,9 @@ const PLACEMENT_RULES: readonly Partial<VmSpecInput>[] = [
   { vcpu: 8, labels: { app: 'b' }, priority: -1, placement: { strategy: 'round-robin' } },
 ];
 
-/** Returns the spec of a VM with placement rules, with `extraVcpu` extra vCPUs. The same arguments give the same spec. */
+/**
+ * Returns the spec of a VM with placement rules, with `extraVcpu` extra vCPUs. The same arguments give the same spec.
+ */
 export function ruledSpec(name: string, extraVcpu: number): VmSpec {
   const rules = PLACEMENT_RULES[Number(name.slice('vm-'.length)) % PLACEMENT_RULES.length];
   const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...rules });

@@ -34,7 +34,7 @@ const PORTS = 4;
 
 /**
  * Returns template number `version`, with its defect, if any. With `isPublished`, its VMs are on a network and have a
- * port of the cluster's address.
+ * port of the virtual IP.
  */
 function template(isPublished: boolean, version: number, defect: '' | 'build' | 'boot'): VmSpec {
   const forwards = [{ guestPort: 80, clusterPort: 440 + (version % PORTS) }];
@@ -72,7 +72,7 @@ export class SetKeepers {
   }
 
   /**
-   * Starts the requests. With `isPublished`, sets have a network and a port of the cluster's address. With `getsStuck`,
+   * Starts the requests. With `isPublished`, sets have a network and a port of the virtual IP. With `getsStuck`,
    * bad templates also name a missing host, so that no VM can get them.
    */
   start(isPublished: boolean, getsStuck: boolean): void {

@@ -1,4 +1,6 @@
-/** The servers of a fleet lose their link to all agents, which then return one after the other. The leader may change meanwhile. */
+/**
+ * The servers lose their link to all agents, which then return one after the other. The leader may change meanwhile.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
@@ -13,7 +15,9 @@ const LASTS_MS = 7_000;
 /** Further time in ms before each agent returns. */
 const BETWEEN_AGENTS_MS = 3_000;
 
-/** Returns the parts that cut the agents off. Without other faults (`hasNoFaults`), they check that no VM fails over. */
+/**
+ * Returns the parts that cut the agents off. Without other faults (`hasNoFaults`), they check that no VM fails over.
+ */
 export function uplinkParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
   const counts = { frozenByUplink: 0 };
   const cutOffIds = new Set<number>();

@@ -86,7 +86,7 @@ const WITHOUT_RELAYS: Readonly<Record<string, Workload>> = {
   'stuck-sets': VM_WORKLOADS['stuck-sets'],
 };
 
-/** Returns a variant of the workload named `like`, with four agents that use relays. */
+/** Returns a variant of the workload named `baseName`, with four agents that use relays. */
 function relayVariant(name: string, baseName: string, overrides: Partial<Workload> = {}): Record<string, Workload> {
   const base = WITHOUT_RELAYS[baseName];
   assert(base !== undefined, `there is a workload ${baseName}`);
@@ -95,8 +95,8 @@ function relayVariant(name: string, baseName: string, overrides: Partial<Workloa
 }
 
 /**
- * Returns a variant of the workload named `like`, whose hosts always work as under load: they do whatever can wait only
- * once per tick.
+ * Returns a variant of the workload named `baseName`, whose hosts always work as under load: they do whatever can wait
+ * only once per tick.
  */
 function loadedVariant(baseName: string): Record<string, Workload> {
   const name = `loaded-${baseName}`;

@@ -27,7 +27,9 @@ export interface DriverProfile {
   /** Actions that hang until they time out. */
   readonly hangPermille: number;
   readonly hangMs: number;
-  /** Starts whose process later ends on its own. A quarter of them is killed, and half of the others end with code 0. */
+  /**
+   * Starts whose process later ends on its own. A quarter of them is killed, and half of the others end with code 0.
+   */
   readonly exitPermille: number;
   /** Starts whose guest later becomes unhealthy for a while. */
   readonly illPermille: number;

@@ -92,7 +92,9 @@ export function guestSystemOf(vm: MicroVm): GuestSystem {
   return vm.guestSystem;
 }
 
-/** The kinds of source, at the end of a runner's name, whose guests report their units. With `unit`, a service fails. */
+/**
+ * The kinds of source, at the end of a runner's name, whose guests report their units. With `unit`, a service fails.
+ */
 const REPORTS_UNITS = /\/(?:well|unit|hang|kernel)$/;
 
 /**

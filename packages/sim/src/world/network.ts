@@ -148,7 +148,10 @@ export class SimNetwork {
     };
   }
 
-  /** Loses all large messages to a host, as a switch port with too small an MTU does. Returns a function that reverts this. */
+  /**
+   * Loses all large messages to a host, as a switch port with too small an MTU does. Returns a function that reverts
+   * this.
+   */
   narrow(id: NodeId): () => void {
     this.#narrowHosts.add(id);
     return () => this.#narrowHosts.delete(id);

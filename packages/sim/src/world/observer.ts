@@ -1,4 +1,7 @@
-/** Observers of a world: checkers and the trace. They only report violations and never influence the world. */
+/**
+ * Defines the observers of a world. Checkers and the trace only watch. Fault injectors and some simulated drivers also
+ * act on what they see.
+ */
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { HostLoop, LoopStatus } from '@n3x/core/loop/host-loop';
@@ -93,7 +96,10 @@ export type VmProcessEvent =
       readonly type: 'ended';
       readonly uid: string;
       readonly cause: 'itself' | 'order';
-      /** Set when the guest had no time to shut down: the fencing watchdog killed it, or its host went down while it was frozen. */
+      /**
+       * Set when the guest had no time to shut down: the fencing watchdog killed it, or its host went down while it was
+       * frozen.
+       */
       readonly cutShort?: 'watchdog' | 'shutdown';
       /** Set when the guest has shut down because its host does. */
       readonly withHost?: true;
@@ -119,7 +125,7 @@ export interface WorldObserver {
   settled?(host: ObservedHost, status: LoopStatus): void;
   /** The process of a VM begins or ends on this machine, with or without a daemon. */
   vm?(host: ObservedHost, uid: string, runs: boolean): void;
-  /** The fencing watchdog freezes the process of a VM, or the daemon thaws it. */
+  /** The fencing watchdog freezes a guest or a live migration pauses it, or the guest continues after that. */
   frozen?(host: ObservedHost, uid: string, isFrozen: boolean): void;
   /** The daemon passes an action to its driver. */
   acting?(host: ObservedHost, action: DriverAction): void;
@@ -138,7 +144,7 @@ export interface WorldObserver {
    * over.
    */
   system?(host: ObservedHost, event: 'armed' | 'began' | 'over', token: number): void;
-  /** The machine gets or loses the cluster's address. */
+  /** The machine gets or loses the virtual IP. */
   address?(host: ObservedHost, has: boolean): void;
   /** A client's command was answered. */
   answered?(host: ObservedHost, requestId: string, outcome: CommandOutcome): void;

@@ -85,7 +85,10 @@ export class OrderlyStop {
     });
   }
 
-  /** Shuts the whole machine down, with its guests, and then calls `off`. That happens even if the daemon ends first. */
+  /**
+   * Shuts the whole machine down, with its guests, and then calls `onPoweredOff`. That happens even if the daemon ends
+   * first.
+   */
   shutDown(onPoweredOff: () => void): void {
     const host = this.#host;
     const loop = this.#markStopping();
@@ -113,7 +116,10 @@ export class OrderlyStop {
     return loop;
   }
 
-  /** Waits for the leases, and hands over leadership. Calls `onDaemonEnded` in place of `onReady` if the daemon has ended meanwhile. */
+  /**
+   * Waits for the leases, and hands over leadership. Calls `onDaemonEnded` in place of `onReady` if the daemon has
+   * ended meanwhile.
+   */
   #awaitLeaseAndHandOver(loop: HostLoop, onReady: () => void, onDaemonEnded: () => void = () => undefined): void {
     const host = this.#host;
     const beganMs = host.clock.nowMs;

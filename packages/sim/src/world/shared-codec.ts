@@ -1,7 +1,7 @@
 /**
  * Decodes entries and records once for all hosts of a world and for the checkers, since hosts pass on the same bytes by
- * reference. Decoded values are frozen, so that no host can change them for another. Records are encoded and hashed once for all
- * hosts whose objects have equal values.
+ * reference. Decoded values are frozen, so that no host can change them for another. Records are encoded and hashed
+ * once for all hosts whose objects have equal values.
  */
 
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';

@@ -1,6 +1,7 @@
 /**
  * The fencing watchdog of one host in virtual time. It belongs to the machine and not to the daemon, so it fires even
- * when the daemon is stalled or dead, unless it has a fault itself. Only a power cut resets it, which ends all VMs anyway.
+ * when the daemon is stalled or dead, unless it has a fault itself. Only a power cut resets it, which ends all VMs
+ * anyway.
  */
 import type { Random } from '@n3x/core/base/random';
 import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';

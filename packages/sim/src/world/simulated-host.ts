@@ -187,7 +187,7 @@ export class SimulatedHost implements ObservedHost {
     return this.#inbox.isStalled;
   }
 
-  /** Whether it is no longer a member. */
+  /** Whether its daemon will never start again. A host that has lost its data may still be a member. */
   get isRetired(): boolean {
     return this.#isRetired;
   }
@@ -267,7 +267,7 @@ export class SimulatedHost implements ObservedHost {
     this.volumes.discard();
   }
 
-  /** The host has left the cluster, so its daemon will not restart after it ends. */
+  /** Keeps its daemon from starting again, because the host has left the cluster or has lost its data. */
   retire(): void {
     this.#isRetired = true;
   }
@@ -339,7 +339,7 @@ export class SimulatedHost implements ObservedHost {
     tick();
   }
 
-  /** Restarts the machine in an orderly way. Its VMs end. */
+  /** Restarts the machine at once, with the effects of a power cut. Its VMs end. */
   #reboot(): void {
     this.crash('power');
     this.#startLater();

@@ -1,6 +1,6 @@
 /**
  * Simulates the image driver. An action has several steps, and its partial result stays on the disk if the daemon ends
- * between two steps. Every download yields a different file, like a vendor's `latestActions` URL.
+ * between two steps. Every download yields a different file, like a vendor's `latest` URL.
  */
 import type { Random } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';

@@ -51,7 +51,7 @@ export class SimulatedNetworks {
   /** Increases with each change of the address. */
   #addressChanges = 0;
 
-  /** `nowMs` is the machine's clock. `onAddress` is told when the machine gets or loses the cluster's address. */
+  /** `nowMs` is the machine's clock. `onAddress` is told when the machine gets or loses the virtual IP. */
   constructor(
     time: { after(delayMs: number, run: () => void): unknown },
     random: Random,
@@ -123,7 +123,7 @@ export class SimulatedNetworks {
     this.#assignAddress(0);
   }
 
-  /** Assigns the cluster's address for `forMs`. The kernel then removes it on time, or up to half a second late. */
+  /** Assigns the virtual IP for `forMs`. The kernel then removes it on time, or up to half a second late. */
   #assignAddress(forMs: number): void {
     const thisChange = ++this.#addressChanges;
     this.#onAddress(forMs > 0);

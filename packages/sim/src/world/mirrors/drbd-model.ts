@@ -35,7 +35,10 @@ interface KernelState {
   ask: string | undefined;
   /** Whether DRBD has detached the image after an error. */
   isDetached?: boolean;
-  /** Set if it has lost a write of its guest. The guest repeats its flush, which succeeds once the image is attached again. */
+  /**
+   * Set if it has lost a write of its guest. The guest repeats its flush, which succeeds once the image is attached
+   * again.
+   */
   hasLostWrites?: boolean;
   /**
    * The range that DRBD was asked to compare. Its stage becomes `whole` when it has finished, and `cut` if a lost
@@ -326,8 +329,8 @@ export class DrbdModel implements EngineModel {
   }
 
   /**
-   * Makes the image secondary, which fails while it is frozen or in use. With `unfreezesFirst`, it is unfrozen first, so writes
-   * are acknowledged again, even to a guest that still runs and keeps the device open.
+   * Makes the image secondary, which fails while it is frozen or in use. With `unfreezesFirst`, it is unfrozen first,
+   * so writes are acknowledged again, even to a guest that still runs and keeps the device open.
    */
   #demote(image: UpImage, unfreezesFirst: boolean): 'done' | 'failed' {
     const { kernel, hostId, name } = image;
