@@ -8,26 +8,26 @@ import { SeededRandom } from '@n3x/core/base/random';
 import { FAILURE_MEMORY_MS } from '@n3x/core/loop/relay/choice';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { DEFAULT_LEASE_TIMING } from '@n3x/core/model/host/lease-timing';
-import { LeftAlone } from './checkers/adoption.ts';
+import { AdoptionChecker } from './checkers/adoption.ts';
 import { CONVERGENCE, timeToSettle, whyNotConverged } from './checkers/convergence.ts';
-import { DataRules } from './checkers/data-rules.ts';
-import { FullDisks } from './checkers/full-disk.ts';
-import { GuestNetworks } from './checkers/guest-networks.ts';
-import { GuestReach } from './checkers/guest-reach.ts';
-import { GuestTime } from './checkers/guest-time.ts';
-import { checkLinearizability, LinearizabilityJudge } from './checkers/linearizability.ts';
-import { MembershipRules } from './checkers/membership.ts';
-import { NeedlessEnds } from './checkers/needless-ends.ts';
-import { OthersLeftAlone } from './checkers/others.ts';
+import { DataCheckers } from './checkers/data-rules.ts';
+import { FullDiskChecker } from './checkers/full-disk.ts';
+import { GuestNetworkChecker } from './checkers/guest-networks.ts';
+import { GuestReachChecker } from './checkers/guest-reach.ts';
+import { GuestTimeChecker } from './checkers/guest-time.ts';
+import { checkLinearizability, LinearizabilityChecker } from './checkers/linearizability.ts';
+import { MembershipChecker } from './checkers/membership.ts';
+import { NeedlessEndChecker } from './checkers/needless-ends.ts';
+import { ForeignDataChecker } from './checkers/others.ts';
 import { checkQueues } from './checkers/queue-bounds.ts';
-import { RestartRules } from './checkers/restarts.ts';
-import { RolloutRules } from './checkers/rollouts.ts';
+import { RestartChecker } from './checkers/restarts.ts';
+import { RolloutChecker } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
-import { SetNames } from './checkers/set-names.ts';
-import { hasSingleFaults, SingleFaults } from './checkers/single-faults.ts';
-import { Standstills } from './checkers/standstills.ts';
-import { VmOnce } from './checkers/vm-once.ts';
-import { VolumeData } from './checkers/volume-data.ts';
+import { SetNameChecker } from './checkers/set-names.ts';
+import { hasSingleFaults, SingleFaultChecker } from './checkers/single-faults.ts';
+import { StandstillChecker } from './checkers/standstills.ts';
+import { VmOnceChecker } from './checkers/vm-once.ts';
+import { VolumeDataChecker } from './checkers/volume-data.ts';
 import { AimedFaults } from './faults/aims.ts';
 import { type Fault, formatFault, type TimedFault } from './faults/fault.ts';
 import { Nemesis } from './faults/inflict.ts';
@@ -37,27 +37,27 @@ import { COMPACTIONS, settingsOf } from './run-settings.ts';
 import type { RunOptions, RunResult } from './run-types.ts';
 import { Trace } from './trace/trace.ts';
 import { AccessClients } from './workloads/access.ts';
-import { Adopters } from './workloads/adopters.ts';
-import { Agents } from './workloads/agents.ts';
+import { AdoptionWorkload } from './workloads/adopters.ts';
+import { BrokenAgentWorkload } from './workloads/agents.ts';
 import { attachers as makeAttachers } from './workloads/attachers.ts';
-import { Casualties } from './workloads/casualties.ts';
+import { HostDeathWorkload } from './workloads/casualties.ts';
 import { Clients } from './workloads/clients.ts';
 import { collectionUsers } from './workloads/collections.ts';
 import { startCordons } from './workloads/cordons.ts';
 import { History } from './workloads/history.ts';
 import { LockClients } from './workloads/locks.ts';
-import { MembershipChanges } from './workloads/membership.ts';
+import { MembershipWorkload } from './workloads/membership.ts';
 import { movers as makeMovers } from './workloads/moves.ts';
 import { NetworkClients } from './workloads/networks.ts';
 import { Operators } from './workloads/operators.ts';
-import type { Parts } from './workloads/parts.ts';
+import type { WorkloadFeature } from './workloads/parts.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
-import { Reinstalls } from './workloads/reinstalls.ts';
+import { ReinstallWorkload } from './workloads/reinstalls.ts';
 import { rolloutUsers as makeRollers } from './workloads/rollouts.ts';
-import { SetKeepers } from './workloads/sets.ts';
+import { SetWorkload } from './workloads/sets.ts';
 import { clocksAgree, hasSnapshotUsers, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { startSourceUsers } from './workloads/sources.ts';
-import { partsOf } from './workloads/subjects.ts';
+import { featuresOf } from './workloads/subjects.ts';
 import { volumeKeepers as makeVolumeKeepers } from './workloads/volume-keepers.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
 import { Misbehaviours } from './world/misbehaviour.ts';
@@ -83,7 +83,7 @@ class Run {
   readonly #options: RunOptions;
   readonly #random: SeededRandom;
   readonly #stateCodec = new SharedCodec('hashing');
-  readonly #rollouts = new RolloutRules({
+  readonly #rollouts = new RolloutChecker({
     nowMs: () => this.#world.timeline.nowMs,
     state: () => this.#state,
     host: (id) => this.#world.hostById(id),
@@ -94,24 +94,24 @@ class Run {
     if (proposal !== undefined && changes.length > 0) this.#singleFaults?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
-    for (const { rules } of this.#features) rules.applied(changes, proposal);
+    for (const { checker } of this.#features) checker.applied(changes, proposal);
   });
   readonly #trace: Trace;
   readonly #history: History;
-  readonly #judge: LinearizabilityJudge;
-  readonly #restarts = new RestartRules(() => this.#state);
-  readonly #guestTime = new GuestTime((id) => this.#world.hostById(id));
-  readonly #needlessEnds = new NeedlessEnds(() => this.#state);
-  readonly #singleFaults: SingleFaults | undefined;
-  readonly #fullDisks = new FullDisks();
-  readonly #vmOnce: VmOnce;
-  readonly #volumeData: VolumeData;
-  readonly #data: DataRules | undefined;
+  readonly #linearizability: LinearizabilityChecker;
+  readonly #restarts = new RestartChecker(() => this.#state);
+  readonly #guestTime = new GuestTimeChecker((id) => this.#world.hostById(id));
+  readonly #needlessEnds = new NeedlessEndChecker(() => this.#state);
+  readonly #singleFaults: SingleFaultChecker | undefined;
+  readonly #fullDisks = new FullDiskChecker();
+  readonly #vmOnce: VmOnceChecker;
+  readonly #volumeData: VolumeDataChecker;
+  readonly #data: DataCheckers | undefined;
   /** One entry for each optional feature that the workload tests, with its own checks, simulated users and drivers. */
-  readonly #features: Parts[] = [];
-  readonly #adoptionRules = new LeftAlone();
-  readonly #foreignDataRules = new OthersLeftAlone();
-  readonly #membershipRules: MembershipRules;
+  readonly #features: WorkloadFeature[] = [];
+  readonly #adoptionChecker = new AdoptionChecker();
+  readonly #foreignDataChecker = new ForeignDataChecker();
+  readonly #membershipChecker: MembershipChecker;
   readonly #world: World;
   readonly #compaction: HostLoopOptions;
   readonly #operators: Operators;
@@ -125,14 +125,14 @@ class Run {
   #violation: Violation | undefined;
   #convergedAfterMs: number | undefined;
   #linearizabilityCounts = { searched: 0, gaveUp: 0 };
-  #faultsSeen = 0;
+  #faultCount = 0;
   #membershipChangeCount = 0;
   #deadHostCount = 0;
   #locks: LockClients | undefined;
   #networks: NetworkClients | undefined;
-  #reinstalls: Reinstalls | undefined;
+  #reinstalls: ReinstallWorkload | undefined;
   #access: AccessClients | undefined;
-  #agents: Agents | undefined;
+  #agents: BrokenAgentWorkload | undefined;
   #nextCheckMs = 0;
 
   constructor(options: RunOptions) {
@@ -140,19 +140,19 @@ class Run {
     this.#options = options;
     this.#random = new SeededRandom(seed);
     this.#history = new History(options.wholeHistory === true ? 'all' : 'recent');
-    this.#judge = new LinearizabilityJudge(this.#history);
+    this.#linearizability = new LinearizabilityChecker(this.#history);
     this.#trace = new Trace(() => this.#world.timeline.nowMs, onLine, onEvent);
     const compaction = COMPACTIONS[this.#random.fork('compaction').below(COMPACTIONS.length)];
     assert(compaction !== undefined, 'there must be a compaction to choose');
     this.#compaction = compaction;
     // Leases prevent a second copy of a VM only while clocks stay within the error that they tolerate.
     const leasesHold = options.enforceVmOnce ?? profile.driftPpm <= DEFAULT_LEASE_TIMING.clockError * 1_000_000;
-    this.#vmOnce = new VmOnce(leasesHold);
-    this.#volumeData = new VolumeData(() => this.#state, leasesHold);
+    this.#vmOnce = new VmOnceChecker(leasesHold);
+    this.#volumeData = new VolumeDataChecker(() => this.#state, leasesHold);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
-    this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, leasesHold);
-    this.#features.push(...partsOf(options, () => this.#world, view.state, this.#random, leasesHold));
-    this.#singleFaults = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
+    this.#data = options.workload.data && new DataCheckers(view, () => this.#world.timeline.nowMs, leasesHold);
+    this.#features.push(...featuresOf(options, () => this.#world, view.state, this.#random, leasesHold));
+    this.#singleFaults = hasSingleFaults(options) ? new SingleFaultChecker(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -173,7 +173,7 @@ class Run {
       () => this.#world.timeline.nowMs,
     );
     const cluster = settingsOf(options);
-    this.#membershipRules = new MembershipRules({
+    this.#membershipChecker = new MembershipChecker({
       nowMs: () => this.#world.timeline.nowMs,
       views: this.#checkers.views,
       settings: cluster,
@@ -197,29 +197,29 @@ class Run {
       observer: new Observers([
         this.#trace,
         this.#checkers,
-        this.#membershipRules,
+        this.#membershipChecker,
         this.#vmOnce,
         this.#needlessEnds,
         ...(this.#singleFaults === undefined ? [] : [this.#singleFaults]),
         this.#restarts,
         this.#guestTime,
-        new Standstills((id) => this.#world.hostById(id)),
+        new StandstillChecker((id) => this.#world.hostById(id)),
         this.#volumeData,
         ...(this.#data?.observers ?? []),
         ...this.#features.flatMap(({ observer }) => observer ?? []),
-        new GuestNetworks(),
-        new SetNames(),
-        new GuestReach(() => this.#world.timeline.nowMs, leasesHold),
-        this.#adoptionRules,
-        this.#foreignDataRules,
+        new GuestNetworkChecker(),
+        new SetNameChecker(),
+        new GuestReachChecker(() => this.#world.timeline.nowMs, leasesHold),
+        this.#adoptionChecker,
+        this.#foreignDataChecker,
         this.#rollouts,
         this.#faultAimer,
         ...this.#misbehaving,
       ]),
-      tampering: this.#features.reduce((inner, parts) => parts.around(inner), tampering ?? {}),
+      tampering: this.#features.reduce((inner, feature) => feature.around(inner), tampering ?? {}),
       onNetworkEvent: (event) => {
         this.#trace.network(event);
-        this.#membershipRules.network(event);
+        this.#membershipChecker.network(event);
       },
       omitsSent: onEvent === undefined,
       onViolation: (violation) => {
@@ -235,7 +235,7 @@ class Run {
       state: () => this.#state,
     });
     const recordFault = (fault: Fault): void => {
-      this.#faultsSeen++;
+      this.#faultCount++;
       this.#singleFaults?.fault(fault);
       const text = formatFault({ atMs: 0, fault }).slice('at 0s '.length);
       const leader = `leader (${this.#world.leader?.name ?? 'nobody'})`;
@@ -255,8 +255,8 @@ class Run {
       this.#setUp();
       this.#runLoadAndFaults();
       this.#runQuietSecond();
-      this.#judge.finish();
-      this.#linearizabilityCounts = { ...this.#judge.counts };
+      this.#linearizability.finish();
+      this.#linearizabilityCounts = { ...this.#linearizability.counts };
       // With `sharedLocks`, rollouts hold slots of the same locks. The clients' history lacks those, so it cannot be
       // checked.
       if (this.#locks !== undefined && this.#options.workload.sharedLocks !== true) {
@@ -308,15 +308,15 @@ class Run {
     this.#faultAimer.on = this.#options.faults === undefined;
     const clients = new Clients(world, workload, this.#random.fork('clients'), this.#history, this.#trace);
     clients.start(this.#options.operations);
-    const membership = new MembershipChanges(world, this.#random.fork('membership'), this.#trace, () => this.#state);
+    const membership = new MembershipWorkload(world, this.#random.fork('membership'), this.#trace, () => this.#state);
     if (workload.membership) membership.start();
-    const lockRules = this.#checkers.locks;
-    const locks = new LockClients(world, this.#random.fork('locks'), this.#trace, lockRules, profile.driftPpm);
+    const lockChecker = this.#checkers.locks;
+    const locks = new LockClients(world, this.#random.fork('locks'), this.#trace, lockChecker, profile.driftPpm);
     if (workload.locks === true) locks.start();
     const networks = new NetworkClients(world, this.#random.fork('networks'), this.#trace, this.#checkers.addresses);
     if (workload.networks === true) networks.start();
     this.#networks = workload.networks === true ? networks : undefined;
-    const casualties = new Casualties({
+    const casualties = new HostDeathWorkload({
       world,
       random: this.#random.fork('casualties'),
       trace: this.#trace,
@@ -336,17 +336,17 @@ class Run {
     const cordons = startCordons(workload, world, this.#random.fork('cordons'), this.#trace);
     const attachers = makeAttachers(world, this.#random.fork('attachers'), this.#trace);
     if (workload.attachers === true) attachers.start();
-    const setKeepers = new SetKeepers(world, this.#random.fork('sets'), this.#trace, () => this.#state);
-    if (workload.sets === true) setKeepers.start(workload.published === true, workload.stuck === true);
+    const setWorkload = new SetWorkload(world, this.#random.fork('sets'), this.#trace, () => this.#state);
+    if (workload.sets === true) setWorkload.start(workload.published === true, workload.stuck === true);
     if (workload.sources === true) startSourceUsers(world, this.#random.fork('sources'), this.#options.durationMs);
-    const adopters = new Adopters(world, this.#random.fork('adopters'), this.#trace, this.#adoptionRules);
+    const adopters = new AdoptionWorkload(world, this.#random.fork('adopters'), this.#trace, this.#adoptionChecker);
     if (workload.adoption === true) adopters.start();
-    const reinstalls = new Reinstalls({
+    const reinstalls = new ReinstallWorkload({
       world,
       random: this.#random.fork('reinstalls'),
       trace: this.#trace,
       operators: this.#operators,
-      observer: this.#foreignDataRules,
+      observer: this.#foreignDataChecker,
     });
     if (workload.reinstalls === true) reinstalls.start();
     if (workload.access === true) {
@@ -354,12 +354,12 @@ class Run {
       this.#access.start();
     }
     if (workload.brokenAgents === true) {
-      this.#agents = new Agents(
+      this.#agents = new BrokenAgentWorkload(
         world,
         this.#random.fork('agents'),
         this.#trace,
         this.#checkers.agents,
-        this.#membershipRules,
+        this.#membershipChecker,
       );
       this.#agents.start();
     }
@@ -372,12 +372,12 @@ class Run {
     if (workload.collections === true) collectionAppliers.start();
     const snapshotTakers = snapshotUsers(world, this.#random.fork('snapshots'), this.#trace, workload);
     if (hasSnapshotUsers(workload)) snapshotTakers.start();
-    for (const parts of this.#features) parts.start(this.#trace);
+    for (const feature of this.#features) feature.start(this.#trace);
     this.#locks = locks;
     const endMs = world.timeline.nowMs + durationMs;
     this.#advance(endMs, () => membership.retireDeparted());
     const users = [clients, membership, locks, networks, placers, cordons, casualties, movers, rollers, volumeKeepers];
-    for (const group of [...users, attachers, setKeepers, adopters, reinstalls, collectionAppliers, snapshotTakers])
+    for (const group of [...users, attachers, setWorkload, adopters, reinstalls, collectionAppliers, snapshotTakers])
       group.finish();
     for (const group of [this.#agents, this.#access, ...this.#features]) group?.finish();
     this.#reinstalls = workload.reinstalls === true ? reinstalls : undefined;
@@ -396,7 +396,7 @@ class Run {
     this.#advanceUntil(
       () => {
         membership.retireDeparted();
-        if (workload.sets === true && setKeepers.busy() !== undefined) return false;
+        if (workload.sets === true && setWorkload.busy() !== undefined) return false;
         if (adopters.busy() !== undefined) return false;
         const usersAreDone =
           clients.busy === 0 && !membership.busy && !this.#operators.busy && locks.busy + networks.busy === 0;
@@ -405,7 +405,7 @@ class Run {
       timeToSettle(() => this.#state, Math.max(0, ...this.#features.map(({ settleMs = 0 }) => settleMs))),
       () => {
         if (clients.busy > 0) return `${clients.busy} clients still wait for an answer`;
-        const setsReason = workload.sets === true ? setKeepers.busy() : undefined;
+        const setsReason = workload.sets === true ? setWorkload.busy() : undefined;
         if (setsReason !== undefined) return setsReason;
         const adoptersReason = adopters.busy();
         if (adoptersReason !== undefined) return adoptersReason;
@@ -436,7 +436,7 @@ class Run {
     const why = whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
     // Report only the first reason. A feature's `whyNotSettled` is called only after all earlier features have settled,
     // because it may clear away something that they wait for.
-    return this.#features.reduce((first, parts) => first ?? parts.whyNotSettled(state), why);
+    return this.#features.reduce((first, feature) => first ?? feature.whyNotSettled(state), why);
   }
 
   /**
@@ -463,10 +463,10 @@ class Run {
       if (timeline.nowMs < this.#nextCheckMs) return;
       this.#nextCheckMs += SECOND_MS;
       checkQueues(this.#world, this.#checkers.views, this.#compaction.lagEntries);
-      if (this.#state !== undefined) this.#fullDisks.look(this.#world, this.#state);
-      this.#data?.failovers.look(this.#world.leader, this.#checkers.views);
-      this.#singleFaults?.look();
-      this.#judge.judge();
+      if (this.#state !== undefined) this.#fullDisks.check(this.#world, this.#state);
+      this.#data?.failovers.check(this.#world.leader, this.#checkers.views);
+      this.#singleFaults?.check();
+      this.#linearizability.check();
       this.#world.discardGone((id) => this.#state?.host(id) !== undefined);
       this.#options.onSecond?.(timeline.nowMs, this.#world);
       everySecond();
@@ -492,13 +492,13 @@ class Run {
         hosts: hosts.length,
         events: timeline.executed,
         messages: network.stats().delivered,
-        faults: this.#faultsSeen,
+        faults: this.#faultCount,
         elections: this.#checkers.elections.elections,
         entries: this.#state?.index ?? 0,
         operations: this.#history.size,
         unanswered: this.#history.unknown,
         membershipChanges: this.#membershipChangeCount,
-        voterChanges: this.#membershipRules.changes,
+        voterChanges: this.#membershipChecker.changes,
         ...(this.#options.workload.casualties === true ? { dead: this.#deadHostCount } : {}),
         ...this.#locks?.counts,
         ...(this.#networks === undefined ? {} : { ...this.#checkers.addresses.counts, ...this.#networks.counts }),
@@ -509,20 +509,20 @@ class Run {
         ...this.#restarts.counts,
         vmsFenced: hosts.reduce((sum, host) => sum + host.driver.fencedEnds, 0),
         vmsThawed: this.#needlessEnds.thaws,
-        ...(this.#singleFaults === undefined ? {} : { singleFaults: this.#singleFaults.judged }),
+        ...(this.#singleFaults === undefined ? {} : { singleFaults: this.#singleFaults.checkedFaults }),
         illRestarts: this.#guestTime.restarts,
         goneFromFullDisks: this.#fullDisks.gone,
-        vmCopiesAtOnce: this.#vmOnce.sightings,
+        vmCopiesAtOnce: this.#vmOnce.duplicatedVms,
         vmMoves: this.#vmOnce.moves,
-        ...(this.#options.workload.adoption === true ? this.#adoptionRules.counts : {}),
+        ...(this.#options.workload.adoption === true ? this.#adoptionChecker.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,
         ...this.#data?.counts,
-        ...Object.fromEntries(this.#features.flatMap(({ rules }) => Object.entries(rules.counts))),
+        ...Object.fromEntries(this.#features.flatMap(({ checker }) => Object.entries(checker.counts))),
         ...(this.#options.workload.collections === true ? this.#checkers.collections.counts : {}),
         ...(this.#agents === undefined ? {} : { ...this.#checkers.agents.counts, ...this.#agents.counts }),
         ...(this.#access === undefined ? {} : { ...this.#checkers.access.counts, ...this.#access.counts }),
-        restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.held, 0),
+        restartsHeld: hosts.reduce((sum, host) => sum + host.orderly.stopsWithLease, 0),
         startsWithData: this.#volumeData.starts,
         startsWithMovedData: this.#volumeData.moved,
         startsWithDataHandedOn: this.#volumeData.handedOn,

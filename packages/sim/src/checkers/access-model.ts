@@ -42,11 +42,11 @@ interface Credential {
   /** The role that a machine key is limited to. */
   readonly grant?: Grant;
   /** The user and the machine key that created an invitation. The invitation ends when either loses a right. */
-  readonly makers?: readonly (string | Credential | undefined)[];
+  readonly creators?: readonly (string | Credential | undefined)[];
   /** The log index at which the key was revoked. */
-  endedAt?: number;
+  revokedAt?: number;
   /** The hash of the login key for which this invitation was redeemed. */
-  bought?: string;
+  redeemedFor?: string;
 }
 
 function idOf({ secretHash }: { readonly secretHash: string }): string {
@@ -94,7 +94,7 @@ export class AccessModel {
   whyNotAuthenticated(sender: Exclude<Sender, 'socket'>, atMs: number): string | undefined {
     const key = this.keyOf(sender);
     if ('key' in sender && key === undefined) return 'the key does not exist';
-    if (key?.endedAt !== undefined) return `the key was revoked at index ${key.endedAt}`;
+    if (key?.revokedAt !== undefined) return `the key was revoked at index ${key.revokedAt}`;
     if (key !== undefined && key.untilMs <= atMs) return `the key expired ${atMs - key.untilMs} ms before`;
     const user = this.userOf(sender);
     return user === undefined || this.#users.get(user)?.disabled === false
@@ -119,10 +119,10 @@ export class AccessModel {
   /** Updates the model with a command that has changed the state. `atMs` is the wall time of its proposal. */
   apply(index: number, atMs: number, sender: Sender, command: Command): void {
     const revokeKeys = (matches: (key: Credential, id: string) => boolean): void => {
-      for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
+      for (const [id, key] of this.#keys) if (matches(key, id)) key.revokedAt ??= index;
     };
-    const revokeInvitationsBy = (maker: string | Credential): void =>
-      revokeKeys(({ makers }) => makers?.includes(maker) === true);
+    const revokeInvitationsBy = (creator: string | Credential): void =>
+      revokeKeys(({ creators }) => creators?.includes(creator) === true);
     switch (command.type) {
       case 'userCreate':
         this.#ensureUser(command.name);
@@ -130,9 +130,9 @@ export class AccessModel {
       case 'userInvite': {
         this.#addGrant(command.name, command.grant);
         const key = this.keyOf(sender);
-        const makers = [this.userOf(sender), key?.type === 'machine' ? key : undefined];
+        const creators = [this.userOf(sender), key?.type === 'machine' ? key : undefined];
         const untilMs = atMs + command.ttlSeconds * 1_000;
-        this.#addKey(idOf(command), { type: 'invitation', user: command.name, untilMs, makers });
+        this.#addKey(idOf(command), { type: 'invitation', user: command.name, untilMs, creators });
         return;
       }
       case 'userGrant':
@@ -162,7 +162,7 @@ export class AccessModel {
       case 'keyLogin': {
         const invitation = this.#keys.get(command.invitation);
         if (invitation === undefined) return;
-        invitation.bought = command.secretHash;
+        invitation.redeemedFor = command.secretHash;
         // A login outlasts any simulation run.
         this.#addKey(idOf(command), { type: 'login', user: invitation.user, untilMs: Number.POSITIVE_INFINITY });
         return;

@@ -51,7 +51,7 @@ export function senderText(sender: Sender): string {
 }
 
 /** Checks the changes of users and keys. */
-export class AccessRules {
+export class AccessChecker {
   /**
    * `outdatedPermits` counts requests that were refused because rights changed after a host had allowed them.
    * `revokedInFlight` counts those whose sender had really lost the right.
@@ -69,7 +69,7 @@ export class AccessRules {
   readonly #senders = new Map<string, Sender>();
 
   /** Records the sender of a request that a client is about to send. Only recorded requests are checked. */
-  asked(requestId: string, sender: Sender): void {
+  recordSender(requestId: string, sender: Sender): void {
     this.#senders.set(requestId, sender);
   }
 
@@ -155,10 +155,11 @@ export class AccessRules {
 
   #whyInvitationInvalid(command: Command): string | undefined {
     if (command.type !== 'keyLogin') return undefined;
-    // `bought` is the hash of the login key for which the invitation was redeemed. Only that login may be repeated.
-    const { type, bought = command.secretHash } = this.#model.keyOf({ key: command.invitation }) ?? {};
+    // `redeemedFor` is the hash of the login key for which the invitation was redeemed. Only that login may be
+    // repeated.
+    const { type, redeemedFor = command.secretHash } = this.#model.keyOf({ key: command.invitation }) ?? {};
     if (type !== 'invitation') return 'that key is not an invitation';
-    return bought === command.secretHash ? undefined : 'another client has used the invitation';
+    return redeemedFor === command.secretHash ? undefined : 'another client has used the invitation';
   }
 
   #whyEscalates(sender: RemoteSender, command: Command): string | undefined {

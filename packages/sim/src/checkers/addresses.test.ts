@@ -2,7 +2,7 @@ import { SampleCluster } from '@n3x/core/machine/sample';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import t from 'tap';
-import { ADDRESS_HOLD, ADDRESS_ONCE, AddressRules } from './addresses.ts';
+import { ADDRESS_HOLD, ADDRESS_ONCE, AddressChecker } from './addresses.ts';
 
 const cluster = new SampleCluster();
 cluster.create('any');
@@ -17,8 +17,8 @@ function has(name: string, address?: string, uid = name): ObjectChange[] {
 }
 
 /** Rules for a hold of one second, at a time that the test sets. */
-function lab(): { rules: AddressRules; at: (ms: number) => void } {
-  const rules = new AddressRules();
+function lab(): { rules: AddressChecker; at: (ms: number) => void } {
+  const rules = new AddressChecker();
   let nowMs = 0;
   rules.expect(1_000, () => nowMs);
   return {

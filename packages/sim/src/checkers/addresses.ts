@@ -52,7 +52,7 @@ interface AddressRecord {
 }
 
 /** Checks the assignment of addresses. */
-export class AddressRules {
+export class AddressChecker {
   readonly #addresses = new Map<string, AddressRecord>();
   /** Addresses of each VM, by name. */
   readonly #vms = new Map<string, { readonly uid: string; readonly addresses: readonly string[] }>();
@@ -125,18 +125,18 @@ export class AddressRules {
   }
 
   #checkAssigned(address: string, { name, uid }: Vm): void {
-    const seen = this.#addresses.get(address);
-    if (seen?.user === uid) return;
-    if (seen?.user !== undefined) {
-      throw new Violation(ADDRESS_ONCE, `${address} is assigned to ${name}, but ${seen.vm} has it`);
+    const record = this.#addresses.get(address);
+    if (record?.user === uid) return;
+    if (record?.user !== undefined) {
+      throw new Violation(ADDRESS_ONCE, `${address} is assigned to ${name}, but ${record.vm} has it`);
     }
-    const heldMs = seen === undefined ? Number.POSITIVE_INFINITY : this.#now() - seen.releasedAtMs;
+    const heldMs = record === undefined ? Number.POSITIVE_INFINITY : this.#now() - record.releasedAtMs;
     if (heldMs < this.#holdMs) {
-      const held = `${Math.round(heldMs)} of ${this.#holdMs} ms after ${seen?.vm} had it`;
+      const held = `${Math.round(heldMs)} of ${this.#holdMs} ms after ${record?.vm} had it`;
       throw new Violation(ADDRESS_HOLD, `${address} is given to ${name} ${held}`);
     }
     this.#assignedCount++;
-    if (seen !== undefined) this.#reassignedCount++;
+    if (record !== undefined) this.#reassignedCount++;
     this.#addresses.set(address, { user: uid, vm: name, releasedAtMs: 0 });
   }
 }

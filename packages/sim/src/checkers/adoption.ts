@@ -16,7 +16,7 @@ export const LEFT_ALONE = rule('V8 adopted-left-alone', {
 });
 
 /** Watches the actions of hosts on VMs that they did not create. */
-export class LeftAlone implements WorldObserver {
+export class AdoptionChecker implements WorldObserver {
   /** The status of each VM that existed before n3x, by uid. Such a VM keeps its uid for its whole lifetime. */
   readonly #statusByUid = new Map<string, 'adopted' | 'released'>();
   #adoptions = 0;

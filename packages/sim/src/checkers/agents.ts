@@ -12,7 +12,7 @@ export const AGENTS_CONFINED = rule('access agents-confined', {
 });
 
 /** Looks for forbidden proposals of agents in the committed log. */
-export class AgentRules {
+export class AgentChecker {
   /** `ownProposalsTaken` is the control: it shows that allowed proposals do reach the log by the same route. */
   readonly counts = { forbiddenProposals: 0, ownProposalsTaken: 0 };
   /** The route (sender and receiver) of each forbidden proposal, by request id. */

@@ -9,7 +9,7 @@ import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
-import type { KeptBackup, Repository } from '../world/repository.ts';
+import type { Repository, RepositoryBackup } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 
 export const BACKUP_COPIED = rule('S7 backup-copied', {
@@ -34,7 +34,7 @@ export interface MaintenanceFacts {
    * The backups that a schedule's second target must cover: those of successful jobs, unless a user has asked to delete
    * that backup or a later one of the same VM.
    */
-  backupsToCover(schedule: string): KeptBackup[];
+  backupsToCover(schedule: string): RepositoryBackup[];
   /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
   readonly stateIndex: number;
   /** The jobs that have read a whole target, as `JOB/TARGET`. */

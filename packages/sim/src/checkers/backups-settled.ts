@@ -10,20 +10,20 @@ import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import { isActive } from '@n3x/core/model/backup/backup-job';
 import type { Attempts, MaintenanceTask } from '@n3x/core/model/backup/backup-maintenance';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
-import type { KeptBackup, Repository } from '../world/repository.ts';
+import type { Repository, RepositoryBackup } from '../world/repository.ts';
 
 /** What these rules look at. */
-export interface BackupScene {
+export interface BackupContext {
   readonly state: ClusterState;
   /** The true wall time. */
   readonly wallMs: number;
   repository(name: string): Repository;
   /** Whether a backup was requested after the faults had stopped. */
-  isFresh(backup: KeptBackup): boolean;
+  isFresh(backup: RepositoryBackup): boolean;
 }
 
 /** Reports a job that is still active. Jobs on a target that never answers cannot end, so they are ignored. */
-export function whyJobsNotDone({ state, repository }: BackupScene): string | undefined {
+export function whyJobsNotDone({ state, repository }: BackupContext): string | undefined {
   const jobs = [...state.table('backup').all()].filter(isActive);
   const job = jobs.find(
     ({ target, source }) => ![target, source].some((one) => one && repository(one).condition === 'silent'),
@@ -37,7 +37,7 @@ export function whyJobsNotDone({ state, repository }: BackupScene): string | und
  * Reports a VM whose schedule has not backed it up since the faults. If a backup is impossible, the VM must be marked
  * as overdue instead.
  */
-export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene): string | undefined {
+export function whySchedulesNotDone({ state, repository, isFresh }: BackupContext): string | undefined {
   for (const schedule of state.table('backupschedule').all()) {
     const { name, snapshots, condition } = repository(schedule.settings.target);
     for (const vm of [...state.vms()].filter((one) => selects(schedule, one))) {
@@ -56,7 +56,7 @@ export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene)
  * Whether a maintenance task has caught up. A recent test counts even if it failed, for example for lack of capacity. A
  * VM whose spec has changed since its last backup needs no test.
  */
-function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, task: MaintenanceTask): boolean {
+function isUpToDate({ state, wallMs }: BackupContext, schedule: BackupSchedule, task: MaintenanceTask): boolean {
   const { verifyDays = 0, testDays = 0 } = schedule.settings;
   const isRecent = (days: number, atMs = 0): boolean => Math.abs(wallMs - atMs) <= days * 86_400_000;
   if (task.type === 'copy') return task.behindIndex === undefined;
@@ -74,11 +74,11 @@ function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, ta
  * Reports a copy, verification or test that has not caught up. If a target never answers, the schedule must have a
  * warning instead.
  */
-export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
-  const { state, repository, wallMs } = scene;
+export function whyMaintenanceNotDone(context: BackupContext): string | undefined {
+  const { state, repository, wallMs } = context;
   for (const schedule of state.table('backupschedule').all()) {
     const { name, settings, followUps = [] } = schedule;
-    for (const { type, target } of followUps.filter((one) => !isUpToDate(scene, schedule, one))) {
+    for (const { type, target } of followUps.filter((one) => !isUpToDate(context, schedule, one))) {
       if ([target, settings.target].every((one) => repository(one).condition !== 'silent'))
         return `schedule ${name} is behind with its ${type} in ${target}`;
       if (!warningsOf(state, wallMs).some((one) => one.name === name))
@@ -89,7 +89,7 @@ export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
 }
 
 /** Reports a snapshot or a test VM that has outlived its job. */
-export function whyLeftOver({ state }: BackupScene): string | undefined {
+export function whyLeftOver({ state }: BackupContext): string | undefined {
   const jobs = [...state.table('backup').all()];
   // The base of a good backup is a snapshot that must stay, because the next backup reads only the changes since then.
   const bases = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ base }) => base) ?? []);

@@ -1,6 +1,6 @@
 /**
  * Checks that what n3x reports as saved can be restored. It compares the log with the simulated repositories, where a
- * `KeptBackup` is one stored backup. A backup is either *whole*, or a *step*: a partial backup from which a later
+ * `RepositoryBackup` is one stored backup. A backup is either *whole*, or a *step*: a partial backup from which a later
  * attempt continues.
  *
  * It orders backups by the log indexes of their snapshots, and treats a schedule that is removed and created again as a
@@ -26,11 +26,11 @@ import {
   type VolumeEvent,
   type WorldObserver,
 } from '../world/observer.ts';
-import type { KeptBackup, Repository } from '../world/repository.ts';
+import type { Repository, RepositoryBackup } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 import type { RepositoryObserver } from '../world/simulated-backups.ts';
 import { checkMaintenance, newestStateIn } from './backup-maintenance.ts';
-import { LongBackups } from './long-backups.ts';
+import { LongBackupChecker } from './long-backups.ts';
 import { checkRestoredInPlace } from './restores.ts';
 import { checkStateForgotten, checkStateSaved } from './saved-states.ts';
 
@@ -70,11 +70,11 @@ export const BACKUP_TOLD = rule('S7 backup-told', {
 });
 
 /** One incarnation of a schedule, from its creation to its removal. */
-interface ScheduleLife {
+interface ScheduleIncarnation {
   /** The minimum number of backups that its retention has ever kept. */
-  least: number;
+  minKept: number;
   /** The maximum number of backups that its retention keeps now. */
-  most: number;
+  maxKept: number;
   /** The log index of its removal. Infinite while it exists. */
   removedIndex: number;
 }
@@ -83,7 +83,7 @@ interface ScheduleLife {
 interface JobRecord {
   readonly job: BackupJob;
   /** The incarnation of the schedule that created it. Undefined if a user asked for the job. */
-  readonly life: ScheduleLife | undefined;
+  readonly incarnation: ScheduleIncarnation | undefined;
   /** The uids of the volumes in each snapshot that it has had. */
   readonly uids: Map<string, readonly string[]>;
   /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
@@ -95,7 +95,7 @@ interface JobRecord {
 }
 
 /** Watches the repositories and the log. */
-export class BackupRules implements WorldObserver, RepositoryObserver {
+export class BackupChecker implements WorldObserver, RepositoryObserver {
   readonly counts = {
     backupsMade: 0,
     backupsFailed: 0,
@@ -114,12 +114,12 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     volumesExcluded: 0,
     restoresBesideOthers: 0,
   };
-  readonly long = new LongBackups(this.counts);
+  readonly longJobs = new LongBackupChecker(this.counts);
   readonly stateForgotten = checkStateForgotten;
   readonly #state: () => ClusterState | undefined;
   readonly #repository: (name: string) => Repository;
   /** The latest incarnation of each schedule, by name. */
-  readonly #lives = new Map<string, ScheduleLife>();
+  readonly #incarnations = new Map<string, ScheduleIncarnation>();
   readonly #jobs = new Map<string, JobRecord>();
   /**
    * The content of each volume in a snapshot, by snapshot id and volume uid. The simulator represents a content by a
@@ -139,7 +139,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   /** The jobs that succeeded. */
   readonly #succeededJobs = new Set<string>();
   /** All whole backups that this cluster has ever stored, and their copies. */
-  readonly #storedBackups: KeptBackup[] = [];
+  readonly #storedBackups: RepositoryBackup[] = [];
   /** The ids of the backups that jobs name: `deleted` for delete jobs, and `read` for all others. */
   readonly #named = { deleted: new Set<string | undefined>(), read: new Set<string | undefined>() };
 
@@ -167,7 +167,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   /** The log index of a backup's snapshot, or else of the job that has stored it. */
-  indexOf({ job, snapshot }: KeptBackup): number {
+  indexOf({ job, snapshot }: RepositoryBackup): number {
     return snapshot !== undefined ? snapshotIndex(snapshot) : (this.#jobs.get(job)?.job.index ?? 0);
   }
 
@@ -176,21 +176,25 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const state = this.#state();
     if (state === undefined) return;
     for (const { kind, name, object, before } of changes) {
-      const life = this.#lives.get(name);
-      if (kind === 'backupschedule' && object === null && life !== undefined) life.removedIndex = state.index;
+      const incarnation = this.#incarnations.get(name);
+      if (kind === 'backupschedule' && object === null && incarnation !== undefined)
+        incarnation.removedIndex = state.index;
       if (object?.kind === 'backupschedule') {
         const { last = 0, days = 0 } = object.settings.keep;
         // A changed schedule continues its incarnation, and a new one begins another.
-        const next = (before && life) || {
-          least: Number.POSITIVE_INFINITY,
-          most: 0,
+        const next = (before && incarnation) || {
+          minKept: Number.POSITIVE_INFINITY,
+          maxKept: 0,
           removedIndex: Number.POSITIVE_INFINITY,
         };
-        this.#lives.set(name, Object.assign(next, { least: Math.min(next.least, last || 1), most: last + days }));
+        this.#incarnations.set(
+          name,
+          Object.assign(next, { minKept: Math.min(next.minKept, last || 1), maxKept: last + days }),
+        );
       }
       if (object?.kind === 'backup') {
         this.#jobChanged(state, object, changes);
-        this.long.changed(state, before?.kind === 'backup' ? before : undefined, object);
+        this.longJobs.changed(state, before?.kind === 'backup' ? before : undefined, object);
       }
       if (object?.kind === 'backuptarget' && object.unreadable !== undefined)
         throw new Violation(BACKUP_TOLD, `${name} is sound, but counts as damaged: ${object.unreadable.message}`);
@@ -216,8 +220,10 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * Returns the backups that the schedule's second target must cover: those of successful jobs, unless a user has asked
    * to delete that backup or a later one of the same VM.
    */
-  #backupsToCover(schedule: string): KeptBackup[] {
-    const ofSchedule = this.#storedBackups.filter(({ job }) => this.#jobs.get(job)?.life === this.#lives.get(schedule));
+  #backupsToCover(schedule: string): RepositoryBackup[] {
+    const ofSchedule = this.#storedBackups.filter(
+      ({ job }) => this.#jobs.get(job)?.incarnation === this.#incarnations.get(schedule),
+    );
     const deleted = ofSchedule.filter(({ id }) => this.#named.deleted.has(id));
     return ofSchedule.filter(
       (one) =>
@@ -239,7 +245,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
       const stateIndex = job.source === undefined ? 0 : newestStateIn(this.#repository(job.source));
       this.#jobs.set(name, {
         job,
-        life: this.#lives.get(job.schedule ?? ''),
+        incarnation: this.#incarnations.get(job.schedule ?? ''),
         uids: new Map(),
         stateIndex,
         needsState: inForce(state, 7),
@@ -363,14 +369,14 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   /**
    * Called when a job has written data. If that stored a whole backup, checks that it has the contents of its snapshot.
    */
-  written(job: string, backup?: KeptBackup): void {
+  written(job: string, backup?: RepositoryBackup): void {
     const record = this.#jobs.get(job);
     const currentJob = this.#state()?.table('backup').get(job);
     if (record === undefined) return;
     record.isLate ||= currentJob === undefined || !isActive(currentJob);
     const state = this.#state();
     if (state !== undefined && backup !== undefined)
-      this.long.stored(state, backup, currentJob?.state === 'running' && currentJob.snapshot === backup.snapshot);
+      this.longJobs.stored(state, backup, currentJob?.state === 'running' && currentJob.snapshot === backup.snapshot);
     if (backup?.isWhole !== true) return;
     this.#storedBackups.push(backup);
     const { snapshot = '' } = backup;
@@ -384,13 +390,13 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     );
   }
 
-  copied(copy: KeptBackup): void {
+  copied(copy: RepositoryBackup): void {
     this.#storedBackups.push(copy);
     this.counts.backupsCopied += 1;
   }
 
   actionEnded({ job, target }: BackupAction, outcome: BackupOutcome): void {
-    this.long.answered(job, target?.name ?? '', outcome);
+    this.longJobs.answered(job, target?.name ?? '', outcome);
   }
 
   /**
@@ -410,32 +416,35 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * Returns the whole backups in `among` of the VM `vmUid` that have the same target and schedule incarnation as
    * `backup`.
    */
-  #siblings(backup: KeptBackup, among: Iterable<KeptBackup>, vmUid = backup.vmUid): KeptBackup[] {
-    const life = this.#jobs.get(backup.job)?.life;
+  #siblings(backup: RepositoryBackup, among: Iterable<RepositoryBackup>, vmUid = backup.vmUid): RepositoryBackup[] {
+    const incarnation = this.#jobs.get(backup.job)?.incarnation;
     return [...among].filter(
       (one) =>
-        one.isWhole && one.vmUid === vmUid && one.target === backup.target && this.#jobs.get(one.job)?.life === life,
+        one.isWhole &&
+        one.vmUid === vmUid &&
+        one.target === backup.target &&
+        this.#jobs.get(one.job)?.incarnation === incarnation,
     );
   }
 
   /** Checks that a job was allowed to delete `backup`. */
-  forgotten(job: string, backup: KeptBackup): void {
+  forgotten(job: string, backup: RepositoryBackup): void {
     const wrong = (why: string) => new Violation(BACKUP_KEPT, `job ${job} deletes ${shortId(backup.id)}, ${why}`);
     if (backup.job === '') throw wrong('which another cluster has stored');
     for (const vm of this.#state()?.vms() ?? []) this.#checkGood(vm);
     const state = this.#state();
-    if (state !== undefined && !backup.isWhole) this.long.forgotten(state, job, backup);
+    if (state !== undefined && !backup.isWhole) this.longJobs.forgotten(state, job, backup);
     if (!backup.isWhole || this.#named.deleted.has(backup.id)) return;
-    const life = this.#jobs.get(backup.job)?.life;
-    if (life === undefined) throw wrong('which a user has asked for');
-    if (life.removedIndex < (this.#jobs.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
+    const incarnation = this.#jobs.get(backup.job)?.incarnation;
+    if (incarnation === undefined) throw wrong('which a user has asked for');
+    if (incarnation.removedIndex < (this.#jobs.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
     const index = this.indexOf(backup);
     const newer = this.#siblings(backup, this.#storedBackups).filter(
       (one) => one !== backup && this.indexOf(one) >= index,
     );
     if (newer.length === 0) throw wrong(`the last one of ${backup.vm} in ${backup.target}`);
-    if (newer.length + this.#runsSinceBackup(backup, this.#storedBackups, index) < life.least)
-      throw wrong(`but only ${newer.length} are newer, and its schedule keeps ${life.least}`);
+    if (newer.length + this.#runsSinceBackup(backup, this.#storedBackups, index) < incarnation.minKept)
+      throw wrong(`but only ${newer.length} are newer, and its schedule keeps ${incarnation.minKept}`);
     // Only a copy in a second target has an `original`.
     this.counts[backup.original === undefined ? 'backupsExpired' : 'copiesExpired'] += 1;
   }
@@ -444,14 +453,14 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
    * For the backup of a deleted VM, returns how often its schedule has run after `index`. Returns 0 if the VM still
    * exists.
    */
-  #runsSinceBackup(backup: KeptBackup, among: readonly KeptBackup[], index: number): number {
+  #runsSinceBackup(backup: RepositoryBackup, among: readonly RepositoryBackup[], index: number): number {
     if ([...(this.#state()?.vms() ?? [])].some(({ uid }) => uid === backup.vmUid)) return 0;
     const later = among.filter((one) => one.vmUid !== backup.vmUid && this.indexOf(one) > index);
     return Math.max(0, ...later.map(({ vmUid }) => this.#siblings(backup, later, vmUid).length));
   }
 
   /** Checks that a restore by VM name has chosen the newest backup. */
-  chose(chosen: StoredBackup, repository: Repository): void {
+  checkRestoreChoice(chosen: StoredBackup, repository: Repository): void {
     const candidates = [...repository.snapshots.values()].filter(
       ({ vm, job, isWhole }) => vm === chosen.vm && job !== '' && isWhole,
     );
@@ -476,15 +485,15 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const candidates = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));
     for (const backup of candidates) {
       if (!backup.isWhole) return `${name} still has a step of job ${backup.job}`;
-      const life = this.#jobs.get(backup.job)?.life;
-      if (life?.removedIndex !== Number.POSITIVE_INFINITY) continue;
+      const incarnation = this.#jobs.get(backup.job)?.incarnation;
+      if (incarnation?.removedIndex !== Number.POSITIVE_INFINITY) continue;
       const schedule = this.#state()?.table('backupschedule').get(backup.schedule);
       // Skip a copy if its schedule no longer copies to this target.
       if (backup.original !== undefined && schedule?.settings.copyTo !== name) continue;
       // The last good backup stays too, if a later one was stored but never reported.
       const { length } = this.#siblings(backup, candidates);
-      if (length > life.most + 1)
-        return `${name} has ${length} backups of ${backup.vm} by a schedule that keeps ${life.most}`;
+      if (length > incarnation.maxKept + 1)
+        return `${name} has ${length} backups of ${backup.vm} by a schedule that keeps ${incarnation.maxKept}`;
     }
     return undefined;
   }

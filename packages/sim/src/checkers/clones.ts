@@ -53,7 +53,7 @@ function checkRename(state: ClusterState, before: Vm, vm: Vm): void {
 }
 
 /** Watches clones and renames. */
-export class CloneRules implements WorldObserver {
+export class CloneChecker implements WorldObserver {
   readonly counts = { clones: 0, clonesFromSnapshots: 0, renames: 0, renamesWhileRunning: 0 };
   readonly #view: DataWorld;
 

@@ -33,11 +33,11 @@ const PLANS_KEPT = 2_000;
 
 type Objects = ReadonlyMap<string, Declarable>;
 
-/** A plan that a user has seen. `seen` has the objects as they were at that time. */
+/** A plan that a user has seen. `objectsAtPlan` has the objects as they were at that time. */
 interface ShownPlan {
   readonly request: PlanRequest;
   readonly view: PlanView;
-  readonly seen: Objects;
+  readonly objectsAtPlan: Objects;
 }
 
 function objectsOf(state: ClusterState): Objects {
@@ -54,7 +54,7 @@ function keyOf({ request, base, items }: CollectionApply): string {
 }
 
 /** Compares each apply with the plan that its user has seen. */
-export class CollectionRules {
+export class CollectionChecker {
   readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0, volumesApplied: 0 };
   readonly #shown = new Map<string, ShownPlan>();
   /** All objects as they were before the next entry. */
@@ -63,7 +63,7 @@ export class CollectionRules {
   /** A user has seen this plan for `state`, and sends its command. */
   planned(request: PlanRequest, plan: { view: PlanView; command: CollectionApply }, state: ClusterState): void {
     this.#shown.delete(keyOf(plan.command));
-    this.#shown.set(keyOf(plan.command), { request, view: plan.view, seen: objectsOf(state) });
+    this.#shown.set(keyOf(plan.command), { request, view: plan.view, objectsAtPlan: objectsOf(state) });
     const [oldest = ''] = this.#shown.keys();
     if (this.#shown.size > PLANS_KEPT) this.#shown.delete(oldest);
   }
@@ -85,7 +85,7 @@ export class CollectionRules {
     // to date.
     else if (baseOf(state, command.name, command.items) === command.base) this.counts.appliesTakenBack += 1;
     else this.counts.outdatedPlans += 1;
-    const { request, view, seen } = shown;
+    const { request, view, objectsAtPlan } = shown;
     const plan = new Map(result.ok ? view.objects.map((one) => [referenceText(one), one]) : []);
     for (const key of new Set([...before.keys(), ...after.keys(), ...plan.keys()])) {
       const old = before.get(key);
@@ -94,7 +94,7 @@ export class CollectionRules {
         throw new Violation(rule, `the ${result.ok ? '' : 'refused '}apply at index ${index} ${what}: ${key}`);
       };
       const isMember = old?.collection?.name === view.collection;
-      if (result.ok && (plan.has(key) || isMember) && !same(settingsOf(old), settingsOf(seen.get(key)))) {
+      if (result.ok && (plan.has(key) || isMember) && !same(settingsOf(old), settingsOf(objectsAtPlan.get(key)))) {
         fail(APPLY_AS_SHOWN, 'overlooks a change after its plan');
       }
       const change = { old, next, isMember, fail };

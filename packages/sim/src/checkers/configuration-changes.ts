@@ -32,7 +32,7 @@ export const CAUGHT_UP = rule('S1 caught-up-before-vote', {
 const SLACK_ENTRIES = 64;
 
 /** Checks every configuration change at the moment when a leader writes it. */
-export class ConfigurationChanges {
+export class ConfigurationChangeChecker {
   readonly #views: LogViews;
   /** Hosts whose daemon has started at least once. */
   readonly #startedHosts = new Set<NodeId>();

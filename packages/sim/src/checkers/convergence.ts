@@ -13,7 +13,7 @@ import { standstillIn } from '../world/micro-vm.ts';
 import { rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 import { lacksImage } from './images.ts';
-import type { RestartRules } from './restarts.ts';
+import type { RestartChecker } from './restarts.ts';
 import { whyRolloutsNotDone } from './rollouts.ts';
 import { hasRoom, whyNeedNotStay, whyNeedNotWait } from './room.ts';
 import { setCannotSpare } from './upkeep.ts';
@@ -54,7 +54,7 @@ export function timeToSettle(state: () => ClusterState | undefined, moreMs = 0):
 }
 
 /** The first reason why the cluster has not settled yet. Undefined when it has. */
-export function whyNotConverged(world: World, state: ClusterState, restarts: RestartRules): string | undefined {
+export function whyNotConverged(world: World, state: ClusterState, restarts: RestartChecker): string | undefined {
   const statuses: { name: string; status: LoopStatus }[] = [];
   // A permanently failed host that was not removed is still a member, but the others must work without it.
   const living = [...state.hosts()].filter(({ id }) => world.hostById(id)?.isRetired !== true);
@@ -112,7 +112,7 @@ function whyMembersNotSettled(
   return format === undefined ? undefined : `command format ${format} is not in force yet`;
 }
 
-function whyVmsNotAsAsked(world: World, state: ClusterState, restarts: RestartRules): string | undefined {
+function whyVmsNotAsAsked(world: World, state: ClusterState, restarts: RestartChecker): string | undefined {
   for (const vm of state.vms()) {
     const reason = whyVmNotAsAsked(world, state, vm, restarts);
     if (reason !== undefined) return `VM ${vm.name} ${reason}`;
@@ -172,7 +172,7 @@ function whyNeedNotWaitForRoom(state: ClusterState, vm: Vm): string | undefined 
   return `waits for room, although ${host.name} has it`;
 }
 
-function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: RestartRules): string | undefined {
+function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: RestartChecker): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is still moving';
   const { phase, reason } = vm.status;

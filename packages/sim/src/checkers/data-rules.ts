@@ -1,36 +1,36 @@
 /** Combines the checkers of snapshots and replicas. */
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { WorldObserver } from '../world/observer.ts';
-import { CloneRules } from './clones.ts';
+import { CloneChecker } from './clones.ts';
 import { DataHistory } from './data-history.ts';
 import { whyDataNotSettled } from './data-settled.ts';
-import { FailoverTimes } from './failover-time.ts';
-import { FailoverRules } from './failovers.ts';
-import { PoolRules } from './pools.ts';
+import { FailoverTimeChecker } from './failover-time.ts';
+import { FailoverChecker } from './failovers.ts';
+import { PoolChecker } from './pools.ts';
 import type { AppliedProposal } from './reference-machine.ts';
-import { ReplicaRules } from './replicas.ts';
-import { type DataWorld, SnapshotRules } from './snapshots.ts';
+import { ReplicaChecker } from './replicas.ts';
+import { type DataWorld, SnapshotChecker } from './snapshots.ts';
 
 /** All rules about snapshots and replicas. */
-export class DataRules {
-  readonly failovers = new FailoverTimes();
+export class DataCheckers {
+  readonly failovers = new FailoverTimeChecker();
   readonly #view: DataWorld;
-  readonly #snapshots: SnapshotRules;
-  readonly #replicas: ReplicaRules;
-  readonly #failovers: FailoverRules;
-  readonly #pools: PoolRules;
-  readonly #clones: CloneRules;
+  readonly #snapshots: SnapshotChecker;
+  readonly #replicas: ReplicaChecker;
+  readonly #failovers: FailoverChecker;
+  readonly #pools: PoolChecker;
+  readonly #clones: CloneChecker;
   /** The ids of the hosts that have asked to leave, and that nobody has removed by `hostRemove` since. */
   readonly #leavers = new Set<number>();
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a VM may outlive its lease. */
   constructor(view: Pick<DataWorld, 'state' | 'hosts'>, nowMs: () => number, isLeaseTrusted: boolean) {
     this.#view = { ...view, history: new DataHistory(nowMs), hasLeft: (hostId) => this.#leavers.has(hostId) };
-    this.#snapshots = new SnapshotRules(this.#view);
-    this.#failovers = new FailoverRules(this.#view.history, isLeaseTrusted);
-    this.#clones = new CloneRules(this.#view);
-    this.#pools = new PoolRules(this.#view);
-    this.#replicas = new ReplicaRules(this.#view, this.#failovers);
+    this.#snapshots = new SnapshotChecker(this.#view);
+    this.#failovers = new FailoverChecker(this.#view.history, isLeaseTrusted);
+    this.#clones = new CloneChecker(this.#view);
+    this.#pools = new PoolChecker(this.#view);
+    this.#replicas = new ReplicaChecker(this.#view, this.#failovers);
   }
 
   /** The observers of these rules, in the order in which they must see each event. */

@@ -21,7 +21,7 @@ const FRESH_MS = 15_000;
 const REPLICAS_MAX = 3;
 
 /** What these rules look at. */
-interface Scene {
+interface DataContext {
   readonly state: ClusterState;
   readonly history: DataWorld['history'];
   readonly snapshots: readonly Snapshot[];
@@ -41,13 +41,13 @@ function firstReason<T>(items: Iterable<T>, why: (item: T) => string | undefined
 export function whyDataNotSettled(state: ClusterState, { history, hosts }: DataWorld): string | undefined {
   const members = hosts().filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
   const living = new Map(members.map((host) => [host.id, host]));
-  const scene = { state, history, living, snapshots: [...state.table('snapshot').all()] };
+  const context = { state, history, living, snapshots: [...state.table('snapshot').all()] };
   const stored = [...state.table('volume').all()];
   return (
-    firstReason(scene.snapshots, (snapshot) => whySnapshotUnsettled(scene, snapshot)) ??
-    firstReason(members, (host) => whyDiskUnsettled(scene, host)) ??
-    firstReason([...[...state.vms()].flatMap(vmVolumes), ...stored], (volume) => whyVolumeUnsettled(scene, volume)) ??
-    firstReason(state.vms(), (vm) => whySchedulesUnsettled(scene, vm) ?? whyReplicasUnsettled(scene, vm))
+    firstReason(context.snapshots, (snapshot) => whySnapshotUnsettled(context, snapshot)) ??
+    firstReason(members, (host) => whyDiskUnsettled(context, host)) ??
+    firstReason([...[...state.vms()].flatMap(vmVolumes), ...stored], (volume) => whyVolumeUnsettled(context, volume)) ??
+    firstReason(state.vms(), (vm) => whySchedulesUnsettled(context, vm) ?? whyReplicasUnsettled(context, vm))
   );
 }
 
@@ -59,7 +59,7 @@ function hasInstantSnapshots(host: Host | undefined): boolean {
  * Reports a snapshot that is pending, that has outlived its purpose, or that is not on exactly the hosts of its
  * volumes.
  */
-function whySnapshotUnsettled({ state, living }: Scene, snapshot: Snapshot): string | undefined {
+function whySnapshotUnsettled({ state, living }: DataContext, snapshot: Snapshot): string | undefined {
   const { id, purpose, holders } = snapshot;
   if (isPending(snapshot)) return `snapshot ${id} is still pending`;
   // A backup's snapshot stays on the host that took it. `backups-settled.ts` checks for how long.
@@ -100,7 +100,7 @@ function whySnapshotUnsettled({ state, living }: Scene, snapshot: Snapshot): str
  * Reports a failed pool, a view (a temporary snapshot) that nobody reads, or a snapshot that the log does not want on
  * this host.
  */
-function whyDiskUnsettled({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
+function whyDiskUnsettled({ state }: DataContext, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
   const host = state.host(hostId);
   if (host !== undefined && poolFailure(host, DEFAULT_POOL) !== undefined)
     return `the pool of ${name} counts as failed`;
@@ -119,7 +119,7 @@ function whyDiskUnsettled({ state }: Scene, { id: hostId, name, volumes }: Simul
  * still come from.
  */
 function whyVolumeUnsettled(
-  { state, living }: Scene,
+  { state, living }: DataContext,
   { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
 ): string | undefined {
   const host = place && living.get(place.hostId);
@@ -133,38 +133,38 @@ function whyVolumeUnsettled(
   return actualMib === sizeMib ? undefined : `volume ${uid} has ${actualMib} of ${sizeMib} MiB`;
 }
 
-function isFresh({ history }: Scene, { id }: Snapshot): boolean {
+function isFresh({ history }: DataContext, { id }: Snapshot): boolean {
   return history.nowMs() - (history.taken(id)?.atMs ?? Number.NEGATIVE_INFINITY) <= FRESH_MS;
 }
 
 /** Reports a volume with too many scheduled snapshots, or without a fresh one while its VM runs. */
-function whySchedulesUnsettled(scene: Scene, vm: Vm): string | undefined {
+function whySchedulesUnsettled(context: DataContext, vm: Vm): string | undefined {
   return firstReason(vmVolumes(vm), (volume) => {
     const { uid, protection, place } = volume;
     if (protection?.snapshotSeconds === undefined) return undefined;
-    const scheduled = scene.snapshots.filter(
+    const scheduled = context.snapshots.filter(
       ({ purpose, parts }) => purpose === 'schedule' && parts[0]?.line === lineOf(volume),
     );
     const { last = 1 } = protection.retention ?? DEFAULT_RETENTION;
     if (scheduled.length > last + 1)
       return `volume ${uid} has ${scheduled.length} scheduled snapshots, and keeps ${last}`;
-    const isDue = vm.status.phase === 'running' && hasInstantSnapshots(scene.state.host(place?.hostId));
-    return isDue && !scheduled.some((one) => isFresh(scene, one))
+    const isDue = vm.status.phase === 'running' && hasInstantSnapshots(context.state.host(place?.hostId));
+    return isDue && !scheduled.some((one) => isFresh(context, one))
       ? `volume ${uid} has no fresh scheduled snapshot`
       : undefined;
   });
 }
 
 /** Reports a VM with unwanted or too many replicas, or with a fresh replica on too few hosts. */
-function whyReplicasUnsettled(scene: Scene, vm: Vm): string | undefined {
-  const { state, living, history } = scene;
+function whyReplicasUnsettled(context: DataContext, vm: Vm): string | undefined {
+  const { state, living, history } = context;
   const { name } = vm;
   const volumes = vmVolumes(vm);
   // A failover keeps the snapshot that it started from, for the volumes that it has replaced. Such snapshots do not
   // count.
   const bases = [...state.table('volume').all()].map(({ replaced }) => replaced?.snapshot);
   const isOwn = ({ line }: Snapshot['parts'][number]) => volumes.some((volume) => lineOf(volume) === line);
-  const vmReplicas = scene.snapshots.filter(
+  const vmReplicas = context.snapshots.filter(
     ({ id, purpose, parts }) => purpose === 'replica' && parts.every(isOwn) && !bases.includes(id),
   );
   if (!wantsReplicas(vm))
@@ -183,7 +183,7 @@ function whyReplicasUnsettled(scene: Scene, vm: Vm): string | undefined {
   );
   const isCurrent = (snapshot: Snapshot) =>
     volumes.every(({ uid }) => history.taken(snapshot.id)?.contents.get(uid) === (history.newest(uid)?.content ?? 0));
-  const fresh = replicasOf(state, vm).filter((one) => isFresh(scene, one) || isCurrent(one));
+  const fresh = replicasOf(state, vm).filter((one) => isFresh(context, one) || isCurrent(one));
   const holders = new Set(fresh.flatMap((one) => otherHolders(state, vm, one).map(({ hostId }) => hostId)));
   return holders.size >= expectedHolders
     ? undefined

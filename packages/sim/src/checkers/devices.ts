@@ -36,7 +36,7 @@ function claimsOf(vm: ObjectChange['before']): string[] {
 }
 
 /** The rule about devices. */
-export class DeviceRules implements WorldObserver {
+export class DeviceChecker implements WorldObserver {
   readonly counts = { deviceStarts: 0, devicesHandedOn: 0, devicesFrozen: 0 };
   /** The process that holds each piece of hardware, by hardware and host. */
   readonly #holders = new Map<string, Holder>();

@@ -43,7 +43,7 @@ export function hasCorruption(cluster: Cluster | undefined): boolean {
 }
 
 /** Checks every finding of a comparison, in all workloads. */
-export class DivergenceAlarms {
+export class DivergenceChecker {
   /** Hosts that have ever had the corruption. A snapshot can spread it, even to a majority. */
   readonly #corruptedHosts = new Set<NodeId>();
 

@@ -47,7 +47,7 @@ interface Promised {
 }
 
 /** Remembers promises and checks them when a host restarts. */
-export class DurablePromises {
+export class DurablePromiseChecker {
   readonly #promised = new Map<NodeId, Promised>();
 
   /** A message leaves `host`, whose log is `log`. */

@@ -18,7 +18,7 @@ export const ELECTION_SAFETY = rule('S1 election-safety', {
 });
 
 /** Watches leaders and votes. */
-export class ElectionSafety {
+export class ElectionSafetyChecker {
   readonly #leaders = new Map<Term, string>();
   /** The candidate that a host has voted for, by `HOST_ID/TERM`. */
   readonly #votes = new Map<string, NodeId>();

@@ -63,12 +63,12 @@ function failoverHostOf(state: ClusterState, vm: Vm, wallMs: number): string | u
 }
 
 /** Watches VMs that could continue from a replica. */
-export class FailoverTimes {
+export class FailoverTimeChecker {
   /** Number of consecutive checks that found the VM waiting, by term and VM. */
   #waitCounts = new Map<string, number>();
 
   /** Runs the check once. Throws a `Violation` if a VM has waited too long. */
-  look(leader: SimulatedHost | undefined, views: LogViews): void {
+  check(leader: SimulatedHost | undefined, views: LogViews): void {
     const before = this.#waitCounts;
     this.#waitCounts = new Map();
     if (leader?.loop === undefined || leader.isStalled) return;

@@ -63,7 +63,7 @@ function isLossAccepted(proposal: Proposal): boolean {
 }
 
 /** Checks failovers with data, and counts the refused requests that a faulty cluster would have carried out. */
-export class FailoverRules implements WorldObserver {
+export class FailoverChecker implements WorldObserver {
   readonly counts = {
     failoversByThemselves: 0,
     failoversByHand: 0,

@@ -53,7 +53,7 @@ export function vmNames(name: string, { replicas }: DesiredGuest): string[] {
 }
 
 /** Tracks which editions the guest processes on the simulated hosts run, and which have been ready. */
-export class Processes {
+export class GuestEditionTracker {
   readonly #world: () => World;
   /** `VM/EDITION` for each ended process that had been ready or had exited cleanly. */
   readonly #wereReady = new Set<string>();

@@ -29,7 +29,7 @@ import {
   FOLLOW_TURNS,
   FOLLOW_WINDOW,
 } from './follow-rules.ts';
-import { type DesiredGuest, desiredIn, desiredOf, isDown, Processes, vmNames } from './followed-guests.ts';
+import { type DesiredGuest, desiredIn, desiredOf, GuestEditionTracker, isDown, vmNames } from './followed-guests.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
 /**
@@ -106,7 +106,7 @@ function newAttempt(commit: Commit): Attempt {
 type HasBuilt = (hostId: number, vm: string, edition: string | undefined) => boolean;
 
 /** Checks the only follow of a cluster. */
-export class FollowRules implements WorldObserver {
+export class FollowChecker implements WorldObserver {
   readonly counts = {
     commitsDeployed: 0,
     commitsReturned: 0,
@@ -124,7 +124,7 @@ export class FollowRules implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   readonly #branch: SimulatedBranch;
   readonly #hasNoFaults: boolean;
-  readonly #processes: Processes;
+  readonly #processes: GuestEditionTracker;
   readonly #hasBuilt: HasBuilt;
   /** Whether a failure must roll back the whole commit. */
   #rollsAllBack = false;
@@ -169,7 +169,7 @@ export class FollowRules implements WorldObserver {
     this.#state = state;
     this.#branch = branch;
     this.#hasNoFaults = hasNoFaults;
-    this.#processes = new Processes(world);
+    this.#processes = new GuestEditionTracker(world);
   }
 
   course(host: ObservedHost, course: VmProcessEvent): void {

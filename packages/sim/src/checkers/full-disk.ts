@@ -22,7 +22,7 @@ export const FULL_DISK = rule('full-disk-lets-go', {
 const LIMIT_MS = 10_000;
 
 /** Watches VMs that must stop or disappear while their host's disk is full. */
-export class FullDisks {
+export class FullDiskChecker {
   /** Start of the wait by uid, in virtual ms. */
   #waitingSinceMs = new Map<string, number>();
   #goneCount = 0;
@@ -33,7 +33,7 @@ export class FullDisks {
   }
 
   /** Runs the check once. Throws a `Violation` if a VM has waited too long. */
-  look(world: World, state: ClusterState): void {
+  check(world: World, state: ClusterState): void {
     const { nowMs } = world.timeline;
     const waiting = new Map<string, number>();
     for (const host of world.hosts) {

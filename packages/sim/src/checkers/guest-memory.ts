@@ -18,7 +18,7 @@ export const GUEST_MEMORY = rule('S3 guest-memory', {
 type GuestProcess = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
 
 /** Follows the memory of guests from process to process. */
-export class GuestMemory {
+export class GuestMemoryChecker {
   /** Processes with the same memory share one record. `usedOn` names the host that has resumed from that memory. */
   readonly #copies = new WeakMap<object, { usedOn?: string }>();
 

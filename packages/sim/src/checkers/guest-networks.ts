@@ -25,7 +25,7 @@ export const CLUSTER_ADDRESS = rule('cluster-address', {
 });
 
 /** Watches starts of VMs on networks that connect hosts. */
-export class GuestNetworks implements WorldObserver {
+export class GuestNetworkChecker implements WorldObserver {
   /** The host that has the virtual IP. */
   #holder: string | undefined;
 

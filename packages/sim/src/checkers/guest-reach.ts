@@ -81,7 +81,7 @@ function* wrongConnections(host: ObservedHost, state: ClusterState, guest: Guest
 }
 
 /** Watches the guests on networks that n3x connects. */
-export class GuestReach implements WorldObserver {
+export class GuestReachChecker implements WorldObserver {
   readonly #machines = new Map<ObservedHost, Machine>();
   readonly #nowMs: () => number;
   readonly #trustsLeases: boolean;

@@ -20,7 +20,7 @@ export const GUEST_TIME = rule('guest-time', {
 const TOLERANCE_MS = 200;
 
 /** Watches how long guests are unhealthy before they restart. */
-export class GuestTime implements WorldObserver {
+export class GuestTimeChecker implements WorldObserver {
   readonly #hostById: (id: NodeId) => SimulatedHost | undefined;
   #restarts = 0;
 

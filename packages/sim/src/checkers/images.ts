@@ -26,7 +26,7 @@ export const IMAGE_CONTENT = rule('image-content', {
 });
 
 /** The rules about images. */
-export class ImageRules {
+export class ImageChecker {
   readonly counts = {
     imagesMade: 0,
     imagesFromVms: 0,

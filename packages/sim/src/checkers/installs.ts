@@ -22,7 +22,7 @@ export const ACCEPTED_KEYS = rule('accepted-keys', {
 });
 
 /** The rules about installs. They know the log, and what really happens to disks. */
-export class InstallRules {
+export class InstallChecker {
   readonly counts = { accepts: 0, wipes: 0, installsDone: 0, installsCut: 0 };
   /** The installs that the log has allowed to write, by their index. */
   readonly #allowed = new Map<number, Install>();

@@ -1,7 +1,7 @@
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
-import { History, type Recorded } from '../workloads/history.ts';
+import { History, type RecordedOperation } from '../workloads/history.ts';
 import type { Operation } from '../workloads/operation.ts';
 import { checkLinearizability, searchHistory } from './linearizability.ts';
 import { TOKEN_MODEL, VM_MODEL } from './object-models.ts';
@@ -18,32 +18,32 @@ class Script {
     this.#object = object;
   }
 
-  begin(operation: Operation): Recorded {
+  begin(operation: Operation): RecordedOperation {
     return this.history.invoke(1, operation, `r${this.#next++}`, 0);
   }
 
-  create(secretHash: string): Recorded {
+  create(secretHash: string): RecordedOperation {
     const command = { type: 'tokenCreate', id: '0'.repeat(16), secretHash, expiresAtMs: 1e12 } as const;
     return this.begin({ type: 'write', object: this.#object, command });
   }
 
-  restart(): Recorded {
+  restart(): RecordedOperation {
     return this.begin({ type: 'write', object: this.#object, command: { type: 'vmRestart', name: 'web' } });
   }
 
-  read(): Recorded {
+  read(): RecordedOperation {
     return this.begin({ type: 'read', object: this.#object });
   }
 
-  written(recorded: Recorded, changed: boolean): void {
+  written(recorded: RecordedOperation, changed: boolean): void {
     this.history.return(recorded, { type: 'written', result: ok(changed) }, 0);
   }
 
-  found(recorded: Recorded, token: string | null): void {
+  found(recorded: RecordedOperation, token: string | null): void {
     this.history.return(recorded, { type: 'read', found: { vm: null, token, modifiedIndex: 0 } }, 0);
   }
 
-  get recorded(): readonly Recorded[] {
+  get recorded(): readonly RecordedOperation[] {
     return this.history.objects.get(this.#object) ?? [];
   }
 }

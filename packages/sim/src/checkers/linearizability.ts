@@ -4,7 +4,7 @@
  * everything before the oldest pending operation is checked and forgotten. So a violation ends the run soon after it
  * happened.
  */
-import type { History, Moment, Recorded } from '../workloads/history.ts';
+import type { History, Moment, RecordedOperation } from '../workloads/history.ts';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { LOCK_MODEL } from './lock-model.ts';
@@ -29,13 +29,13 @@ interface AnySearch {
   /** The number of configurations (intermediate states of the search) that are still possible. */
   readonly size: number;
   /** Feeds the next moment to the search. A moment is the invocation of an operation, or its answer. */
-  tell(moment: Moment): void;
+  feed(moment: Moment): void;
 }
 
 /** Checks a history while it grows. */
-export class LinearizabilityJudge {
+export class LinearizabilityChecker {
   readonly #history: History;
-  readonly #searches = new Map<string, { readonly search: AnySearch; readonly recent: Recorded[] }>();
+  readonly #searches = new Map<string, { readonly search: AnySearch; readonly recent: RecordedOperation[] }>();
 
   constructor(history: History) {
     this.#history = history;
@@ -53,14 +53,14 @@ export class LinearizabilityJudge {
   }
 
   /** Checks everything that is completely known. Throws a {@link Violation}. */
-  judge(): void {
+  check(): void {
     for (const moment of this.#history.takeSettled()) this.#feedSearch(moment);
   }
 
-  /** Like {@link judge}, assuming that pending operations will never get an answer. */
+  /** Like {@link check}, assuming that pending operations will never get an answer. */
   finish(): void {
     this.#history.abandonAll();
-    this.judge();
+    this.check();
   }
 
   #feedSearch(moment: Moment): void {
@@ -74,7 +74,7 @@ export class LinearizabilityJudge {
     const { search, recent } = found;
     if (!moment.isReturn) recent.push(recorded);
     if (recent.length > RECENT_OPERATIONS) recent.shift();
-    search.tell(moment);
+    search.feed(moment);
     const { verdict } = search;
     if (verdict.type !== 'violated') return;
     throw new Violation(LINEARIZABILITY, `${object}: ${describe(verdict.at, recent)}`);
@@ -88,27 +88,27 @@ function newSearchFor(object: string): AnySearch {
 }
 
 /** Searches the whole history of one object. */
-export function searchHistory<State>(model: ObjectModel<State>, history: readonly Recorded[]): SearchResult {
+export function searchHistory<State>(model: ObjectModel<State>, history: readonly RecordedOperation[]): SearchResult {
   const moments = history.flatMap((recorded) => {
     const began = { at: recorded.invokedAt, recorded, isReturn: false };
     const ended = { at: recorded.returnedAt, recorded, isReturn: true };
     return recorded.answer === undefined ? [began] : [began, ended];
   });
   const search = new ObjectSearch(model);
-  for (const moment of moments.sort((a, b) => a.at - b.at)) search.tell(moment);
+  for (const moment of moments.sort((a, b) => a.at - b.at)) search.feed(moment);
   return search.verdict;
 }
 
 /** Searches a finished history. Throws a {@link Violation}. Returns the numbers of searched and abandoned objects. */
 export function checkLinearizability(history: History): { readonly searched: number; readonly gaveUp: number } {
-  const judge = new LinearizabilityJudge(history);
+  const judge = new LinearizabilityChecker(history);
   judge.finish();
   return judge.counts;
 }
 
 /** Describes the operation that no order explains, and the operations around it. */
-function describe(unexplained: Recorded, history: readonly Recorded[]): string {
-  const line = ({ requestId, operation, answer, invokedAtMs, returnedAtMs }: Recorded): string => {
+function describe(unexplained: RecordedOperation, history: readonly RecordedOperation[]): string {
+  const line = ({ requestId, operation, answer, invokedAtMs, returnedAtMs }: RecordedOperation): string => {
     const what = operation.type === 'read' ? 'read' : JSON.stringify({ ...operation.command, spec: undefined });
     return `${requestId} [${Math.round(invokedAtMs)}..${Math.round(returnedAtMs)} ms] ${what} -> ${JSON.stringify(answer)}`;
   };

@@ -4,7 +4,7 @@
  */
 
 import { Violation } from '../world/observer.ts';
-import { seenCpu } from '../world/processors.ts';
+import { guestCpuOf } from '../world/processors.ts';
 import { rule } from '../world/rule.ts';
 import type { Side } from '../world/simulated-transfers.ts';
 
@@ -18,8 +18,8 @@ export const LIVE_PROMISE = rule('S8 live-promise', {
 
 /** Compares the CPUs once the two processes of a migration have connected. Throws `Violation`. */
 export function checkLivePromise(source: Side, target: Side): void {
-  const sourceCpu = seenCpu(source.host.id, source.vm.cpu);
-  const targetCpu = seenCpu(target.host.id, target.vm.cpu);
+  const sourceCpu = guestCpuOf(source.host.id, source.vm.cpu);
+  const targetCpu = guestCpuOf(target.host.id, target.vm.cpu);
   if (sourceCpu === targetCpu) return;
   throw new Violation(
     LIVE_PROMISE,

@@ -9,7 +9,7 @@
 
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
-import type { Recorded } from '../workloads/history.ts';
+import type { RecordedOperation } from '../workloads/history.ts';
 import type { ObjectModel } from './object-models.ts';
 
 /** A claim that may still exist. */
@@ -36,7 +36,7 @@ export const LOCK_MODEL: ObjectModel<LockState> = {
  * Whether an operation may be ignored because it has no answer and is not an acquisition. It could only have ended a
  * claim, which may happen at any moment anyway.
  */
-function saysNothing({ operation, answer }: Recorded): boolean {
+function saysNothing({ operation, answer }: RecordedOperation): boolean {
   return answer === undefined && operation.type === 'write' && operation.command.type !== 'lockAcquire';
 }
 
@@ -151,7 +151,7 @@ function afterBreak(
   return result.error.code === 'N3X_CONFLICT' ? [without(claims, holder)] : [];
 }
 
-function stepLock(claims: LockState, { operation, answer }: Recorded): readonly LockState[] {
+function stepLock(claims: LockState, { operation, answer }: RecordedOperation): readonly LockState[] {
   if (operation.type === 'read') return [claims];
   const result = answer?.type === 'written' ? answer.result : undefined;
   const { command } = operation;

@@ -53,7 +53,7 @@ interface LockFacts {
 }
 
 /** Checks holders and tokens. */
-export class LockRules {
+export class LockChecker {
   readonly #locks = new Map<string, LockFacts>();
   readonly #slots = new Map<string, number>();
   #now: () => number = () => 0;
@@ -71,55 +71,55 @@ export class LockRules {
   }
 
   #factsOf(name: string): LockFacts {
-    let seen = this.#locks.get(name);
-    if (seen === undefined) {
-      seen = { holders: new Map(), token: 0, beliefs: new Map(), broken: new Set() };
-      this.#locks.set(name, seen);
+    let facts = this.#locks.get(name);
+    if (facts === undefined) {
+      facts = { holders: new Map(), token: 0, beliefs: new Map(), broken: new Set() };
+      this.#locks.set(name, facts);
     }
-    return seen;
+    return facts;
   }
 
   /** An entry was applied for the first time on any host. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { kind, name, object, index } of changes) {
       if (kind !== 'lock') continue;
-      const seen = this.#factsOf(name);
+      const facts = this.#factsOf(name);
       const holders = new Map<string, number>();
       for (const { holder, token } of object?.kind === 'lock' ? object.holders : []) {
         holders.set(holder, token);
-        if (seen.holders.get(holder) === token) continue;
+        if (facts.holders.get(holder) === token) continue;
         this.#grants++;
-        if (token <= seen.token || token > index) {
+        if (token <= facts.token || token > index) {
           throw new Violation(
             LOCK_TOKENS,
-            `lock ${name} gave ${holder} token ${token} at ${index}, after ${seen.token}`,
+            `lock ${name} gave ${holder} token ${token} at ${index}, after ${facts.token}`,
           );
         }
-        seen.token = token;
+        facts.token = token;
       }
-      seen.holders = holders;
-      this.#checkLimit(name, seen, `at index ${index}`);
+      facts.holders = holders;
+      this.#checkLimit(name, facts, `at index ${index}`);
     }
   }
 
   /** A client was told that it holds the lock. It will stop on its own at `untilMs` of true time. */
-  believes(name: string, holder: string, token: number, untilMs: number): void {
-    const seen = this.#factsOf(name);
-    const before = seen.beliefs.get(holder);
+  recordBelief(name: string, holder: string, token: number, untilMs: number): void {
+    const facts = this.#factsOf(name);
+    const before = facts.beliefs.get(holder);
     if (before !== undefined && before.token !== token) {
       throw new Violation(LOCK_TOKENS, `${holder} was told token ${before.token} of lock ${name}, then ${token}`);
     }
-    seen.beliefs.set(holder, { token, untilMs });
-    this.#checkLimit(name, seen, `when ${holder} was told`);
+    facts.beliefs.set(holder, { token, untilMs });
+    this.#checkLimit(name, facts, `when ${holder} was told`);
   }
 
   /** A client has stopped, because it releases the lock or has died. */
-  ends(name: string, holder: string): void {
+  recordEnd(name: string, holder: string): void {
     this.#factsOf(name).beliefs.delete(holder);
   }
 
   /** An operator is about to break a claim, possibly without its holder's knowledge. */
-  breaks(name: string, holder: string): void {
+  recordBreak(name: string, holder: string): void {
     this.#factsOf(name).broken.add(holder);
   }
 
@@ -127,14 +127,14 @@ export class LockRules {
    * Checks that a lock never exceeds its slots, counting holders in the log and clients that still believe they hold
    * it.
    */
-  #checkLimit(name: string, seen: LockFacts, when: string): void {
+  #checkLimit(name: string, facts: LockFacts, when: string): void {
     const slots = this.#slots.get(name);
     if (slots === undefined) return;
     const nowMs = this.#now();
-    const allHolders = [...seen.holders.keys()];
-    for (const [holder, { untilMs }] of seen.beliefs) {
-      if (untilMs <= nowMs) seen.beliefs.delete(holder);
-      else if (!seen.holders.has(holder) && !seen.broken.has(holder)) allHolders.push(holder);
+    const allHolders = [...facts.holders.keys()];
+    for (const [holder, { untilMs }] of facts.beliefs) {
+      if (untilMs <= nowMs) facts.beliefs.delete(holder);
+      else if (!facts.holders.has(holder) && !facts.broken.has(holder)) allHolders.push(holder);
     }
     if (allHolders.length <= slots) return;
     throw new Violation(LOCK_LIMIT, `lock ${name} has slots: ${slots}, and ${when} holders: ${allHolders.join(', ')}`);
@@ -148,7 +148,7 @@ export class FencedResource {
   readonly #supersededWriters = new Set<string>();
   #highestToken = 0;
   #lastWriter: string | undefined;
-  #taken = 0;
+  #accepted = 0;
   #refused = 0;
 
   constructor(name: string) {
@@ -156,8 +156,8 @@ export class FencedResource {
   }
 
   /** Number of accepted writes. */
-  get taken(): number {
-    return this.#taken;
+  get accepted(): number {
+    return this.#accepted;
   }
 
   /** Number of refused late writes. */
@@ -172,7 +172,7 @@ export class FencedResource {
       return false;
     }
     this.#highestToken = token;
-    this.#taken++;
+    this.#accepted++;
     if (writer === this.#lastWriter) return true;
     if (this.#supersededWriters.has(writer)) {
       throw new Violation(LOCK_FENCING, `${this.#name}: ${writer} with token ${token} writes between others' writes`);

@@ -34,7 +34,7 @@ interface FirstSeen {
 }
 
 /** Compares every written entry with the first one seen at its index and term. */
-export class LogMatching {
+export class LogMatchingChecker {
   readonly #known = new Map<LogIndex, FirstSeen[]>();
   #lowestIndex = 1;
   #highestIndex = 0;

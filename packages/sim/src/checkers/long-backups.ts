@@ -10,7 +10,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupOutcome } from '@n3x/core/ports/backups';
 import { Violation } from '../world/observer.ts';
-import type { KeptBackup } from '../world/repository.ts';
+import type { RepositoryBackup } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 
 export const BACKUP_RESUMES = rule('L3 backup-resumes', {
@@ -32,10 +32,10 @@ const NIGHTS_KEPT = 5;
 type Counts = Record<'jobsResumed' | 'snapshotsRenewed' | 'slicesRead' | 'stepsKept' | 'restoresBesideOthers', number>;
 
 /** Watches jobs and their steps. */
-export class LongBackups {
+export class LongBackupChecker {
   readonly #counts: Counts;
   /** The steps that no prune may delete, with the number of nights since each was stored. */
-  readonly #protectedSteps = new Map<KeptBackup, number>();
+  readonly #protectedSteps = new Map<RepositoryBackup, number>();
   /** By job, how its last action has ended. */
   readonly #outcomes = new Map<string, BackupOutcome>();
   /**
@@ -53,7 +53,7 @@ export class LongBackups {
    * A job has stored a step or a whole backup. Either replaces the earlier steps of its VM. `isOnTime` means that the
    * log still has the job running, on the same snapshot.
    */
-  stored(state: ClusterState, backup: KeptBackup, isOnTime: boolean): void {
+  stored(state: ClusterState, backup: RepositoryBackup, isOnTime: boolean): void {
     this.#unprotectSteps(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
     if (
       isOnTime &&
@@ -71,7 +71,7 @@ export class LongBackups {
   }
 
   /** All wall clocks have moved on by a day. */
-  night(): void {
+  dayPassed(): void {
     for (const [step, nights] of this.#protectedSteps) this.#protectedSteps.set(step, nights + 1);
     this.#unprotectSteps((step) => (this.#protectedSteps.get(step) ?? 0) > NIGHTS_KEPT);
   }
@@ -82,12 +82,12 @@ export class LongBackups {
     this.#protectedSteps.clear();
   }
 
-  #unprotectSteps(matches: (step: KeptBackup) => boolean): void {
+  #unprotectSteps(matches: (step: RepositoryBackup) => boolean): void {
     for (const step of this.#protectedSteps.keys()) if (matches(step)) this.#protectedSteps.delete(step);
   }
 
   /** A prune has deleted a step. */
-  forgotten(state: ClusterState, job: string, step: KeptBackup): void {
+  forgotten(state: ClusterState, job: string, step: RepositoryBackup): void {
     const vmExists = [...state.vms()].some(({ uid }) => uid === step.vmUid);
     if (this.#protectedSteps.delete(step) && vmExists)
       throw new Violation(BACKUP_RESUMES, `job ${job} deletes the newest step of ${step.vm}, from job ${step.job}`);

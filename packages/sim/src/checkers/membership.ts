@@ -29,15 +29,15 @@ const LAG_ENTRIES = 384;
 const TRUE_TIME_FRACTION_MIN = 0.75;
 
 /** Options of the checker. */
-export interface MembershipRulesOptions {
+export interface MembershipCheckerOptions {
   readonly nowMs: () => number;
   readonly views: LogViews;
   readonly settings: ClusterSettings;
 }
 
 /** Checks all configuration changes. */
-export class MembershipRules implements WorldObserver {
-  readonly #options: MembershipRulesOptions;
+export class MembershipChecker implements WorldObserver {
+  readonly #options: MembershipCheckerOptions;
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Time of the last message from each host to each other one, by direction. */
   readonly #arrived = new Map<number, { atMs: number }>();
@@ -45,7 +45,7 @@ export class MembershipRules implements WorldObserver {
   readonly #checkedEntries = new Set<string>();
   #changes = 0;
 
-  constructor(options: MembershipRulesOptions) {
+  constructor(options: MembershipCheckerOptions) {
     this.#options = options;
   }
 

@@ -26,7 +26,7 @@ export const MIRROR_DIFFERS = rule('S7 mirror-differs', {
 });
 
 /** Watches the comparisons. */
-export class ComparisonRules {
+export class MirrorComparisonChecker {
   readonly counts = { mirrorComparisons: 0, mirrorDifferences: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #drbd: () => DrbdModel;

@@ -49,7 +49,7 @@ export const IMAGE_DATA = 11;
 type InitialSource = NonNullable<VmVolume['origin']> | { readonly type: 'image' };
 
 /** Watches the first content and the snapshots of mirrors. */
-export class MirrorCopyRules implements WorldObserver {
+export class MirrorCopyChecker implements WorldObserver {
   readonly counts = {
     mirrorsFromImages: 0,
     mirrorsFromSnapshots: 0,

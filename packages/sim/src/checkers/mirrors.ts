@@ -80,7 +80,7 @@ function reliedOn({ place, link: { peer } }: Mirrored): readonly { readonly host
 }
 
 /** Watches the data on mirrors. */
-export class MirrorRules implements MirrorObserver {
+export class MirrorChecker implements MirrorObserver {
   /**
    * A failover counts once the new guest has the old data and has written, while its former host is still unreachable.
    */

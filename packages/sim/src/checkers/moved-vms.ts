@@ -35,7 +35,7 @@ export const TARGET_STARTS = rule('L2 target-starts', {
 const SINCE_FORMAT = 6;
 
 /** Follows moved VMs until they start. */
-export class MovedVmRules {
+export class MovedVmChecker {
   readonly #vms = new Map<string, Vm>();
   readonly #drained = new Set<number>();
   /** VMs that a move has stopped and that have not started since, with the id of the host on which they ran. */

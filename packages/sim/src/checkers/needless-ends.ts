@@ -98,7 +98,7 @@ function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenInde
 }
 
 /** Watches why guests end. */
-export class NeedlessEnds implements WorldObserver {
+export class NeedlessEndChecker implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** By the name of the VM, and by host. */
   readonly #runs = new Map<string, Map<ObservedHost, GuestProcess>>();

@@ -25,7 +25,7 @@ function idOf({ index, event, warning }: Notice): string {
 }
 
 /** The rules about notifications. */
-export class NotificationRules implements ReceiverWatch {
+export class NotificationChecker implements ReceiverWatch {
   readonly counts = { warningsSent: 0, endsSent: 0, warningsFolded: 0, noticesRepeated: 0, sendsTakenOver: 0 };
   readonly #nowMs: () => number;
   /** The deliveries of each notice, with the index of their attempt. */

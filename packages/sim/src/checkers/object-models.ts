@@ -8,7 +8,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { VmCommand } from '@n3x/core/machine/vm/commands';
 import { QUOTA_RESOURCES, type QuotaChanges } from '@n3x/core/model/project/project';
-import type { Recorded } from '../workloads/history.ts';
+import type { RecordedOperation } from '../workloads/history.ts';
 import type { VmView } from '../workloads/operation.ts';
 
 /** A sequential machine over states that are plain data. */
@@ -16,9 +16,9 @@ export interface ObjectModel<State> {
   readonly initial: State;
   /** A text that is equal for equal states. */
   key(state: State): string;
-  step(state: State, recorded: Recorded): readonly State[];
+  step(state: State, recorded: RecordedOperation): readonly State[];
   /** Whether an operation may be ignored although it may have had an effect. */
-  saysNothing?(recorded: Recorded): boolean;
+  saysNothing?(recorded: RecordedOperation): boolean;
 }
 
 /** A VM: absent, or as users have requested it. A VM that is being deleted disappears at some later time. */
@@ -53,7 +53,7 @@ export const TOKEN_MODEL: ObjectModel<string | null> = {
  * Whether the operation concerns a VM in a project that may have quotas. In the simulator, that is every project except
  * `default`.
  */
-function hasQuotas({ operation }: Recorded): boolean {
+function hasQuotas({ operation }: RecordedOperation): boolean {
   return operation.object.includes('.');
 }
 
@@ -102,7 +102,7 @@ function ifFits<State>(result: CommandResult | undefined, expectedAnswer: string
   return fits(result, expectedAnswer) ? [next] : [];
 }
 
-function stepVm(vm: VmView | null, recorded: Recorded): (VmView | null)[] {
+function stepVm(vm: VmView | null, recorded: RecordedOperation): (VmView | null)[] {
   const { operation, answer } = recorded;
   if (operation.type === 'read') {
     if (answer?.type !== 'read') return [vm];
@@ -142,7 +142,7 @@ function afterConditional(
 function afterCreate(
   vm: VmView | null,
   command: VmCommand<'vmCreate'>,
-  recorded: Recorded,
+  recorded: RecordedOperation,
   result: CommandResult | undefined,
 ): (VmView | null)[] {
   if (vm === null) {
@@ -160,7 +160,7 @@ function afterCreate(
 function afterChange(
   vm: VmView,
   command: Command,
-  recorded: Recorded,
+  recorded: RecordedOperation,
   result: CommandResult | undefined,
 ): (VmView | null)[] {
   if (command.type === 'vmSetPower' && command.force === true) {
@@ -186,7 +186,7 @@ function afterChange(
 function afterSetPower(
   vm: VmView,
   command: VmCommand<'vmSetPower'>,
-  recorded: Recorded,
+  recorded: RecordedOperation,
   result: CommandResult | undefined,
 ): (VmView | null)[] {
   if (vm.power === command.power) {

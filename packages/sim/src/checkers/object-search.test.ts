@@ -1,9 +1,9 @@
 import { SeededRandom } from '@n3x/core/base/random';
 import fc from 'fast-check';
 import t from 'tap';
-import { History, type Recorded } from '../workloads/history.ts';
+import { History, type RecordedOperation } from '../workloads/history.ts';
 import type { Answer, Operation } from '../workloads/operation.ts';
-import { LinearizabilityJudge, searchHistory } from './linearizability.ts';
+import { LinearizabilityChecker, searchHistory } from './linearizability.ts';
 import { TOKEN_MODEL } from './object-models.ts';
 
 const ID = '0'.repeat(16);
@@ -26,11 +26,11 @@ function refused(code: 'N3X_CONFLICT' | 'N3X_NOT_FOUND'): Answer {
 }
 
 /** By trying everything: every choice of unanswered writes, every order that respects what was over before what began. */
-function bruteForce(history: readonly Recorded[]): boolean {
+function bruteForce(history: readonly RecordedOperation[]): boolean {
   const there = history.filter(
     ({ operation, answer }) => answer?.type !== 'none' && (operation.type === 'write' || answer !== undefined),
   );
-  const explore = (left: readonly Recorded[], state: string | null): boolean => {
+  const explore = (left: readonly RecordedOperation[], state: string | null): boolean => {
     if (left.every(({ answer }) => answer === undefined)) return true;
     return left.some((next) => {
       if (left.some((other) => other !== next && other.returnedAt < next.invokedAt)) return false;
@@ -60,7 +60,7 @@ const histories = fc
         { at: from + length, number, what, given, isReturn: true },
       ];
     });
-    const begun = new Map<number, Recorded>();
+    const begun = new Map<number, RecordedOperation>();
     for (const { number, what, given, isReturn } of moments.sort((a, b) => a.at - b.at)) {
       const recorded = begun.get(number);
       if (!isReturn) begun.set(number, history.invoke(1, what, `r${number}`, 0));
@@ -93,12 +93,12 @@ t.test('judged bit by bit a history is judged as in one go', (t) => {
       const expected = searchHistory(TOKEN_MODEL, recorded).type;
       // The same history once more, with a judge that looks now and then while it grows.
       const growing = new History();
-      const judge = new LinearizabilityJudge(growing);
+      const judge = new LinearizabilityChecker(growing);
       const moments = recorded.flatMap((one) => [
         { at: one.invokedAt, one, isReturn: false },
         { at: one.answer === undefined ? one.invokedAt + 0.5 : one.returnedAt, one, isReturn: true },
       ]);
-      const begun = new Map<Recorded, Recorded>();
+      const begun = new Map<RecordedOperation, RecordedOperation>();
       let actual = 'linearizable';
       try {
         moments
@@ -108,7 +108,7 @@ t.test('judged bit by bit a history is judged as in one go', (t) => {
             if (!isReturn) begun.set(one, growing.invoke(1, one.operation, one.requestId, 0));
             else if (mine !== undefined && one.answer !== undefined) growing.return(mine, one.answer, 0);
             else if (mine !== undefined) growing.abandon(mine, 0);
-            if (step % every === 0) judge.judge();
+            if (step % every === 0) judge.check();
           });
         judge.finish();
       } catch {
@@ -125,7 +125,7 @@ t.test('judged bit by bit a history is judged as in one go', (t) => {
 function longRun(operations: number, stale: number | undefined): { readonly most: number; readonly rule: string } {
   const random = new SeededRandom(7);
   const history = new History();
-  const judge = new LinearizabilityJudge(history);
+  const judge = new LinearizabilityChecker(history);
   let token: string | null = null;
   let before: string | null = null;
   let most = 0;
@@ -149,7 +149,7 @@ function longRun(operations: number, stale: number | undefined): { readonly most
       } else if (was === token)
         history.return(recorded, refused(token === null ? 'N3X_NOT_FOUND' : 'N3X_CONFLICT'), number);
       else history.return(recorded, written(true), number);
-      if (number % 50 === 0) judge.judge();
+      if (number % 50 === 0) judge.check();
       most = Math.max(most, judge.configurations);
     }
     judge.finish();

@@ -8,7 +8,7 @@
  * configurations differ only in such operations, the one that has used more of them cannot explain anything that the
  * other cannot, and is dropped. So a history may have any length, because its processed part can be forgotten.
  */
-import type { Moment, Recorded } from '../workloads/history.ts';
+import type { Moment, RecordedOperation } from '../workloads/history.ts';
 import type { ObjectModel } from './object-models.ts';
 
 /** Number of simultaneous configurations after which a search gives up, because too much happens at the same time. */
@@ -17,15 +17,15 @@ const CONFIGURATIONS_MAX = 200_000;
 interface Configuration<State> {
   readonly state: State;
   /** Pending operations that have taken effect and will get an answer. */
-  readonly answered: ReadonlySet<Recorded>;
+  readonly answered: ReadonlySet<RecordedOperation>;
   /** Operations that have taken effect and will never get an answer. */
-  readonly unanswered: ReadonlySet<Recorded>;
+  readonly unanswered: ReadonlySet<RecordedOperation>;
 }
 
 export type SearchResult =
   | { readonly type: 'linearizable' }
   /** The first operation that no order explains. */
-  | { readonly type: 'violated'; readonly at: Recorded }
+  | { readonly type: 'violated'; readonly at: RecordedOperation }
   | { readonly type: 'gaveUp' };
 
 /**
@@ -34,11 +34,11 @@ export type SearchResult =
  */
 export class ObjectSearch<State> {
   readonly #model: ObjectModel<State>;
-  readonly #pending = new Set<Recorded>();
+  readonly #pending = new Set<RecordedOperation>();
   /** A serial number for each pending operation, for the keys of configurations. */
-  readonly #numbers = new Map<Recorded, number>();
+  readonly #numbers = new Map<RecordedOperation, number>();
   /** The serialised request of each pending operation that will never get an answer. */
-  readonly #unansweredRequests = new Map<Recorded, string>();
+  readonly #unansweredRequests = new Map<RecordedOperation, string>();
   #nextNumber = 0;
   #configurations: Configuration<State>[];
   #verdict: SearchResult = { type: 'linearizable' };
@@ -58,7 +58,7 @@ export class ObjectSearch<State> {
   }
 
   /** Processes the start or the answer of an operation. Does nothing after the end of the search. */
-  tell({ recorded, isReturn }: Moment): void {
+  feed({ recorded, isReturn }: Moment): void {
     if (this.#verdict.type !== 'linearizable') return;
     const { operation, answer } = recorded;
     // Ignore operations without an effect, and reads without an answer.
@@ -79,15 +79,15 @@ export class ObjectSearch<State> {
   }
 
   /** All configurations in which `target` has taken effect, with it removed. Undefined when there are too many. */
-  #letTakeEffect(target: Recorded): Configuration<State>[] | undefined {
-    const reached = new Least<State>((configuration) => this.#key(configuration));
-    const seen = new Least<State>((configuration) => this.#key(configuration));
+  #letTakeEffect(target: RecordedOperation): Configuration<State>[] | undefined {
+    const reached = new MinimalConfigurations<State>((configuration) => this.#key(configuration));
+    const visited = new MinimalConfigurations<State>((configuration) => this.#key(configuration));
     // Process configurations with few used operations first, because they make others redundant.
     const work = [...this.#configurations];
     for (let at = 0; at < work.length; at++) {
       const configuration = work[at];
-      if (configuration === undefined || !seen.add(configuration)) continue;
-      if (seen.size > CONFIGURATIONS_MAX) return undefined;
+      if (configuration === undefined || !visited.add(configuration)) continue;
+      if (visited.size > CONFIGURATIONS_MAX) return undefined;
       const { state, answered } = configuration;
       if (answered.has(target)) {
         const rest = new Set(answered);
@@ -106,13 +106,13 @@ export class ObjectSearch<State> {
   }
 
   /** Pending operations that may take effect next. Of several equal ones without an answer, only the first. */
-  *#candidates({ answered, unanswered }: Configuration<State>): Generator<Recorded> {
-    const asked = new Set<string>();
+  *#candidates({ answered, unanswered }: Configuration<State>): Generator<RecordedOperation> {
+    const triedRequests = new Set<string>();
     for (const recorded of this.#pending) {
       if (answered.has(recorded) || unanswered.has(recorded)) continue;
       const request = this.#unansweredRequests.get(recorded);
-      if (request !== undefined && asked.has(request)) continue;
-      if (request !== undefined) asked.add(request);
+      if (request !== undefined && triedRequests.has(request)) continue;
+      if (request !== undefined) triedRequests.add(request);
       yield recorded;
     }
   }
@@ -121,7 +121,11 @@ export class ObjectSearch<State> {
    * Returns the configuration after `recorded` has taken effect. Returns undefined for an unanswered operation that
    * leaves the state unchanged.
    */
-  #afterEffect(from: Configuration<State>, recorded: Recorded, state: State): Configuration<State> | undefined {
+  #afterEffect(
+    from: Configuration<State>,
+    recorded: RecordedOperation,
+    state: State,
+  ): Configuration<State> | undefined {
     const { answered, unanswered } = from;
     if (recorded.answer !== undefined) return { state, answered: new Set(answered).add(recorded), unanswered };
     if (this.#model.key(state) === this.#model.key(from.state)) return undefined;
@@ -136,7 +140,7 @@ export class ObjectSearch<State> {
 }
 
 /** A set of configurations without redundant ones. */
-class Least<State> {
+class MinimalConfigurations<State> {
   readonly #byKey = new Map<string, Configuration<State>[]>();
   readonly #key: (configuration: Configuration<State>) => string;
   #size = 0;
@@ -176,7 +180,7 @@ class Least<State> {
   }
 }
 
-function isSubset(few: ReadonlySet<Recorded>, many: ReadonlySet<Recorded>): boolean {
+function isSubset(few: ReadonlySet<RecordedOperation>, many: ReadonlySet<RecordedOperation>): boolean {
   if (few.size > many.size) return false;
   for (const recorded of few) if (!many.has(recorded)) return false;
   return true;

@@ -53,7 +53,7 @@ function uidsOf(volumes: readonly { readonly uid: string }[]): string[] {
 }
 
 /** Watches the guests of a cluster whose state is saved, and later restored. */
-export class OpenVolumes implements WorldObserver {
+export class OpenVolumeChecker implements WorldObserver {
   readonly counts = { guestsDiffering: 0, differencesNamed: 0, differencesResolved: 0 };
   /** By host and uid of the VM. */
   readonly #starts = new Map<string, Start>();

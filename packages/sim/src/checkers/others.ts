@@ -16,7 +16,7 @@ export const OTHERS_LEFT_ALONE = rule('V9 others-left-alone', {
 });
 
 /** Watches what daemons do to VMs and volumes of others. */
-export class OthersLeftAlone implements WorldObserver {
+export class ForeignDataChecker implements WorldObserver {
   touched({ name }: ObservedHost, what: string, { cluster, host }: Mark): void {
     const message = `${name} touches ${what}, which ${host} of cluster ${cluster.slice(0, 4)} left there`;
     throw new Violation(OTHERS_LEFT_ALONE, message);

@@ -59,7 +59,7 @@ interface Guest {
 }
 
 /** Follows the data of all guests. A run must not use a name for two guests. */
-export class OwnDataRules implements WorldObserver {
+export class OwnDataChecker implements WorldObserver {
   readonly counts = {
     startsWithFiles: 0,
     startsWithMovedPlaces: 0,

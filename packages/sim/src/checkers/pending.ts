@@ -50,7 +50,7 @@ function isPowerRequest(command: Command | undefined, { name }: Vm): boolean {
  * Checks the pending changes of all VMs. The simulated users never ask for the same memory size twice, so the size
  * identifies which update a guest has.
  */
-export class PendingRules implements WorldObserver {
+export class PendingChangeChecker implements WorldObserver {
   readonly counts = { pendingTaken: 0, pendingCarried: 0, fencesOn: 0, fencesOff: 0, runningRestores: 0 };
   readonly #world: () => World;
   /** The pending memory size in MiB, by the uid of its VM. */

@@ -25,7 +25,7 @@ function volumesIn(object: ObjectChange['object'] | undefined): readonly VmVolum
 }
 
 /** Watches volumes that move between pools. */
-export class PoolMoveRules implements WorldObserver {
+export class PoolMoveChecker implements WorldObserver {
   readonly counts = { movedLive: 0, movedStill: 0, poolMovesEnded: 0, switchesRepeated: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #hosts: () => readonly SimulatedHost[];

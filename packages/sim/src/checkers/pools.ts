@@ -75,7 +75,7 @@ function spareHost(state: ClusterState, vm: Vm): Host | undefined {
 }
 
 /** Watches pools that fail. */
-export class PoolRules {
+export class PoolChecker {
   readonly counts = { poolsFailed: 0, removalsDelayed: 0, failedHostsReplaced: 0, fullHostsReplaced: 0 };
   readonly #view: DataWorld;
   /** Rounds in a row that were requested although a replacement was due, by uid of the VM. */

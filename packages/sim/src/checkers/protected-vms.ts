@@ -30,7 +30,7 @@ function failProtection(name: string, what: string): never {
 }
 
 /** Follows all protected VMs. */
-export class ProtectedVmRules {
+export class ProtectedVmChecker {
   readonly #promised = new Map<string, ProtectedData>();
 
   /** Processes one entry. `state` is the state after it. Throws `Violation`. */

@@ -37,7 +37,7 @@ interface LastSeen {
 }
 
 /** Counts votes and copies independently of the Raft implementation. */
-export class Quorums {
+export class QuorumChecker {
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Voters that have granted their vote, by candidate and term. */
   readonly #votes = new Map<string, Set<NodeId>>();

@@ -86,13 +86,13 @@ export interface AppliedProposal {
 }
 
 /** Receives the changes of each entry, and its proposal if it has one. */
-export type Watch = (changes: readonly ObjectChange[], applied?: AppliedProposal) => void;
+export type AppliedListener = (changes: readonly ObjectChange[], applied?: AppliedProposal) => void;
 
 /** The reference state, with which all hosts are compared. */
 export class ReferenceMachine {
   readonly #log: CommittedLog;
   readonly #codec: StateCodec;
-  readonly #watch: Watch;
+  readonly #watch: AppliedListener;
   readonly #state: ClusterState;
   readonly #growth = new GrowthCheck();
   readonly #hashes = new Map<LogIndex, string>();
@@ -108,7 +108,7 @@ export class ReferenceMachine {
   readonly #uncheckedAnswers: { host: ObservedHost; requestId: string; result: CommandResult }[] = [];
 
   /** `first` is the initial state of the founding host. `watch` receives the changes of each entry. */
-  constructor(log: CommittedLog, first: StoredState, codec: StateCodec, watch: Watch) {
+  constructor(log: CommittedLog, first: StoredState, codec: StateCodec, watch: AppliedListener) {
     this.#log = log;
     this.#codec = codec;
     this.#watch = watch;

@@ -19,7 +19,7 @@ const WINDOW_MS = 5_000;
 const OWN_REQUEST = /^(h\d+\.[^:]+)\.\d+$/;
 
 /** Counts the refusals of each command, in all workloads. */
-export class RefusalRules {
+export class RefusalChecker {
   readonly #windows = new Map<string, { readonly sinceMs: number; count: number }>();
 
   /** Throws `Violation` if a daemon's own command has been refused too often within the window. */

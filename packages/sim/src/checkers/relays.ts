@@ -23,7 +23,7 @@ export const ROLLOUT_RELAYS = rule('S6 rollout-relays', {
 const PAUSE_PER_AGENT_MS = 80;
 
 /** Watches who sends what to agents. */
-export class RelayRules implements WorldObserver {
+export class RelayChecker implements WorldObserver {
   readonly counts = { feeds: 0, relayedSnapshots: 0, relayedLeases: 0, relayChanges: 0, forgedFeeds: 0 };
   /** The maximum number of hosts in a cluster that uses no relays. */
   readonly #directHosts: number;

@@ -18,7 +18,7 @@ export const REMOVED_HOSTS = rule('S3 removed-hosts', {
 });
 
 /** Watches how hosts react when a member refuses their connection. */
-export class RemovedHosts implements WorldObserver {
+export class RemovedHostChecker implements WorldObserver {
   readonly counts = { refusedWithVms: 0, toldOfRemoval: 0 };
   readonly #committedState: () => ClusterState | undefined;
   /**
@@ -27,7 +27,7 @@ export class RemovedHosts implements WorldObserver {
    */
   readonly #refusers = new Map<ObservedHost, Set<number>>();
   /** The hosts that have learnt of their removal. */
-  readonly #told = new Set<ObservedHost>();
+  readonly #informedHosts = new Set<ObservedHost>();
 
   constructor(committedState: () => ClusterState | undefined) {
     this.#committedState = committedState;
@@ -55,7 +55,7 @@ export class RemovedHosts implements WorldObserver {
   /** Checks that a host which believes that it was removed (`takenOut`) really was, or is leaving. */
   settled(host: ObservedHost, status: LoopStatus): void {
     if (!status.takenOut) return;
-    this.counts.toldOfRemoval = this.#told.add(host).size;
+    this.counts.toldOfRemoval = this.#informedHosts.add(host).size;
     const member = this.#committedState()?.host(host.id);
     if (member !== undefined && member.membership !== 'leaving')
       throw new Violation(REMOVED_HOSTS, `${host.name} is a member, but says that it was removed`);

@@ -13,7 +13,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { createdIndexOf, lineOf } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
-import type { FailoverRules, UsableReplica } from './failovers.ts';
+import type { FailoverChecker, UsableReplica } from './failovers.ts';
 import type { DataWorld } from './snapshots.ts';
 import { VOLUME_DATA } from './volume-data.ts';
 
@@ -68,16 +68,16 @@ interface KnownReplica extends UsableReplica {
 }
 
 /** Watches replicas and failovers with data. */
-export class ReplicaRules implements WorldObserver {
+export class ReplicaChecker implements WorldObserver {
   readonly counts = { restores: 0, copiesByBase: 0 };
   readonly #view: DataWorld;
-  readonly #failovers: FailoverRules;
+  readonly #failovers: FailoverChecker;
   /** The replicas of each VM before the entry, by its uid. */
   #replicasBefore = new Map<string, readonly KnownReplica[]>();
   /** Replaced volumes that no user has deleted. */
   readonly #replaced = new Set<string>();
 
-  constructor(view: DataWorld, failovers: FailoverRules) {
+  constructor(view: DataWorld, failovers: FailoverChecker) {
     this.#view = view;
     this.#failovers = failovers;
   }

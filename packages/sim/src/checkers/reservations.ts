@@ -38,7 +38,7 @@ function mustKeepRoom({ cluster }: ClusterState, { spec, power, status }: Vm): b
 }
 
 /** Compares the reservations with the guests that really run. */
-export class ReservationRules implements WorldObserver {
+export class ReservationChecker implements WorldObserver {
   readonly counts = { roomReleased: 0, roomRegained: 0, startsThatWait: 0, startsElsewhere: 0, shrunkWhileStopped: 0 };
   readonly #state: () => ClusterState | undefined;
   /** The running guests, by host and uid. */

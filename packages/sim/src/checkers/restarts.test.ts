@@ -2,7 +2,7 @@ import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import type { ObservedHost } from '../world/observer.ts';
-import { RestartRules } from './restarts.ts';
+import { RestartChecker } from './restarts.ts';
 
 const HOST: ObservedHost = {
   id: 1,
@@ -10,7 +10,7 @@ const HOST: ObservedHost = {
   loop: undefined,
   clock: { wallMs: 0 },
   disk: { keeps: () => true },
-  networks: { hasMade: () => true, admits: () => true, unnamedMs: () => 0 },
+  networks: { hasMade: () => true, admits: () => true, msSinceDnsRemoval: () => 0 },
   driver: { isServing: () => false },
 };
 
@@ -22,7 +22,7 @@ function vm(restart: VmSpecInput['restart'], generation = 1): DriverVm {
 
 /** A course of events, in letters: s for a start, e and f for an end with code 0 and 1, o for an ordered stop. */
 function run(restart: VmSpecInput['restart'], letters: string): string {
-  const rules = new RestartRules(() => undefined);
+  const rules = new RestartChecker(() => undefined);
   let generation = 1;
   try {
     for (const letter of letters) {

@@ -34,7 +34,7 @@ interface StartRequest {
 }
 
 /** Checks the restarts of VMs. */
-export class RestartRules implements WorldObserver {
+export class RestartChecker implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** By host and VM. */
   readonly #requests = new Map<string, StartRequest>();

@@ -17,7 +17,7 @@ export const RESTORED_IN_PLACE = rule('S8 restored-in-place', {
 });
 
 /** The facts at the moment when a job ends. */
-export interface RestoreScene {
+export interface RestoreContext {
   readonly state: ClusterState;
   /** The VM before the entry; undefined if the entry has not changed it. */
   readonly before: Vm | undefined;
@@ -35,7 +35,7 @@ export interface RestoreScene {
  */
 function whyNotRestored(
   { name, volumes }: Replaces,
-  { state, before, saved, filled, runs }: RestoreScene,
+  { state, before, saved, filled, runs }: RestoreContext,
 ): string | undefined {
   if (before === undefined) return 'has not changed';
   if (runs) return 'still runs on its old volumes';
@@ -56,7 +56,7 @@ function whyNotRestored(
 }
 
 /** For a job that has not succeeded, reports a new volume that it has left behind. */
-function whyNotUndone({ volumes }: Replaces, { state }: RestoreScene): string | undefined {
+function whyNotUndone({ volumes }: Replaces, { state }: RestoreContext): string | undefined {
   const leftover = volumes.find(({ uid }) => {
     const stored = state.table('volume').get(uid);
     return stored === undefined ? state.indexes.volumeOwner(uid) !== undefined : stored.deleting !== true;
@@ -65,8 +65,8 @@ function whyNotUndone({ volumes }: Replaces, { state }: RestoreScene): string | 
 }
 
 /** Throws a `Violation` unless the outcome of a job that has just ended matches the VM's volumes. */
-export function checkRestoredInPlace({ name, state }: BackupJob, replaces: Replaces, scene: RestoreScene): void {
-  const why = (state === 'done' ? whyNotRestored : whyNotUndone)(replaces, scene);
+export function checkRestoredInPlace({ name, state }: BackupJob, replaces: Replaces, context: RestoreContext): void {
+  const why = (state === 'done' ? whyNotRestored : whyNotUndone)(replaces, context);
   if (why !== undefined)
     throw new Violation(RESTORED_IN_PLACE, `job ${name} is ${state}, but VM ${replaces.name} ${why}`);
 }

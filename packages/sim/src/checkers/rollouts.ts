@@ -97,7 +97,7 @@ function simulatedFlakeOf(spec: Rollout['spec'] | undefined): string | undefined
 }
 
 /** Checks the changes of NixOS systems. */
-export class RolloutRules implements WorldObserver {
+export class RolloutChecker implements WorldObserver {
   readonly #view: RolloutView;
   /** The machines that are changing their system now, by the token of the change. */
   readonly #changing = new Map<number, ObservedHost>();

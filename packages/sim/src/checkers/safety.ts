@@ -7,26 +7,26 @@ import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, WorldObserver } from '../world/observer.ts';
-import { AccessRules } from './access.ts';
-import { AddressRules } from './addresses.ts';
-import { AgentRules } from './agents.ts';
-import { CollectionRules } from './collections.ts';
+import { AccessChecker } from './access.ts';
+import { AddressChecker } from './addresses.ts';
+import { AgentChecker } from './agents.ts';
+import { CollectionChecker } from './collections.ts';
 import { CommittedLog } from './committed-log.ts';
-import { ConfigurationChanges } from './configuration-changes.ts';
-import { DivergenceAlarms } from './divergence.ts';
-import { DurablePromises } from './durable-promises.ts';
-import { ElectionSafety } from './election-safety.ts';
-import { LockRules } from './locks.ts';
-import { LogMatching } from './log-matching.ts';
+import { ConfigurationChangeChecker } from './configuration-changes.ts';
+import { DivergenceChecker } from './divergence.ts';
+import { DurablePromiseChecker } from './durable-promises.ts';
+import { ElectionSafetyChecker } from './election-safety.ts';
+import { LockChecker } from './locks.ts';
+import { LogMatchingChecker } from './log-matching.ts';
 import { LogViews } from './log-views.ts';
-import { MovedVmRules } from './moved-vms.ts';
-import { ProtectedVmRules } from './protected-vms.ts';
-import { Quorums } from './quorums.ts';
-import { ReferenceMachine, type Watch } from './reference-machine.ts';
-import { RefusalRules } from './refusals.ts';
-import { SetRules } from './sets.ts';
-import { SourceRules } from './sources.ts';
-import { UpkeepRules } from './upkeep.ts';
+import { MovedVmChecker } from './moved-vms.ts';
+import { ProtectedVmChecker } from './protected-vms.ts';
+import { QuorumChecker } from './quorums.ts';
+import { type AppliedListener, ReferenceMachine } from './reference-machine.ts';
+import { RefusalChecker } from './refusals.ts';
+import { SetChecker } from './sets.ts';
+import { SourceChecker } from './sources.ts';
+import { UpkeepChecker } from './upkeep.ts';
 
 /** The loop and the status of a host at the last check. A host that has made no progress since is not checked again. */
 interface LastChecked {
@@ -37,39 +37,39 @@ interface LastChecked {
 /** All checks that run at every step. */
 export class SafetyCheckers implements WorldObserver {
   readonly views = new LogViews();
-  readonly elections = new ElectionSafety();
+  readonly elections = new ElectionSafetyChecker();
   /** Checks that holders of locks agree with the log. */
-  readonly locks = new LockRules();
+  readonly locks = new LockChecker();
   /** Checks the assignment of addresses. */
-  readonly addresses = new AddressRules();
+  readonly addresses = new AddressChecker();
   /** Checks the updates of sets of VMs. */
-  readonly sets = new SetRules();
+  readonly sets = new SetChecker();
   /** Checks the sources that guests are built from. */
-  readonly sources = new SourceRules();
+  readonly sources = new SourceChecker();
   /** Checks each change against the rights of its sender. */
-  readonly access = new AccessRules();
+  readonly access = new AccessChecker();
   /** Checks the proposals of agents. */
-  readonly agents = new AgentRules();
+  readonly agents = new AgentChecker();
   /** Compares applies with their plans. */
-  readonly collections = new CollectionRules();
-  readonly #alarms = new DivergenceAlarms();
-  readonly #refusals = new RefusalRules();
-  readonly #upkeep = new UpkeepRules();
-  readonly #moved = new MovedVmRules();
-  readonly #protected = new ProtectedVmRules();
-  readonly #logs = new LogMatching();
-  readonly #promises = new DurablePromises();
-  readonly #quorums = new Quorums();
-  readonly #configurationChanges = new ConfigurationChanges(this.views);
-  readonly #seen = new Map<NodeId, LastChecked>();
+  readonly collections = new CollectionChecker();
+  readonly #divergence = new DivergenceChecker();
+  readonly #refusals = new RefusalChecker();
+  readonly #upkeep = new UpkeepChecker();
+  readonly #moved = new MovedVmChecker();
+  readonly #protected = new ProtectedVmChecker();
+  readonly #logs = new LogMatchingChecker();
+  readonly #promises = new DurablePromiseChecker();
+  readonly #quorums = new QuorumChecker();
+  readonly #configurationChanges = new ConfigurationChangeChecker(this.views);
+  readonly #lastChecked = new Map<NodeId, LastChecked>();
   readonly #codec: StateCodec;
   #committed: CommittedLog | undefined;
   #reference: ReferenceMachine | undefined;
 
-  readonly #onApplied: Watch;
+  readonly #onApplied: AppliedListener;
 
   /** `codec` decodes the hosts' writes. `applied` is called with the changes of each committed entry. */
-  constructor(codec: StateCodec, applied: Watch = () => undefined) {
+  constructor(codec: StateCodec, applied: AppliedListener = () => undefined) {
     this.#codec = codec;
     this.#onApplied = applied;
   }
@@ -90,7 +90,7 @@ export class SafetyCheckers implements WorldObserver {
           this.access.applied(proposal);
           this.agents.applied(proposal);
           this.#refusals.applied(proposal);
-          if (this.#reference !== undefined) this.#alarms.applied(proposal.proposal.command, this.#reference.state);
+          if (this.#reference !== undefined) this.#divergence.applied(proposal.proposal.command, this.#reference.state);
           if (this.#reference !== undefined) this.collections.applied(proposal, this.#reference.state);
         }
         this.locks.applied(changes);
@@ -107,12 +107,12 @@ export class SafetyCheckers implements WorldObserver {
     this.#committed?.started(host);
     this.#quorums.started(host);
     this.#configurationChanges.started(host);
-    this.#seen.delete(host.id);
+    this.#lastChecked.delete(host.id);
   }
 
   discarded(host: ObservedHost): void {
     this.views.discarded(host);
-    this.#seen.delete(host.id);
+    this.#lastChecked.delete(host.id);
   }
 
   writing(host: ObservedHost, write: StorageWrite): void {
@@ -138,10 +138,10 @@ export class SafetyCheckers implements WorldObserver {
   settled(host: ObservedHost, status: LoopStatus): void {
     const { loop } = host;
     if (loop === undefined) return;
-    this.#alarms.settled(host);
-    const before = this.#seen.get(host.id);
+    this.#divergence.settled(host);
+    const before = this.#lastChecked.get(host.id);
     if (before?.loop === loop && isSameProgress(before.status, status)) return;
-    this.#seen.set(host.id, { loop, status });
+    this.#lastChecked.set(host.id, { loop, status });
     this.elections.settled(host, status);
     this.#quorums.settled(host, status, this.views.of(host), this.#committed?.lastIndex ?? 0);
     this.#committed?.settled(host, status, this.views.of(host));

@@ -13,7 +13,7 @@ export const SAME_HARDWARE = rule('L2 same-hardware', {
 });
 
 /** Compares each start and each arrival of a guest with what its owner has asked for. */
-export class SameHardware {
+export class SameHardwareChecker {
   /** The hardware revision with which each VM was created, by uid. */
   readonly #created = new Map<string, number>();
 

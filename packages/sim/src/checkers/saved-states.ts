@@ -6,7 +6,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import { Violation } from '../world/observer.ts';
-import type { KeptState, Repository } from '../world/repository.ts';
+import type { Repository, RepositoryState } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
 
 export const STATE_SAVED = rule('S8 state-saved', {
@@ -27,7 +27,7 @@ export function checkStateSaved(state: ClusterState, job: BackupJob, uid: string
 }
 
 /** Checks that the state which a job has deleted was not the newest of its cluster. */
-export function checkStateForgotten(job: string, gone: KeptState, { name, states }: Repository): void {
+export function checkStateForgotten(job: string, gone: RepositoryState, { name, states }: Repository): void {
   if ([...states.values()].some(({ clusterId, index }) => clusterId === gone.clusterId && index >= gone.index)) return;
   throw new Violation(STATE_SAVED, `job ${job} deletes the newest state of a cluster from ${name}`);
 }

@@ -81,7 +81,7 @@ function wrapItems(
 }
 
 /** Checks secrets, in a cluster whose hosts keep their roles. */
-export class SecretRules implements WorldObserver {
+export class SecretChecker implements WorldObserver {
   readonly counts = { wrapsForAgents: 0, failoversToAgents: 0, keysDropped: 0, filesWritten: 0, disksSwept: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #machine: (host: ObservedHost) => SimulatedSecrets;

@@ -30,7 +30,7 @@ function hasOtherMember(state: ClusterState, { name, memberOf }: Vm): boolean {
 }
 
 /** Watches the stops of members. */
-export class SetNames implements WorldObserver {
+export class SetNameChecker implements WorldObserver {
   acting(host: ObservedHost, action: DriverAction): void {
     const state = host.loop?.state;
     if (state === undefined || action.type !== 'stop' || action.timeoutSeconds === 0) return;
@@ -40,7 +40,7 @@ export class SetNames implements WorldObserver {
     for (const { network, ipv4 } of vm.allocation.addresses ?? []) {
       const name = `${vm.memberOf.set}.${network}`;
       // How long ago the host has taken this address out of the set's DNS name.
-      const removedForMs = Math.round(host.networks.unnamedMs(name, ipv4?.address ?? ''));
+      const removedForMs = Math.round(host.networks.msSinceDnsRemoval(name, ipv4?.address ?? ''));
       if (removedForMs < NOTICE_MS)
         throw new Violation(SET_NAME, `${host.name} stops ${vm.name} ${removedForMs} ms after ${name} led to it`);
     }

@@ -32,7 +32,7 @@ export function isServing({ status, revision, power, deleting, restarts }: Vm): 
 }
 
 /** Follows all sets. */
-export class SetRules {
+export class SetChecker {
   readonly #sets = new Map<string, VmSet>();
   /** Members by name. */
   readonly #vms = new Map<string, Vm>();

@@ -21,7 +21,7 @@ export const SHAPING_SHOWN = rule('shaping-shown', {
 });
 
 /** The rules about shaped hosts. */
-export class ShapingRules {
+export class ShapingChecker {
   readonly counts = { shapingsBegun: 0, shapingsExpired: 0, shapingsExpiredAlone: 0 };
   readonly #state: () => ClusterState | undefined;
   /** When each order first took effect, by its host's clock. */

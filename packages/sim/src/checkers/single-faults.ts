@@ -74,22 +74,22 @@ interface SingleFault {
   /** The hosts that it hits. */
   readonly hit: readonly SimulatedHost[];
   /** Whether the cluster keeps its quorum. */
-  readonly isBorne: boolean;
+  readonly keepsQuorum: boolean;
   /** Whether it is an orderly shutdown, or a stop of n3xd that the restart lease covers. */
   readonly isPlanned: boolean;
   readonly endMs: number;
 }
 
 /** Watches the cost of single faults. */
-export class SingleFaults implements WorldObserver {
+export class SingleFaultChecker implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
-  #episode: SingleFault | undefined;
+  #activeFault: SingleFault | undefined;
   /** The time in ms from which the cluster counts as recovered from all earlier faults. */
   #healthyFromMs = 0;
   /** Number of consecutive checks that found a VM down, by its uid. */
   #downCounts = new Map<string, number>();
-  #judged = 0;
+  #checkedFaults = 0;
 
   constructor(world: () => World, state: () => ClusterState | undefined) {
     this.#world = world;
@@ -97,8 +97,8 @@ export class SingleFaults implements WorldObserver {
   }
 
   /** Number of faults that hit a healthy cluster. */
-  get judged(): number {
-    return this.#judged;
+  get checkedFaults(): number {
+    return this.#checkedFaults;
   }
 
   /** Call this just before a fault happens. */
@@ -107,78 +107,77 @@ export class SingleFaults implements WorldObserver {
     const isClusterHealthy = timeline.nowMs >= this.#healthyFromMs && leader !== undefined;
     const endMs = timeline.nowMs + lastsMs(fault);
     this.#healthyFromMs = Math.max(this.#healthyFromMs, endMs + RECOVERY_MS);
-    this.#episode = undefined;
+    this.#activeFault = undefined;
     const voters = leader?.loop?.status.confState.voters ?? [];
     const isNetworkOutage = fault.type === 'partition' && fault.groups.length === hosts.length && voters.length > 1;
     if (!isClusterHealthy || !('host' in fault || isNetworkOutage)) return;
     const name = 'host' in fault ? (fault.host === 'leader' ? leader.name : fault.host) : 'all';
     const hit = hosts.filter((host) => name === 'all' || host.name === name);
     const staying = voters.filter((id) => fault.type === 'broken-switch' || !hit.some((host) => host.id === id));
-    const isBorne = staying.length * 2 > voters.length;
+    const keepsQuorum = staying.length * 2 > voters.length;
     const isPlanned = fault.type === 'shutdown' || (fault.type === 'stop' && lastsMs(fault) <= COVERED_RESTART_MS);
-    this.#episode = { fault, hit, isBorne, isPlanned, endMs };
-    this.#judged++;
+    this.#activeFault = { fault, hit, keepsQuorum, isPlanned, endMs };
+    this.#checkedFaults++;
   }
 
   /** Call this when all faults end early. */
   faultsEnded(): void {
-    this.#episode = undefined;
+    this.#activeFault = undefined;
   }
 
   /**
    * Checks that planned work freezes no guest, and that a fault which spares the quorum freezes none on another host.
    */
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
-    const episode = this.#episode;
-    if (episode === undefined || !isFrozen) return;
+    const activeFault = this.#activeFault;
+    if (activeFault === undefined || !isFrozen) return;
     const what = `VM ${uid} is frozen on ${host.name}`;
-    if (episode.isPlanned) throw new Violation(PLANNED_WORK, `${what} during an orderly ${episode.fault.type}`);
-    if (episode.isBorne && !episode.hit.some(({ id }) => id === host.id)) {
-      throw new Violation(UNDISTURBED, `${what}, although only ${episode.hit[0]?.name} has a fault`);
+    if (activeFault.isPlanned) throw new Violation(PLANNED_WORK, `${what} during an orderly ${activeFault.fault.type}`);
+    if (activeFault.keepsQuorum && !activeFault.hit.some(({ id }) => id === host.id)) {
+      throw new Violation(UNDISTURBED, `${what}, although only ${activeFault.hit[0]?.name} has a fault`);
     }
   }
 
   course(host: ObservedHost, course: VmProcessEvent): void {
-    if (course.type !== 'ended' || course.cutShort === undefined || this.#episode?.isPlanned !== true) return;
+    if (course.type !== 'ended' || course.cutShort === undefined || this.#activeFault?.isPlanned !== true) return;
     throw new Violation(PLANNED_WORK, `VM ${course.uid} on ${host.name} is killed in the middle of its shutdown`);
   }
 
   /** Call this with each committed proposal that has changed something. */
   applied({ command }: Proposal): void {
-    const episode = this.#episode;
-    if (episode === undefined || command.type !== 'vmFailover') return;
+    const activeFault = this.#activeFault;
+    if (activeFault === undefined || command.type !== 'vmFailover') return;
     const vm = this.#state()?.vm(command.name);
-    if (episode.isPlanned && vm !== undefined && hasLocalData(vm)) {
+    if (activeFault.isPlanned && vm !== undefined && hasLocalData(vm)) {
       throw new Violation(
         PLANNED_WORK,
-        `VM ${vm.name} loses the host with its data in an orderly ${episode.fault.type}`,
+        `VM ${vm.name} loses the host with its data in an orderly ${activeFault.fault.type}`,
       );
     }
     // While the only voter is stalled, nobody can renew a lease. Afterwards all hosts are healthy, so none may lose a
     // VM.
-    if (episode.fault.type === 'stall' && !episode.isBorne)
+    if (activeFault.fault.type === 'stall' && !activeFault.keepsQuorum)
       throw new Violation(
         UNDISTURBED,
         `VM ${command.name} is taken from host ${command.hostId} after a stall of the leader`,
       );
-    const isHit = episode.fault.type !== 'partition' && episode.hit.some(({ id }) => id === command.hostId);
-    // `isBorne` means that the cluster keeps its quorum.
-    if (!isHit && (episode.isBorne || episode.isPlanned || episode.fault.type === 'partition')) {
+    const isHit = activeFault.fault.type !== 'partition' && activeFault.hit.some(({ id }) => id === command.hostId);
+    if (!isHit && (activeFault.keepsQuorum || activeFault.isPlanned || activeFault.fault.type === 'partition')) {
       throw new Violation(UNDISTURBED, `VM ${command.name} is taken from host ${command.hostId}, which has no fault`);
     }
   }
 
   /** Checks that no VM stays down for too long. Call this once a second. Throws `Violation`. */
-  look(): void {
-    const episode = this.#episode;
+  check(): void {
+    const activeFault = this.#activeFault;
     const state = this.#state();
     const before = this.#downCounts;
     this.#downCounts = new Map();
-    if (episode === undefined || state === undefined || this.#world().timeline.nowMs >= episode.endMs) return;
-    if (episode.fault.type === 'shutdown' && episode.hit.length === 1) assertQuorumLeft(state, episode.hit);
-    for (const host of episode.hit) {
+    if (activeFault === undefined || state === undefined || this.#world().timeline.nowMs >= activeFault.endMs) return;
+    if (activeFault.fault.type === 'shutdown' && activeFault.hit.length === 1) assertQuorumLeft(state, activeFault.hit);
+    for (const host of activeFault.hit) {
       for (const vm of state.vmsOnHost(host.id)) {
-        const rule = isDown(vm, host) ? ruleFor(vm, host, episode) : undefined;
+        const rule = isDown(vm, host) ? ruleFor(vm, host, activeFault) : undefined;
         if (rule === undefined) continue;
         const downCount = (before.get(vm.uid) ?? 0) + 1;
         this.#downCounts.set(vm.uid, downCount);
@@ -216,7 +215,7 @@ function isDown(vm: Vm, { driver }: SimulatedHost): boolean {
 }
 
 /** Returns the rule that forbids this VM to stay down on a host with a fault, or undefined if it may stay down. */
-function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: SingleFault): string | undefined {
+function ruleFor(vm: Vm, host: SimulatedHost, { fault, keepsQuorum, isPlanned }: SingleFault): string | undefined {
   const found = host.driver.vms.get(vm.name);
   if (isFenced(vm.spec)) {
     // A guest that has exited by itself may wait for its restart, and a host that shuts down may wait for its last
@@ -228,7 +227,7 @@ function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Sin
     const hasGrace = (vm.spec.hostLossGraceSeconds ?? 0) > 0 && fault.type !== 'shutdown';
     // A leader that gets no large packets keeps its lease, but hears no report of the VM's predecessors.
     const waitsForPredecessor = fault.type === 'small-packets' && vm.status.reason === WAITS_FOR_VM;
-    return isBorne && isLost && !mayWait && !hasGrace && !waitsForPredecessor ? RUNS_ELSEWHERE : undefined;
+    return keepsQuorum && isLost && !mayWait && !hasGrace && !waitsForPredecessor ? RUNS_ELSEWHERE : undefined;
   }
   const isCutOff = fault.type === 'isolate' || fault.type === 'partition';
   const known = host.loop?.state.vm(vm.name);

@@ -69,7 +69,7 @@ export function volumesFor(state: ClusterState, { parts }: Snapshot): (VmVolume 
 const DELETIONS: ReadonlySet<Command['type'] | undefined> = new Set(['volumeDelete', 'vmDelete'] as const);
 
 /** Watches snapshots on the disks and in the log. */
-export class SnapshotRules implements WorldObserver {
+export class SnapshotChecker implements WorldObserver {
   readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0, liveCopies: 0 };
   readonly #view: DataWorld;
   /** For each pending snapshot, the content of its volumes at its request. */

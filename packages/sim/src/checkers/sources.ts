@@ -20,7 +20,7 @@ export const SOURCES = rule('sources', {
 });
 
 /** Follows the cluster's sources and all builds. */
-export class SourceRules {
+export class SourceChecker {
   /** Every version that the cluster has had. */
   readonly #clusterVersions = new Set<string>();
   /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */

@@ -38,7 +38,7 @@ function readyIds(vm: Vm): number[] {
 }
 
 /** The rules about standby hosts. */
-export class StandbyRules {
+export class StandbyChecker {
   readonly counts = { failoversToReady: 0, runnersHeld: 0, holdsRefused: 0, runnersFromPeers: 0, runnersBuiltAgain: 0 };
   readonly #world: () => World;
   readonly #stores: () => SimulatedStores;

@@ -21,7 +21,7 @@ export const STANDSTILL = rule('standstill', {
 const NOTICE_MS = 200;
 
 /** Watches how hosts stop guests that stand still. */
-export class Standstills implements WorldObserver {
+export class StandstillChecker implements WorldObserver {
   readonly #machine: (id: NodeId) => SimulatedHost | undefined;
 
   constructor(machine: (id: NodeId) => SimulatedHost | undefined) {

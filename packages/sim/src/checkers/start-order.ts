@@ -65,7 +65,7 @@ interface Shutdown {
 }
 
 /** Watches starts and stops. All times are true times in ms, and all VMs are in the default project. */
-export class StartOrderRules implements WorldObserver {
+export class StartOrderChecker implements WorldObserver {
   readonly counts = { orderedStarts: 0, lateStarts: 0, orderedStops: 0, orderedShutdowns: 0 };
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
@@ -148,17 +148,17 @@ export class StartOrderRules implements WorldObserver {
     const guest = this.#guestOn(host, course.uid);
     if (guest?.process === undefined || guest.frozen) return;
     this.#recordDown(host, course.uid);
-    if (course.withHost === true) this.#judgeShutdown(host, course.uid);
+    if (course.withHost === true) this.#checkShutdown(host, course.uid);
   }
 
   acting(host: ObservedHost, action: DriverAction): void {
     const state = host.loop?.state;
     const vm = state?.vm('vm' in action ? action.vm.name : action.name);
     if (state === undefined || vm === undefined) return;
-    if (action.type === 'start' && action.incoming === undefined) this.#judgeStart(host, state, vm);
+    if (action.type === 'start' && action.incoming === undefined) this.#checkStart(host, state, vm);
     if (action.type !== 'stop' || action.timeoutSeconds === 0 || action.uid !== vm.uid) return;
     if (vm.power === 'running') this.#restarting.add(`${host.id}/${vm.uid}`);
-    this.#judgeStop(host, state, vm);
+    this.#checkStop(host, state, vm);
   }
 
   #wasReadySince({ uid }: Vm, sinceMs: number): boolean {
@@ -169,7 +169,7 @@ export class StartOrderRules implements WorldObserver {
   }
 
   /** Checks that each predecessor has been ready since the VM began to wait, or that the time limit has passed. */
-  #judgeStart(host: ObservedHost, state: ClusterState, vm: Vm): void {
+  #checkStart(host: ObservedHost, state: ClusterState, vm: Vm): void {
     const sinceMs = Math.max(this.#downMs.get(vm.uid) ?? 0, this.#daemonStartedMs.get(host) ?? 0);
     const key = `${host.id}/${vm.uid}`;
     const isRepeated = (this.#triedMs.get(key) ?? -1) >= sinceMs;
@@ -199,7 +199,7 @@ export class StartOrderRules implements WorldObserver {
   }
 
   /** Checks that a VM which was told to stop waits for its successors that were told to stop too. */
-  #judgeStop(host: ObservedHost, state: ClusterState, vm: Vm): void {
+  #checkStop(host: ObservedHost, state: ClusterState, vm: Vm): void {
     const mustStillWait =
       vm.power === 'stopped' &&
       this.#nowMs - (this.#stopRequestedMs.get(vm.uid) ?? 0) < STOP_WAIT_MS * MIN_ELAPSED_FRACTION;
@@ -222,7 +222,7 @@ export class StartOrderRules implements WorldObserver {
   }
 
   /** Checks that a guest which has shut down with its host did so after its successors that shut down too. */
-  #judgeShutdown(host: ObservedHost, uid: string): void {
+  #checkShutdown(host: ObservedHost, uid: string): void {
     const shutdown = this.#shutdowns.get(host);
     const vm = shutdown?.vms.find((one) => one.uid === uid);
     const state = host.loop?.state;

@@ -54,7 +54,7 @@ function hasVerdict({ revision }: Vm, generation: number): boolean {
 }
 
 /** The rules about switches. */
-export class SwitchRules implements WorldObserver {
+export class SwitchChecker implements WorldObserver {
   readonly counts = { switchesKept: 0, switchesFailed: 0, switchReboots: 0, switchedMoves: 0, switchTimers: 0 };
   readonly #world: () => World;
 

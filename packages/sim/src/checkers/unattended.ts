@@ -11,7 +11,7 @@ import { Violation } from '../world/observer.ts';
 import type { Commit, SimulatedBranch } from '../world/simulated-branch.ts';
 import type { World } from '../world/world.ts';
 import { FOLLOW_ALONE, FOLLOW_BLAME } from './follow-rules.ts';
-import { desiredOf, Processes, vmNames } from './followed-guests.ts';
+import { desiredOf, GuestEditionTracker, vmNames } from './followed-guests.ts';
 
 function editionNumber(edition: string | undefined): number {
   return Number(edition?.slice('edition-'.length));
@@ -23,17 +23,17 @@ export function isGood({ guests }: Commit): boolean {
 }
 
 /** The rules of weekly commits. */
-export class UnattendedRules {
+export class UnattendedFollowChecker {
   readonly #world: () => World;
   readonly #branch: SimulatedBranch;
-  readonly #processes: Processes;
+  readonly #processes: GuestEditionTracker;
   /** The name of the guest that is unhealthy at times. */
   readonly #flakyGuest: string;
 
   constructor(world: () => World, branch: SimulatedBranch, flakyGuest: string) {
     this.#world = world;
     this.#branch = branch;
-    this.#processes = new Processes(world);
+    this.#processes = new GuestEditionTracker(world);
     this.#flakyGuest = flakyGuest;
   }
 

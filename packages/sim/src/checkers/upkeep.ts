@@ -79,21 +79,21 @@ export function setCannotSpare(state: ClusterState, vm: Vm): boolean {
 interface RolloutEffects {
   state: Rollout['state'];
   /** Whether the rollout has paused itself before. If it runs again, a user has decided to continue. */
-  hasAsked: boolean;
+  hasPausedItself: boolean;
   /**
    * By name, the VMs that were ready when the rollout began to drain or reboot their host, with the id of that host.
    */
-  readonly homes: Map<string, number>;
+  readonly originalHosts: Map<string, number>;
   /** The moves by which the rollout sends VMs to updated hosts. Each is identified by its log index. */
-  readonly sent: Set<number>;
+  readonly returnMoves: Set<number>;
   /** VMs that it has moved or stopped, and that have not been ready since. */
   readonly down: Set<string>;
   /** Updated hosts to which one of their former VMs could have returned at any time since the update. */
-  readonly owed: Set<number>;
+  readonly hostsAwaitingReturn: Set<number>;
 }
 
 /** Follows moves and rollouts in the log. */
-export class UpkeepRules {
+export class UpkeepChecker {
   readonly #vms = new Map<string, Vm>();
   readonly #steps = new Map<string, RolloutHost['step']>();
   readonly #rollouts = new Map<string, RolloutEffects>();
@@ -118,8 +118,8 @@ export class UpkeepRules {
         if (vm === undefined || vm.deleting || vm.power === 'stopped' || isHalted(vm) || this.#isAvailable(state, vm))
           effects.down.delete(vmName);
       }
-      for (const hostId of effects.owed)
-        if (!this.#couldVmReturn(state, name, effects, hostId)) effects.owed.delete(hostId);
+      for (const hostId of effects.hostsAwaitingReturn)
+        if (!this.#couldVmReturn(state, name, effects, hostId)) effects.hostsAwaitingReturn.delete(hostId);
     }
   }
 
@@ -131,17 +131,18 @@ export class UpkeepRules {
   #checkRollout(state: ClusterState, { name, state: now }: Rollout, isFromController: boolean): void {
     const effects = this.#rollouts.get(name) ?? {
       state: now,
-      hasAsked: false,
-      homes: new Map(),
-      sent: new Set(),
+      hasPausedItself: false,
+      originalHosts: new Map(),
+      returnMoves: new Set(),
       down: new Set(),
-      owed: new Set(),
+      hostsAwaitingReturn: new Set(),
     };
     if (now === 'done') this.#assertVmsReady(state, name, effects, `${name} is done`, true);
     // A rollout that pauses itself leaves the decision to a user, so its earlier effects no longer count.
     if (now === 'paused' && effects.state !== now && isFromController) {
-      effects.hasAsked = true;
-      for (const collection of [effects.homes, effects.sent, effects.down, effects.owed]) collection.clear();
+      effects.hasPausedItself = true;
+      for (const collection of [effects.originalHosts, effects.returnMoves, effects.down, effects.hostsAwaitingReturn])
+        collection.clear();
     }
     effects.state = now;
     if (now === 'done' || now === 'aborted') this.#rollouts.delete(name);
@@ -153,7 +154,8 @@ export class UpkeepRules {
     const before = this.#vms.get(vm.name);
     this.#vms.set(vm.name, vm);
     const move = moveOf(vm);
-    if (vm.deleting || vm.power === 'stopped') for (const { homes } of this.#rollouts.values()) homes.delete(vm.name);
+    if (vm.deleting || vm.power === 'stopped')
+      for (const { originalHosts } of this.#rollouts.values()) originalHosts.delete(vm.name);
     if (before === undefined || (move?.cause !== 'drain' && move?.cause !== 'rebalance')) return;
     const hostId = vm.assignment?.hostId ?? 0;
     const isNewMove = moveOf(before)?.index !== move.index;
@@ -166,10 +168,12 @@ export class UpkeepRules {
       }
       const target = state.table('rollouthost').get(`${name}.${move.targetId}`);
       if (isNewMove && isFromController && target !== undefined && effects.state === 'running') {
-        effects.sent.add(move.index);
-        effects.owed.delete(target.hostId);
+        effects.returnMoves.add(move.index);
+        effects.hostsAwaitingReturn.delete(target.hostId);
       }
-      const isRolloutMove = isDrained ? effects.homes.get(vm.name) === hostId : effects.sent.has(move.index);
+      const isRolloutMove = isDrained
+        ? effects.originalHosts.get(vm.name) === hostId
+        : effects.returnMoves.has(move.index);
       if (beginsToLeave && isRolloutMove) effects.down.add(vm.name);
     }
     if (beginsToLeave && this.#isAvailable(state, before))
@@ -198,7 +202,7 @@ export class UpkeepRules {
     if (!isTaken(rolloutHost) && (before === 'switching' || before === 'keeping')) this.#rebooting.delete(hostId);
     if (effects === undefined) return;
     // `back` means that an aborted rollout has rolled the host back.
-    if (step === 'updated' && rolloutHost.back !== true) effects.owed.add(hostId);
+    if (step === 'updated' && rolloutHost.back !== true) effects.hostsAwaitingReturn.add(hostId);
     if (step !== 'draining' && step !== 'switching') return;
     if (effects.state === 'paused') throw new Violation(PAUSE_HOLDS, `${host} is ${step}, although ${name} is paused`);
     this.#assertVmsReady(state, name, effects, `${host} is ${step} for ${name}`, before === 'ready');
@@ -206,12 +210,12 @@ export class UpkeepRules {
     // Only a reboot takes the host's VMs down.
     if (way !== 'reboot') return;
     const ready = [...state.vmsOnHost(hostId)].filter((vm) => isUp(state, vm));
-    for (const vm of ready) effects.homes.set(vm.name, hostId);
+    for (const vm of ready) effects.originalHosts.set(vm.name, hostId);
     if (step === 'draining') return;
     this.#rebooting.add(hostId);
     // The reboot may exceed a set's limit if a user has accepted that, if the rollout is rolling back and so cannot
     // ask, or if there is no other host.
-    const isAllowed = effects.hasAsked || effects.state === 'returning' || remainingHosts(state).length === 1;
+    const isAllowed = effects.hasPausedItself || effects.state === 'returning' || remainingHosts(state).length === 1;
     for (const vm of ready) {
       effects.down.add(vm.name);
       if (!isAllowed) this.#assertSetWithinLimit(state, vm, `${host} reboots with ${vm.name}`);
@@ -234,7 +238,7 @@ export class UpkeepRules {
       throw new Violation(ROLLOUT_WAITS, `${what}, although ${[...effects.down].join(', ')} is not ready again`);
     }
     const rollout = state.table('rollout').get(name);
-    const [waitingHostId] = effects.owed;
+    const [waitingHostId] = effects.hostsAwaitingReturn;
     if (waitingHostId === undefined || rollout === undefined || !expectsReturns) return;
     // A rollout that takes several hosts at a time need not wait for returns until it ends.
     if (rollout.state !== 'done' && shareOf(rollout.spec.maxUnavailable, rollout.hosts.length) > 1) return;
@@ -254,7 +258,7 @@ export class UpkeepRules {
    * Whether a VM that has left the host could return now, either as the first guest of a canary or to restore its set's
    * spread across hosts.
    */
-  #couldVmReturn(state: ClusterState, name: string, { homes }: RolloutEffects, hostId: number): boolean {
+  #couldVmReturn(state: ClusterState, name: string, { originalHosts }: RolloutEffects, hostId: number): boolean {
     const host = state.host(hostId);
     const rolloutHost = state.table('rollouthost').get(`${name}.${hostId}`);
     if (host?.reachable !== true || rolloutHost?.step !== 'updated' || rolloutHost.ill === true) return false;
@@ -264,9 +268,10 @@ export class UpkeepRules {
     const isFirstUpdated =
       rolloutHost.from !== rolloutHost.to && rolloutHosts.filter(({ step }) => step === 'updated').length === 1;
     const isEmptyCanary = isFirstUpdated && vmsHere.length === 0 && rolloutHosts.some(({ step }) => step === 'ready');
-    return [...homes].some(([vmName, home]) => {
+    return [...originalHosts].some(([vmName, originalHostId]) => {
       const vm = state.vm(vmName);
-      if (home !== hostId || vm === undefined || vm.moving !== undefined || !this.#isAvailable(state, vm)) return false;
+      if (originalHostId !== hostId || vm === undefined || vm.moving !== undefined || !this.#isAvailable(state, vm))
+        return false;
       const setMembers = setMembersOf(state, vm);
       if (setMembers.some((other) => other?.moving !== undefined || !this.#isAvailable(state, other))) return false;
       const membersOn = (id: number | undefined) =>

@@ -16,7 +16,7 @@ export const VM_ONCE = rule('S3 vm-once', {
 });
 
 /** Watches where VMs run. */
-export class VmOnce implements WorldObserver {
+export class VmOnceChecker implements WorldObserver {
   readonly #isEnforced: boolean;
   /** By uid of a VM: the names of the hosts on which it executes. */
   readonly #running = new Map<string, Set<string>>();
@@ -31,7 +31,7 @@ export class VmOnce implements WorldObserver {
   }
 
   /** Number of VMs that ran twice at the same time at least once. */
-  get sightings(): number {
+  get duplicatedVms(): number {
     return this.#ranTwice.size;
   }
 

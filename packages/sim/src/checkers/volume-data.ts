@@ -53,7 +53,7 @@ function keyOf({ vm, host }: RunningVm): string {
 }
 
 /** Watches the data on volumes. */
-export class VolumeData implements WorldObserver {
+export class VolumeDataChecker implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** The last written content, by uid of the volume. */
   readonly #newest = new Map<string, NewestContent>();

@@ -22,7 +22,7 @@ export const BUILDS_VOUCHED = rule('builds-vouched', {
 export const FORGED = '-forged';
 
 /** Inspects the orders that drivers get, and the builds in the log. */
-export class VouchingRules {
+export class VouchingChecker {
   readonly counts = { forgedClaims: 0, buildsOfAgents: 0 };
   /** The id of the agent that reports forged runners and sources. */
   liarId: number | undefined;

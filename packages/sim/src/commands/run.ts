@@ -84,7 +84,7 @@ function runCase(
           },
         };
   const recorder = flags.html === undefined ? undefined : new RunRecorder();
-  const recorderOptions = recorder === undefined ? {} : { onEvent: recorder.take, onSecond: recorder.look };
+  const recorderOptions = recorder === undefined ? {} : { onEvent: recorder.take, onSecond: recorder.sampleVms };
   const wholeHistory = flags.history !== undefined || flags.write !== undefined;
   const startMs = performance.now();
   const result = simulate({ ...options, ...traceOptions, ...recorderOptions, wholeHistory });

@@ -5,8 +5,8 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { answer } from '../whatif/answer.ts';
-import { Unable } from '../whatif/run.ts';
-import { Original } from '../whatif/twin.ts';
+import { CannotSimulateError } from '../whatif/run.ts';
+import { OriginalCluster } from '../whatif/twin.ts';
 
 /** Maximum product of hosts and objects. Each simulated host holds the whole state, so this limits the memory. */
 const SIZE_MAX = 250_000;
@@ -36,14 +36,14 @@ export function replyTo(input: Buffer): WhatifReply {
     return { unable: `${formats}: install the same version everywhere` };
   }
   if (hosts * (hosts + vms) > SIZE_MAX) return { unable: `${hosts} hosts with ${vms} VMs are too many for it` };
-  const original = new Original(ClusterState.fromRecords(index, records), leader, madeAtMs);
+  const original = new OriginalCluster(ClusterState.fromRecords(index, records), leader, madeAtMs);
   // The first run may take longer than the time limit, so that there is at least one result.
   const isLate = (finishedRuns: number) =>
     performance.now() - startMs > timeMs * (finishedRuns === 0 ? FIRST_RUN_TIME_FACTOR : 1);
   try {
     return { answer: answer(original, question, runs, isLate, shapes) };
   } catch (error) {
-    if (error instanceof Unable) return { unable: error.message };
+    if (error instanceof CannotSimulateError) return { unable: error.message };
     if (error instanceof N3xError) return { refused: { code: error.code, message: error.message } };
     throw error;
   }

@@ -5,7 +5,7 @@
 import type { KnownViolation } from '../commands/case-file.ts';
 import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
-import { WrittenPromises } from '../trace/written-promises.ts';
+import { TermAndVoteTracker } from '../trace/written-promises.ts';
 import { RULES, type RuleExplanation, type StoryKind } from '../world/rule.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
 import { messageChart } from './message-chart.ts';
@@ -234,9 +234,9 @@ export class StoryTeller {
         }
       }
     };
-    const promises = new WrittenPromises();
+    const termsAndVotes = new TermAndVoteTracker();
     const writesTermOrSnapshot = (event: Extract<TraceEvent, { type: 'write' }>): boolean =>
-      promises.news(event).term > 0 || event.snapshot > 0;
+      termsAndVotes.changedTermAndVote(event).term > 0 || event.snapshot > 0;
     // The ids of the requests that the chart shows, so that it shows their answers too.
     const shownRequestIds = new Set<string>();
     const answersShownRequest = ({ text }: { readonly text: string }): boolean =>

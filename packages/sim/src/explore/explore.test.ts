@@ -12,7 +12,7 @@ import { RowQueue } from './row-queue.ts';
 import type { Scenario } from './scenario.ts';
 import { SCENARIOS } from './scenarios.ts';
 import { type Row, Space } from './space.ts';
-import { Visited } from './visited.ts';
+import { VisitedStates } from './visited.ts';
 
 function scenario(name: string, change: Partial<Scenario> = {}): Scenario {
   const found = SCENARIOS[name];
@@ -162,7 +162,7 @@ t.test('rows come out as they went in', (t) => {
 });
 
 t.test('states are met once, and the way back to each is known', (t) => {
-  const visited = new Visited();
+  const visited = new VisitedStates();
   const rows = Array.from({ length: 100_000 }, (_, i) => [i, i * 7, 3]);
   rows.forEach((row, i) => {
     const number = visited.add(row, Math.floor(i / 2));

@@ -4,12 +4,12 @@
  */
 import { Violation } from '../world/observer.ts';
 import type { Defect } from './defect.ts';
-import { Numbers } from './interning.ts';
+import { StringInterner } from './interning.ts';
 import type { Step } from './node-input.ts';
 import { RowQueue } from './row-queue.ts';
 import type { Scenario } from './scenario.ts';
 import { type Choice, type Row, Space } from './space.ts';
-import { Visited } from './visited.ts';
+import { VisitedStates } from './visited.ts';
 
 /** Limits of a search. */
 export interface ExploreOptions {
@@ -63,13 +63,13 @@ export function explore(options: ExploreOptions): Exploration {
 class Search {
   readonly #options: ExploreOptions;
   readonly #space: Space;
-  readonly #visited = new Visited();
+  readonly #visited = new VisitedStates();
   readonly #queue = new RowQueue();
   /**
    * Numbers the distinct steps, so that a path can be stored as numbers. A step's number is its index in the list
    * below.
    */
-  readonly #stepNumbers = new Numbers();
+  readonly #stepNumbers = new StringInterner();
   readonly #stepList: Step[] = [];
   #stepsTried = 0;
   #depth = 0;
@@ -128,8 +128,8 @@ class Search {
     return undefined;
   }
 
-  #stepNumber({ step, input, gone }: Choice): number {
-    const { id, isNew } = this.#stepNumbers.of(`${step.node} ${input} ${gone}`);
+  #stepNumber({ step, input, removedMessage }: Choice): number {
+    const { id, isNew } = this.#stepNumbers.of(`${step.node} ${input} ${removedMessage}`);
     if (isNew) this.#stepList.push(step);
     return id;
   }

@@ -6,7 +6,7 @@ import { assert } from '@n3x/core/base/assert';
 import { canonical, NO_RENAMING, type Renaming } from './canonical.ts';
 
 /** Assigns a number to every text, starting at 0. */
-export class Numbers {
+export class StringInterner {
   readonly #byText = new Map<string, number>();
 
   /** Number of texts. */
@@ -26,7 +26,7 @@ export class Numbers {
 
 /** Numbers for plain data, and for each value's mirror image under every renaming. */
 export class Interned<Value> {
-  readonly #numbers = new Numbers();
+  readonly #numbers = new StringInterner();
   readonly #values = new Map<number, Value>();
   /**
    * The cached numbers of mirror images: by the index of the renaming, then by the value's number. -1 while unknown.

@@ -38,7 +38,7 @@ export interface Move {
 }
 
 /** Checks moves against the rules. */
-export class Rules {
+export class MoveChecker {
   readonly #baseIndex: LogIndex;
   /** The size of a majority, if the configuration never changes. */
   readonly #majority: number | null;

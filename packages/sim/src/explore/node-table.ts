@@ -9,7 +9,7 @@ import { Violation } from '../world/observer.ts';
 import { canonical, NO_RENAMING, type Renaming } from './canonical.ts';
 import type { Defect } from './defect.ts';
 import { ExploredNode } from './explored-node.ts';
-import { Interned, Numbers } from './interning.ts';
+import { Interned, StringInterner } from './interning.ts';
 import type { LocalInput, NodeInput } from './node-input.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -71,8 +71,8 @@ export class NodeTable {
   readonly #scenario: Scenario;
   readonly #defect: Defect | undefined;
   readonly #states: Interned<NodeState>;
-  readonly #inputs = new Numbers();
-  readonly #entries = new Numbers();
+  readonly #inputs = new StringInterner();
+  readonly #entries = new StringInterner();
   readonly #cachedNodes = new Map<number, ExploredNode>();
   #replayed = 0;
   #transitions = 0;

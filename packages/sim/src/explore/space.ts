@@ -9,7 +9,7 @@ import { Violation } from '../world/observer.ts';
 import { type Renaming, renamings } from './canonical.ts';
 import type { Defect } from './defect.ts';
 import { Interned } from './interning.ts';
-import { EMPTY_LEDGER, type Ledger, Rules } from './ledger.ts';
+import { EMPTY_LEDGER, type Ledger, MoveChecker } from './ledger.ts';
 import { changeOf, type LocalInput, type Step } from './node-input.ts';
 import { NodeTable, type NodeView } from './node-table.ts';
 import { BUDGET_MAX, BUDGETS, type Budget, firstState, type Scenario } from './scenario.ts';
@@ -24,7 +24,7 @@ export interface Choice {
   readonly input: number;
   readonly budget: Budget | null;
   /** Number of the message that the step removes from the network. -1 for none. */
-  readonly gone: number;
+  readonly removedMessage: number;
 }
 
 /** The result of a step. */
@@ -45,7 +45,7 @@ export class Space {
   readonly table: NodeTable;
   readonly #renamings: readonly Renaming[];
   readonly #ledgers: Interned<Ledger>;
-  readonly #rules: Rules;
+  readonly #checker: MoveChecker;
   readonly #opening: Step[] = [];
   /** Number of steps skipped because too many messages would have been in flight. */
   cut = 0;
@@ -64,7 +64,7 @@ export class Space {
     this.#ledgers = new Interned(this.#renamings, (ledger) => ledger);
     const isStatic = budgets.changes === 0 && !opening.some((text) => text.startsWith('change'));
     const majority = isStatic ? Math.floor(voters.length / 2) + 1 : null;
-    this.#rules = new Rules(firstState(scenario).index, majority);
+    this.#checker = new MoveChecker(firstState(scenario).index, majority);
   }
 
   /** The steps that led to the first state. */
@@ -119,7 +119,12 @@ export class Space {
 
   /** Builds the choice for an input other than a message. */
   #localChoice(node: number, input: LocalInput, budget: Budget | null): Choice {
-    return { step: { node, input, keep: false, lost: null }, input: this.table.input(input), budget, gone: -1 };
+    return {
+      step: { node, input, keep: false, lost: null },
+      input: this.table.input(input),
+      budget,
+      removedMessage: -1,
+    };
   }
 
   #delivery(number: number, keep: boolean): Choice {
@@ -129,7 +134,7 @@ export class Space {
       // Messages have numbers from 0 up, and all other inputs negative ones.
       input: number,
       budget: keep ? 'duplicates' : null,
-      gone: keep ? -1 : number,
+      removedMessage: keep ? -1 : number,
     };
   }
 
@@ -137,7 +142,7 @@ export class Space {
     const lost = this.table.messages.get(number);
     const input: LocalInput = { type: lost.type === 'MsgSnap' ? 'snapshotLost' : 'unreachable', peer: lost.to };
     const step = { node: lost.from, input, keep: false, lost };
-    return { step, input: this.table.input(input), budget: 'drops', gone: number };
+    return { step, input: this.table.input(input), budget: 'drops', removedMessage: number };
   }
 
   /** The nodes of a state. */
@@ -225,11 +230,11 @@ export class Space {
       const nowViews = views.with(at, after);
       const ledger = this.#ledgers.get(row[nodes] ?? 0);
       const ledgerWithRead =
-        step.input.type === 'read' ? this.#rules.afterReadStart(ledger, step.input.context) : ledger;
-      const ledgerAfter = this.#rules.after(ledgerWithRead, { before, after, transition, nodes: nowViews });
+        step.input.type === 'read' ? this.#checker.afterReadStart(ledger, step.input.context) : ledger;
+      const ledgerAfter = this.#checker.after(ledgerWithRead, { before, after, transition, nodes: nowViews });
       if (ledgerAfter !== ledger) next[nodes] = this.#ledgers.add(ledgerAfter);
       if (budget !== null) next[nodes + 1] = (row[nodes + 1] ?? 0) - (1 << (BUDGETS.indexOf(budget) * BUDGET_BITS));
-      this.#appendMessagesInFlight(row, choice.gone, sent, nowViews, next);
+      this.#appendMessagesInFlight(row, choice.removedMessage, sent, nowViews, next);
       if (isOpening || next.length - nodes - 2 <= inFlight) return next;
       this.cut++;
       return undefined;
@@ -242,17 +247,17 @@ export class Space {
   /** Appends the messages in flight after a step to `next`. */
   #appendMessagesInFlight(
     row: Row,
-    gone: number,
+    removedMessage: number,
     sent: readonly number[],
     views: readonly NodeView[],
     next: Row,
   ): void {
     const { nodes } = this.scenario;
     const list: number[] = [];
-    let isGone = false;
+    let isRemoved = false;
     for (let at = nodes + 2; at < row.length; at++) {
       const number = row[at] ?? 0;
-      if (!isGone && number === gone) isGone = true;
+      if (!isRemoved && number === removedMessage) isRemoved = true;
       else list.push(number);
     }
     if (sent.length > 0) list.push(...sent);

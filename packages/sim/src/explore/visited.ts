@@ -7,7 +7,7 @@
 const FIRST_CAPACITY = 1 << 16;
 
 /** A hash set of rows (states encoded as numbers), with the path to each row. */
-export class Visited {
+export class VisitedStates {
   /** The two halves of the hash in each slot. The table uses open addressing. */
   #high: Uint32Array<ArrayBuffer>;
   #low: Uint32Array<ArrayBuffer>;

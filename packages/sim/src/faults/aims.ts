@@ -86,7 +86,7 @@ export class AimedFaults implements WorldObserver {
 
   sending(host: ObservedHost, to: NodeId, peer: PeerMessage): void {
     if (!this.#isOn) return;
-    if (host.loop !== undefined) this.#mirrors?.look(host.loop.state);
+    if (host.loop !== undefined) this.#mirrors?.planFaults(host.loop.state);
     if (peer.type === 'snapshotAck') this.#maybePowerOff(host, this.#rates.snapshot ?? 0);
     if (peer.type !== 'raft') return;
     const { message } = peer;

@@ -34,7 +34,7 @@ export class MirrorFaults {
    * Plans the next outage or storage fault for a random mirror, if one is due. Call this often, with the state of any
    * host.
    */
-  look(state: ClusterState): void {
+  planFaults(state: ClusterState): void {
     const nowMs = this.#nowMs();
     if (nowMs < Math.min(this.#nextOutageMs, this.#nextStorageMs)) return;
     const mirroredVolume = findMirrored(state, this.#pick([...state.table('mirror').all()])?.name ?? '');

@@ -136,7 +136,7 @@ export class Fleet {
     if (done !== undefined) this.#callbacksByCommand.set(id, done);
     const deadlineMs = this.time.nowMs + COMMAND_TIMEOUT_MS;
     const input = { type: 'command', id, requestId: `test${id}`, command, principal: 'root', deadlineMs } as const;
-    this.servers[id % SERVER_IDS.length]?.tell(input);
+    this.servers[id % SERVER_IDS.length]?.deliver(input);
   }
 
   /** Lets time pass. Throws a {@link Violation} when a guest executes twice, or could. */

@@ -135,7 +135,7 @@ export class FleetHost {
     const random = this.#parts.random.fork(`run ${++this.#daemonStarts}`);
     const onHandshake = (): void => void this.handshakes++;
     const transport = new FleetTransport({ id, network, processor, random, handle: this.#handle, onHandshake });
-    const tell = (input: LoopInput): void =>
+    const deliver = (input: LoopInput): void =>
       processor.post(() => this.#daemon?.transport === transport && this.#handle(input));
     const tickMs = isServer ? DEFAULT_LOOP_OPTIONS.tickMs : AGENT_TICK_MS;
     const ports: Ports = {
@@ -143,11 +143,11 @@ export class FleetHost {
       random,
       client: { ...IDLE_PORTS.client, commandDone },
       driver: this.#driver.attach({
-        observed: (vms) => tell({ type: 'observed', vms }),
-        done: (token, outcome) => tell({ type: 'driverDone', token, outcome }),
+        observed: (vms) => deliver({ type: 'observed', vms }),
+        done: (token, outcome) => deliver({ type: 'driverDone', token, outcome }),
       }),
-      fence: this.#fence.attach((deadlineMs, outcome) => tell({ type: 'fenceArmed', deadlineMs, outcome })),
-      system: timedSystem(tell, (then, ms) => time.after(ms, then)),
+      fence: this.#fence.attach((deadlineMs, outcome) => deliver({ type: 'fenceArmed', deadlineMs, outcome })),
+      system: timedSystem(deliver, (then, ms) => time.after(ms, then)),
       transport: {
         send: (to, message) => {
           this.lease.sent(message, processor.nowMs);
@@ -158,7 +158,9 @@ export class FleetHost {
       storage: {
         write: (write) => {
           if (isServer) this.#store(write);
-          time.at(processor.nowMs + SYNC_MS, () => tell({ type: 'stored', token: write.token, outcome: { ok: true } }));
+          time.at(processor.nowMs + SYNC_MS, () =>
+            deliver({ type: 'stored', token: write.token, outcome: { ok: true } }),
+          );
         },
       },
     };
@@ -191,7 +193,7 @@ export class FleetHost {
   }
 
   /** Passes an input to the loop, in the next turn. */
-  tell(input: LoopInput): void {
+  deliver(input: LoopInput): void {
     this.processor.post(() => this.#handle(input));
   }
 

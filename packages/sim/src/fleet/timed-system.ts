@@ -41,18 +41,18 @@ function applyAction(system: ObservedSystem, action: SystemAction): ObservedSyst
   }
 }
 
-/** Creates the system port. `tell` must deliver its input to the loop asynchronously. */
+/** Creates the system port. `deliver` must deliver its input to the loop asynchronously. */
 export function timedSystem(
-  tell: (input: DriverInput) => void,
+  deliver: (input: DriverInput) => void,
   wait: (then: () => void, ms: number) => unknown,
   buildMs = ACTION_MS,
 ): SystemPort {
   let system: ObservedSystem = { running: OLD_SYSTEM, next: OLD_SYSTEM };
-  tell({ type: 'systemObserved', system });
+  deliver({ type: 'systemObserved', system });
   const finish = (token: number, action: SystemAction): void => {
     system = applyAction(system, action);
-    tell({ type: 'systemObserved', system });
-    tell({ type: 'systemDone', token, outcome: { ok: true } });
+    deliver({ type: 'systemObserved', system });
+    deliver({ type: 'systemDone', token, outcome: { ok: true } });
   };
   return {
     perform: (token, action) =>

@@ -59,9 +59,9 @@ interface Dial {
 }
 
 /** One side of a connection. */
-class End {
+class ConnectionEnd {
   readonly transport: FleetTransport;
-  other: End = this;
+  other: ConnectionEnd = this;
   isOpen = true;
   /** Whether the loop has been told about this connection. */
   isAnnounced = false;
@@ -93,7 +93,7 @@ export interface TransportOptions {
 /** The transport of one run of a daemon. */
 export class FleetTransport implements TransportPort {
   readonly #parts: TransportOptions;
-  readonly #connections = new Map<NodeId, End>();
+  readonly #connections = new Map<NodeId, ConnectionEnd>();
   /**
    * For each wanted peer without a connection: the current attempt, which may still be waiting for its back-off to end.
    */
@@ -186,7 +186,7 @@ export class FleetTransport implements TransportPort {
   }
 
   /** Writes to a connection. Both sides pay `costMs`. */
-  #write(end: End, bytes: number, costMs: number, read: (remoteEnd: End) => void): void {
+  #write(end: ConnectionEnd, bytes: number, costMs: number, read: (remoteEnd: ConnectionEnd) => void): void {
     const remoteEnd = end.other;
     const closed = (): void => this.#closed(end);
     this.#parts.processor.spend(costMs);
@@ -303,15 +303,15 @@ export class FleetTransport implements TransportPort {
       this.#sendPacket(peer, 0, () => peer.#answer(dial), failed);
       return;
     }
-    const localEnd = new End(this);
-    localEnd.other = new End(peer);
+    const localEnd = new ConnectionEnd(this);
+    localEnd.other = new ConnectionEnd(peer);
     localEnd.other.other = localEnd;
     this.#write(localEnd, 0, 0, (remoteEnd) => peer.#opened(remoteEnd));
     this.#opened(localEnd);
   }
 
   /** Adopts a new connection, which replaces any earlier connection or dial to that peer. */
-  #opened(end: End): void {
+  #opened(end: ConnectionEnd): void {
     const { id } = end.other.transport.#parts;
     const former = this.#connections.get(id);
     if (former !== undefined) this.#abort(former);
@@ -323,23 +323,23 @@ export class FleetTransport implements TransportPort {
   }
 
   /** Tells the loop once that the peer is connected. */
-  #announce(end: End): void {
+  #announce(end: ConnectionEnd): void {
     if (end.isAnnounced) return;
     end.isAnnounced = true;
     this.#parts.handle({ type: 'peer', id: end.other.transport.#parts.id, connected: true });
   }
 
   /** Tells the other end that the connection is closed. */
-  #reset({ other }: End): void {
+  #reset({ other }: ConnectionEnd): void {
     this.#sendPacket(other.transport, 0, () => other.transport.#closed(other));
   }
 
-  #abort(end: End): void {
+  #abort(end: ConnectionEnd): void {
     this.#reset(end);
     this.#closed(end);
   }
 
-  #closed(end: End): void {
+  #closed(end: ConnectionEnd): void {
     if (!end.isOpen) return;
     end.isOpen = false;
     const { id } = end.other.transport.#parts;
@@ -364,7 +364,7 @@ export class FleetTransport implements TransportPort {
    * Pings a connection, or aborts it if the last ping was not answered in time. `lateMs` is this host's own delay,
    * which extends the deadline.
    */
-  #check(id: NodeId, end: End, lateMs: number): void {
+  #check(id: NodeId, end: ConnectionEnd, lateMs: number): void {
     const { nowMs } = this.#parts.processor;
     if (end.answerDueMs !== undefined) {
       // Bulk data in transit proves that the connection works, so it renews the deadline.

@@ -48,7 +48,7 @@ export function shrink(request: FixedRequest, { maxRuns, limitMs, onStep }: Shri
   const first = simulate({ ...resolveRequest(request), wholeHistory: true });
   if (first.violation === undefined) return undefined;
   const { rule } = first.violation;
-  const current = new Current(asData(request, first), first.violation, first.workAtMs, () => {
+  const current = new SmallestFailingRun(asData(request, first), first.violation, first.workAtMs, () => {
     return current.runs < maxRuns && performance.now() < deadlineMs;
   });
   const steps: ShrinkStep[] = [];
@@ -88,7 +88,7 @@ function asData(request: FixedRequest, result: RunResult): ShrinkableRequest {
 }
 
 /** The smallest run so far. */
-class Current implements Reducible {
+class SmallestFailingRun implements Reducible {
   readonly #isWithinLimits: () => boolean;
   /** Requests that are known not to violate the same rule. */
   readonly #passed = new Set<string>();

@@ -5,13 +5,16 @@
 import type { TraceEvent } from './event.ts';
 
 /** Tracks the writes of all hosts. */
-export class WrittenPromises {
+export class TermAndVoteTracker {
   readonly #last = new Map<string, { readonly term: number; readonly vote: number }>();
 
   /**
    * Returns the term and vote of a write if either has changed since the host's last write. Otherwise returns zeros.
    */
-  news({ host, term, vote }: Extract<TraceEvent, { type: 'write' }>): { readonly term: number; readonly vote: number } {
+  changedTermAndVote({ host, term, vote }: Extract<TraceEvent, { type: 'write' }>): {
+    readonly term: number;
+    readonly vote: number;
+  } {
     if (term === 0) return { term: 0, vote: 0 };
     const last = this.#last.get(host);
     this.#last.set(host, { term, vote });

@@ -21,7 +21,7 @@ const REQUEST = fixRequest({
 });
 
 const recorder = new RunRecorder();
-const result = simulate({ ...resolveRequest(REQUEST), onEvent: recorder.take, onSecond: recorder.look });
+const result = simulate({ ...resolveRequest(REQUEST), onEvent: recorder.take, onSecond: recorder.sampleVms });
 const story = storyOf(REQUEST);
 const page = pageOfRun({ request: REQUEST }, result, recorder, 'n3x-sim replay <again> & "more"', story);
 

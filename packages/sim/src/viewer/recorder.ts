@@ -3,7 +3,7 @@
  */
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { TraceEvent } from '../trace/event.ts';
-import { WrittenPromises } from '../trace/written-promises.ts';
+import { TermAndVoteTracker } from '../trace/written-promises.ts';
 import type { World } from '../world/world.ts';
 import { FaultSpans } from './fault-spans.ts';
 import { MessageDensity } from './message-density.ts';
@@ -25,7 +25,7 @@ function toMicroseconds(ms: number): number {
 }
 
 /** Interns strings: gives each distinct string an index, in the order of first use. */
-class Places {
+class StringTable {
   readonly #indexes = new Map<string, number>();
 
   of(text: string): number {
@@ -40,13 +40,13 @@ class Places {
 }
 
 /**
- * Records one run. Pass {@link RunRecorder.take} as the run's `onEvent`, and {@link RunRecorder.look} as its
+ * Records one run. Pass {@link RunRecorder.take} as the run's `onEvent`, and {@link RunRecorder.sampleVms} as its
  * `onSecond`.
  */
 export class RunRecorder {
-  readonly #hosts = new Places();
-  readonly #types = new Places();
-  readonly #texts = new Places();
+  readonly #hosts = new StringTable();
+  readonly #types = new StringTable();
+  readonly #texts = new StringTable();
   readonly #hostOfId = new Map<number, number>();
   readonly #messages = new Sample<Row<'messages'>>(MESSAGES_MAX);
   readonly #inFlight = new Map<PeerMessage, Row<'messages'>>();
@@ -58,7 +58,7 @@ export class RunRecorder {
   readonly #applies = new Sample<Row<'applies'>>(OTHERS_MAX);
   readonly #operations = new Sample<Row<'operations'>>(OTHERS_MAX);
   readonly #openOperations = new Map<string, Row<'operations'>>();
-  readonly #promises = new WrittenPromises();
+  readonly #termsAndVotes = new TermAndVoteTracker();
   readonly #faults = new FaultSpans();
   readonly #notes = new Sample<Row<'notes'>>(NOTES_MAX);
   readonly #vms: Row<'vms'>[] = [];
@@ -86,7 +86,7 @@ export class RunRecorder {
         return;
       case 'write': {
         const { first, last, snapshot } = event;
-        const changedVote = this.#promises.news(event);
+        const changedVote = this.#termsAndVotes.changedTermAndVote(event);
         this.#writes.push({ at, host: this.#hosts.of(event.host), first, last, snapshot, ...changedVote });
         return;
       }
@@ -106,14 +106,14 @@ export class RunRecorder {
   };
 
   /** Records the running VMs. Called once per virtual second. */
-  readonly look = (atMs: number, world: World): void => {
+  readonly sampleVms = (atMs: number, world: World): void => {
     const at = toMicroseconds(atMs);
-    const seen = new Set<string>();
+    const runningKeys = new Set<string>();
     for (const host of world.hosts) {
       for (const { uid, name } of host.loop?.state.vms() ?? []) this.#vmNames.set(uid, name);
       for (const uid of host.driver.running()) {
         const key = `${host.name} ${uid}`;
-        seen.add(key);
+        runningKeys.add(key);
         const row = this.#runningVms.get(key);
         if (row !== undefined) row.until = at;
         else if (this.#vms.length < OTHERS_MAX) {
@@ -124,7 +124,7 @@ export class RunRecorder {
         }
       }
     }
-    for (const key of this.#runningVms.keys()) if (!seen.has(key)) this.#runningVms.delete(key);
+    for (const key of this.#runningVms.keys()) if (!runningKeys.has(key)) this.#runningVms.delete(key);
   };
 
   /** The tables, and the derived parts of the recording. `endMs` is the end of the run. */

@@ -16,7 +16,7 @@ import t from 'tap';
 import { declarationText } from '../world/guest-places.ts';
 import { processorOf } from '../world/processors.ts';
 import { answer } from './answer.ts';
-import { Original } from './twin.ts';
+import { OriginalCluster } from './twin.ts';
 import { buildCluster, stateOf } from './varied-cluster.ts';
 
 const DATA = sampleSpec({ source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] } });
@@ -32,7 +32,7 @@ const world = buildCluster(new SeededRandom(1), 3, 3, [
     onFailure: 'pause',
   },
 ]);
-const original = new Original(stateOf(world), 'n1', world.leader?.clock.wallMs ?? 0);
+const original = new OriginalCluster(stateOf(world), 'n1', world.leader?.clock.wallMs ?? 0);
 const ask = (question: Question, runs = 1) => answer(original, question, runs);
 const outcomes = ({ vms }: WhatifAnswer) => vms.map(({ name, outcome }) => `${name} ${outcome}`);
 
@@ -52,7 +52,7 @@ t.test('a death says which VMs must be built, and counts no build on a ready hos
   const state = ClusterState.fromRecords(original.state.index, original.state.records());
   const built = { runner: '/nix/store/web', pins: [], generation: 1, rebuilds: 0 };
   state.put({ ...vm, status: { ...vm.status, built }, standbyHosts: [{ hostId: 3, runner: built.runner }] });
-  const slow = new Original(state, 'n1', original.atMs);
+  const slow = new OriginalCluster(state, 'n1', original.atMs);
   Object.assign(slow.paces.get(vm.name) ?? {}, { buildMs: [600_000, 600_001] });
   const got = moved(answer(slow, question, 1));
   t.match(got, { runner: 'ready', hosts: ['n3'] });
@@ -70,7 +70,7 @@ t.test('a guest from a flake fails over with the volume of its own image', async
   // The reference of a real flake says nothing about its images.
   state.put({ ...vm, spec: { ...vm.spec, source: { ...source, ref: 'github:people/db' } } });
   const host = state.host(vm.assignment?.hostId)?.name ?? '';
-  const got = answer(new Original(state, 'n1', grown.leader?.clock.wallMs ?? 0), { type: 'dies', host }, 1);
+  const got = answer(new OriginalCluster(state, 'n1', grown.leader?.clock.wallMs ?? 0), { type: 'dies', host }, 1);
   t.same(outcomes(got), ['db moves']);
 });
 
@@ -85,7 +85,7 @@ t.test('a VM with a fresh replica fails over with its data, as the quick forecas
   const holder = state.host(state.vm('db')?.replication?.hostIds[0])?.name;
   const quick = (afterMs: number) => runToEnd(forecastHost(snapshotOf(state, wallMs + afterMs), host, 'dies')).vms;
   const moves = { outcome: 'moves', message: /^continues from its replica, and loses at most 30 ?s of writes$/ };
-  const got = answer(new Original(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);
+  const got = answer(new OriginalCluster(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);
   t.match(got, { ok: true, vms: [{ ...moves, hosts: [holder] }] });
   t.match(quick(0), [{ ...moves, to: holder }]);
   const tooOld = { outcome: 'down', reason: 'HasData', message: /older than its --max-loss/, remedy: /--accept-loss$/ };
@@ -123,14 +123,14 @@ t.test('a rollout interrupts VMs only with reboots, and the loss of a voter can 
   const host = state.hostByName('n3');
   assert(host !== undefined, 'n3 exists');
   state.put({ ...host, netboot: { macs: ['02:00:00:00:00:03'], toplevel: `/nix/store/${'a'.repeat(32)}-edge` } });
-  const netbooted = answer(new Original(state, 'n1', original.atMs), rollout, 1);
+  const netbooted = answer(new OriginalCluster(state, 'n1', original.atMs), rollout, 1);
   t.match([netbooted.ok, netbooted.assumed.join()], [true, /Netboot hosts/], 'a netboot host does not halt it');
 });
 
 t.test('times without a history are unknown, and a single host takes the cluster along', async (t) => {
   const dies = (hosts: number) =>
     answer(
-      new Original(clusterWith(hosts, [['web', 1]]).state, 'n1', SAMPLE_START_MS),
+      new OriginalCluster(clusterWith(hosts, [['web', 1]]).state, 'n1', SAMPLE_START_MS),
       { type: 'dies', host: 'n1' },
       1,
     );
@@ -150,7 +150,7 @@ t.test('a link profile slows a drain, and a dead link costs a host its VMs', asy
   const state = ClusterState.fromRecords(original.state.index, original.state.records());
   const links = { ...builtInParams('default'), lossPermille: 1_000 };
   state.put({ ...cluster, linkProfiles: [{ name: 'dead', number: 1, links }] });
-  const own = new Original(state, 'n1', original.atMs);
+  const own = new OriginalCluster(state, 'n1', original.atMs);
   const shaped = (profile: string, shapes: ShapedHost[] = []) =>
     answer(own, { type: 'shaped', host: 'n3', profile }, 1, undefined, shapes);
   t.match(shaped('constrained'), { ok: true, summary: 'the cluster goes on; no VM is interrupted' });
@@ -167,7 +167,7 @@ t.test('a drain names the CPU flag that costs a restart', async (t) => {
   for (const hostId of [2, 3]) lab.processor(hostId, processorOf(2));
   lab.status({ bootState: { processor: processorOf(1).id, features: processorOf(1).features } });
   const note = /^migrates offline, because it has booted with the CPU flag pcid/;
-  const got = answer(new Original(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 1);
+  const got = answer(new OriginalCluster(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 1);
   t.match(got.vms[0]?.message, note);
   t.notMatch(got.summary, 'no VM is interrupted');
   const host = lab.state.host(1);
@@ -182,7 +182,7 @@ t.test('a drain prefers the host that takes a guest live', async (t) => {
       bootState: { processor: processorOf(1).id, features: processorOf(1).features },
       built: { runner: RUNNER, pins: [], generation: 1, rebuilds: 0 },
     });
-    const got = answer(new Original(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 2);
+    const got = answer(new OriginalCluster(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 2);
     t.same(
       got.vms.map(({ hosts, isLive }) => ({ hosts, isLive })),
       [{ hosts: [`n${fitId}`], isLive: true }],
@@ -201,7 +201,7 @@ t.test('no network fails by chance, which would call off the move of a guest', a
   }
   const lab = new OnNetwork({ source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'lan' }] } });
   lab.status({ built: { runner: RUNNER, pins: [], generation: 1, rebuilds: 0 } });
-  const got = answer(new Original(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 40);
+  const got = answer(new OriginalCluster(lab.state, 'n1', lab.wallMs), { type: 'drains', host: 'n1' }, 40);
   t.same(got.endings, [{ text: 'the drain completes', runs: 40 }]);
   t.match(got.summary, /no VM is interrupted$/);
 });
@@ -211,7 +211,7 @@ for (const engine of ['drbd', 'rbd'] as const) {
     const lab = new MirrorLab(undefined, engine);
     lab.movable();
     const ask = (type: 'drains' | 'dies') =>
-      answer(new Original(lab.state, 'n2', SAMPLE_START_MS), { type, host: 'n1' }, 2);
+      answer(new OriginalCluster(lab.state, 'n2', SAMPLE_START_MS), { type, host: 'n1' }, 2);
     t.match(ask('drains').summary, /^the drain completes in .*; no VM is interrupted$/);
     t.match(ask('dies').summary, /1 of 1 VM would run again/);
     const host = lab.state.host(1);

@@ -12,9 +12,9 @@ import { offlineNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { linkParamsOf, profileText } from '@n3x/core/model/host/link-profile';
 import { Violation } from '../world/observer.ts';
-import { Run, type RunFate, Unable } from './run.ts';
+import { CannotSimulateError, Run, type RunFate } from './run.ts';
 import { type Ending, play, REBOOT_SECONDS, SHAPED_SECONDS, unfinishedRollouts } from './scenarios.ts';
-import type { Original } from './twin.ts';
+import type { OriginalCluster } from './twin.ts';
 
 /**
  * The result of one run. A *fate* is what became of one VM. `tight` has the warnings that quorum or capacity is tight
@@ -47,7 +47,7 @@ function tally(texts: readonly string[]): WhatifAnswer['endings'] {
 
 /** Returns the steps of a VM's downtime (copy, build, boot) whose duration the simulator does not know. */
 function unknownSteps(
-  { state, paces }: Original,
+  { state, paces }: OriginalCluster,
   question: Question,
   { name, outcome }: RunFate,
   runner: VmAnswer['runner'],
@@ -71,7 +71,7 @@ function unknownSteps(
  * ready. This uses the real cluster's state, because the simulated hosts hold no runners, and the simulated leader
  * chooses other standby hosts after the failover.
  */
-function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['runner'] {
+function runnerOf({ state }: OriginalCluster, fates: readonly RunFate[]): VmAnswer['runner'] {
   const sources = fates.flatMap(({ name, to, runner }) => {
     const vm = state.vm(name);
     const host = state.hostByName(to);
@@ -89,7 +89,7 @@ function isPlanned(question: Question): boolean {
  * For planned maintenance, returns a note on why the VM migrates offline instead of live. Empty if there is no such
  * note.
  */
-function noteOf({ state }: Original, question: Question, fates: readonly RunFate[]): string {
+function noteOf({ state }: OriginalCluster, question: Question, fates: readonly RunFate[]): string {
   const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
   return moves.map(({ name, to }) => offlineNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
 }
@@ -97,7 +97,7 @@ function noteOf({ state }: Original, question: Question, fates: readonly RunFate
 /**
  * Combines each VM's fates in all runs into one answer, which reports the worst outcome. Sorts the worst answers first.
  */
-function vmAnswers(original: Original, question: Question, results: readonly RunSummary[]): VmAnswer[] {
+function vmAnswers(original: OriginalCluster, question: Question, results: readonly RunSummary[]): VmAnswer[] {
   const answers: VmAnswer[] = [];
   for (const fates of Map.groupBy(
     results.flatMap(({ fates }) => fates),
@@ -146,7 +146,7 @@ function summaryOf(results: readonly RunSummary[], vms: readonly VmAnswer[]): st
 }
 
 /** Lists what the simulation assumes, for the user to read with the answer. */
-function assumptions({ state }: Original, question: Question, shapes: readonly ShapedHost[]): string[] {
+function assumptions({ state }: OriginalCluster, question: Question, shapes: readonly ShapedHost[]): string[] {
   const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
   if (question.type !== 'dies') assumed.push('A guest shuts down within 2 s');
   if (isPlanned(question)) assumed.push('A live migration takes a few seconds');
@@ -180,11 +180,11 @@ function assumptions({ state }: Original, question: Question, shapes: readonly S
 
 /**
  * Simulates the question with the seeds from 1 to `runs`. `isLate` receives the number of finished runs, and ends the
- * simulation by returning true. Throws {@link Unable} if no run has finished by then, and `N3xError` if the cluster
- * refuses the operation.
+ * simulation by returning true. Throws {@link CannotSimulateError} if no run has finished by then, and `N3xError` if
+ * the cluster refuses the operation.
  */
 export function answer(
-  original: Original,
+  original: OriginalCluster,
   question: Question,
   runs: number,
   isLate: (done: number) => boolean = () => false,
@@ -192,7 +192,7 @@ export function answer(
 ): WhatifAnswer {
   const results: RunSummary[] = [];
   const violations: WhatifAnswer['violations'] = [];
-  const timeoutError = new Unable('no run finished in time: raise --time');
+  const timeoutError = new CannotSimulateError('no run finished in time: raise --time');
   for (let seed = 1; seed <= runs; seed++) {
     try {
       const run = new Run(original, seed, () => {

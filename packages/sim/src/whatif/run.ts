@@ -15,14 +15,14 @@ import { linkParamsOf, unknownProfileText } from '@n3x/core/model/host/link-prof
 import { preemptedBy } from '@n3x/core/model/move/move';
 import { isFenced, isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
-import { ElectionSafety } from '../checkers/election-safety.ts';
-import { VmOnce } from '../checkers/vm-once.ts';
+import { ElectionSafetyChecker } from '../checkers/election-safety.ts';
+import { VmOnceChecker } from '../checkers/vm-once.ts';
 import { type ObservedHost, Observers } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
-import type { Original } from './twin.ts';
+import type { OriginalCluster } from './twin.ts';
 
 /** The simulator cannot answer. The message says why. */
-export class Unable extends Error {}
+export class CannotSimulateError extends Error {}
 
 /** What became of one VM in one run. */
 export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnswer, 'outcome'> {
@@ -53,7 +53,7 @@ const ANSWER_TIMEOUT_MS = 30_000;
  * death.
  */
 export class Run {
-  readonly original: Original;
+  readonly original: OriginalCluster;
   readonly world: World;
   readonly random: Random;
   /** Called when a machine loses its power or reboots. */
@@ -72,15 +72,15 @@ export class Run {
   /**
    * Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run.
    */
-  constructor(original: Original, seed: number, check: () => void) {
+  constructor(original: OriginalCluster, seed: number, check: () => void) {
     this.original = original;
     this.random = new SeededRandom(seed);
     this.#state = original.state;
     this.#checkTimeLimit = check;
     const names = new Map([...original.state.vms()].map(({ uid, name }) => [uid, name]));
-    const elections = new ElectionSafety();
+    const elections = new ElectionSafetyChecker();
     const observers = new Observers([
-      new VmOnce(true),
+      new VmOnceChecker(true),
       {
         vm: (host, uid, runs) => {
           if (!runs) this.#stoppedOn(host, names.get(uid) ?? '');
@@ -94,7 +94,7 @@ export class Run {
     ]);
     this.world = original.twin(seed, observers);
     if (!this.until(() => this.world.leader !== undefined, ANSWER_TIMEOUT_MS))
-      throw new Unable('the cluster has no quorum');
+      throw new CannotSimulateError('the cluster has no quorum');
     // The event may come at any moment between two renewals of a lease.
     const renewMs = Math.ceil(renewEveryMs(leaseTimingOf(this.#state.cluster?.settings)));
     this.until(() => false, 1_000 + this.random.below(renewMs));
@@ -132,7 +132,7 @@ export class Run {
     this.world.leader?.command('whatif', command, ANSWER_TIMEOUT_MS, (outcome) => outcomes.push(outcome));
     this.until(() => outcomes.length > 0, ANSWER_TIMEOUT_MS);
     const [outcome] = outcomes;
-    if (outcome?.type !== 'result') throw new Unable('the simulated cluster did not take the command');
+    if (outcome?.type !== 'result') throw new CannotSimulateError('the simulated cluster did not take the command');
     if (!outcome.result.ok) throw new N3xError(outcome.result.error.code, outcome.result.error.message);
   }
 

@@ -121,7 +121,7 @@ function playRollout(run: Run, question: QuestionOf<'rollout'>): Ending {
     : restOfRollout(run.original.state);
   // Each host activates its new system live or by a reboot: as it has already found out, or else as the question says.
   for (const { id, system } of run.world.hosts) {
-    system.sureWay = known.find(({ hostId }) => hostId === id)?.way ?? (question.live ? 'live' : 'reboot');
+    system.forcedMode = known.find(({ hostId }) => hostId === id)?.way ?? (question.live ? 'live' : 'reboot');
   }
   slowReboots(run, request.timeoutSeconds);
   const startMs = run.nowMs;

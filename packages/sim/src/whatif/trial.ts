@@ -14,7 +14,7 @@ import type { VmSpec } from '@n3x/core/model/vm/vm';
 import type { World } from '../world/world.ts';
 import { answer } from './answer.ts';
 import { GOES_ON } from './scenarios.ts';
-import { Original } from './twin.ts';
+import { OriginalCluster } from './twin.ts';
 import { advanceTime, oneOf, stateOf, variedCluster } from './varied-cluster.ts';
 
 /** Distorts an object of the state before the forecast reads it. */
@@ -75,19 +75,19 @@ function readyVms(world: World): Map<string, string> {
 /** Kills the victim host and watches the cluster. Returns the VMs that were interrupted. */
 function watchDeath(world: World, victim: string): Map<string, Observation> {
   const before = readyVms(world);
-  const seen = new Map<string, Observation>();
+  const observed = new Map<string, Observation>();
   world.host(victim)?.wipe();
   for (let ms = 0; ms < WATCH_MS; ms += 100) {
     advanceTime(world, 100);
     const readyNow = readyVms(world);
     for (const name of before.keys()) {
       const host = readyNow.get(name);
-      const downMs = seen.get(name)?.downMs;
-      if (host === undefined) seen.set(name, { host, downMs: (downMs ?? 0) + 100 });
-      else if (downMs !== undefined) seen.set(name, { host, downMs });
+      const downMs = observed.get(name)?.downMs;
+      if (host === undefined) observed.set(name, { host, downMs: (downMs ?? 0) + 100 });
+      else if (downMs !== undefined) observed.set(name, { host, downMs });
     }
   }
-  return seen;
+  return observed;
 }
 
 /**
@@ -96,17 +96,17 @@ function watchDeath(world: World, victim: string): Map<string, Observation> {
  */
 function missesOf(
   predicted: ReadonlyMap<string, string | undefined>,
-  seen: ReadonlyMap<string, Observation>,
+  observed: ReadonlyMap<string, Observation>,
   isQuorumRight: boolean,
 ): Misses {
   const misses: Misses = { outcomes: isQuorumRight ? [] : ['the quorum'], hosts: [] };
   const fateText = (isInterrupted: boolean, host: string | undefined) =>
     isInterrupted ? (host ?? 'down') : 'untouched';
-  for (const name of new Set([...predicted.keys(), ...seen.keys()])) {
+  for (const name of new Set([...predicted.keys(), ...observed.keys()])) {
     const predictedHost = predicted.get(name);
-    const actualHost = seen.get(name)?.host;
+    const actualHost = observed.get(name)?.host;
     const forecast = fateText(predicted.has(name), predictedHost);
-    const fact = fateText(seen.has(name), actualHost);
+    const fact = fateText(observed.has(name), actualHost);
     if (forecast !== fact)
       misses[predictedHost && actualHost ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
   }
@@ -137,12 +137,16 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
   );
   const { wallMs } = leader.clock;
   const schedulerForecast = runToEnd(forecastHost(snapshotOf(state, wallMs), victim, 'dies'));
-  const simulatorForecast = answer(new Original(state, leader.name, wallMs), { type: 'dies', host: victim.name }, runs);
-  const seen = watchDeath(world, victim.name);
+  const simulatorForecast = answer(
+    new OriginalCluster(state, leader.name, wallMs),
+    { type: 'dies', host: victim.name },
+    runs,
+  );
+  const observed = watchDeath(world, victim.name);
   const hasQuorum = world.leader !== undefined;
   // For each VM with a complete forecast of its downtime: whether the real downtime was within it.
   const timingHits = simulatorForecast.vms.flatMap(({ name, downMs, unknown }) => {
-    const fact = seen.get(name);
+    const fact = observed.get(name);
     return downMs === null || unknown.length > 0 || fact?.host === undefined ? [] : isWithin(downMs, fact.downMs);
   });
   const cases = schedulerForecast.vms.flatMap(({ name, reason }) => [reason, state.vm(name)?.memberOf ? 'Set' : '']);
@@ -151,17 +155,17 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
     had: [...new Set([...cases, victim.id === leader.id ? 'Leader' : ''])].filter((word) => word !== ''),
     scheduler: missesOf(
       new Map(schedulerForecast.vms.map(({ name, to }) => [name, to ?? undefined])),
-      seen,
+      observed,
       schedulerForecast.quorum.holds === hasQuorum,
     ),
     simulator: missesOf(
       new Map(
         simulatorForecast.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]]),
       ),
-      seen,
+      observed,
       simulatorForecast.violations.length === 0 &&
         simulatorForecast.endings.every(({ text }) => text === GOES_ON.text) === hasQuorum,
     ),
-    vms: { interrupted: seen.size, timed: timingHits.length, inTime: timingHits.filter(Boolean).length },
+    vms: { interrupted: observed.size, timed: timingHits.length, inTime: timingHits.filter(Boolean).length },
   };
 }

@@ -107,7 +107,7 @@ function giveRunners(state: ClusterState, host: SimulatedHost, profile: DriverPr
 }
 
 /** A real cluster at one moment. */
-export class Original {
+export class OriginalCluster {
   readonly state: ClusterState;
   readonly leader: string;
   /** Wall clock of that moment. */

@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { VmOnce } from '../checkers/vm-once.ts';
+import { VmOnceChecker } from '../checkers/vm-once.ts';
 import { STEADY } from '../profiles/profile.ts';
 import { SIMULATED_FACTS } from '../world/host-facts.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
@@ -65,7 +65,7 @@ export function buildCluster(
   const world = calmWorld({
     random,
     driver: STEADY,
-    observer: new VmOnce(true),
+    observer: new VmOnceChecker(true),
     tampering: {},
     stateCodec: new SharedCodec(),
     cluster: { voters, replaceAfterSeconds: 60 },

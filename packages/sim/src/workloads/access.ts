@@ -5,7 +5,7 @@
 import type { Random } from '@n3x/core/base/random';
 import { isOutdated } from '@n3x/core/machine/permit';
 import { SOCKET_PRINCIPAL } from '@n3x/core/model/user/actor';
-import { type AccessRules, senderText } from '../checkers/access.ts';
+import { type AccessChecker, senderText } from '../checkers/access.ts';
 import type { Sender } from '../checkers/access-model.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { CommandDone } from '../world/host-clients.ts';
@@ -13,7 +13,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
 import { AccessRequests } from './access-requests.ts';
 import { admit, type RoutedCommand } from './admission.ts';
-import { Recurring } from './recurring.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /** Mean time between two groups of requests, in ms. */
 const PAUSE_MS = 40;
@@ -33,18 +33,18 @@ interface Request {
 }
 
 /** Sends requests until it must stop. */
-export class AccessClients extends Recurring {
+export class AccessClients extends RecurringActivity {
   readonly counts = { refusedByHosts: 0, checkedAgain: 0 };
   readonly #trace: Trace;
-  readonly #rules: AccessRules;
+  readonly #checker: AccessChecker;
   readonly #requests: AccessRequests;
   #sequence = 1;
   #waiting = 0;
 
-  constructor(world: World, random: Random, trace: Trace, rules: AccessRules) {
+  constructor(world: World, random: Random, trace: Trace, checker: AccessChecker) {
     super(world, random, PAUSE_MS);
     this.#trace = trace;
-    this.#rules = rules;
+    this.#checker = checker;
     this.#requests = new AccessRequests(random.fork('requests'));
   }
 
@@ -63,7 +63,7 @@ export class AccessClients extends Recurring {
       const host = this.#anyHost();
       for (const command of commands) {
         const id = `access.${this.#sequence++}`;
-        this.#rules.asked(id, sender);
+        this.#checker.recordSender(id, sender);
         this.#attempt({ id, sender, command }, host, 1);
       }
     }

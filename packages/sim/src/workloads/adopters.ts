@@ -8,7 +8,7 @@ import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
 import { type Vm, type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
-import type { LeftAlone } from '../checkers/adoption.ts';
+import type { AdoptionChecker } from '../checkers/adoption.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
@@ -31,20 +31,20 @@ interface ExistingVm {
 }
 
 /** Adopts and releases VMs until it must stop, then only finishes what it has begun. */
-export class Adopters {
+export class AdoptionWorkload {
   readonly #world: World;
   readonly #random: Random;
   readonly #trace: Trace;
-  readonly #rules: LeftAlone;
+  readonly #checker: AdoptionChecker;
   readonly #existingVms: ExistingVm[] = [];
   #stopping = false;
   #sequence = 1;
 
-  constructor(world: World, random: Random, trace: Trace, rules: LeftAlone) {
+  constructor(world: World, random: Random, trace: Trace, checker: AdoptionChecker) {
     this.#world = world;
     this.#random = random;
     this.#trace = trace;
-    this.#rules = rules;
+    this.#checker = checker;
   }
 
   /** Starts acting on a random host at random intervals. */
@@ -129,7 +129,7 @@ export class Adopters {
     this.#send(existing, { type: 'vmRelease', name }, () => {
       if (this.#vmOf(existing)?.releasing !== true) return;
       host.driver.release(name, uid);
-      this.#rules.released(uid);
+      this.#checker.released(uid);
     });
   }
 
@@ -142,7 +142,7 @@ export class Adopters {
     const { loop } = host;
     const done = (outcome: CommandOutcome | undefined): void => {
       if (outcome?.type !== 'result' || !outcome.result.ok) return;
-      if (command.type === 'vmAdopt') this.#rules.adopted(uid);
+      if (command.type === 'vmAdopt') this.#checker.adopted(uid);
       this.#world.timeline.after(this.#random.below(MARK_DELAY_MAX_MS), () => {
         if (host.loop === loop && !host.isStalled) mark();
       });

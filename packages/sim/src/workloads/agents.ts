@@ -8,12 +8,12 @@ import { encodeProposal } from '@n3x/core/machine/proposal-codec';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import type { AgentRules } from '../checkers/agents.ts';
-import type { MembershipRules } from '../checkers/membership.ts';
+import type { AgentChecker } from '../checkers/agents.ts';
+import type { MembershipChecker } from '../checkers/membership.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import { Recurring } from './recurring.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /** Mean time between two steps, in ms. */
 const PAUSE_MS = 100;
@@ -50,19 +50,19 @@ function forbiddenCommands(agent: Host, other: Host): Command[] {
 }
 
 /** Sends proposals and commands until it must stop. */
-export class Agents extends Recurring {
+export class BrokenAgentWorkload extends RecurringActivity {
   readonly counts = { roleChanges: 0 };
   readonly #trace: Trace;
-  readonly #rules: AgentRules;
-  readonly #membership: MembershipRules;
+  readonly #checker: AgentChecker;
+  readonly #membership: MembershipChecker;
   /** The last host of the setup. It is an agent for the whole run, so even a stale state has its role right. */
   readonly #alwaysAgent: number | undefined;
   #sequence = 1;
 
-  constructor(world: World, random: Random, trace: Trace, rules: AgentRules, membership: MembershipRules) {
+  constructor(world: World, random: Random, trace: Trace, checker: AgentChecker, membership: MembershipChecker) {
     super(world, random, PAUSE_MS);
     this.#trace = trace;
-    this.#rules = rules;
+    this.#checker = checker;
     this.#membership = membership;
     this.#alwaysAgent = world.hosts.at(-1)?.id;
   }
@@ -130,8 +130,8 @@ export class Agents extends Recurring {
     const route = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
     const entries = commands.map((command) => {
       const requestId = `h${agent.id}.broken.${this.#sequence++}`;
-      if (command === allowedCommand) this.#rules.allow(requestId);
-      else this.#rules.forbid(requestId, route);
+      if (command === allowedCommand) this.#checker.allow(requestId);
+      else this.#checker.forbid(requestId, route);
       this.#trace.record({ type: 'note', text: `${command.type} (request ${requestId}) is sent ${route}` });
       return { type: 'normal', data: encodeProposal({ format, requestId, atMs: to.clock.wallMs, command }) } as const;
     });

@@ -10,7 +10,7 @@ import { type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '@n3x/core/model/v
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 
 const VM_COUNT = 4;
 const VOLUME_NAMES = ['data', 'log', 'old'] as const;
@@ -33,10 +33,10 @@ function specOf(volumeCount: number, failover: VmSpec['failover'], strategy: VmS
 }
 
 /** The users who attach and detach. */
-export function attachers(world: World, random: Random, trace: Trace): Asker<Command> {
+export function attachers(world: World, random: Random, trace: Trace): SimulatedUsers<Command> {
   let createdCount = 0;
   let justStarted: string | undefined;
-  return new Asker(world, random, trace, {
+  return new SimulatedUsers(world, random, trace, {
     name: 'attacher',
     pauseMs: 120,
     choose: (state, _through, pick) => {
@@ -61,7 +61,12 @@ export function attachers(world: World, random: Random, trace: Trace): Asker<Com
 }
 
 /** Draws a command for a random VM. A stopped VM gets far more volume commands, since most of them need it stopped. */
-function choose(state: ClusterState, pick: Pick, random: Random, nextVmNumber: () => number): Command | undefined {
+function choose(
+  state: ClusterState,
+  pick: PickRandom,
+  random: Random,
+  nextVmNumber: () => number,
+): Command | undefined {
   const name = `vm-${random.below(VM_COUNT)}`;
   const vm = state.vm(name);
   if (vm === undefined) {
@@ -98,7 +103,7 @@ function attach(
   state: ClusterState,
   vm: Vm,
   detached: readonly StoredVolume[],
-  pick: Pick,
+  pick: PickRandom,
   random: Random,
 ): Command | undefined {
   const here = detached.filter(({ place }) => vm.assignment === null || place?.hostId === vm.assignment.hostId);
@@ -110,12 +115,12 @@ function attach(
   return { type: 'volumeAttach', name: vm.name, uid: volume.uid, ...(as === undefined ? {} : { as }) };
 }
 
-function detach(volumes: readonly VmVolume[], pick: Pick): Command | undefined {
+function detach(volumes: readonly VmVolume[], pick: PickRandom): Command | undefined {
   const volume = pick(volumes);
   return volume === undefined ? undefined : { type: 'volumeDetach', uid: volume.uid };
 }
 
-function createVolume({ name }: Vm, pick: Pick): Command {
+function createVolume({ name }: Vm, pick: PickRandom): Command {
   const volume = { name: pick(VOLUME_NAMES) ?? 'data', sizeMib: SIZE_MIB, fsType: 'ext4' } as const;
   return { type: 'volumeCreate', name, volume };
 }
@@ -123,7 +128,7 @@ function createVolume({ name }: Vm, pick: Pick): Command {
 /**
  * Draws another change to the VM: a rollback, an update, a deletion or a move. Such changes must never affect a volume.
  */
-function otherChange(state: ClusterState, vm: Vm, pick: Pick, random: Random): Command | undefined {
+function otherChange(state: ClusterState, vm: Vm, pick: PickRandom, random: Random): Command | undefined {
   const { name, uid, spec, assignment } = vm;
   const roll = random.below(10);
   if (roll < 3) return { type: 'vmRollback', name };

@@ -11,7 +11,7 @@ import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import type { Retention } from '@n3x/core/model/snapshot/retention';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Repository } from '../world/repository.ts';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 /** Maps each backup target to the name of its schedule. */
 export const SCHEDULES = { vault: 'nightly', attic: 'spare' } as const;
@@ -26,10 +26,10 @@ export interface View {
   readonly state: ClusterState;
   readonly repository: Repository;
   readonly schedule: string;
-  readonly pick: Pick;
+  readonly pick: PickRandom;
   readonly random: Random;
   /** Tells the checker which backup a restore by VM name has selected. */
-  chose(backup: StoredBackup): void;
+  checkRestoreChoice(backup: StoredBackup): void;
 }
 
 /** Draws one kind of request. Returns undefined if no such request is possible now. */
@@ -96,7 +96,7 @@ const restore: RequestMaker = (view) => {
   const name = view.pick(all)?.vm;
   const newest = all.find(({ vm }) => vm === name);
   if (newest === undefined) return undefined;
-  view.chose(newest);
+  view.checkRestoreChoice(newest);
   return restoreAsNew(view, view.repository.snapshots.get(newest.id)?.volumes ?? [], newest);
 };
 

@@ -9,9 +9,9 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { BackupRules } from '../checkers/backups.ts';
+import { BackupChecker } from '../checkers/backups.ts';
 import {
-  type BackupScene,
+  type BackupContext,
   whyJobsNotDone,
   whyLeftOver,
   whyMaintenanceNotDone,
@@ -22,9 +22,9 @@ import type { Condition, Repository } from '../world/repository.ts';
 import { SimulatedBackups } from '../world/simulated-backups.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import { nextRequest, OFFSITE, SCHEDULES } from './backup-users.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const DAY_MS = 86_400_000;
 /** Mean time between two simulated nights, in ms. */
@@ -36,18 +36,18 @@ const FAULT_DURATION_MAX_MS = 4_000;
 const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
 
 /** Whether the schedules have unfinished work that can proceed only after another night. */
-function needsNight(scene: BackupScene): boolean {
-  const { state, wallMs } = scene;
+function needsNight(context: BackupContext): boolean {
+  const { state, wallMs } = context;
   const schedules = [...state.table('backupschedule').all()];
   const isDue = schedules.some((one) => dueMaintenance(state, one, wallMs) ?? dueTest(state, one, wallMs));
-  if (isDue || whyJobsNotDone(scene) !== undefined) return false;
-  return (whySchedulesNotDone(scene) ?? whyMaintenanceNotDone(scene)) !== undefined;
+  if (isDue || whyJobsNotDone(context) !== undefined) return false;
+  return (whySchedulesNotDone(context) ?? whyMaintenanceNotDone(context)) !== undefined;
 }
 
 /** What a run needs to exercise and check backups. */
-export class BackupParts implements Parts {
-  readonly rules: BackupRules;
-  readonly observer: BackupRules;
+export class BackupFeature implements WorkloadFeature {
+  readonly checker: BackupChecker;
+  readonly observer: BackupChecker;
   readonly #drivers: SimulatedBackups;
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
@@ -55,7 +55,7 @@ export class BackupParts implements Parts {
   /** The repositories that answer at least sometimes. */
   readonly #responsive: Repository[];
   #trace: Trace | undefined;
-  #users: Asker<Command> | undefined;
+  #users: SimulatedUsers<Command> | undefined;
   /** The offset of the correct wall clock from the world's virtual time. */
   #wallOffsetMs = 0;
   /** The log index at which the faults have stopped. */
@@ -65,9 +65,9 @@ export class BackupParts implements Parts {
     this.#world = world;
     this.#state = state;
     this.#random = random;
-    this.rules = new BackupRules(state, (name) => this.#drivers.repository(name));
-    this.observer = this.rules;
-    this.#drivers = new SimulatedBackups(world, random.fork('drivers'), this.rules);
+    this.checker = new BackupChecker(state, (name) => this.#drivers.repository(name));
+    this.observer = this.checker;
+    this.#drivers = new SimulatedBackups(world, random.fork('drivers'), this.checker);
     const vault = this.#drivers.repository('vault');
     const attic = this.#drivers.repository('attic');
     if (random.below(3) === 0) attic.condition = 'silent';
@@ -91,7 +91,7 @@ export class BackupParts implements Parts {
     const world = this.#world();
     this.#trace = trace;
     this.#wallOffsetMs = (world.hosts[0]?.clock.wallMs ?? 0) - world.timeline.nowMs;
-    this.#users = new Asker(world, this.#random.fork('users'), trace, {
+    this.#users = new SimulatedUsers(world, this.#random.fork('users'), trace, {
       name: 'backups',
       pauseMs: 300,
       /** Users act only from command format 6 on. */
@@ -114,25 +114,25 @@ export class BackupParts implements Parts {
 
   whyNotSettled(state: ClusterState): string | undefined {
     if (this.#faultsEndedIndex === undefined) return undefined;
-    const scene = this.#scene(state);
-    const untidy = () => this.#responsive.map((repository) => this.rules.whyNotTidy(repository)).find(Boolean);
+    const context = this.#context(state);
+    const untidy = () => this.#responsive.map((repository) => this.checker.whyNotTidy(repository)).find(Boolean);
     return (
-      whyJobsNotDone(scene) ??
-      whySchedulesNotDone(scene) ??
-      whyMaintenanceNotDone(scene) ??
-      whyLeftOver(scene) ??
+      whyJobsNotDone(context) ??
+      whySchedulesNotDone(context) ??
+      whyMaintenanceNotDone(context) ??
+      whyLeftOver(context) ??
       untidy()
     );
   }
 
   /** Gathers what the checks of a settled cluster need. A backup is fresh if it was made after the faults ended. */
-  #scene(state: ClusterState): BackupScene {
-    const isFresh: BackupScene['isFresh'] = (backup) => this.rules.indexOf(backup) > (this.#faultsEndedIndex ?? 0);
+  #context(state: ClusterState): BackupContext {
+    const isFresh: BackupContext['isFresh'] = (backup) => this.checker.indexOf(backup) > (this.#faultsEndedIndex ?? 0);
     const wallMs = this.#wallOffsetMs + this.#world().timeline.nowMs;
     return { state, wallMs, isFresh, repository: (name) => this.#drivers.repository(name) };
   }
 
-  #request(state: ClusterState, pick: Pick): Command | undefined {
+  #request(state: ClusterState, pick: PickRandom): Command | undefined {
     const [target, schedule] = pick(Object.entries(SCHEDULES)) ?? ['', ''];
     const repository = this.#drivers.repository(target);
     const random = this.#random;
@@ -142,7 +142,7 @@ export class BackupParts implements Parts {
       schedule,
       pick,
       random,
-      chose: (one) => this.rules.chose(one, repository),
+      checkRestoreChoice: (one) => this.checker.checkRestoreChoice(one, repository),
     });
   }
 
@@ -161,7 +161,7 @@ export class BackupParts implements Parts {
   #resetClocks(): void {
     const { hosts, timeline } = this.#world();
     for (const { clock } of hosts) clock.jumpWall(this.#wallOffsetMs + timeline.nowMs - clock.wallMs);
-    this.rules.long.clocksJumped(false);
+    this.checker.longJobs.clocksJumped(false);
   }
 
   /**
@@ -171,11 +171,11 @@ export class BackupParts implements Parts {
   #passNight(): void {
     const state = this.#state();
     const haveFaultsEnded = this.#faultsEndedIndex !== undefined;
-    const scene = haveFaultsEnded && state !== undefined ? this.#scene(state) : undefined;
-    if (scene !== undefined && !needsNight(scene)) return;
+    const context = haveFaultsEnded && state !== undefined ? this.#context(state) : undefined;
+    if (context !== undefined && !needsNight(context)) return;
     this.#note('a day passes');
     this.#wallOffsetMs += DAY_MS;
-    this.rules.long.night();
+    this.checker.longJobs.dayPassed();
     for (const { clock } of this.#world().hosts) clock.jumpWall(DAY_MS);
     if (haveFaultsEnded) this.#resetClocks();
   }
@@ -220,7 +220,7 @@ export class BackupParts implements Parts {
       const affectedHosts = random.below(2) === 0 ? hosts : hosts.slice(random.below(hosts.length)).slice(0, 1);
       this.#note(`the clocks of ${affectedHosts.map(({ name }) => name).join(', ')} jump by ${days} days`);
       for (const { clock } of affectedHosts) clock.jumpWall(days * DAY_MS);
-      this.rules.long.clocksJumped(true);
+      this.checker.longJobs.clocksJumped(true);
     }
     timeline.after(random.below(FAULT_DURATION_MAX_MS), repair);
   }

@@ -6,8 +6,8 @@ import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import type { Parts } from './parts.ts';
-import { Recurring } from './recurring.ts';
+import type { WorkloadFeature } from './parts.ts';
+import { RecurringActivity } from './recurring.ts';
 
 const PAUSE_MS = 3_000;
 /** A burst is `CHANGES` changes with a note of `NOTE_CHARACTERS` each, of which this many are in flight at once. */
@@ -28,7 +28,7 @@ interface Counts {
  * Sends one burst at a time, through any host except the one with the slow link. During a burst, another user sends
  * small changes.
  */
-class Bursts extends Recurring {
+class BurstWorkload extends RecurringActivity {
   readonly #counts: Counts;
   #sequence = 0;
   #changesLeft = 0;
@@ -77,15 +77,15 @@ class Bursts extends Recurring {
  * Adds bursts to a run. Without faults (`hasNoFaults`), a burst must cost no host its lease, and must not keep other
  * users waiting.
  */
-export function burstParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
+export function burstFeature(world: () => World, random: Random, hasNoFaults: boolean): WorkloadFeature {
   const counts = { burstChanges: 0, lateChanges: 0 };
-  let bursts: Bursts | undefined;
+  let bursts: BurstWorkload | undefined;
   const reportDisturbance = (what: string): void => {
     if (hasNoFaults && bursts !== undefined)
       throw new Violation(UNDISTURBED, `${what}, only because of a burst of changes`);
   };
   return {
-    rules: {
+    checker: {
       counts,
       applied: (changes) => {
         if (counts.lateChanges > 0) reportDisturbance('a change has failed');
@@ -100,7 +100,7 @@ export function burstParts(world: () => World, random: Random, hasNoFaults: bool
     },
     around: (inner) => inner,
     start: () => {
-      bursts = new Bursts(world(), random, counts);
+      bursts = new BurstWorkload(world(), random, counts);
       bursts.start();
     },
     finish: () => bursts?.finish(),

@@ -7,7 +7,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import { Recurring } from './recurring.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /** Mean time between two failures, in ms. */
 const PAUSE_MS = 12_000;
@@ -15,7 +15,7 @@ const PAUSE_MS = 12_000;
 const VOTERS_IN_TEN = 8;
 
 /** Options for the failures of one run. */
-export interface CasualtyOptions {
+export interface HostDeathOptions {
   readonly world: World;
   readonly random: Random;
   readonly trace: Trace;
@@ -27,11 +27,11 @@ export interface CasualtyOptions {
 }
 
 /** Kills machines until it must stop. */
-export class Casualties extends Recurring {
-  readonly #options: CasualtyOptions;
+export class HostDeathWorkload extends RecurringActivity {
+  readonly #options: HostDeathOptions;
   #deadCount = 0;
 
-  constructor(options: CasualtyOptions) {
+  constructor(options: HostDeathOptions) {
     super(options.world, options.random, PAUSE_MS);
     this.#options = options;
   }

@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import type { History, Recorded } from './history.ts';
+import type { History, RecordedOperation } from './history.ts';
 import {
   type Answer,
   type Operation,
@@ -95,14 +95,14 @@ export class Clients {
   }
 
   /** Records the start of an operation. */
-  begin(client: number, operation: Operation, requestId: string): Recorded {
+  begin(client: number, operation: Operation, requestId: string): RecordedOperation {
     this.#busy++;
     this.#trace.record({ type: 'invoke', client, host: '', text: `${requestId} ${label(operation)}` });
     return this.#history.invoke(client, operation, requestId, this.#world.timeline.nowMs);
   }
 
   /** Records the end of an operation, with or without an answer. */
-  end(recorded: Recorded, answer: Answer | undefined, host: string): void {
+  end(recorded: RecordedOperation, answer: Answer | undefined, host: string): void {
     this.#busy--;
     const text = `${recorded.requestId} ${answerText(answer)}`;
     this.#trace.record({ type: 'return', client: recorded.client, host, text });
@@ -168,7 +168,7 @@ class Client {
 class Attempts {
   readonly #clients: Clients;
   readonly #random: Random;
-  readonly #recorded: Recorded;
+  readonly #recorded: RecordedOperation;
   readonly #done: (answer: Answer | undefined, host: string) => void;
   readonly #maxAttempts: number;
   #lastHost: SimulatedHost | undefined;
@@ -181,7 +181,7 @@ class Attempts {
   constructor(
     all: Clients,
     random: Random,
-    recorded: Recorded,
+    recorded: RecordedOperation,
     done: (answer: Answer | undefined, host: string) => void,
   ) {
     this.#clients = all;

@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 const NAME_COUNT = 7;
 const VMS_MAX = 5;
@@ -16,7 +16,7 @@ const VMS_MAX = 5;
 interface View {
   readonly state: ClusterState;
   readonly vm: Vm;
-  readonly pick: Pick;
+  readonly pick: PickRandom;
   readonly random: Random;
 }
 

@@ -5,10 +5,10 @@ import { runToEnd } from '@n3x/core/base/steps';
 import { planCollection } from '@n3x/core/collection/plan';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { CollectionRules } from '../checkers/collections.ts';
+import type { CollectionChecker } from '../checkers/collections.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
+import { SimulatedUsers } from './asker.ts';
 import { HOLD_SECONDS } from './networks.ts';
 
 /** The collections. They share a few names, and the quota of one project. */
@@ -72,8 +72,8 @@ export function collectionUsers(
   world: World,
   random: Random,
   trace: Trace,
-  rules: CollectionRules,
-): Asker<CollectionCommand> {
+  checker: CollectionChecker,
+): SimulatedUsers<CollectionCommand> {
   let sequence = 1;
   const context = { uid: () => `c${sequence++}`, sees: () => true, refusal: () => undefined };
   // Plans the files of a random collection. Returns the command that applies them, or nothing if the plan refuses an
@@ -83,10 +83,10 @@ export function collectionUsers(
     const request = randomFiles(random, collection, state);
     const plan = runToEnd(planCollection(state, collection, request, context));
     if (plan.view.objects.some(({ action }) => action === 'refuse')) return [];
-    rules.planned(request, plan, state);
+    checker.planned(request, plan, state);
     return [plan.command];
   };
-  return new Asker<CollectionCommand>(world, random, trace, {
+  return new SimulatedUsers<CollectionCommand>(world, random, trace, {
     name: 'collections',
     pauseMs: 200,
     choose: (state, _through, pick) => {

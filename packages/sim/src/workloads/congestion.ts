@@ -8,7 +8,7 @@ import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { LINK_PROFILES } from '../world/link-profile.ts';
 import { Violation } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const EARLIEST_START_MS = 5_000;
 /** In each step, a link's latency grows by `byMs` in each direction. */
@@ -19,7 +19,7 @@ const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
  * Adds congestion to a run. Without other faults (`hasNoFaults`), it checks that a slow link freezes no VM on other
  * hosts, and that only a slow leader causes an election.
  */
-export function congestionParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
+export function congestionFeature(world: () => World, random: Random, hasNoFaults: boolean): WorkloadFeature {
   const counts = { slowLeadersReplaced: 0, leadersKept: 0 };
   const victim = VICTIMS[random.below(VICTIMS.length)];
   let slowHostIds: readonly number[] = [];
@@ -53,7 +53,7 @@ export function congestionParts(world: () => World, random: Random, hasNoFaults:
     grow(1);
   };
   return {
-    rules: { counts, applied: () => undefined },
+    checker: { counts, applied: () => undefined },
     observer: {
       frozen: (host, _uid, isFrozen) => {
         if (hasNoFaults && isFrozen && slowHostIds.length > 0 && !slowHostIds.includes(host.id))

@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
+import { SimulatedUsers } from './asker.ts';
 import type { Workload } from './operation.ts';
 
 type Cordon = Extract<Command, { type: 'hostSet' }>;
@@ -12,8 +12,8 @@ type Cordon = Extract<Command, { type: 'hostSet' }>;
  * Creates these users, and starts them if the workload asks for cordons. They act only once there are at least three
  * VMs.
  */
-export function startCordons(workload: Workload, world: World, random: Random, trace: Trace): Asker<Cordon> {
-  const users = new Asker<Cordon>(world, random, trace, {
+export function startCordons(workload: Workload, world: World, random: Random, trace: Trace): SimulatedUsers<Cordon> {
+  const users = new SimulatedUsers<Cordon>(world, random, trace, {
     name: 'cordon',
     pauseMs: 1_500,
     choose: (state, _through, pick) => {

@@ -6,12 +6,12 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Mapping } from '@n3x/core/model/device/device';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { DeviceRules } from '../checkers/devices.ts';
+import { DeviceChecker } from '../checkers/devices.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Names of the PCI and USB devices. The one other device, `films`, is a folder. */
 const HARDWARE = ['gpu', 'card', 'stick'];
@@ -33,7 +33,7 @@ function mappingOf(name: string, host: string, random: Random): Mapping {
 }
 
 /** Draws the next request. It maps any missing device first. Otherwise it changes a mapping or a VM. */
-function drawRequest(state: ClusterState, pick: Pick, random: Random): DeviceRequest {
+function drawRequest(state: ClusterState, pick: PickRandom, random: Random): DeviceRequest {
   const missing = DEVICE_NAMES.find((name) => state.table('device').get(name) === undefined);
   const roll = random.below(20);
   if (missing !== undefined || roll < 4) {
@@ -66,16 +66,16 @@ function drawRequest(state: ClusterState, pick: Pick, random: Random): DeviceReq
 }
 
 /** What a run needs to exercise and check devices. */
-export function deviceParts(world: () => World, random: Random): Parts {
-  const rules = new DeviceRules();
-  let users: Asker<DeviceRequest> | undefined;
+export function deviceFeature(world: () => World, random: Random): WorkloadFeature {
+  const checker = new DeviceChecker();
+  let users: SimulatedUsers<DeviceRequest> | undefined;
   return {
-    rules,
-    observer: rules,
+    checker,
+    observer: checker,
     around: (planted: Tampering) => planted,
-    whyNotSettled: (state) => rules.whyNotSettled(state),
+    whyNotSettled: (state) => checker.whyNotSettled(state),
     start(trace: Trace): void {
-      users = new Asker(world(), random, trace, {
+      users = new SimulatedUsers(world(), random, trace, {
         name: 'devices',
         pauseMs: 200,
         choose: (state, _through, pick) => [drawRequest(state, pick, random)],

@@ -17,8 +17,8 @@ import { Violation, type WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const ALTER_WITHIN_MS = 5_000;
 const DETECT_WITHIN_MS = 60_000;
@@ -37,11 +37,11 @@ function hasAlteredState(host: SimulatedHost | undefined): boolean {
 
 /**
  * Adds divergence to a run. Without other faults, the comparison must find the altered hosts within a minute, and
- * `SingleFaults` checks that no VM is disturbed.
+ * `SingleFaultChecker` checks that no VM is disturbed.
  */
-export class DivergenceParts implements Parts {
+export class DivergenceFeature implements WorkloadFeature {
   readonly #counts = { statesAltered: 0, leadersAltered: 0, divergencesNamed: 0, resyncs: 0, resyncsInterrupted: 0 };
-  readonly rules: Parts['rules'] = {
+  readonly checker: WorkloadFeature['checker'] = {
     counts: this.#counts,
     applied: (_changes, applied) => {
       if (applied?.result.ok && applied.result.changed) this.#applied(applied.proposal.command);
@@ -80,7 +80,7 @@ export class DivergenceParts implements Parts {
           throw new Violation(DIVERGENCE_NAMED, `the state of ${missed.name} has differed for a minute, unnoticed`);
       });
     });
-    new Asker(world, this.#random.fork('operator'), trace, {
+    new SimulatedUsers(world, this.#random.fork('operator'), trace, {
       name: 'resync',
       pauseMs: 1_500,
       choose: (state) => this.#requests(state),

@@ -7,7 +7,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { lineOf } from '@n3x/core/model/volume/volume';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 /** Maximum number of turns (calls of `next`) for which a user holds a request back. */
 const HELD_TURNS = 50;
@@ -31,7 +31,7 @@ export class FailoverRequests {
   }
 
   /** The requests of the next turn. They concern only `vms`. */
-  next(state: ClusterState, vms: readonly Vm[], pick: Pick): Command[] {
+  next(state: ClusterState, vms: readonly Vm[], pick: PickRandom): Command[] {
     const turn = ++this.#turn;
     const due = this.#held.get(turn);
     this.#held.delete(turn);
@@ -46,7 +46,7 @@ export class FailoverRequests {
    * Draws a failover request. It names any snapshot that was made as a replica of the VM, even if no other host holds
    * that snapshot.
    */
-  #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
+  #request(state: ClusterState, vm: Vm, pick: PickRandom): Command | undefined {
     if (this.#stopsVmFirst && vm.power === 'running') return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
     // A volume's line is its identity across restores and failovers.
     const lines = vmVolumes(vm).map(lineOf);

@@ -23,7 +23,7 @@ const OTHER_MS = 10;
 type Roots = Map<string, { readonly runner: string; readonly path: string }>;
 
 /** Simulates the standby ports of all daemons, and remembers which builds each machine holds. */
-export class AheadBuilds {
+export class SimulatedPrebuilds {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #branch: SimulatedBranch;

@@ -49,7 +49,7 @@ export function declarationsOf({ guests }: Content): Declaration[] {
 }
 
 /** Writes and pushes commits. */
-export class Author {
+export class CommitAuthor {
   readonly #branch: SimulatedBranch;
   readonly #random: Random;
   #serial = 0;

@@ -23,7 +23,7 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { admit, type RoutedCommand } from './admission.ts';
-import { AheadBuilds } from './follow-builds.ts';
+import { SimulatedPrebuilds } from './follow-builds.ts';
 import { declarationsOf } from './follow-commits.ts';
 
 /** The collection that the commits declare. */
@@ -67,7 +67,7 @@ interface Job {
 export class FollowPorts {
   /** Whether requests are late or repeated at random. */
   isFlaky = true;
-  readonly builds: AheadBuilds;
+  readonly builds: SimulatedPrebuilds;
   readonly #world: () => World;
   readonly #random: Random;
   readonly #branch: SimulatedBranch;
@@ -85,7 +85,7 @@ export class FollowPorts {
     this.#random = random;
     this.#branch = branch;
     this.#onActivation = onActivation;
-    this.builds = new AheadBuilds(world, random.fork('builds'), branch);
+    this.builds = new SimulatedPrebuilds(world, random.fork('builds'), branch);
   }
 
   /** Gives each daemon its ports. The hooks in `planted`, such as a planted bug, then wrap these ports. */

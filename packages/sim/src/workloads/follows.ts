@@ -9,16 +9,16 @@ import { nextOf } from '@n3x/core/machine/follow/next';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Follow, type FollowSettings, isChanging, lastFailure } from '@n3x/core/model/follow/follow';
-import { FollowRules, isInWindow, WINDOW } from '../checkers/follows.ts';
+import { FollowChecker, isInWindow, WINDOW } from '../checkers/follows.ts';
 import type { Trace } from '../trace/trace.ts';
-import { badnessOf } from '../world/driver-parts.ts';
+import { flawOf } from '../world/driver-parts.ts';
 import { type Commit, SimulatedBranch } from '../world/simulated-branch.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import { Author, specOf } from './follow-commits.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import { CommitAuthor, specOf } from './follow-commits.ts';
 import { FollowPorts } from './follow-port.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const FOLLOW_NAME = 'infra';
 const HOUR_MS = 3_600_000;
@@ -61,16 +61,16 @@ export function followCreateCommand(random: Random, rollback?: FollowSettings['r
 }
 
 /** What a run needs to exercise and check a follow. */
-export class FollowParts implements Parts {
-  readonly rules: FollowRules;
-  readonly observer: FollowRules;
+export class FollowFeature implements WorkloadFeature {
+  readonly checker: FollowChecker;
+  readonly observer: FollowChecker;
   /** A commit may first have to fail and be rolled back. Only then are the head and its repair deployed. */
   readonly settleMs = 450_000;
   readonly #branch = new SimulatedBranch();
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
-  readonly #author: Author;
+  readonly #author: CommitAuthor;
   readonly #ports: FollowPorts;
   /**
    * `load` lasts from `start` to `finish`. In `rest` the users help the follow to finish. `over` means that the head is
@@ -86,11 +86,13 @@ export class FollowParts implements Parts {
     this.#world = world;
     this.#state = state;
     this.#random = random.fork('users');
-    this.#author = new Author(this.#branch, random.fork('author'));
-    const rules = new FollowRules(world, state, this.#branch, hasNoFaults, (...one) => this.#ports.builds.has(...one));
-    this.rules = rules;
-    this.observer = rules;
-    this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => rules.activating(...one));
+    this.#author = new CommitAuthor(this.#branch, random.fork('author'));
+    const checker = new FollowChecker(world, state, this.#branch, hasNoFaults, (...one) =>
+      this.#ports.builds.has(...one),
+    );
+    this.checker = checker;
+    this.observer = checker;
+    this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => checker.activating(...one));
   }
 
   around(planted: Tampering): Tampering {
@@ -113,7 +115,7 @@ export class FollowParts implements Parts {
       });
     });
     // These users keep acting after the faults have ended.
-    new Asker(this.#world(), this.#random, trace, {
+    new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'follower',
       pauseMs: 1_000,
       choose: (state, _through, pick) => this.#choose(state, pick),
@@ -164,9 +166,11 @@ export class FollowParts implements Parts {
     for (const { clock } of hosts) clock.jumpWall(Math.max(0, byMs));
   }
 
-  /** Draws the users' next commands. During the load they act on `seen`, the state of one host, which may be old. */
-  #choose(seen: ClusterState, pick: Pick): Command[] {
-    const state = this.#stage === 'load' ? seen : (this.#state() ?? seen);
+  /**
+   * Draws the users' next commands. During the load they act on one host's state, which may be old.
+   */
+  #choose(hostState: ClusterState, pick: PickRandom): Command[] {
+    const state = this.#stage === 'load' ? hostState : (this.#state() ?? hostState);
     const follow = state.table('follow').get(FOLLOW_NAME);
     if (follow === undefined)
       // The setting `rollback` exists since command format 8.
@@ -186,7 +190,7 @@ export class FollowParts implements Parts {
    * Draws manual changes that interfere with the follow: aborting its rollout, or deleting, updating, starting or
    * stopping VMs.
    */
-  #drawManualChanges(state: ClusterState, { change }: Follow, pick: Pick): Command[] {
+  #drawManualChanges(state: ClusterState, { change }: Follow, pick: PickRandom): Command[] {
     const vms = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
     const stopped = vms.filter(({ power }) => power === 'stopped');
     const vm = pick(vms);
@@ -216,7 +220,7 @@ export class FollowParts implements Parts {
     if (approvals.length > 0 || isAnyHostUnreachable || this.#whyBusy(state, follow) !== undefined) return approvals;
     const last = follow.outcomes.at(-1);
     // Users may have started a guest that the follow has stopped.
-    const hasFlaw = [...state.vms()].some(({ power, spec }) => power === 'running' && badnessOf(spec) !== '');
+    const hasFlaw = [...state.vms()].some(({ power, spec }) => power === 'running' && flawOf(spec) !== '');
     this.#stage = last?.result === 'deployed' && last.message === '' && !hasFlaw ? 'over' : 'rest';
     if (this.#stage === 'over') return [];
     if (this.#repair === undefined) {

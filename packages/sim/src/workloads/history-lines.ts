@@ -3,7 +3,7 @@
  * one line for every invocation and one for its end, in the order of their occurrence. `docs/internals/simulation.md`
  * describes the format.
  */
-import type { Recorded } from './history.ts';
+import type { RecordedOperation } from './history.ts';
 
 /** One line, as plain data. */
 export interface HistoryLine {
@@ -29,27 +29,27 @@ export interface HistoryLine {
 const PROCESSES_APART = 1_000;
 
 /** The lines of a history. Operations that never ended have no second line. */
-export function historyLines(objects: ReadonlyMap<string, readonly Recorded[]>): HistoryLine[] {
+export function historyLines(objects: ReadonlyMap<string, readonly RecordedOperation[]>): HistoryLine[] {
   const moments = [...objects.values()].flat().flatMap((recorded) => {
     const end = Math.min(recorded.returnedAt, recorded.abandonedAt);
     const began = { at: recorded.invokedAt, recorded, isEnd: false };
     return Number.isFinite(end) ? [began, { at: end, recorded, isEnd: true }] : [began];
   });
-  const processes = new Processes();
+  const processes = new ProcessNumbers();
   return moments
     .sort((a, b) => a.at - b.at)
     .map(({ recorded, isEnd }) => (isEnd ? endLine(recorded, processes) : beginLine(recorded, processes)));
 }
 
 /** Assigns process numbers to operations. A process executes one operation at a time, so a client may need several. */
-class Processes {
+class ProcessNumbers {
   /** The numbers of idle processes, by client. */
   readonly #free = new Map<number, number[]>();
   readonly #countByClient = new Map<number, number>();
-  readonly #busy = new Map<Recorded, number>();
+  readonly #busy = new Map<RecordedOperation, number>();
 
   /** Returns the process that executes the operation: an idle process of its client, or a new one. */
-  begin(recorded: Recorded): number {
+  begin(recorded: RecordedOperation): number {
     const { client } = recorded;
     const processCount = this.#countByClient.get(client) ?? 0;
     const free = this.#free.get(client)?.pop();
@@ -60,7 +60,7 @@ class Processes {
   }
 
   /** Ends the operation and returns its process. With `isFree`, the process may start another operation. */
-  end(recorded: Recorded, isFree: boolean): number {
+  end(recorded: RecordedOperation, isFree: boolean): number {
     const { client } = recorded;
     const process = this.#busy.get(recorded) ?? client;
     this.#busy.delete(recorded);
@@ -69,7 +69,7 @@ class Processes {
   }
 }
 
-function beginLine(recorded: Recorded, processes: Processes): HistoryLine {
+function beginLine(recorded: RecordedOperation, processes: ProcessNumbers): HistoryLine {
   const { operation, invokedAtMs } = recorded;
   const process = processes.begin(recorded);
   const expected = operation.type === 'write' && operation.expected !== undefined ? operation.expected : undefined;
@@ -85,7 +85,7 @@ function beginLine(recorded: Recorded, processes: Processes): HistoryLine {
   };
 }
 
-function endLine(recorded: Recorded, processes: Processes): HistoryLine {
+function endLine(recorded: RecordedOperation, processes: ProcessNumbers): HistoryLine {
   const { answer, returnedAtMs, abandonedAtMs, requestId } = recorded;
   const line = (type: HistoryLine['type'], value: unknown): HistoryLine => {
     const process = processes.end(recorded, type !== 'info');
@@ -103,6 +103,6 @@ function endLine(recorded: Recorded, processes: Processes): HistoryLine {
   }
 }
 
-function functionAndKey({ operation }: Recorded): { readonly f: string; readonly key: string } {
+function functionAndKey({ operation }: RecordedOperation): { readonly f: string; readonly key: string } {
   return { f: operation.type === 'read' ? 'read' : operation.command.type, key: operation.object };
 }

@@ -5,7 +5,7 @@ import type { Answer, Operation } from './operation.ts';
  * One operation of one client. Times ending in `At` are positions in the order of all recorded events. Those ending in
  * `AtMs` are simulated ms.
  */
-export interface Recorded {
+export interface RecordedOperation {
   readonly client: number;
   readonly operation: Operation;
   readonly requestId: string;
@@ -23,7 +23,7 @@ export interface Recorded {
 /** An invocation or an answer. */
 export interface Moment {
   readonly at: number;
-  readonly recorded: Recorded;
+  readonly recorded: RecordedOperation;
   readonly isReturn: boolean;
 }
 
@@ -35,9 +35,9 @@ const KEPT_MIN = 1_000;
 
 /** All operations by object. */
 export class History {
-  readonly #byObject = new Map<string, Recorded[]>();
+  readonly #byObject = new Map<string, RecordedOperation[]>();
   /** Operations that may still get an answer, oldest first. */
-  readonly #pending = new Set<Recorded>();
+  readonly #pending = new Set<RecordedOperation>();
   /** The invocations and answers that `takeSettled` has not yet returned. */
   #moments: Moment[] = [];
   readonly #keepsAll: boolean;
@@ -61,13 +61,13 @@ export class History {
   }
 
   /** The kept histories of all objects. */
-  get objects(): ReadonlyMap<string, readonly Recorded[]> {
+  get objects(): ReadonlyMap<string, readonly RecordedOperation[]> {
     return this.#byObject;
   }
 
   /** Records a request. */
-  invoke(client: number, operation: Operation, requestId: string, atMs: number): Recorded {
-    const recorded: Recorded = {
+  invoke(client: number, operation: Operation, requestId: string, atMs: number): RecordedOperation {
+    const recorded: RecordedOperation = {
       client,
       operation,
       requestId,
@@ -92,7 +92,7 @@ export class History {
   }
 
   /** Records an answer. */
-  return(recorded: Recorded, answer: Answer, atMs: number): void {
+  return(recorded: RecordedOperation, answer: Answer, atMs: number): void {
     recorded.answer = answer;
     recorded.returnedAt = this.#nextPosition++;
     recorded.returnedAtMs = atMs;
@@ -102,7 +102,7 @@ export class History {
   }
 
   /** Records that no answer will come. The operation may have taken effect, or may still do so. */
-  abandon(recorded: Recorded, atMs: number): void {
+  abandon(recorded: RecordedOperation, atMs: number): void {
     this.#pending.delete(recorded);
     recorded.abandonedAt = this.#nextPosition++;
     recorded.abandonedAtMs = atMs;

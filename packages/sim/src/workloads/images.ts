@@ -4,13 +4,13 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { QemuFacts } from '@n3x/core/model/host/qemu';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { ImageRules } from '../checkers/images.ts';
+import { ImageChecker } from '../checkers/images.ts';
 import type { Trace } from '../trace/trace.ts';
 import { IMAGE_MIB, SimulatedImages } from '../world/simulated-images.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios'], tpm: false };
 const DISK_IMAGES = ['base', 'single', 'upload', 'template'];
@@ -53,7 +53,7 @@ function toggleCdrom({ name, spec, status, generation }: Vm): ImageUserRequest[]
  * Returns a command that creates, updates or deletes a random VM. Of the VMs, one has a volume too small for its image,
  * one is disposable, and two have a CD-ROM.
  */
-function vmRequests(state: ClusterState, random: Random, pick: Pick): ImageUserRequest[] {
+function vmRequests(state: ClusterState, random: Random, pick: PickRandom): ImageUserRequest[] {
   const number = random.below(VM_COUNT);
   const name = `own-${number}`;
   const vm = state.vm(name);
@@ -67,8 +67,8 @@ function vmRequests(state: ClusterState, random: Random, pick: Pick): ImageUserR
 }
 
 /** What a run needs to exercise and check images. */
-export class ImageParts implements Parts {
-  readonly rules: ImageRules;
+export class ImageFeature implements WorkloadFeature {
+  readonly checker: ImageChecker;
   readonly #images: SimulatedImages;
   readonly #world: () => World;
   readonly #random: Random;
@@ -77,20 +77,20 @@ export class ImageParts implements Parts {
    * removes.
    */
   readonly #hasVms: boolean;
-  #users: Asker<ImageUserRequest> | undefined;
+  #users: SimulatedUsers<ImageUserRequest> | undefined;
 
   constructor(world: () => World, random: Random, hasVms: boolean) {
     this.#hasVms = hasVms;
     this.#world = world;
     this.#random = random.fork('users');
     this.#images = new SimulatedImages(world, random.fork('disks'));
-    this.rules = new ImageRules(world, this.#images);
+    this.checker = new ImageChecker(world, this.#images);
   }
 
   /** Connects each daemon to its simulated image store, and makes every host report that it has QEMU. */
   around(planted: Tampering): Tampering {
     return {
-      ...this.#images.around(planted, (host, ports) => this.rules.watch(host, ports)),
+      ...this.#images.around(planted, (host, ports) => this.checker.watch(host, ports)),
       input: (host, original) => {
         const input =
           original.type === 'hostInfo' ? { ...original, facts: { ...original.facts, qemu: QEMU } } : original;
@@ -100,12 +100,12 @@ export class ImageParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.rules.whyNotSettled(state);
+    return this.checker.whyNotSettled(state);
   }
 
   start(trace: Trace): void {
     const random = this.#random;
-    this.#users = new Asker(this.#world(), random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), random, trace, {
       name: 'images',
       pauseMs: 200,
       choose: (state, through, pick) =>

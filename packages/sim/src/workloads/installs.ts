@@ -9,15 +9,15 @@ import { SAMPLE_INSTALL, SAMPLE_LAYOUT } from '@n3x/core/machine/netboot/sample'
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isInstalling } from '@n3x/core/model/netboot/install';
 import type { NetbootOutcome, NetbootPort } from '@n3x/core/ports/netboot';
-import { ACCEPTED_KEYS, InstallRules } from '../checkers/installs.ts';
+import { ACCEPTED_KEYS, InstallChecker } from '../checkers/installs.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SIMULATED_FACTS } from '../world/host-facts.ts';
 import { Violation } from '../world/observer.ts';
 import { BOOT_SERVERS, type InstallerWorld, SimulatedInstaller } from '../world/simulated-installer.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const MACHINE_COUNT = 4;
 /** All tokens have this secret. */
@@ -26,13 +26,13 @@ const SECRET_HASH = 'a'.repeat(64);
 type AdminRequest = NetbootCommand<'installAccept' | 'installCancel'>;
 
 /** What a run needs to exercise and check installs of new machines. */
-export class InstallParts implements Parts {
-  readonly rules = new InstallRules();
+export class InstallFeature implements WorkloadFeature {
+  readonly checker = new InstallChecker();
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
   #machines: SimulatedInstaller[] = [];
-  #admin: Asker<AdminRequest> | undefined;
+  #admin: SimulatedUsers<AdminRequest> | undefined;
   #reportCount = 0;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
@@ -55,7 +55,7 @@ export class InstallParts implements Parts {
     const world: InstallerWorld = {
       after: (delayMs, run) => this.#world().timeline.after(delayMs, run),
       report: (...all) => this.#answerReport(...all),
-      wiped: (...all) => this.rules.wiped(...all),
+      wiped: (...all) => this.checker.wiped(...all),
       booted: (...all) => this.#checkJoinToken(...all),
     };
     // Each MAC address is reported by two machines.
@@ -63,7 +63,7 @@ export class InstallParts implements Parts {
       { length: MACHINE_COUNT },
       (_, at) => new SimulatedInstaller(`m${at}`, `02:00:00:00:00:0${at % 2}`, world, this.#random.fork(`m${at}`)),
     );
-    this.#admin = new Asker(this.#world(), this.#random, trace, {
+    this.#admin = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'installs',
       pauseMs: 200,
       choose: (state, _through, pick) => this.#choose(state, pick),
@@ -93,14 +93,14 @@ export class InstallParts implements Parts {
    * Picks a machine, and at random reboots it, replugs its disks, or returns the admin's command to cancel or accept
    * its install.
    */
-  #choose(state: ClusterState, pick: Pick): AdminRequest[] {
+  #choose(state: ClusterState, pick: PickRandom): AdminRequest[] {
     const target = pick(this.#machines);
     const server = state.hostByName(pick(BOOT_SERVERS));
     const roll = this.#random.below(20);
     if (target === undefined || server === undefined) return [];
     const name = `new${this.#machines.indexOf(target)}`;
     const { peerId, machine } = target;
-    if (roll < 2 && target.action !== undefined) this.rules.counts.installsCut++;
+    if (roll < 2 && target.action !== undefined) this.checker.counts.installsCut++;
     if (roll < 2) target.boot();
     else if (roll < 5) target.replug();
     else if (roll === 5) return [{ type: 'installCancel', name }];
@@ -143,7 +143,7 @@ export class InstallParts implements Parts {
       const order = host.loop && orderFor(host.loop.state, host.id, peerId);
       if (this.#random.below(5) === 0) return;
       this.#world().timeline.after(1 + this.#random.below(900), () => {
-        if (isGranted) this.rules.granted(peerId);
+        if (isGranted) this.checker.granted(peerId);
         onAnswer({ order, grant: isGranted ? { token: id, files: {} } : undefined });
       });
     };
@@ -167,7 +167,7 @@ export class InstallParts implements Parts {
   #checkJoinToken(peerId: string, name: string, tokenId: string): void {
     const state = this.#state();
     if (state?.cluster === undefined) return;
-    this.rules.counts.installsDone++;
+    this.checker.counts.installsDone++;
     const isAccepted =
       state.table('install').get(name)?.step === 'installed' && state.table('install').get(name)?.peerId === peerId;
     for (const key of [peerId, 'thief']) {

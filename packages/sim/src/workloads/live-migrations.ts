@@ -13,9 +13,9 @@ import { FIRST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { isMigrationUnderWay } from '@n3x/core/ports/live';
-import { GuestMemory } from '../checkers/guest-memory.ts';
+import { GuestMemoryChecker } from '../checkers/guest-memory.ts';
 import { checkLivePromise } from '../checkers/live-promise.ts';
-import { SameHardware } from '../checkers/same-hardware.ts';
+import { SameHardwareChecker } from '../checkers/same-hardware.ts';
 import { checkSwitchedMove } from '../checkers/switches.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
@@ -23,8 +23,8 @@ import { processorOf } from '../world/processors.ts';
 import { type Side, SimulatedTransfers, type Stage } from '../world/simulated-transfers.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const VM_COUNT = 8;
 /**
@@ -59,7 +59,7 @@ type MigrationRequest = Extract<
  * Returns the volumes of guest `number`. With mirrored pools, the first volume is in such a pool, and some guests have
  * a second volume in any pool.
  */
-function volumesOf(number: number, pick: Pick, engines: readonly MirrorEngine[]) {
+function volumesOf(number: number, pick: PickRandom, engines: readonly MirrorEngine[]) {
   if (engines.length === 0) return number < 2 ? [] : [{ name: 'data', sizeMib: 64 }];
   const pools = [pick(engines), ...(number % 3 === 1 ? [pick([...engines, DEFAULT_POOL])] : [])];
   return pools.map((pool, at) => ({ name: `data${at}`, sizeMib: 64, pool }));
@@ -68,7 +68,7 @@ function volumesOf(number: number, pick: Pick, engines: readonly MirrorEngine[])
 /** Draws a guest, and returns a request that creates, changes or migrates it, or that drains or undrains a host. */
 function chooseRequest(
   state: ClusterState,
-  pick: Pick,
+  pick: PickRandom,
   random: Random,
   engines: readonly MirrorEngine[],
 ): MigrationRequest | undefined {
@@ -110,19 +110,19 @@ function chooseRequest(
 }
 
 /** What a run needs to exercise and check live migrations. */
-export class LiveParts implements Parts {
+export class LiveMigrationFeature implements WorkloadFeature {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #engines: readonly MirrorEngine[];
   readonly #transfers: SimulatedTransfers;
-  readonly #hardware = new SameHardware();
+  readonly #hardware = new SameHardwareChecker();
   readonly #counts: Record<string, number> = {};
   /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
-  #users: Asker<MigrationRequest> | undefined;
+  #users: SimulatedUsers<MigrationRequest> | undefined;
   #trace: Trace | undefined;
 
-  readonly rules = {
+  readonly checker = {
     counts: this.#counts,
     applied: (changes: readonly ObjectChange[]): void => {
       for (const { before, object } of changes) {
@@ -155,7 +155,7 @@ export class LiveParts implements Parts {
     this.#world = world;
     this.#engines = engines;
     this.#random = random;
-    const memory = new GuestMemory();
+    const memory = new GuestMemoryChecker();
     this.#transfers = new SimulatedTransfers(world, random.fork('transfers'), {
       staged: (stage, source, target) => {
         if (stage === 'waiting') checkLivePromise(source, target);
@@ -187,7 +187,7 @@ export class LiveParts implements Parts {
 
   start(trace: Trace): void {
     this.#trace = trace;
-    this.#users = new Asker(this.#world(), this.#random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'live',
       pauseMs: 150,
       choose: (state, _through, pick) => [chooseRequest(state, pick, this.#random, this.#engines) ?? []].flat(),
@@ -291,7 +291,7 @@ export class LiveParts implements Parts {
     this.#trace?.record({ type: 'note', text: `the fault ${fault} hits ${host.name} at ${stage} of ${side.vm.name}` });
     if (fault === 'qemu') {
       host.driver.processes.kill(side.vm);
-      host.driver.processes.tell();
+      host.driver.processes.report();
       return;
     }
     let repair = (): void => (fault === 'stall' ? host.resume() : host.start());

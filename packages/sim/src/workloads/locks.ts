@@ -7,7 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { holderLimitMs, LOCK_CLOCK_ERROR } from '@n3x/core/model/lock/lock-timing';
-import { FencedResource, type LockRules } from '../checkers/locks.ts';
+import { FencedResource, type LockChecker } from '../checkers/locks.ts';
 import type { Trace } from '../trace/trace.ts';
 import { HostClock } from '../world/clock.ts';
 import type { World } from '../world/world.ts';
@@ -50,7 +50,7 @@ export class LockClients {
   readonly #random: Random;
   readonly world: World;
   readonly trace: Trace;
-  readonly rules: LockRules;
+  readonly checker: LockChecker;
   /** Requests and answers by lock. */
   readonly history = new History();
   /**
@@ -65,13 +65,13 @@ export class LockClients {
   #sequence = 1;
 
   /** Clock errors are up to `driftPpm` parts per million, but never more than n3x tolerates. */
-  constructor(world: World, random: Random, trace: Trace, rules: LockRules, driftPpm: number) {
+  constructor(world: World, random: Random, trace: Trace, checker: LockChecker, driftPpm: number) {
     this.world = world;
     this.#random = random;
     this.trace = trace;
-    this.rules = rules;
+    this.checker = checker;
     this.#maxDriftPpm = Math.min(driftPpm, LOCK_CLOCK_ERROR * MILLION);
-    rules.expect(LOCK_SLOTS, () => world.timeline.nowMs);
+    checker.expect(LOCK_SLOTS, () => world.timeline.nowMs);
   }
 
   /** Number of open sessions. */
@@ -83,8 +83,8 @@ export class LockClients {
   get counts(): { readonly lockGrants: number; readonly lockWrites: number; readonly lockWritesRefused: number } {
     const all = [...this.resources.values()];
     return {
-      lockGrants: this.rules.grants,
-      lockWrites: all.reduce((sum, resource) => sum + resource.taken, 0),
+      lockGrants: this.checker.grants,
+      lockWrites: all.reduce((sum, resource) => sum + resource.accepted, 0),
       lockWritesRefused: all.reduce((sum, resource) => sum + resource.refused, 0),
     };
   }
@@ -282,7 +282,7 @@ class LockSession {
     const leftMs = this.#expiresAtMs - this.#clock.nowMs;
     if (leftMs <= 0) return false;
     const untilMs = this.#clients.world.timeline.nowMs + this.#clock.trueMs(leftMs);
-    this.#clients.rules.believes(this.#lockName, this.#holder, this.#token, untilMs);
+    this.#clients.checker.recordBelief(this.#lockName, this.#holder, this.#token, untilMs);
     return true;
   }
 
@@ -339,7 +339,7 @@ class LockSession {
   }
 
   #release(token: number): void {
-    this.#clients.rules.ends(this.#lockName, this.#holder);
+    this.#clients.checker.recordEnd(this.#lockName, this.#holder);
     const command = { type: 'lockRelease', name: this.#lockName, holder: this.#holder, token } as const;
     // The client stops working, whatever happens to the request.
     this.#isReleasing = true;
@@ -350,11 +350,11 @@ class LockSession {
 
   /** Acts as an operator who breaks the claim of the lock's first holder, whoever that is. */
   #breakOtherClaim(): void {
-    const { world, rules } = this.#clients;
+    const { world, checker } = this.#clients;
     const state = world.leader?.loop?.state;
     const found = state?.table('lock').get(this.#lockName)?.holders[0];
     if (found === undefined) return;
-    rules.breaks(this.#lockName, found.holder);
+    checker.recordBreak(this.#lockName, found.holder);
     const command = { type: 'lockBreak', name: this.#lockName, holder: found.holder, reason: 'in the way' } as const;
     this.#send(command, () => undefined);
   }
@@ -367,7 +367,7 @@ class LockSession {
   #end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#clients.rules.ends(this.#lockName, this.#holder);
+    this.#clients.checker.recordEnd(this.#lockName, this.#holder);
     this.#onEnd();
   }
 }

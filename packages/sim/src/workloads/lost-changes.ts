@@ -11,15 +11,15 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import { Transaction } from '@n3x/core/machine/state/transaction';
 import { type Vm, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { renew } from '@n3x/core/recovery/renew';
-import { OpenVolumes } from '../checkers/open-volumes.ts';
+import { OpenVolumeChecker } from '../checkers/open-volumes.ts';
 import { INVARIANTS } from '../checkers/reference-machine.ts';
 import { STEADY } from '../profiles/profile.ts';
 import type { Trace } from '../trace/trace.ts';
 import { Violation } from '../world/observer.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const CLUSTER_ID = 'b'.repeat(32);
 const VM_COUNT = 5;
@@ -46,14 +46,14 @@ const SPEC = vmSpecSchema.parse({
 });
 
 /** Returns a command that copies the VM's volumes: usually a snapshot, sometimes a move to the other host. */
-function copyRequest({ name, uid, assignment }: Vm, pick: Pick): Command {
+function copyRequest({ name, uid, assignment }: Vm, pick: PickRandom): Command {
   if (assignment === null || pick([0, 1, 2, 3, 4, 5, 6, 7]) !== 0) return { type: 'vmSnapshot', name };
   // The two hosts have the ids 1 and 2.
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: 3 - assignment.hostId };
 }
 
 /** Returns a random command that detaches, attaches, restores or creates a volume of the VM. */
-function volumeChangeRequest(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
+function volumeChangeRequest(state: ClusterState, vm: Vm, pick: PickRandom): Command | undefined {
   const { name } = vm;
   const volumeName = pick(VOLUME_NAMES) ?? 'data';
   const attached = pick(vmVolumes(vm));
@@ -72,12 +72,12 @@ function volumeChangeRequest(state: ClusterState, vm: Vm, pick: Pick): Command |
  * Runs users who change volumes before and after the restore. For each VM that has used other volumes than the restored
  * state records, they decide which it keeps.
  */
-export class LostChangeParts implements Parts {
-  readonly #checker = new OpenVolumes();
-  readonly rules = { counts: this.#checker.counts, applied: () => undefined };
+export class LostChangeFeature implements WorkloadFeature {
+  readonly #checker = new OpenVolumeChecker();
+  readonly checker = { counts: this.#checker.counts, applied: () => undefined };
   readonly #mainWorld: () => World;
   readonly #random: Random;
-  #users: Asker<Command> | undefined;
+  #users: SimulatedUsers<Command> | undefined;
   /** Set from the restore until the hosts have reported the VMs that differ. Users then ask only for copies. */
   #onlyCopies = false;
 
@@ -92,7 +92,7 @@ export class LostChangeParts implements Parts {
 
   start(trace: Trace): void {
     const world = this.#mainWorld().beside(CLUSTER_ID, this.#checker);
-    const users = new Asker<Command>(world, this.#random.fork('users'), trace, {
+    const users = new SimulatedUsers<Command>(world, this.#random.fork('users'), trace, {
       name: 'changer',
       pauseMs: 80,
       choose: (state, _through, pick) => [this.#choose(state, pick) ?? []].flat(),
@@ -127,7 +127,7 @@ export class LostChangeParts implements Parts {
     this.#users = undefined;
   }
 
-  #choose(state: ClusterState, pick: Pick): Command | undefined {
+  #choose(state: ClusterState, pick: PickRandom): Command | undefined {
     const name = `vm-${this.#random.below(VM_COUNT)}`;
     const vm = state.vm(name);
     if (vm === undefined) return { type: 'vmCreate', name, uid: name, spec: SPEC, power: 'running' };

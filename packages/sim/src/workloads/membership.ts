@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Recurring } from './recurring.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /** Mean time between two changes, in ms. */
 const PAUSE_MS = 6_000;
@@ -13,7 +13,7 @@ const LINGER_MS = 1_000;
 const MEMBER_LIMITS = [3, 7] as const;
 
 /** Adds and removes members, one at a time, until it must stop. */
-export class MembershipChanges extends Recurring {
+export class MembershipWorkload extends RecurringActivity {
   readonly #trace: Trace;
   readonly #state: () => ClusterState | undefined;
   #sequence = 1;

@@ -11,15 +11,15 @@ import type { QemuFacts } from '@n3x/core/model/host/qemu';
 import { mirrorEngineSchema } from '@n3x/core/model/mirror/mirror';
 import { isPending } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
-import { IMAGE_DATA, MirrorCopyRules } from '../checkers/mirror-copies.ts';
+import { IMAGE_DATA, MirrorCopyChecker } from '../checkers/mirror-copies.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { MirrorContents } from '../world/mirrors/contents.ts';
 import { IMAGE_MIB, SimulatedImages } from '../world/simulated-images.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import type { Workload } from './operation.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios', 'uefi'], tpm: false };
 const ENGINES = mirrorEngineSchema.options;
@@ -61,7 +61,7 @@ function createOrDelete(state: ClusterState, name: string, create: Command): Com
  * Returns the next command towards a mirrored VM that starts from an image: first the image is created, then the VM is
  * created and deleted in turn.
  */
-function imageVmRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+function imageVmRequest(state: ClusterState, pick: PickRandom, random: Random): Command | undefined {
   const name = 'own';
   if (state.table('image').get('base') === undefined)
     return {
@@ -85,7 +85,7 @@ function imageVmRequest(state: ClusterState, pick: Pick, random: Random): Comman
  * Returns commands that move a VM to another host and start it there. They are sent while a snapshot of the VM is
  * pending.
  */
-function moveAndStart(state: ClusterState, vm: Vm, pick: Pick): Command[] {
+function moveAndStart(state: ClusterState, vm: Vm, pick: PickRandom): Command[] {
   const { name, uid, assignment } = vm;
   const targetId = vmVolumes(vm)[0]?.mirror?.peer?.hostId ?? pick([...state.hosts()])?.id ?? 1;
   return [
@@ -95,7 +95,7 @@ function moveAndStart(state: ClusterState, vm: Vm, pick: Pick): Command[] {
 }
 
 /** Returns the users' next commands, chosen at random. There are often none. */
-function chooseRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
+function chooseRequests(state: ClusterState, pick: PickRandom, random: Random): Command[] {
   const snapshots = [...state.table('snapshot').all()];
   const vmBeingSnapshotted = state.vm(pick(snapshots.filter(isPending))?.vm);
   if (vmBeingSnapshotted !== undefined && random.below(6) === 0) return moveAndStart(state, vmBeingSnapshotted, pick);
@@ -132,10 +132,10 @@ function deleteFailedClones(state: ClusterState): Command[] {
     .map(({ name }) => ({ type: 'vmDelete', name }));
 }
 
-/** Exercises and checks copies of mirrors. The run must also include the parts for mirrors and for backups. */
-export class MirrorCopyParts implements Parts {
-  readonly rules: MirrorCopyRules;
-  readonly observer: MirrorCopyRules;
+/** Exercises and checks copies of mirrors. The run must also include the features for mirrors and for backups. */
+export class MirrorCopyFeature implements WorkloadFeature {
+  readonly checker: MirrorCopyChecker;
+  readonly observer: MirrorCopyChecker;
   readonly #world: () => World;
   readonly #images: SimulatedImages;
   readonly #random: Random;
@@ -145,11 +145,11 @@ export class MirrorCopyParts implements Parts {
     this.#world = world;
     this.#random = random.fork('users');
     this.#images = new SimulatedImages(world, random.fork('images'));
-    this.rules = new MirrorCopyRules(state, contents);
-    this.observer = this.rules;
+    this.checker = new MirrorCopyChecker(state, contents);
+    this.observer = this.checker;
     // Let the simulated mirrors report their writes, and look up the content of the image or snapshot that they copy.
-    contents.scene = {
-      written: (hostId, name) => this.rules.written(hostId, name),
+    contents.hooks = {
+      written: (hostId, name) => this.checker.written(hostId, name),
       source: (hostId, from) => {
         const host = world().hostById(hostId);
         if (!('image' in from)) return host?.volumes.visible.part(from)?.content;
@@ -169,7 +169,7 @@ export class MirrorCopyParts implements Parts {
   }
 
   start(trace: Trace): void {
-    new Asker(this.#world(), this.#random, trace, {
+    new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'mirror-copies',
       pauseMs: 200,
       choose: (state, _through, pick) => {

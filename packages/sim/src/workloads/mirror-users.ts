@@ -5,7 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type MirrorEngine, poolEngine } from '@n3x/core/model/mirror/mirror';
 import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 /** The users' VMs. The VM with `failover: 'stay'` runs without a lease. */
 const VMS = [
@@ -19,7 +19,7 @@ const VMS = [
 export function nextRequest(
   state: ClusterState,
   engines: readonly MirrorEngine[],
-  pick: Pick,
+  pick: PickRandom,
   random: Random,
   sizeMib = 64,
 ): Command | undefined {
@@ -56,7 +56,7 @@ export function nextRequest(
 }
 
 /** Sometimes returns a request that changes a mirror while its VM runs: a larger size, or a different peer. */
-export function nextChange(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+export function nextChange(state: ClusterState, pick: PickRandom, random: Random): Command | undefined {
   const volume = pick([...state.vms()].flatMap(vmVolumes));
   const host = pick([...state.hosts()])?.name;
   if (volume === undefined) return undefined;

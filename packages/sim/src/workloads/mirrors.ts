@@ -7,25 +7,25 @@ import type { Command } from '@n3x/core/machine/command';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
-import { ComparisonRules } from '../checkers/mirror-comparisons.ts';
-import { MirrorRules } from '../checkers/mirrors.ts';
+import { MirrorComparisonChecker } from '../checkers/mirror-comparisons.ts';
+import { MirrorChecker } from '../checkers/mirrors.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SimulatedMirrors } from '../world/simulated-mirrors.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import { nextChange, nextRequest, tidyRequests } from './mirror-users.ts';
 import type { Workload } from './operation.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** The size of volumes in runs that damage them. The two images of such a volume are then compared in three chunks. */
 const DAMAGED_MIB = 300;
 
 /** What a run needs to exercise and check mirrors. */
-export class MirrorParts implements Parts {
+export class MirrorFeature implements WorkloadFeature {
   readonly observer: SimulatedMirrors;
-  readonly #dataRules: MirrorRules;
-  readonly #comparisonRules: ComparisonRules;
+  readonly #dataChecker: MirrorChecker;
+  readonly #comparisonChecker: MirrorComparisonChecker;
   readonly #world: () => World;
   readonly #workload: Workload;
   readonly #random: Random;
@@ -47,17 +47,17 @@ export class MirrorParts implements Parts {
     this.#world = world;
     this.#workload = workload;
     this.#random = random.fork('mirror users');
-    this.#dataRules = new MirrorRules(state, () => this.observer, isLeaseTrusted);
-    this.#comparisonRules = new ComparisonRules(state, () => this.observer.engines.drbd);
-    this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.#dataRules);
+    this.#dataChecker = new MirrorChecker(state, () => this.observer, isLeaseTrusted);
+    this.#comparisonChecker = new MirrorComparisonChecker(state, () => this.observer.engines.drbd);
+    this.observer = new SimulatedMirrors(world, random.fork('mirrors'), this.#dataChecker);
   }
 
-  get rules(): Parts['rules'] {
+  get checker(): WorkloadFeature['checker'] {
     return {
-      counts: { ...this.#dataRules.counts, ...this.#comparisonRules.counts },
+      counts: { ...this.#dataChecker.counts, ...this.#comparisonChecker.counts },
       applied: (changes, applied) => {
-        this.#dataRules.applied(changes, applied);
-        this.#comparisonRules.applied(changes);
+        this.#dataChecker.applied(changes, applied);
+        this.#comparisonChecker.applied(changes);
       },
     };
   }
@@ -68,7 +68,7 @@ export class MirrorParts implements Parts {
 
   start(trace: Trace): void {
     this.observer.work();
-    new Asker(this.#world(), this.#random, trace, {
+    new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'mirrors',
       pauseMs: 250,
       choose: (state, _through, pick) => this.#requests(state, pick),
@@ -79,7 +79,7 @@ export class MirrorParts implements Parts {
   finish(): void {
     this.#phase = 'healing';
     this.observer.isFlaky = false;
-    this.#dataRules.faultsEnded();
+    this.#dataChecker.faultsEnded();
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
@@ -90,7 +90,7 @@ export class MirrorParts implements Parts {
     return this.#whyLeftOver(state);
   }
 
-  #requests(state: ClusterState, pick: Pick): Command[] {
+  #requests(state: ClusterState, pick: PickRandom): Command[] {
     const restarts = this.#restartRequests(state);
     if (restarts.length > 0) return restarts;
     if (this.#phase === 'load') {
@@ -102,7 +102,7 @@ export class MirrorParts implements Parts {
     }
     return tidyRequests(
       state,
-      ({ mirror }) => this.#phase === 'clearing' || this.#dataRules.isLost(mirror?.name ?? ''),
+      ({ mirror }) => this.#phase === 'clearing' || this.#dataChecker.isLost(mirror?.name ?? ''),
     );
   }
 
@@ -131,7 +131,7 @@ export class MirrorParts implements Parts {
    * Sometimes damages a random DRBD mirror: makes the disk of the peer or of the primary refuse a write, or makes a
    * block differ between the two images.
    */
-  #damage(state: ClusterState, pick: Pick): void {
+  #damage(state: ClusterState, pick: PickRandom): void {
     const known = findMirrored(state, pick([...state.table('mirror').all()])?.name ?? '');
     const { peer } = known?.link ?? {};
     if (known?.volume.created !== true || peer === undefined) return;
@@ -150,7 +150,7 @@ export class MirrorParts implements Parts {
     const down = [...state.vms()].find(({ status }) => status.phase !== 'running');
     if (down !== undefined) return `VM ${down.name} is ${down.status.phase}: ${down.status.message}`;
     return [...state.table('mirror').all()]
-      .map((one) => this.#dataRules.whyNotHealed(one.name) ?? this.#comparisonRules.whyNotHealed(one))
+      .map((one) => this.#dataChecker.whyNotHealed(one.name) ?? this.#comparisonChecker.whyNotHealed(one))
       .find(Boolean);
   }
 

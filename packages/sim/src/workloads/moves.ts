@@ -11,7 +11,7 @@ import { planRebalance } from '@n3x/core/scheduler/rebalance';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 
 /** Maximum deadline of a drain, in ms. */
 const DEADLINE_MS = 20_000;
@@ -22,8 +22,8 @@ const GRACES = [0, 4, 8, 8];
  * Returns the users who move VMs. With `withGraces`, most of their requests create or change VMs with a host-loss grace
  * period.
  */
-export function movers(world: World, random: Random, trace: Trace, withGraces = false): Asker<Command> {
-  return new Asker(world, random, trace, {
+export function movers(world: World, random: Random, trace: Trace, withGraces = false): SimulatedUsers<Command> {
+  return new SimulatedUsers(world, random, trace, {
     name: 'mover',
     pauseMs: 900,
     choose: (state, through, pick) => {
@@ -48,7 +48,12 @@ function changeGrace(state: ClusterState, random: Random): Command {
  * Returns a random drain, undrain, rebalance, move or cancellation of a move. `through` is the host that receives the
  * request.
  */
-function drawRequest(state: ClusterState, through: SimulatedHost, pick: Pick, random: Random): Command | undefined {
+function drawRequest(
+  state: ClusterState,
+  through: SimulatedHost,
+  pick: PickRandom,
+  random: Random,
+): Command | undefined {
   const hosts = [...state.hosts()];
   const draining = hosts.filter(({ drain }) => drain !== undefined);
   const roll = random.below(10);
@@ -90,7 +95,7 @@ function drawRequest(state: ClusterState, through: SimulatedHost, pick: Pick, ra
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId };
 }
 
-function undrain(pick: Pick, names: readonly string[]): Command | undefined {
+function undrain(pick: PickRandom, names: readonly string[]): Command | undefined {
   const name = pick(names);
   return name === undefined ? undefined : { type: 'hostUndrain', name };
 }

@@ -11,7 +11,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { type NetworkChanges, networkSpecSchema } from '@n3x/core/model/network/network';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import type { AddressRules } from '../checkers/addresses.ts';
+import type { AddressChecker } from '../checkers/addresses.ts';
 import { TRIED_PORTS } from '../checkers/guest-reach.ts';
 import type { Trace } from '../trace/trace.ts';
 import { LAN_BRIDGE } from '../world/simulated-lan.ts';
@@ -79,11 +79,11 @@ export class NetworkClients {
   #sequence = 1;
   #refused = 0;
 
-  constructor(world: World, random: Random, trace: Trace, rules: AddressRules) {
+  constructor(world: World, random: Random, trace: Trace, checker: AddressChecker) {
     this.#world = world;
     this.#random = random;
     this.#trace = trace;
-    rules.expect(LAN_SPEC.holdSeconds * 1_000, () => world.timeline.nowMs);
+    checker.expect(LAN_SPEC.holdSeconds * 1_000, () => world.timeline.nowMs);
   }
 
   /** Number of pending requests. */

@@ -7,13 +7,13 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { NAMED_MAX } from '@n3x/core/model/warning/warning';
-import { NotificationRules } from '../checkers/notifications.ts';
+import { NotificationChecker } from '../checkers/notifications.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SILENT_CHANNEL, SimulatedReceivers } from '../world/simulated-receivers.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const CHANNELS = ['pager', 'phone', SILENT_CHANNEL];
 const OVERSIZED_SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: 200 });
@@ -40,18 +40,18 @@ function drawRequests(state: ClusterState, random: Random): UserRequest[] {
 }
 
 /** What a run needs to exercise and check notifications. */
-export class NotificationParts implements Parts {
-  readonly rules: NotificationRules;
+export class NotificationFeature implements WorkloadFeature {
+  readonly checker: NotificationChecker;
   readonly #receivers: SimulatedReceivers;
   readonly #world: () => World;
   readonly #random: Random;
-  #users: Asker<UserRequest> | undefined;
+  #users: SimulatedUsers<UserRequest> | undefined;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
     this.#random = random.fork('users');
-    this.rules = new NotificationRules(() => world().timeline.nowMs);
-    this.#receivers = new SimulatedReceivers(world, random.fork('receivers'), this.rules);
+    this.checker = new NotificationChecker(() => world().timeline.nowMs);
+    this.#receivers = new SimulatedReceivers(world, random.fork('receivers'), this.checker);
   }
 
   around(planted: Tampering): Tampering {
@@ -59,11 +59,11 @@ export class NotificationParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.rules.whyNotSettled(state);
+    return this.checker.whyNotSettled(state);
   }
 
   start(trace: Trace): void {
-    this.#users = new Asker(this.#world(), this.#random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'notify',
       pauseMs: 600,
       choose: (state) => drawRequests(state, this.#random),

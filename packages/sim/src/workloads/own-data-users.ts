@@ -8,7 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import { dataPathsIn, declarationText, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 /** The name of a VM that needs a host of its own, and preempts others for it. */
 export const URGENT = 'urgent';
@@ -42,7 +42,7 @@ const FAILOVER_SETTINGS: readonly Partial<VmSpecInput>[] = [
 export interface RequestContext {
   readonly state: ClusterState;
   readonly vm: Vm;
-  readonly pick: Pick;
+  readonly pick: PickRandom;
   readonly random: Random;
 }
 
@@ -53,7 +53,7 @@ type RequestMaker = (view: RequestContext) => Command | undefined;
  * Returns a VM source that declares a random set of places. With `isBroken`, an inline source gets a module whose guest
  * never becomes ready.
  */
-function drawSource(kind: VmSpec['source']['kind'], pick: Pick, isBroken = false): VmSpecInput['source'] {
+function drawSource(kind: VmSpec['source']['kind'], pick: PickRandom, isBroken = false): VmSpecInput['source'] {
   const names = pick(PLACE_LISTS) ?? [];
   const text = declarationText(names);
   if (kind === 'flake') return { kind, ref: `github:people/${text}`, attribute: 'guest' };
@@ -62,7 +62,7 @@ function drawSource(kind: VmSpec['source']['kind'], pick: Pick, isBroken = false
 }
 
 /** The spec of a new guest. */
-export function drawSpec(kind: VmSpec['source']['kind'], pick: Pick): VmSpec {
+export function drawSpec(kind: VmSpec['source']['kind'], pick: PickRandom): VmSpec {
   return vmSpecSchema.parse({
     source: drawSource(kind, pick),
     memoryMib: 64,

@@ -5,17 +5,17 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import { OwnDataRules } from '../checkers/own-data.ts';
+import { OwnDataChecker } from '../checkers/own-data.ts';
 import type { Trace } from '../trace/trace.ts';
-import { badnessOf } from '../world/driver-parts.ts';
+import { flawOf } from '../world/driver-parts.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import { FailoverRequests } from './failover-requests.ts';
 import type { Workload } from './operation.ts';
 import { drawRequest, drawSpec, URGENT } from './own-data-users.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 import { SNAPSHOT_USER } from './snapshot-users.ts';
 
 const GUEST_COUNT = 8;
@@ -54,16 +54,16 @@ function applyAdoptionsAndReleases({ id, loop, driver }: SimulatedHost): void {
 /** Whether a user has asked for a build that cannot run, and n3x has no earlier build to return to. */
 function isBroken({ spec, revision, status }: Vm): boolean {
   if (revision?.state !== 'failed') return false;
-  return badnessOf(spec) !== '' || (status.reason === 'DataDropped' && revision.restores === undefined);
+  return flawOf(spec) !== '' || (status.reason === 'DataDropped' && revision.restores === undefined);
 }
 
 /**
  * Exercises the images and shares that flakes and modules declare, and checks that no guest loses the data in them
  * unless its user gives it up (safety property S9).
  */
-export class OwnDataParts implements Parts {
-  readonly rules: OwnDataRules;
-  readonly observer: OwnDataRules;
+export class OwnDataFeature implements WorkloadFeature {
+  readonly checker: OwnDataChecker;
+  readonly observer: OwnDataChecker;
   readonly #world: () => World;
   readonly #random: Random;
   readonly #failovers: FailoverRequests;
@@ -74,8 +74,8 @@ export class OwnDataParts implements Parts {
     this.#world = world;
     this.#random = random;
     this.#failovers = new FailoverRequests(random);
-    this.rules = new OwnDataRules(state, (hostId, name) => world().hostById(hostId)?.driver.runs(name) === true);
-    this.observer = this.rules;
+    this.checker = new OwnDataChecker(state, (hostId, name) => world().hostById(hostId)?.driver.runs(name) === true);
+    this.observer = this.checker;
   }
 
   around(inner: Tampering): Tampering {
@@ -83,7 +83,7 @@ export class OwnDataParts implements Parts {
   }
 
   start(trace: Trace): void {
-    new Asker<Command>(this.#world(), this.#random, trace, {
+    new SimulatedUsers<Command>(this.#world(), this.#random, trace, {
       name: SNAPSHOT_USER,
       pauseMs: 150,
       choose: (state, through, pick) => (through.isStalled ? [] : this.#choose(state, through, pick)),
@@ -101,7 +101,7 @@ export class OwnDataParts implements Parts {
     return vm && `the transfer of the data of VM ${vm.name} has not ended`;
   }
 
-  #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
+  #choose(state: ClusterState, through: SimulatedHost, pick: PickRandom): Command[] {
     applyAdoptionsAndReleases(through);
     const vms = [...state.vms()].filter(({ name }) => name !== URGENT);
     if (this.#isFinished) {
@@ -119,7 +119,7 @@ export class OwnDataParts implements Parts {
    * Returns a command that creates a guest. For some flakes it instead starts an unmanaged microVM on `host`, and
    * returns a command to adopt that.
    */
-  #create(host: SimulatedHost, pick: Pick): Command {
+  #create(host: SimulatedHost, pick: PickRandom): Command {
     const name = `guest-${++this.#guestsCreated}`;
     const spec = drawSpec(this.#random.below(2) === 0 ? 'flake' : 'inline', pick);
     const guest = { name, uid: name, spec, power: 'running' } as const;

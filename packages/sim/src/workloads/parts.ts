@@ -6,13 +6,13 @@ import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import type { Tampering } from '../world/tampering.ts';
 
-/** The parts that one feature adds to a run: its simulated drivers, the rules to check, and its users. */
-export interface Parts {
+/** What one feature adds to a run: its simulated drivers, its checker, and its users. */
+export interface WorkloadFeature {
   /**
    * The feature's checker. `applied` is called with the changes of the agreed state, and `counts` has the statistics
    * for the run's report.
    */
-  readonly rules: {
+  readonly checker: {
     readonly counts: Readonly<Record<string, number>>;
     applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void;
   };

@@ -8,13 +8,13 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { wantedSpec } from '@n3x/core/model/pending/pending';
 import { isFenced, type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { PendingRules } from '../checkers/pending.ts';
+import { PendingChangeChecker } from '../checkers/pending.ts';
 import type { AppliedProposal } from '../checkers/reference-machine.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Number of VMs with a volume that are restored while they run. The users of live migrations create further VMs. */
 const RESTORED_VM_COUNT = 2;
@@ -31,20 +31,20 @@ type UserRequest = Extract<
 >;
 
 /** Returns a command that restores the VM from a random snapshot, or takes a snapshot if it has none. */
-function restoreOrSnapshot(state: ClusterState, { name }: Vm, pick: Pick): UserRequest {
+function restoreOrSnapshot(state: ClusterState, { name }: Vm, pick: PickRandom): UserRequest {
   const taken = [...state.table('snapshot').all()].filter(({ vm, moment }) => vm === name && moment !== undefined);
   const snapshot = pick(taken)?.id;
   return snapshot === undefined ? { type: 'vmSnapshot', name } : { type: 'vmRestore', name, snapshot, restart: true };
 }
 
 /** What a run needs to exercise and check pending changes. */
-export class PendingParts implements Parts {
-  readonly observer: PendingRules;
-  readonly rules: Parts['rules'];
+export class PendingChangeFeature implements WorkloadFeature {
+  readonly observer: PendingChangeChecker;
+  readonly checker: WorkloadFeature['checker'];
   readonly #world: () => World;
   readonly #random: Random;
   #nextMib = FIRST_MIB;
-  #users: Asker<UserRequest> | undefined;
+  #users: SimulatedUsers<UserRequest> | undefined;
   /** Set only from `start` to `finish`. No fault is injected without it. */
   #trace: Trace | undefined;
   /** Ends the current fault. Undefined while there is none. */
@@ -53,8 +53,8 @@ export class PendingParts implements Parts {
   constructor(world: () => World, random: Random) {
     this.#world = world;
     this.#random = random;
-    this.observer = new PendingRules(world);
-    this.rules = { counts: this.observer.counts, applied: (changes, applied) => this.#applied(changes, applied) };
+    this.observer = new PendingChangeChecker(world);
+    this.checker = { counts: this.observer.counts, applied: (changes, applied) => this.#applied(changes, applied) };
   }
 
   around(inner: Tampering): Tampering {
@@ -63,7 +63,7 @@ export class PendingParts implements Parts {
 
   start(trace: Trace): void {
     this.#trace = trace;
-    this.#users = new Asker(this.#world(), this.#random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'pending',
       pauseMs: 400,
       choose: (state, _through, pick) => [this.#choose(state, pick) ?? []].flat(),
@@ -82,7 +82,7 @@ export class PendingParts implements Parts {
     return this.observer.whyNotSettled(state);
   }
 
-  #choose(state: ClusterState, pick: Pick): UserRequest | undefined {
+  #choose(state: ClusterState, pick: PickRandom): UserRequest | undefined {
     const random = this.#random;
     const restoredVmName = `desk-${random.below(RESTORED_VM_COUNT)}`;
     if (state.vm(restoredVmName) === undefined) {

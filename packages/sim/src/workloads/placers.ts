@@ -8,7 +8,7 @@ import { misfits } from '@n3x/core/machine/placement/fit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 
 /** Number of VMs that a user places at once. */
 const AT_ONCE = 2;
@@ -16,8 +16,8 @@ const AT_ONCE = 2;
 type PlaceCommand = Extract<Command, { type: 'vmPlace' }>;
 
 /** The users who place VMs. */
-export function placers(world: World, random: Random, trace: Trace): Asker<PlaceCommand> {
-  return new Asker(world, random, trace, {
+export function placers(world: World, random: Random, trace: Trace): SimulatedUsers<PlaceCommand> {
+  return new SimulatedUsers(world, random, trace, {
     name: 'placer',
     pauseMs: 250,
     choose: (state, _through, pick) => drawPlacements(state, pick),
@@ -26,7 +26,7 @@ export function placers(world: World, random: Random, trace: Trace): Asker<Place
 }
 
 /** Returns commands that place several pending VMs on one host. The host is chosen to fit the first of them. */
-function drawPlacements(state: ClusterState, pick: Pick): PlaceCommand[] {
+function drawPlacements(state: ClusterState, pick: PickRandom): PlaceCommand[] {
   const waiting = [...state.waiting].flatMap((name) => state.vm(name) ?? []);
   const first = pick(waiting);
   if (first === undefined) return [];

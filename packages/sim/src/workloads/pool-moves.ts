@@ -10,14 +10,14 @@ import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { VolumePort } from '@n3x/core/ports/volumes';
-import { PoolMoveRules } from '../checkers/pool-moves.ts';
+import { PoolMoveChecker } from '../checkers/pool-moves.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import type { Workload } from './operation.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const SECOND_POOL = 'fast';
 const POOLS = [DEFAULT_POOL, SECOND_POOL];
@@ -59,7 +59,7 @@ function withSecondPool(input: LoopInput): LoopInput {
  * Draws the next request. While a volume is switching, it disturbs that move with a snapshot, a start or stop of the
  * VM, or a cancellation. Otherwise it may start or cancel a move.
  */
-function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
+function drawRequests(state: ClusterState, pick: PickRandom, random: Random): Command[] {
   const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
   const moving = all.filter(({ poolMove }) => poolMove !== undefined);
   const switching = pick(moving.filter(({ poolMove }) => poolMove?.step === 'switch'));
@@ -75,9 +75,13 @@ function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[
 }
 
 /** What a run needs to exercise and check moves between pools. */
-export function poolMoveParts(world: () => World, state: () => ClusterState | undefined, random: Random): Parts {
-  const rules = new PoolMoveRules(state, () => world().hosts);
-  let users: Asker<Command> | undefined;
+export function poolMoveFeature(
+  world: () => World,
+  state: () => ClusterState | undefined,
+  random: Random,
+): WorkloadFeature {
+  const checker = new PoolMoveChecker(state, () => world().hosts);
+  let users: SimulatedUsers<Command> | undefined;
   let isLoadRunning = false;
   const scheduleCrash = (host: SimulatedHost): void => {
     const { timeline } = world();
@@ -109,13 +113,13 @@ export function poolMoveParts(world: () => World, state: () => ClusterState | un
     },
   });
   return {
-    rules,
-    observer: rules,
+    checker,
+    observer: checker,
     around,
-    whyNotSettled: (currentState) => rules.whyNotSettled(currentState),
+    whyNotSettled: (currentState) => checker.whyNotSettled(currentState),
     start(trace: Trace): void {
       isLoadRunning = true;
-      users = new Asker(world(), random, trace, {
+      users = new SimulatedUsers(world(), random, trace, {
         name: 'pool-mover',
         pauseMs: 150,
         choose: (currentState, _through, pick) => drawRequests(currentState, pick, random),

@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import type { Pick } from './asker.ts';
+import type { PickRandom } from './asker.ts';
 
 const SET = 'pool';
 const TEMPLATE = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline' } });
@@ -11,7 +11,7 @@ const TEMPLATE = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'i
 /** The input for choosing one request. */
 interface RequestContext {
   readonly state: ClusterState;
-  readonly pick: Pick;
+  readonly pick: PickRandom;
   readonly random: Random;
 }
 
@@ -35,7 +35,7 @@ function setRequest(state: ClusterState, random: Random): Command {
  * Returns commands that would destroy the VM or its data. Call it only for a VM that is protected in the user's view,
  * or the workload would have no data left.
  */
-function destructiveRequests(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)[] {
+function destructiveRequests(state: ClusterState, vm: Vm, pick: PickRandom): (Command | undefined)[] {
   const { name, spec, modifiedIndex: ifModifiedIndex } = vm;
   const volume = pick(vm.volumes ?? []);
   const replaced = pick([...state.table('volume').all()].filter(({ formerVm }) => formerVm === name));

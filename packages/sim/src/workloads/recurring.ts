@@ -3,7 +3,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { World } from '../world/world.ts';
 
 /** Takes a step now and then, until it must stop. */
-export abstract class Recurring {
+export abstract class RecurringActivity {
   protected readonly world: World;
   protected readonly random: Random;
   protected isStopping = false;

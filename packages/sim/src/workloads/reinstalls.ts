@@ -11,7 +11,7 @@ import type { WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { UsedMachine, World } from '../world/world.ts';
 import type { Operators } from './operators.ts';
-import { Recurring } from './recurring.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /** Mean time between two reinstallations, in ms. */
 const PAUSE_MS = 6_000;
@@ -40,7 +40,7 @@ export interface ReinstallOptions {
 }
 
 /** Reinstalls machines until it must stop. */
-export class Reinstalls extends Recurring {
+export class ReinstallWorkload extends RecurringActivity {
   readonly #options: ReinstallOptions;
   #rejoinedCount = 0;
   #disksMovedCount = 0;

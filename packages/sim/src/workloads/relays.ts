@@ -3,10 +3,10 @@
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isGuarded } from '@n3x/core/machine/user/guarded';
-import { RelayRules } from '../checkers/relays.ts';
+import { RelayChecker } from '../checkers/relays.ts';
 import type { World } from '../world/world.ts';
-import type { Parts } from './parts.ts';
-import { Recurring } from './recurring.ts';
+import type { WorkloadFeature } from './parts.ts';
+import { RecurringActivity } from './recurring.ts';
 
 /**
  * Mean time in ms between two forged feeds. A feed is the message in which a relay sends committed entries to an agent.
@@ -17,14 +17,14 @@ const PAUSE_MS = 500;
  * Sends entries that were never committed. They bypass the network and go straight to a host's loop, because a broken
  * agent may connect to any host.
  */
-class FalseRelay extends Recurring {
-  readonly #rules: RelayRules;
+class FalseRelay extends RecurringActivity {
+  readonly #checker: RelayChecker;
   /** The id of the agent that lies. It is the last host of the setup, which is an agent for the whole run. */
   readonly #liarId: number;
 
-  constructor(world: World, random: Random, rules: RelayRules) {
+  constructor(world: World, random: Random, checker: RelayChecker) {
     super(world, random, PAUSE_MS);
-    this.#rules = rules;
+    this.#checker = checker;
     this.#liarId = world.hosts.at(-1)?.id ?? 0;
   }
 
@@ -34,38 +34,38 @@ class FalseRelay extends Recurring {
     if (to?.loop === undefined || to.isStalled || to.id === this.#liarId || !isGuarded(to.loop.state)) return;
     const { term, commitIndex: after } = to.loop.status;
     const entries = [{ type: 'normal', term, index: after + 1, data: new Uint8Array() } as const];
-    this.#rules.counts.forgedFeeds++;
+    this.#checker.counts.forgedFeeds++;
     to.input({ type: 'received', from: this.#liarId, message: { type: 'feed', term, after, entries } });
   }
 }
 
-/** The parts of a cluster whose agents use relays once it has more than `directHosts` hosts. */
-export function relayParts(
+/** The feature for a cluster whose agents use relays once it has more than `directHosts` hosts. */
+export function relayFeature(
   world: () => World,
   agreedState: () => ClusterState | undefined,
   random: Random,
   directHosts: number,
-): Parts {
-  const rules = new RelayRules(directHosts);
+): WorkloadFeature {
+  const checker = new RelayChecker(directHosts);
   let liar: FalseRelay | undefined;
   return {
-    rules: {
-      counts: rules.counts,
-      applied: (changes) => rules.applied(changes, agreedState(), world().timeline.nowMs),
+    checker: {
+      counts: checker.counts,
+      applied: (changes) => checker.applied(changes, agreedState(), world().timeline.nowMs),
     },
-    observer: rules,
+    observer: checker,
     around: (inner) => ({
       ...inner,
       options: (options) => ({ ...(inner.options?.(options) ?? options), directHosts }),
     }),
     start: () => {
-      liar = new FalseRelay(world(), random, rules);
+      liar = new FalseRelay(world(), random, checker);
       liar.start();
     },
     finish: () => {
       liar?.finish();
-      rules.faultsEnded();
+      checker.faultsEnded();
     },
-    whyNotSettled: (state) => rules.whyNotSettled(world(), state),
+    whyNotSettled: (state) => checker.whyNotSettled(world(), state),
   };
 }

@@ -5,11 +5,11 @@
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { RemovedHosts } from '../checkers/removed-hosts.ts';
+import { RemovedHostChecker } from '../checkers/removed-hosts.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Times in ms after the start at which the two agents are removed, and at which the new host joins. */
 const REMOVAL_AT_MS = 12_000;
@@ -22,9 +22,9 @@ const ISOLATED_MS = 22_000;
 const PARTITION_MS = 15_000;
 
 /** Exercises hosts that the other hosts refuse, rightly or wrongly. */
-export class RemovalParts implements Parts {
-  readonly observer: RemovedHosts;
-  readonly rules: Parts['rules'];
+export class RemovalFeature implements WorkloadFeature {
+  readonly observer: RemovedHostChecker;
+  readonly checker: WorkloadFeature['checker'];
   readonly #world: () => World;
   readonly #random: Random;
   /** The agents that are powered off and wait for their removal. Each boots again once it is removed. */
@@ -36,8 +36,8 @@ export class RemovalParts implements Parts {
   constructor(world: () => World, agreedState: () => ClusterState | undefined, random: Random) {
     this.#world = world;
     this.#random = random;
-    this.observer = new RemovedHosts(agreedState);
-    this.rules = {
+    this.observer = new RemovedHostChecker(agreedState);
+    this.checker = {
       counts: this.observer.counts,
       applied: () => {
         for (const host of this.#awaitingRemoval) {

@@ -7,13 +7,13 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { ReservationRules } from '../checkers/reservations.ts';
+import { ReservationChecker } from '../checkers/reservations.ts';
 import type { Trace } from '../trace/trace.ts';
 import { GROWS_LABEL } from '../world/guest-life.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /**
  * VM sizes for hosts with 32 GiB. The vCPUs differ too, because only a change of vCPUs gives a simulated guest a new
@@ -26,7 +26,7 @@ const SIZES = [
 ];
 const VMS_PER_HOST = 3;
 
-function create(name: string, pick: Pick, random: Random): Command {
+function create(name: string, pick: PickRandom, random: Random): Command {
   const volumes = random.below(3) === 0 ? [] : [{ name: 'data', sizeMib: 64 }];
   const priority = random.below(4) === 0 ? { priority: 10 } : {};
   // With this label, builds report their size.
@@ -39,7 +39,7 @@ function create(name: string, pick: Pick, random: Random): Command {
  * Draws the next requests. The cluster setting `reserveStopped` makes all stopped VMs keep their reservation, and
  * `reserve` in a spec does so for one VM.
  */
-function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
+function drawRequests(state: ClusterState, pick: PickRandom, random: Random): Command[] {
   const names = Array.from({ length: state.hostCount * VMS_PER_HOST }, (_, at) => `big-${at}`);
   const freeName = names.find((name) => state.vm(name) === undefined);
   const vm = state.vm(pick(names));
@@ -65,16 +65,20 @@ function drawRequests(state: ClusterState, pick: Pick, random: Random): Command[
 }
 
 /** What a run needs to exercise and check reservations. */
-export function reservationParts(world: () => World, state: () => ClusterState | undefined, random: Random): Parts {
-  const rules = new ReservationRules(state);
-  let users: Asker<Command> | undefined;
+export function reservationFeature(
+  world: () => World,
+  state: () => ClusterState | undefined,
+  random: Random,
+): WorkloadFeature {
+  const checker = new ReservationChecker(state);
+  let users: SimulatedUsers<Command> | undefined;
   return {
-    rules,
-    observer: rules,
+    checker,
+    observer: checker,
     around: (planted: Tampering) => planted,
-    whyNotSettled: (hostState) => rules.whyNotSettled(hostState),
+    whyNotSettled: (hostState) => checker.whyNotSettled(hostState),
     start(trace: Trace): void {
-      users = new Asker(world(), random, trace, {
+      users = new SimulatedUsers(world(), random, trace, {
         name: 'room',
         pauseMs: 500,
         choose: (hostState, _through, pick) => drawRequests(hostState, pick, random),

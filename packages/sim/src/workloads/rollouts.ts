@@ -5,7 +5,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFinished } from '@n3x/core/model/rollout/rollout';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import { LOCK_SLOTS } from './locks.ts';
 import type { Workload } from './operation.ts';
 import { maintainers } from './upkeep.ts';
@@ -21,9 +21,9 @@ export function rolloutUsers(
   random: Random,
   trace: Trace,
   { sharedLocks, upkeep, hooks }: Workload,
-): Asker<Command> {
+): SimulatedUsers<Command> {
   if (upkeep) return maintainers(world, random, trace, hooks);
-  return new Asker(world, random, trace, {
+  return new SimulatedUsers(world, random, trace, {
     name: 'roller',
     pauseMs: 2_500,
     choose: (state, _through, pick) => {
@@ -42,7 +42,7 @@ export function rolloutUsers(
 }
 
 /** Returns a command with which a random host claims or releases a lock slot for a reboot outside any rollout. */
-function rebootLockRequest(state: ClusterState, pick: Pick): Command[] {
+function rebootLockRequest(state: ClusterState, pick: PickRandom): Command[] {
   const host = pick([...state.hosts()]);
   const [name = ''] = pick([...LOCK_SLOTS]) ?? [];
   if (host === undefined) return [];
@@ -59,7 +59,7 @@ function rebootLockRequest(state: ClusterState, pick: Pick): Command[] {
 }
 
 /** Makes the hosts of a new rollout need slots of a random lock. Returns other commands unchanged. */
-function withLock(command: Command, pick: Pick): Command {
+function withLock(command: Command, pick: PickRandom): Command {
   const [lock, lockSlots] = pick([...LOCK_SLOTS]) ?? [];
   if (command.type !== 'rolloutCreate' || lock === undefined || lockSlots === undefined) return command;
   return { ...command, spec: { ...command.spec, lock, lockSlots } };
@@ -69,7 +69,7 @@ function withLock(command: Command, pick: Pick): Command {
  * Usually steers an unfinished rollout, if there is one. Otherwise creates a new rollout, or sometimes rolls a finished
  * one back. An abort with `back` rolls the updated hosts back.
  */
-function drawRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+function drawRequest(state: ClusterState, pick: PickRandom, random: Random): Command | undefined {
   const open = [...state.table('rollout').all()].filter((rollout) => !isFinished(rollout));
   const openRollout = pick(open);
   if (openRollout !== undefined && random.below(3) > 0) {

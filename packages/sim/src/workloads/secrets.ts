@@ -6,7 +6,7 @@ import { missingReaders, secretServers } from '@n3x/core/machine/secret/readers'
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { DAMAGED, SecretRules } from '../checkers/secrets.ts';
+import { DAMAGED, SecretChecker } from '../checkers/secrets.ts';
 import type { Trace } from '../trace/trace.ts';
 import { type ObservedHost, Observers, type WorldObserver } from '../world/observer.ts';
 import { SecretMachines } from '../world/secret-machines.ts';
@@ -14,8 +14,8 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import { drawRecipient, INVALID_RECIPIENT, wrapsOf } from '../world/simulated-secrets.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Number of VMs. Each has its own secret, of the same name. */
 const VM_COUNT = 8;
@@ -23,8 +23,8 @@ const VM_COUNT = 8;
 const LOSES_KEYS_ONE_IN = 8;
 
 /** What a run needs to exercise and check secrets. */
-export class SecretParts implements Parts {
-  readonly rules: SecretRules;
+export class SecretFeature implements WorkloadFeature {
+  readonly checker: SecretChecker;
   readonly observer: WorldObserver;
   readonly #machines: SecretMachines;
   readonly #world: () => World;
@@ -40,9 +40,9 @@ export class SecretParts implements Parts {
     this.#world = world;
     this.#state = state;
     this.#random = random.fork('users');
-    this.rules = new SecretRules(state, (host) => this.#machines.of(host));
-    this.#machines = new SecretMachines(world, random.fork('machines'), (host) => this.rules.watch(host));
-    this.observer = new Observers([this.#machines, this.rules, { stopped: (host) => this.#onDaemonStopped(host) }]);
+    this.checker = new SecretChecker(state, (host) => this.#machines.of(host));
+    this.#machines = new SecretMachines(world, random.fork('machines'), (host) => this.checker.watch(host));
+    this.observer = new Observers([this.#machines, this.checker, { stopped: (host) => this.#onDaemonStopped(host) }]);
   }
 
   around(planted: Tampering): Tampering {
@@ -53,7 +53,7 @@ export class SecretParts implements Parts {
     this.#trace = trace;
     this.#isLoadRunning = true;
     this.#machines.setFlaky(true);
-    new Asker<Command>(this.#world(), this.#random, trace, {
+    new SimulatedUsers<Command>(this.#world(), this.#random, trace, {
       name: 'secrets',
       pauseMs: 100,
       choose: (state, through, pick) => {
@@ -72,7 +72,7 @@ export class SecretParts implements Parts {
   whyNotSettled(state: ClusterState): string | undefined {
     const members = this.#world().hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
     const late = members.find((host) => this.#machines.of(host).keys[0] === (this.#keysToReplace.get(host) ?? ''));
-    return late === undefined ? this.rules.whyNotSettled(state, members) : `${late.name} has not replaced its key`;
+    return late === undefined ? this.checker.whyNotSettled(state, members) : `${late.name} has not replaced its key`;
   }
 
   /** Handles the stop of a daemon. During the load, its machine sometimes loses its seal keys. */
@@ -87,7 +87,7 @@ export class SecretParts implements Parts {
    * Draws the next request: to set, deliver or delete a secret, to change the recovery key, or to create or delete a
    * VM. It may also make hosts replace their seal keys. `DAMAGED` names a secret that nobody can open.
    */
-  #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
+  #choose(state: ClusterState, through: SimulatedHost, pick: PickRandom): Command[] {
     const random = this.#random;
     const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VM_COUNT)}`;
     const existing = state.table('secret').get(name);

@@ -53,7 +53,7 @@ function onMissingHost(spec: VmSpec): VmSpec {
 }
 
 /** Manages sets until it must stop, then waits for them to settle. */
-export class SetKeepers {
+export class SetWorkload {
   readonly #world: World;
   readonly #random: Random;
   readonly #trace: Trace;

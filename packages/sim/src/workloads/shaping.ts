@@ -8,14 +8,14 @@ import type { NetworkCommand } from '@n3x/core/machine/network/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { builtInParams, SHAPES } from '@n3x/core/model/host/link-profile';
 import type { ShapingAction, ShapingPort } from '@n3x/core/ports/shaping';
-import { ShapingRules } from '../checkers/shaping.ts';
+import { ShapingChecker } from '../checkers/shaping.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 type AdminRequest = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
 
@@ -23,7 +23,7 @@ type AdminRequest = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
 const DEAD_PROFILE = { name: 'dead', links: { ...builtInParams('default'), lossPermille: 1_000 } };
 
 /** Creates that profile first. Afterwards gives a random host a random profile, or ends its shaping (`null`). */
-function drawRequests(state: ClusterState, pick: Pick): AdminRequest[] {
+function drawRequests(state: ClusterState, pick: PickRandom): AdminRequest[] {
   if (state.cluster?.linkProfiles === undefined) return [{ type: 'linkProfileCreate', ...DEAD_PROFILE }];
   const name = pick([...state.hosts()])?.name ?? '';
   const shape = pick([...SHAPES, DEAD_PROFILE.name, DEAD_PROFILE.name, null, null]) ?? null;
@@ -31,8 +31,8 @@ function drawRequests(state: ClusterState, pick: Pick): AdminRequest[] {
 }
 
 /** What a run needs to exercise and check shaped links. */
-export class ShapingParts implements Parts {
-  readonly rules: ShapingRules;
+export class ShapingFeature implements WorkloadFeature {
+  readonly checker: ShapingChecker;
   readonly observer: WorldObserver = {
     stopped: ({ id }, kind) => {
       const host = this.#world().hostById(id);
@@ -43,12 +43,12 @@ export class ShapingParts implements Parts {
   readonly #random: Random;
   /** The shaping that each host's kernel currently applies, by host id. It outlives the daemon. */
   readonly #activeShapings = new Map<number, { readonly index: number }>();
-  #users: Asker<AdminRequest> | undefined;
+  #users: SimulatedUsers<AdminRequest> | undefined;
 
   constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
     this.#world = world;
     this.#random = random;
-    this.rules = new ShapingRules(state);
+    this.checker = new ShapingChecker(state);
   }
 
   around(planted: Tampering): Tampering {
@@ -62,11 +62,11 @@ export class ShapingParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.rules.whyNotSettled(state);
+    return this.checker.whyNotSettled(state);
   }
 
   start(trace: Trace): void {
-    this.#users = new Asker(this.#world(), this.#random.fork('users'), trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random.fork('users'), trace, {
       name: 'shape',
       pauseMs: 700,
       choose: (state, _through, pick) => drawRequests(state, pick),
@@ -97,13 +97,13 @@ export class ShapingParts implements Parts {
   #begin(host: SimulatedHost, action: Extract<ShapingAction, { type: 'begin' }>): void {
     const world = this.#world();
     const seconds = host.loop?.state.host(host.id)?.shape?.seconds ?? 0;
-    this.rules.began(host, { index: action.index, seconds }, host.clock.nowMs, action.forMs);
+    this.checker.began(host, { index: action.index, seconds }, host.clock.nowMs, action.forMs);
     this.#activeShapings.set(host.id, action);
     world.network.shape(host.id, action.links);
     world.timeline.after(host.clock.trueMs(action.forMs), () => {
       if (this.#activeShapings.get(host.id) !== action) return;
-      this.rules.counts.shapingsExpired++;
-      if (!host.isUp || world.leader === undefined) this.rules.counts.shapingsExpiredAlone++;
+      this.checker.counts.shapingsExpired++;
+      if (!host.isUp || world.leader === undefined) this.checker.counts.shapingsExpiredAlone++;
       this.#end(host);
     });
   }
@@ -111,6 +111,6 @@ export class ShapingParts implements Parts {
   #end(host: SimulatedHost): void {
     this.#activeShapings.delete(host.id);
     this.#world().network.shape(host.id, undefined);
-    this.rules.ended(host);
+    this.checker.ended(host);
   }
 }

@@ -12,7 +12,7 @@ import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 import { lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 import { addVolume, clone, discard, rename } from './cloners.ts';
 import { tightQuotas } from './data-quotas.ts';
 import { FailoverRequests } from './failover-requests.ts';
@@ -57,7 +57,7 @@ interface RequestContext {
   readonly volume: VmVolume | undefined;
   /** One of the volumes without a VM. */
   readonly stored: StoredVolume | undefined;
-  readonly pick: Pick;
+  readonly pick: PickRandom;
   readonly random: Random;
 }
 
@@ -295,11 +295,11 @@ export function snapshotUsers(
   random: Random,
   trace: Trace,
   { data: about = 'snapshots', quotas, stops }: Workload,
-): Asker<Command> {
+): SimulatedUsers<Command> {
   const hasQuotas = quotas === true;
   let vmsCreated = 0;
   const failovers = new FailoverRequests(random, stops);
-  const nextRequests = (state: ClusterState, pick: Pick): Command[] => {
+  const nextRequests = (state: ClusterState, pick: PickRandom): Command[] => {
     const number = random.below(FAILOVERS[about].length);
     // Clones and renames add other names, so once there are enough VMs, the users pick among all of them.
     const picksAnyVm = about === 'clones' && state.vmCount >= FAILOVERS[about].length;
@@ -310,7 +310,7 @@ export function snapshotUsers(
     const command = pick(REQUESTS_BY_WORKLOAD[about])?.({ state, vm, volume, stored, pick, random });
     return [...(command === undefined ? [] : [command]), ...(hasQuotas ? tightQuotas(state, pick, random) : [])];
   };
-  return new Asker(world, random, trace, {
+  return new SimulatedUsers(world, random, trace, {
     name: SNAPSHOT_USER,
     pauseMs: 200,
     choose: (state, _through, pick) => {

@@ -3,13 +3,13 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { StandbyRules } from '../checkers/standby.ts';
+import { StandbyChecker } from '../checkers/standby.ts';
 import type { Trace } from '../trace/trace.ts';
 import { SimulatedStores } from '../world/simulated-stores.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const VM_COUNT = 6;
 
@@ -40,18 +40,18 @@ function drawRequests(state: ClusterState, random: Random): UserRequest[] {
 }
 
 /** What a run needs to exercise and check standby hosts. */
-export class StandbyParts implements Parts {
+export class StandbyFeature implements WorkloadFeature {
   readonly stores: SimulatedStores;
-  readonly rules: StandbyRules;
+  readonly checker: StandbyChecker;
   readonly #world: () => World;
   readonly #random: Random;
-  #users: Asker<UserRequest> | undefined;
+  #users: SimulatedUsers<UserRequest> | undefined;
 
   constructor(world: () => World, random: Random) {
     this.#world = world;
     this.#random = random.fork('users');
-    this.rules = new StandbyRules(world, () => this.stores);
-    this.stores = new SimulatedStores(world, random.fork('stores'), (...found) => this.rules.found(...found));
+    this.checker = new StandbyChecker(world, () => this.stores);
+    this.stores = new SimulatedStores(world, random.fork('stores'), (...found) => this.checker.found(...found));
   }
 
   around(inner: Tampering): Tampering {
@@ -59,11 +59,11 @@ export class StandbyParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.rules.whyNotSettled(state);
+    return this.checker.whyNotSettled(state);
   }
 
   start(trace: Trace): void {
-    this.#users = new Asker(this.#world(), this.#random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'standby',
       pauseMs: 250,
       choose: (state) => drawRequests(state, this.#random),

@@ -3,12 +3,12 @@ import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
-import { StartOrderRules } from '../checkers/start-order.ts';
+import { StartOrderChecker } from '../checkers/start-order.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 const VM_NAMES = ['dns', 'db', 'app', 'web', 'mail', 'wiki'];
 /** A VM that fits no host, and so never gets ready. */
@@ -26,7 +26,7 @@ type UserRequest = Extract<
 >;
 
 /** Returns spec fields that make a VM start after one or two of `candidates`. */
-function drawStartOrder(candidates: readonly string[], pick: Pick, random: Random): Partial<VmSpec> {
+function drawStartOrder(candidates: readonly string[], pick: PickRandom, random: Random): Partial<VmSpec> {
   const after = [...new Set([pick(candidates), random.below(3) === 0 ? pick(candidates) : undefined])];
   const names = after.filter((name) => name !== undefined).sort();
   if (names.length === 0) return {};
@@ -42,7 +42,7 @@ function create(name: string, changes: Partial<VmSpec>, random: Random): UserReq
   return { type: 'vmCreate', name, uid: `o${random.below(2 ** 30)}`, spec, power: 'running' };
 }
 
-function drawRequests(state: ClusterState, pick: Pick, random: Random): UserRequest[] {
+function drawRequests(state: ClusterState, pick: PickRandom, random: Random): UserRequest[] {
   if (state.vm(NEVER_READY_VM) === undefined) return [create(NEVER_READY_VM, { memoryMib: 32 * 1_048_576 }, random)];
   const vms = VM_NAMES.flatMap((name) => state.vm(name) ?? []);
   const names = vms.map(({ name }) => name);
@@ -68,21 +68,21 @@ function drawRequests(state: ClusterState, pick: Pick, random: Random): UserRequ
 }
 
 /** What a run needs to exercise and check the start order. */
-export function startOrderParts(
+export function startOrderFeature(
   world: () => World,
   state: () => ClusterState | undefined,
   random: Random,
   hasSingleFaults: boolean,
-): Parts {
-  const rules = new StartOrderRules(world, state, hasSingleFaults);
-  let users: Asker<UserRequest> | undefined;
+): WorkloadFeature {
+  const checker = new StartOrderChecker(world, state, hasSingleFaults);
+  let users: SimulatedUsers<UserRequest> | undefined;
   return {
-    rules,
-    observer: rules,
+    checker,
+    observer: checker,
     around: (planted: Tampering) => planted,
     whyNotSettled: () => undefined,
     start(trace: Trace): void {
-      users = new Asker(world(), random, trace, {
+      users = new SimulatedUsers(world(), random, trace, {
         name: 'order',
         pauseMs: 700,
         choose: (hostState, _through, pick) => drawRequests(hostState, pick, random),

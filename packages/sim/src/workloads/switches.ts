@@ -8,7 +8,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { lastReady } from '@n3x/core/machine/vm/revisions';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { specOf } from '@n3x/core/notes/vm-change';
-import { SwitchRules } from '../checkers/switches.ts';
+import { SwitchChecker } from '../checkers/switches.ts';
 import type { Trace } from '../trace/trace.ts';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import type { MicroVm } from '../world/micro-vm.ts';
@@ -16,8 +16,8 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import { SimulatedSwitches } from '../world/simulated-switches.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Number of VMs that stay on their hosts. The users of live migrations create further VMs. */
 const STAYING_VM_COUNT = 4;
@@ -46,7 +46,7 @@ function withSource(spec: VmSpec, text: string): VmSpec {
   return { ...spec, source, switch: true, readyTimeoutSeconds: 20 };
 }
 
-function drawRequests(state: ClusterState, pick: Pick, random: Random): UserRequest[] {
+function drawRequests(state: ClusterState, pick: PickRandom, random: Random): UserRequest[] {
   const uid = `s${random.below(2 ** 30)}`;
   const initialSpec = withSource(
     vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, failover: 'stay' }),
@@ -78,15 +78,15 @@ function drawRequests(state: ClusterState, pick: Pick, random: Random): UserRequ
 }
 
 /** What a run needs to exercise and check switches. */
-export class SwitchParts implements Parts {
-  readonly rules: SwitchRules;
-  readonly observer: SwitchRules;
+export class SwitchFeature implements WorkloadFeature {
+  readonly checker: SwitchChecker;
+  readonly observer: SwitchChecker;
   /** Covers a guest's revert timer, and the reboot that may follow it. */
   readonly settleMs = 150_000;
   readonly #world: () => World;
   readonly #random: Random;
   readonly #switches: SimulatedSwitches;
-  #users: Asker<UserRequest> | undefined;
+  #users: SimulatedUsers<UserRequest> | undefined;
   /** Set only from `start` to `finish`. No fault is injected without it. */
   #trace: Trace | undefined;
   #hadLongFault = false;
@@ -96,8 +96,8 @@ export class SwitchParts implements Parts {
   constructor(world: () => World, random: Random) {
     this.#world = world;
     this.#random = random;
-    this.rules = new SwitchRules(world);
-    this.observer = this.rules;
+    this.checker = new SwitchChecker(world);
+    this.observer = this.checker;
     this.#switches = new SimulatedSwitches(world, random.fork('guests'), (host, vm) => this.#injectFault(host, vm));
   }
 
@@ -114,7 +114,7 @@ export class SwitchParts implements Parts {
 
   start(trace: Trace): void {
     this.#trace = trace;
-    this.#users = new Asker(this.#world(), this.#random, trace, {
+    this.#users = new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'switches',
       pauseMs: 400,
       choose: (state, _through, pick) => drawRequests(state, pick, this.#random),
@@ -130,7 +130,7 @@ export class SwitchParts implements Parts {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.rules.whyNotSettled(state);
+    return this.checker.whyNotSettled(state);
   }
 
   /**
@@ -139,7 +139,7 @@ export class SwitchParts implements Parts {
    */
   #injectFault(host: SimulatedHost, { lastSwitch, fenced }: MicroVm): void {
     const phase = lastSwitch?.phase;
-    if (phase === 'reverted') this.rules.counts.switchTimers += 1;
+    if (phase === 'reverted') this.checker.counts.switchTimers += 1;
     // The revert timer runs in the phases `activating` and `trial`. A guest with a lease would be frozen long before
     // its timer fires, so it gets no long fault.
     const isLong = !this.#hadLongFault && !fenced && (phase === 'activating' || phase === 'trial');

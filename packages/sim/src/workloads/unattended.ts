@@ -6,18 +6,18 @@
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Follow } from '@n3x/core/model/follow/follow';
-import { FollowRules, WINDOW } from '../checkers/follows.ts';
-import { isGood, UnattendedRules } from '../checkers/unattended.ts';
+import { FollowChecker, WINDOW } from '../checkers/follows.ts';
+import { isGood, UnattendedFollowChecker } from '../checkers/unattended.ts';
 import type { Trace } from '../trace/trace.ts';
 import { type Commit, type DeclaredGuest, SimulatedBranch } from '../world/simulated-branch.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { KERNELS, SOUND } from '../world/simulated-system.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
-import { Asker } from './asker.ts';
+import { SimulatedUsers } from './asker.ts';
 import { FollowPorts } from './follow-port.ts';
 import { followCreateCommand } from './follows.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /**
  * A run gets one weekly commit per this many ms of its duration. The simulated weeks may take longer, and continue
@@ -42,9 +42,9 @@ const FAILING_GUEST = 'blog';
 const GUEST_ON_AGENT = 'games';
 
 /** Exercises and checks a follow that nobody attends. */
-export class UnattendedParts implements Parts {
-  readonly rules: Parts['rules'];
-  readonly observer: FollowRules;
+export class UnattendedFeature implements WorkloadFeature {
+  readonly checker: WorkloadFeature['checker'];
+  readonly observer: FollowChecker;
   readonly settleMs: number;
   readonly #counts = { weeks: 0, weeksWithSickGuest: 0, weeksWithoutHost: 0, gitOutages: 0 };
   readonly #branch = new SimulatedBranch();
@@ -53,7 +53,7 @@ export class UnattendedParts implements Parts {
   readonly #random: Random;
   readonly #ports: FollowPorts;
   /** Checks that good commits arrive. Undefined under faults, which can fail any commit. */
-  readonly #arrivalRules: UnattendedRules | undefined;
+  readonly #arrivalChecker: UnattendedFollowChecker | undefined;
   readonly #totalWeeks: number;
   #trace: Trace | undefined;
   #stage: 'setup' | 'weeks' | 'over' = 'setup';
@@ -72,18 +72,20 @@ export class UnattendedParts implements Parts {
     this.#random = random.fork('weeks');
     this.#totalWeeks = Math.ceil(durationMs / WEEK_MS);
     this.settleMs = (this.#totalWeeks + 2) * COMMIT_MS;
-    const rules = new FollowRules(world, state, this.#branch, hasNoFaults, (...one) => this.#ports.builds.has(...one));
-    this.observer = rules;
-    this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => rules.activating(...one));
-    this.#arrivalRules = hasNoFaults ? new UnattendedRules(world, this.#branch, FAILING_GUEST) : undefined;
+    const checker = new FollowChecker(world, state, this.#branch, hasNoFaults, (...one) =>
+      this.#ports.builds.has(...one),
+    );
+    this.observer = checker;
+    this.#ports = new FollowPorts(world, random.fork('ports'), this.#branch, (...one) => checker.activating(...one));
+    this.#arrivalChecker = hasNoFaults ? new UnattendedFollowChecker(world, this.#branch, FAILING_GUEST) : undefined;
     const counts = this.#counts;
-    this.rules = {
+    this.checker = {
       get counts() {
-        return { ...rules.counts, ...counts };
+        return { ...checker.counts, ...counts };
       },
       applied: (changes, applied) => {
-        rules.applied(changes, applied);
-        this.#arrivalRules?.applied(changes);
+        checker.applied(changes, applied);
+        this.#arrivalChecker?.applied(changes);
       },
     };
   }
@@ -96,7 +98,7 @@ export class UnattendedParts implements Parts {
     this.#trace = trace;
     this.#stage = 'weeks';
     const create = followCreateCommand(this.#random);
-    new Asker(this.#world(), this.#random.fork('owner'), trace, {
+    new SimulatedUsers(this.#world(), this.#random.fork('owner'), trace, {
       name: 'owner',
       pauseMs: 1_000,
       choose: (state) => (state.table('follow').size === 0 ? [create] : []),
@@ -112,9 +114,9 @@ export class UnattendedParts implements Parts {
   whyNotSettled(state: ClusterState): string | undefined {
     if (this.#stage !== 'over') return this.#stage === 'setup' ? undefined : `it is week ${this.#counts.weeks}`;
     const good = this.#branch.heads.findLast(isGood);
-    const lacking = good && this.#arrivalRules?.lacking(state, good);
+    const lacking = good && this.#arrivalChecker?.lacking(state, good);
     if (lacking?.length) return `the last good commit has not reached ${lacking.join(', ')}`;
-    if (this.#arrivalRules !== undefined && this.#follow?.behind !== undefined) return 'the follow still warns';
+    if (this.#arrivalChecker !== undefined && this.#follow?.behind !== undefined) return 'the follow still warns';
     return this.#follow?.change === undefined ? undefined : 'the follow has a commit on its way';
   }
 
@@ -236,7 +238,7 @@ export class UnattendedParts implements Parts {
       const follow = this.#follow;
       // A host that has just come back may have been left out, and so may its guest.
       const excused = [FAILING_GUEST, GUEST_ON_AGENT, this.#agent?.name ?? ''];
-      if (state && follow && isGood(commit)) this.#arrivalRules?.assertDeployed(state, follow, commit, excused);
+      if (state && follow && isGood(commit)) this.#arrivalChecker?.assertDeployed(state, follow, commit, excused);
       if (this.#counts.weeks < this.#totalWeeks) return this.#startWeek();
       this.#setSick(false);
       this.#setAgentOff(false);

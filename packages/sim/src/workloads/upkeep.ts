@@ -11,7 +11,7 @@ import { planRebalance } from '@n3x/core/scheduler/rebalance';
 import type { Trace } from '../trace/trace.ts';
 import { KERNELS } from '../world/simulated-system.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 
 const SET_NAMES = ['web', 'db'] as const;
 const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, readyTimeoutSeconds: 8 });
@@ -20,8 +20,8 @@ const template = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64,
  * Returns the users who maintain the hosts. With `hasHooks`, hosts run hooks around their turns in a rollout, and the
  * users restart VMs while a host's first hook runs.
  */
-export function maintainers(world: World, random: Random, trace: Trace, hasHooks = false): Asker<Command> {
-  return new Asker(world, random, trace, {
+export function maintainers(world: World, random: Random, trace: Trace, hasHooks = false): SimulatedUsers<Command> {
+  return new SimulatedUsers(world, random, trace, {
     name: 'maintainer',
     pauseMs: 1_500,
     choose: (state, _through, pick) => {
@@ -46,7 +46,7 @@ function newSet(name: string, random: Random): Command {
  * Returns the next maintenance step while no rollout runs: a drain or its end, a rebalance, or a rollout of a new
  * kernel.
  */
-function nextMaintenance(state: ClusterState, pick: Pick, random: Random): Command[] {
+function nextMaintenance(state: ClusterState, pick: PickRandom, random: Random): Command[] {
   const hosts = [...state.hosts()];
   const drained = hosts.find(({ drain }) => drain !== undefined);
   if (drained !== undefined) {

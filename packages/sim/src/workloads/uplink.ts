@@ -6,7 +6,7 @@ import type { Random } from '@n3x/core/base/random';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
-import type { Parts } from './parts.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /** Time in ms until the links fail. Each of these three times gets a random addition of up to its own length. */
 const BEGINS_MS = 5_000;
@@ -16,9 +16,9 @@ const LASTS_MS = 7_000;
 const BETWEEN_AGENTS_MS = 3_000;
 
 /**
- * Returns the parts that cut the agents off. Without other faults (`hasNoFaults`), they check that no VM fails over.
+ * Returns the feature that cuts the agents off. Without other faults (`hasNoFaults`), it checks that no VM fails over.
  */
-export function uplinkParts(world: () => World, random: Random, hasNoFaults: boolean): Parts {
+export function uplinkFeature(world: () => World, random: Random, hasNoFaults: boolean): WorkloadFeature {
   const counts = { frozenByUplink: 0 };
   const cutOffIds = new Set<number>();
   const withJitter = (ms: number): number => ms + random.below(ms);
@@ -40,7 +40,7 @@ export function uplinkParts(world: () => World, random: Random, hasNoFaults: boo
     }
   };
   return {
-    rules: {
+    checker: {
       counts,
       applied: (changes, applied) => {
         const command = applied?.proposal.command;

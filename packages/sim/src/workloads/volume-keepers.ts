@@ -9,7 +9,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { StoredVolume } from '@n3x/core/model/volume/volume';
 import type { Trace } from '../trace/trace.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
 
 /** Name prefix of their VMs. Clients do not know these VMs. */
 const PREFIX = 'kept-';
@@ -17,8 +17,8 @@ const PREFIX = 'kept-';
 const VMS_MAX = 3;
 
 /** The users who keep volumes. */
-export function volumeKeepers(world: World, random: Random, trace: Trace): Asker<Command> {
-  return new Asker(world, random, trace, {
+export function volumeKeepers(world: World, random: Random, trace: Trace): SimulatedUsers<Command> {
+  return new SimulatedUsers(world, random, trace, {
     name: 'volume-keeper',
     pauseMs: 700,
     choose: (state, _through, pick) => {
@@ -29,7 +29,7 @@ export function volumeKeepers(world: World, random: Random, trace: Trace): Asker
   });
 }
 
-function drawRequest(state: ClusterState, pick: Pick, random: Random): Command | undefined {
+function drawRequest(state: ClusterState, pick: PickRandom, random: Random): Command | undefined {
   const volumes = [...state.table('volume').all()].filter(({ created, deleting }) => created && deleting !== true);
   const roll = random.below(12);
   if (roll < 5) {

@@ -8,11 +8,11 @@ import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import type { Ports } from '@n3x/core/ports/ports';
-import { FORGED, VouchingRules } from '../checkers/vouching.ts';
+import { FORGED, VouchingChecker } from '../checkers/vouching.ts';
 import type { ObservedHost } from '../world/observer.ts';
 import type { World } from '../world/world.ts';
-import { Asker, type Pick } from './asker.ts';
-import type { Parts } from './parts.ts';
+import { type PickRandom, SimulatedUsers } from './asker.ts';
+import type { WorkloadFeature } from './parts.ts';
 
 /**
  * Returns the lying agent's report of a VM, often with a forged runner or source. The lie depends only on the epoch and
@@ -44,8 +44,8 @@ function withoutForgeries(vm: DriverVm): DriverVm {
   return JSON.parse(text.replaceAll(FORGED, ''));
 }
 
-/** Wraps the ports so that `rules` checks every runner and source that the host uses or builds. */
-function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports {
+/** Wraps the ports so that `checker` checks every runner and source that the host uses or builds. */
+function checkedPorts(host: ObservedHost, ports: Ports, checker: VouchingChecker): Ports {
   const { driver, standby } = ports;
   return {
     ...ports,
@@ -53,13 +53,13 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
       ...driver,
       orderShutdown: (order) => driver.orderShutdown(order),
       keepSources: (sources) => {
-        rules.uses(host, [...sources.keep, ...sources.copy]);
+        checker.uses(host, [...sources.keep, ...sources.copy]);
         driver.keepSources(sources);
       },
       perform: (token, action) => {
         // A build with `needs` only looks up some sources.
         if (action.type !== 'build' || action.needs !== undefined) return driver.perform(token, action);
-        rules.builds(host, action.vm);
+        checker.builds(host, action.vm);
         driver.perform(token, { ...action, vm: withoutForgeries(action.vm) });
       },
     },
@@ -68,8 +68,8 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
         ...standby,
         perform: (token, action) => {
           // With `claimed`, only an agent vouches for the runner, so the host builds it itself instead of using it.
-          if (action.type === 'hold' && action.vm?.claimed === undefined) rules.uses(host, [action.runner]);
-          if (action.type === 'hold' && action.vm !== undefined) rules.builds(host, action.vm);
+          if (action.type === 'hold' && action.vm?.claimed === undefined) checker.uses(host, [action.runner]);
+          if (action.type === 'hold' && action.vm !== undefined) checker.builds(host, action.vm);
           standby.perform(token, action);
         },
       },
@@ -81,7 +81,7 @@ function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): P
  * Creates a user first, which confines the agents. Afterwards sometimes moves a VM, often to the lying agent, or rolls
  * a VM back.
  */
-function drawRequests(state: ClusterState, pick: Pick, liarId = 0): Command[] {
+function drawRequests(state: ClusterState, pick: PickRandom, liarId = 0): Command[] {
   if (state.table('user').size === 0) return [{ type: 'userCreate', name: 'ops' }];
   const vm = pick([...state.vms()]);
   const target = pick([state.host(liarId), pick([...state.hosts()])]);
@@ -96,27 +96,27 @@ function drawRequests(state: ClusterState, pick: Pick, liarId = 0): Command[] {
 }
 
 /** What a run needs to exercise and check builds that agents report. */
-export function vouchingParts(world: () => World, random: Random): Parts {
-  const rules = new VouchingRules();
-  let users: Asker<Command> | undefined;
+export function vouchingFeature(world: () => World, random: Random): WorkloadFeature {
+  const checker = new VouchingChecker();
+  let users: SimulatedUsers<Command> | undefined;
   return {
-    rules,
+    checker,
     around: (inner) => ({
       ...inner,
-      ports: (host, ports, deliver) => checkedPorts(host, inner.ports?.(host, ports, deliver) ?? ports, rules),
+      ports: (host, ports, deliver) => checkedPorts(host, inner.ports?.(host, ports, deliver) ?? ports, checker),
       input: (host, original) =>
         (inner.input?.(host, original) ?? [original]).map((input) =>
-          input.type === 'observed' && host.id === rules.liarId && rules.isGuarded
+          input.type === 'observed' && host.id === checker.liarId && checker.isGuarded
             ? { ...input, vms: input.vms.map(withForgeries) }
             : input,
         ),
     }),
     start: (trace) => {
-      rules.liarId = world().hosts.at(-1)?.id;
-      users = new Asker(world(), random, trace, {
+      checker.liarId = world().hosts.at(-1)?.id;
+      users = new SimulatedUsers(world(), random, trace, {
         name: 'vouching',
         pauseMs: 200,
-        choose: (state, _through, pick) => drawRequests(state, pick, rules.liarId),
+        choose: (state, _through, pick) => drawRequests(state, pick, checker.liarId),
         text: (command) => `asks for ${command.type} of ${'name' in command ? command.name : ''}`,
       });
       users.start();

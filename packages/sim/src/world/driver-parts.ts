@@ -129,20 +129,20 @@ export const BARE_MACHINE: DriverMachine = {
 export const BAD_MODULE = 'bad';
 
 /** Returns the text of the module {@link BAD_MODULE} in a spec, or an empty string for a good source. */
-export function badnessOf({ source }: DriverVm['spec']): string {
+export function flawOf({ source }: DriverVm['spec']): string {
   const module = source.kind === 'inline' ? source.modules[0] : undefined;
   return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
 }
 
 /** What live migrations can do to the processes of a machine. */
-export interface Processes {
+export interface ProcessControl {
   /** Lets the guest execute on the receiving side of a migration. */
   wake(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;
   pause(vm: MicroVm, isPaused: boolean): void;
   /** Kills the process. */
   kill(vm: MicroVm): void;
   /** Reports all VMs to the daemon. */
-  tell(): void;
+  report(): void;
 }
 
 /** The live migrations of a machine. */

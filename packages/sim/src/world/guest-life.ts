@@ -2,7 +2,7 @@
 
 import type { Random } from '@n3x/core/base/random';
 import type { DriverOutcome, DriverVm, LastExit } from '@n3x/core/ports/driver';
-import { badnessOf, type DriverProfile } from './driver-parts.ts';
+import { type DriverProfile, flawOf } from './driver-parts.ts';
 import type { MicroVm } from './micro-vm.ts';
 
 /** Label for a VM that needs this many vcpu more than requested. */
@@ -19,7 +19,7 @@ export const BAD_SOURCE: DriverOutcome = {
 /** Returns the fields of the microVM that a build changes, or undefined if its source is bad. */
 export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   const { uid, epoch, generation, spec, rebuilds, restore } = vm;
-  const bad = badnessOf(spec);
+  const bad = flawOf(spec);
   if (restore === undefined && bad === 'build') return undefined;
   const content = `${JSON.stringify(spec.source)}/${spec.vcpu}/${rebuilds}/${bad}`;
   const grows = Number(spec.labels[GROWS_LABEL] ?? 0);
@@ -37,14 +37,17 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   };
 }
 
-/**
- * The generators and callbacks for planning a guest's failures. `random`, `care` and `kills` are independent random
- * streams: `random` decides exits, `care` unhealthy periods and exit codes, and `kills` standstills and SIGKILLs.
- */
-interface MishapContext extends Readonly<Record<'random' | 'care' | 'kills', Random>> {
+/** The independent random streams and the callbacks for planning a guest's failures. */
+interface GuestFailureContext {
+  /** Decides exits. */
+  readonly random: Random;
+  /** Decides unhealthy periods and exit codes. */
+  readonly healthRandom: Random;
+  /** Decides standstills and SIGKILLs. */
+  readonly killRandom: Random;
   readonly profile: DriverProfile;
   /** Returns the current time on the host's clock. */
-  bootMs(): number;
+  hostNowMs(): number;
   later(delayMs: number, happen: () => void): void;
   exit(exit: LastExit): void;
 }
@@ -54,15 +57,15 @@ const CRASH_STATES = ['internal-error', 'watchdog', 'guest-panicked', 'melted'];
 const PAUSE_STATES = ['io-error', 'paused'];
 
 /** Sometimes schedules a standstill: the guest crashes or pauses while its process lives on. */
-function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: MishapContext): void {
-  if (profile.standstillPermille === undefined || kills.below(1_000) >= profile.standstillPermille) return;
-  const isCrash = kills.below(2) === 0;
+function planStandstill(vm: MicroVm, { profile, killRandom, hostNowMs, later }: GuestFailureContext): void {
+  if (profile.standstillPermille === undefined || killRandom.below(1_000) >= profile.standstillPermille) return;
+  const isCrash = killRandom.below(2) === 0;
   const states = isCrash ? CRASH_STATES : PAUSE_STATES;
-  const runState = states[kills.below(states.length)] ?? '';
-  later(500 + kills.below(7_500), () => {
-    vm.standstill = { pid: vm.process?.pid ?? 0, runState, isCrash, sinceMs: bootMs() };
+  const runState = states[killRandom.below(states.length)] ?? '';
+  later(500 + killRandom.below(7_500), () => {
+    vm.standstill = { pid: vm.process?.pid ?? 0, runState, isCrash, sinceMs: hostNowMs() };
     if (isCrash) return;
-    later(1_000 + kills.below(14_000), () => {
+    later(1_000 + killRandom.below(14_000), () => {
       vm.standstill = undefined;
     });
   });
@@ -72,22 +75,22 @@ function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: MishapCo
  * Decides at random whether a guest that has just started will later stop executing, be unhealthy for a while, or exit
  * by itself, and schedules that.
  */
-export function planMishaps(vm: MicroVm, context: MishapContext): void {
-  const { profile, random, care, kills, bootMs, later, exit } = context;
+export function scheduleGuestFailures(vm: MicroVm, context: GuestFailureContext): void {
+  const { profile, random, healthRandom, killRandom, hostNowMs, later, exit } = context;
   planStandstill(vm, context);
-  if (care.below(1_000) < profile.illPermille) {
-    const unhealthyMs = 1_000 + care.below(19_000);
-    later(2_500 + care.below(7_500), () => {
+  if (healthRandom.below(1_000) < profile.illPermille) {
+    const unhealthyMs = 1_000 + healthRandom.below(19_000);
+    later(2_500 + healthRandom.below(7_500), () => {
       vm.unhealthy = true;
-      vm.unhealthySinceMs = bootMs();
+      vm.unhealthySinceMs = hostNowMs();
       later(unhealthyMs, () => {
         vm.unhealthy = false;
       });
     });
   }
   if (random.below(1_000) >= profile.exitPermille) return;
-  const code = care.below(2);
+  const code = healthRandom.below(2);
   // One in four of these processes is killed, as by the kernel when memory runs out.
-  const ending = kills.below(4) === 0 ? { code: null, signal: 'SIGKILL' } : { code, signal: null };
-  later(500 + random.below(19_500), () => exit({ ...ending, atMs: bootMs() }));
+  const ending = killRandom.below(4) === 0 ? { code: null, signal: 'SIGKILL' } : { code, signal: null };
+  later(500 + random.below(19_500), () => exit({ ...ending, atMs: hostNowMs() }));
 }

@@ -27,7 +27,7 @@ export interface Incarnation {
 }
 
 /** A message in flight. */
-export interface Flight {
+export interface MessageInFlight {
   readonly receiver: Incarnation;
   /** Undefined for injected bytes that are not a message. */
   readonly message: PeerMessage | undefined;
@@ -49,7 +49,7 @@ export interface Link {
   readonly slowdowns: number[];
   connected: boolean;
   /** Why the session will end, although nobody has noticed yet: the link is cut, or the other host has ended. */
-  doomed: 'cut' | 'gone' | undefined;
+  pendingBreak: 'cut' | 'gone' | undefined;
   /** Increases with each change of the link, which cancels events that were scheduled earlier. */
   generation: number;
   /** Number of the current session. */
@@ -63,7 +63,7 @@ export interface Link {
   /** When the last message that keeps its order arrives, in true ms. */
   lastArrivalMs: number;
   /** Messages of this session that keep their order. Each planned arrival delivers the first one. */
-  inOrder: Flight[];
+  inOrder: MessageInFlight[];
   /** Number of messages in flight or waiting. */
   underWay: number;
 }
@@ -80,7 +80,7 @@ export function newLink(from: NodeId, to: NodeId, random: Random): Link {
     profile: undefined,
     slowdowns: [],
     connected: false,
-    doomed: undefined,
+    pendingBreak: undefined,
     generation: 0,
     session: 0,
     endedAtMs: 0,

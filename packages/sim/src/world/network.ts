@@ -14,10 +14,10 @@ import { checkAddressing } from '@n3x/core/wire/schema';
 import { WireError } from '@n3x/core/wire/wire-error';
 import {
   FIRST_PAUSE_MS,
-  type Flight,
   type Incarnation,
   type Link,
   linkKey,
+  type MessageInFlight,
   type NetworkHandlers,
   newLink,
 } from './link.ts';
@@ -281,7 +281,7 @@ export class SimNetwork {
       this.#count('lost', link, message);
       return;
     }
-    const flight: Flight = { receiver, message, bytes, leavesMs: link.busyUntilMs, session: link.session };
+    const flight: MessageInFlight = { receiver, message, bytes, leavesMs: link.busyUntilMs, session: link.session };
     this.#scheduleArrival(link, profile, flight);
     if (!drawChance(profile.duplicatePermille, link.random)) return;
     this.#count('doubled', link, message);
@@ -289,7 +289,7 @@ export class SimNetwork {
   }
 
   /** Schedules the arrival of a message, which may be out of order. */
-  #scheduleArrival(link: Link, profile: LinkProfile, flight: Flight): void {
+  #scheduleArrival(link: Link, profile: LinkProfile, flight: MessageInFlight): void {
     let arrivalMs = flight.leavesMs + drawLatency(profile, link.random);
     link.underWay++;
     if (drawChance(profile.reorderPermille, link.random)) {
@@ -307,7 +307,7 @@ export class SimNetwork {
     });
   }
 
-  #arrive(link: Link, flight: Flight): void {
+  #arrive(link: Link, flight: MessageInFlight): void {
     link.underWay--;
     const { receiver, message, bytes } = flight;
     const isReceiverListening = receiver.isAttached && receiver.peers.has(link.from);
@@ -388,7 +388,7 @@ export class SimNetwork {
 
   #connect(link: Link, host: Incarnation): void {
     link.connected = true;
-    link.doomed = undefined;
+    link.pendingBreak = undefined;
     link.pauseMs = FIRST_PAUSE_MS;
     link.generation++;
     this.#onEvent?.({ type: 'connected', from: link.from, to: link.to });
@@ -398,9 +398,9 @@ export class SimNetwork {
     if (!reverseLink.connected) this.#attemptLater(reverseLink, 0);
   }
 
-  #breakLater(link: Link, delayMs: number, doomed: NonNullable<Link['doomed']>): void {
+  #breakLater(link: Link, delayMs: number, pendingBreak: NonNullable<Link['pendingBreak']>): void {
     const generation = ++link.generation;
-    link.doomed = doomed;
+    link.pendingBreak = pendingBreak;
     this.#clock.after(delayMs, () => {
       if (link.generation !== generation) return;
       this.#disconnect(link);
@@ -423,7 +423,7 @@ export class SimNetwork {
   #reset(link: Link): void {
     link.generation++;
     link.pauseMs = FIRST_PAUSE_MS;
-    link.doomed = undefined;
+    link.pendingBreak = undefined;
     if (!link.connected) return;
     link.connected = false;
     link.session++;
@@ -441,9 +441,9 @@ export class SimNetwork {
     for (const link of this.#links.values()) {
       if (!link.connected) continue;
       const open = this.#reachability.open(link.from, link.to);
-      if (!open && link.doomed === undefined) this.#breakLater(link, this.#drawGiveUpMs(link), 'cut');
-      if (!open || link.doomed !== 'cut') continue;
-      link.doomed = undefined;
+      if (!open && link.pendingBreak === undefined) this.#breakLater(link, this.#drawGiveUpMs(link), 'cut');
+      if (!open || link.pendingBreak !== 'cut') continue;
+      link.pendingBreak = undefined;
       link.generation++;
     }
   }

@@ -77,7 +77,7 @@ export interface ObservedHost {
     /** Whether a TCP connection from one address reaches a port of the machine's guest with the other. */
     admits(from: string, to: string, port: number): boolean;
     /** For how many ms the daemon has wanted DNS not to resolve this name to this address. */
-    unnamedMs(name: string, address: string): number;
+    msSinceDnsRemoval(name: string, address: string): number;
   };
 }
 

@@ -63,7 +63,7 @@ export class OrderlyStop {
   }
 
   /** Number of stops with the longer lease. */
-  get held(): number {
+  get stopsWithLease(): number {
     return this.#stopsWithLease;
   }
 

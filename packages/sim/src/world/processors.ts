@@ -23,9 +23,11 @@ export function processorOf(hostId: number): Processor {
  * Returns the CPU that a guest sees with `value` as its `-cpu` option. QEMU leaves out what the host lacks, and only
  * warns.
  */
-export function seenCpu(hostId: number, value = 'host'): string {
+export function guestCpuOf(hostId: number, value = 'host'): string {
   const { id, features } = processorKindOf(hostId);
   const [model, ...flags] = value.split(',');
-  const seen = features.filter((one) => (model === 'host' || flags.includes(`+${one}`)) && !flags.includes(`-${one}`));
-  return [model === 'host' ? id : model, ...seen.sort()].join(' ');
+  const visible = features.filter(
+    (one) => (model === 'host' || flags.includes(`+${one}`)) && !flags.includes(`-${one}`),
+  );
+  return [model === 'host' ? id : model, ...visible.sort()].join(' ');
 }

@@ -3,7 +3,7 @@ import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { SavedState, StoredBackup } from '@n3x/core/model/backup/stored-backup';
 
 /** A restic snapshot: one backup of a VM. */
-export interface KeptBackup extends StoredBackup {
+export interface RepositoryBackup extends StoredBackup {
   /** The job that stored it. Empty for the backups of another cluster. */
   readonly job: string;
   /** The n3x snapshot that the job has read. Undefined for a VM without volumes. */
@@ -14,7 +14,7 @@ export interface KeptBackup extends StoredBackup {
 }
 
 /** A saved state of a cluster: a cluster backup. */
-export interface KeptState extends SavedState {
+export interface RepositoryState extends SavedState {
   readonly vmUids: ReadonlySet<string>;
 }
 
@@ -26,8 +26,8 @@ export type Condition = 'fine' | 'full' | 'refusing' | 'silent' | 'patchy';
 
 export class Repository {
   readonly name: string;
-  readonly snapshots = new Map<string, KeptBackup>();
-  readonly states = new Map<string, KeptState>();
+  readonly snapshots = new Map<string, RepositoryBackup>();
+  readonly states = new Map<string, RepositoryState>();
   /** The jobs that have left data to which no snapshot refers. */
   readonly unused = new Set<string>();
   /** The current locks. The lock of a killed process stays for a while. */

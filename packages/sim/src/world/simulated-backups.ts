@@ -9,7 +9,7 @@ import type { Listing } from '@n3x/core/model/backup/stored-backup';
 import type { BackupAction, BackupActionOf, BackupOutcome, BackupPort } from '@n3x/core/ports/backups';
 import type { ObservedHost } from './observer.ts';
 import { TORN } from './pool-disk.ts';
-import { type KeptBackup, type KeptState, Repository } from './repository.ts';
+import { Repository, type RepositoryBackup, type RepositoryState } from './repository.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
@@ -28,14 +28,14 @@ const FILE_CONTENT = 7;
 /** Sees what happens in the repositories. */
 export interface RepositoryObserver {
   /** A job has written data. `backup` is set if that write stored a backup. */
-  written(job: string, backup?: KeptBackup): void;
-  copied(copy: KeptBackup): void;
+  written(job: string, backup?: RepositoryBackup): void;
+  copied(copy: RepositoryBackup): void;
   /** A job has read one slice of a target. */
   verified(job: string, target: string, slice: Slices): void;
   actionEnded(action: BackupAction, outcome: BackupOutcome): void;
   /** Called after a backup was deleted. */
-  forgotten(job: string, backup: KeptBackup): void;
-  stateForgotten(job: string, state: KeptState, repository: Repository): void;
+  forgotten(job: string, backup: RepositoryBackup): void;
+  stateForgotten(job: string, state: RepositoryState, repository: Repository): void;
 }
 
 /** One action in progress. */

@@ -28,9 +28,9 @@ import {
   type DriverTrouble,
   durationOf,
   type MachineTransfers,
-  type Processes,
+  type ProcessControl,
 } from './driver-parts.ts';
-import { BAD_SOURCE, builtFor, planMishaps } from './guest-life.ts';
+import { BAD_SOURCE, builtFor, scheduleGuestFailures } from './guest-life.ts';
 import { type MicroVm, toObservedVm, unbuiltVm } from './micro-vm.ts';
 import type { VmProcessEvent } from './observer.ts';
 import { askForKeys, bootWithKeys } from './simulated-keys.ts';
@@ -94,23 +94,29 @@ export class SimulatedDriver {
   transfers: MachineTransfers | undefined;
   /** Set on a machine whose guests can switch: activate a new system without a reboot. */
   switches: ((vm: MicroVm, action: SwitchAction) => DriverOutcome) | undefined;
-  readonly processes: Processes = {
+  readonly processes: ProcessControl = {
     wake: (vm, start) => this.#execute(vm, start),
     pause: (vm, isPaused) => {
       vm.paused = isPaused;
       if (!vm.frozen) this.#machine.onFrozen(vm.uid, isPaused);
     },
     kill: (vm) => this.#exit(vm, { code: null, signal: 'SIGKILL', atMs: this.#hostNowMs() }),
-    tell: () => this.#report(),
+    report: () => this.#report(),
   };
 
-  constructor(time: DriverTime, random: Random, bootMs: () => number, profile: DriverProfile, machine = BARE_MACHINE) {
+  constructor(
+    time: DriverTime,
+    random: Random,
+    hostNowMs: () => number,
+    profile: DriverProfile,
+    machine = BARE_MACHINE,
+  ) {
     this.#machine = machine;
     this.#time = time;
     this.#random = random;
     this.#healthRandom = random.fork('care');
     this.#killRandom = random.fork('kills');
-    this.#hostNowMs = bootMs;
+    this.#hostNowMs = hostNowMs;
     this.#profile = profile;
   }
 
@@ -608,12 +614,12 @@ export class SimulatedDriver {
       else if (!neverGetsReady) vm.ready = true;
     };
     this.#later(vm, bootMs, boot);
-    planMishaps(vm, {
+    scheduleGuestFailures(vm, {
       profile: this.#profile,
       random: this.#random,
-      care: this.#healthRandom,
-      kills: this.#killRandom,
-      bootMs: this.#hostNowMs,
+      healthRandom: this.#healthRandom,
+      killRandom: this.#killRandom,
+      hostNowMs: this.#hostNowMs,
       later: (delayMs, happen) => this.#later(vm, delayMs, happen),
       exit: (exit) => this.#exit(vm, exit),
     });

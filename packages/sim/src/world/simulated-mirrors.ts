@@ -14,7 +14,7 @@ import type { MirrorDevices } from './driver-parts.ts';
 import { CephModel } from './mirrors/ceph-model.ts';
 import { MirrorContents } from './mirrors/contents.ts';
 import { DrbdModel } from './mirrors/drbd-model.ts';
-import { type EngineModel, type Surroundings, WORK_MS } from './mirrors/engine.ts';
+import { type EngineEnvironment, type EngineModel, WORK_MS } from './mirrors/engine.ts';
 import { withLateReports } from './mirrors/late-reports.ts';
 import type { ObservedHost, VmProcessEvent, WorldObserver } from './observer.ts';
 import type { SimulatedHost } from './simulated-host.ts';
@@ -54,7 +54,7 @@ export interface Writer {
    * The writes that the engine has completed while the process was frozen. The guest sees them acknowledged if it is
    * thawed.
    */
-  readonly unheard: number[];
+  readonly undeliveredAcks: number[];
   /** Whether its last write has not been acknowledged. */
   isWaiting?: boolean;
 }
@@ -75,7 +75,7 @@ export interface MirrorObserver {
 }
 
 /** The drivers, their engines and their guests. */
-export class SimulatedMirrors implements WorldObserver, Surroundings {
+export class SimulatedMirrors implements WorldObserver, EngineEnvironment {
   readonly engines: { readonly drbd: DrbdModel; readonly rbd: EngineModel };
   readonly contents = new MirrorContents(() => this.engines);
   /** Whether actions fail and reports are late now and then. */
@@ -126,7 +126,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
       const result = this.engines[writer.engine].write(writer.host.id, writer.name, id);
       if (result === 'acknowledged' && writer.state === 'runs') this.contents.acknowledge(writer.name, id);
       writer.isWaiting = result !== 'acknowledged';
-      if (result === 'acknowledged' && writer.state === 'frozen') writer.unheard.push(id);
+      if (result === 'acknowledged' && writer.state === 'frozen') writer.undeliveredAcks.push(id);
       if (result !== 'held') this.#observer.stored(writer, id, result === 'acknowledged' && writer.state === 'runs');
     }
     this.#world().timeline.after(WORK_MS, () => this.work());
@@ -168,7 +168,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
         engine: mirrorEngineSchema.parse(pool),
         epoch,
         state: 'runs',
-        unheard: [],
+        undeliveredAcks: [],
       };
       this.#writers.push(writer);
       this.#observer.opened(writer);
@@ -202,7 +202,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
       if (one.host !== host || one.vm !== uid || one.state === 'killed') continue;
       const wasFrozen = one.state === 'frozen';
       one.state = state;
-      if (wasFrozen && state === 'runs') this.#observer.thawed(one, one.unheard.splice(0));
+      if (wasFrozen && state === 'runs') this.#observer.thawed(one, one.undeliveredAcks.splice(0));
     }
   }
 

@@ -41,7 +41,7 @@ export class SimulatedNetworks {
   readonly #made = new Set<string>();
   #wanted: HostNetworks | undefined;
   /** When the daemon last wanted each pair of name and address, noted whenever its orders are replaced. */
-  readonly #namedUntilMs = new Map<string, number>();
+  readonly #inDnsUntilMs = new Map<string, number>();
   #observed: ((networks: readonly ObservedNetwork[]) => void) | undefined;
   /** Identifies the daemon's scheduled poll, which carries out its latest order. Undefined if none is scheduled. */
   #scheduledPoll: object | undefined;
@@ -82,9 +82,9 @@ export class SimulatedNetworks {
   }
 
   /** Returns for how many ms the daemon has wanted `name` not to resolve to `address`. */
-  unnamedMs(name: string, address: string): number {
+  msSinceDnsRemoval(name: string, address: string): number {
     if (this.#wanted?.names.some((one) => one.name === name && one.addresses.includes(address))) return 0;
-    return this.#nowMs() - (this.#namedUntilMs.get(`${name} ${address}`) ?? Number.NEGATIVE_INFINITY);
+    return this.#nowMs() - (this.#inDnsUntilMs.get(`${name} ${address}`) ?? Number.NEGATIVE_INFINITY);
   }
 
   /** Removes the links or the firewall tables, as a switch to another NixOS configuration may. */
@@ -100,7 +100,7 @@ export class SimulatedNetworks {
     return {
       keep: (networks) => {
         for (const { name, addresses } of this.#wanted?.names ?? [])
-          for (const address of addresses) this.#namedUntilMs.set(`${name} ${address}`, this.#nowMs());
+          for (const address of addresses) this.#inDnsUntilMs.set(`${name} ${address}`, this.#nowMs());
         this.#wanted = networks;
         // Most runs have no networks, and nothing to wait for.
         if (networks.networks.length > 0 || networks.lans !== undefined || this.#links.length > 0)
@@ -119,7 +119,7 @@ export class SimulatedNetworks {
     this.#links = [];
     this.#tables = [];
     this.#made.clear();
-    this.#namedUntilMs.clear();
+    this.#inDnsUntilMs.clear();
     this.#assignAddress(0);
   }
 

@@ -61,7 +61,7 @@ export interface SimulatedSecretDriver extends SecretPort {
 /** The state that a daemon loses when it ends. */
 interface Daemon {
   /** Passes an input to the daemon's loop. */
-  readonly tell: (input: SecretInput) => void;
+  readonly deliver: (input: SecretInput) => void;
   /** The names of the secrets whose files this daemon has written. */
   readonly written: Set<string>;
   /** The queued steps of each lane. Steps in one lane run in order, and the first is in progress. */
@@ -94,15 +94,15 @@ export class SimulatedSecrets {
   }
 
   /** A daemon starts. */
-  attach(tell: Daemon['tell']): SimulatedSecretDriver {
-    const daemon: Daemon = { tell, written: new Set(), lanes: new Map(), keys: undefined };
+  attach(deliver: Daemon['deliver']): SimulatedSecretDriver {
+    const daemon: Daemon = { deliver, written: new Set(), lanes: new Map(), keys: undefined };
     this.#daemon = daemon;
     return {
       perform: (token, action) =>
         this.#enqueue(daemon, SECRET_LANES[action.type], () => {
           const outcome = this.#carryOut(daemon, action);
           // The daemon may end between an effect and its report.
-          this.#observe(daemon, () => tell({ type: 'secretDone', token, outcome }));
+          this.#observe(daemon, () => deliver({ type: 'secretDone', token, outcome }));
         }),
       writeDisk: (vm, secrets, done) =>
         this.#enqueue(daemon, 'disks', () => {
@@ -157,7 +157,7 @@ export class SimulatedSecrets {
         valueIndex: daemon.written.has(name) ? this.files.get(name)?.valueIndex : undefined,
       }));
       const found = { keys: daemon.keys, files, disks: [...this.disks.keys()].sort() };
-      daemon.tell({ type: 'secretsObserved', found });
+      daemon.deliver({ type: 'secretsObserved', found });
       if (this.#daemon === daemon) then();
     });
   }

@@ -142,7 +142,7 @@ export class SimulatedSnapshots {
       case 'take':
         return this.#abortable(action.id, (work) => this.#take(action, work));
       case 'fetch':
-        return this.#abortable(action.id, (work) => this.#work(action, work));
+        return this.#abortable(action.id, (work) => this.#fetch(action, work));
       case 'release':
         return this.#release(action);
       case 'drop':
@@ -276,7 +276,7 @@ export class SimulatedSnapshots {
    * Fetches a snapshot from another host, one piece per step. It continues from the pieces that an earlier attempt has
    * left.
    */
-  *#work({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: RunningAction): Steps {
+  *#fetch({ id, sourceId, volumes: wanted }: Action<'fetch'>, fetch: RunningAction): Steps {
     const { volumes, read } = this.#machine;
     for (;;) {
       yield PIECE_MS;

@@ -109,7 +109,7 @@ export class SimulatedSwitches {
   #reportPhase(host: SimulatedHost, vm: MicroVm, next: ObservedSwitch): void {
     if (next.phase === vm.lastSwitch?.phase) return;
     vm.lastSwitch = next;
-    host.driver.processes.tell();
+    host.driver.processes.report();
     this.#onPhase(host, vm);
   }
 

@@ -67,7 +67,7 @@ interface ChangeRecord {
   message: string;
   interrupted?: Interruption;
   /** Whether observers have been told that the change is over. */
-  isToldOver?: true;
+  isOverReported?: true;
 }
 
 /** The parts of a machine that its system can affect. */
@@ -117,7 +117,7 @@ export class SimulatedSystem {
   /** Increases with each activation, rollback or boot. Only the last of them takes effect. */
   #switchCount = 0;
   /** If set, every new configuration works, and needs this mode of activation. */
-  sureWay: RolloutMode | undefined;
+  forcedMode: RolloutMode | undefined;
   /** Whether the garbage collector takes each system as soon as it has no root. */
   collectsGarbage = false;
   /** Whether builds can fetch their flake. */
@@ -234,14 +234,14 @@ export class SimulatedSystem {
   #defectOf(path: string): Defect | undefined {
     if (path.includes(KERNELS.good) || path.includes(SOUND)) return undefined;
     const random = this.#randomFor(path);
-    if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD_IN_TEN) return undefined;
+    if (this.forcedMode !== undefined || path.endsWith('-first') || random.below(10) >= BAD_IN_TEN) return undefined;
     return DEFECTS[random.below(DEFECTS.length)];
   }
 
   #rolloutModeOf(path: string): RolloutMode {
     if (path.includes(KERNELS.good)) return 'reboot';
     if (path.includes(SOUND)) return 'live';
-    return this.sureWay ?? (this.#randomFor(`${path}/way`).below(10) < REBOOTS_IN_TEN ? 'reboot' : 'live');
+    return this.forcedMode ?? (this.#randomFor(`${path}/way`).below(10) < REBOOTS_IN_TEN ? 'reboot' : 'live');
   }
 
   #perform(handlers: SystemHandlers, token: number, action: SystemAction): void {
@@ -476,8 +476,8 @@ export class SimulatedSystem {
   #report(): void {
     const { change } = this;
     const record = this.#record;
-    if (change?.isOver === true && record !== undefined && record.isToldOver !== true) {
-      record.isToldOver = true;
+    if (change?.isOver === true && record !== undefined && record.isOverReported !== true) {
+      record.isOverReported = true;
       this.#effects.changed('over', change.token);
     }
     this.#handlers?.observed({

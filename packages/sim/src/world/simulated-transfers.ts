@@ -112,7 +112,7 @@ export class SimulatedTransfers {
 
   #report({ host, vm, move }: Side, changes: Partial<Transfer>): void {
     if (vm.transfer?.move === move) vm.transfer = { ...vm.transfer, ...changes };
-    host.driver.processes.tell();
+    host.driver.processes.report();
   }
 
   /** Whether the daemon that began this side of the transfer still works on it. */

@@ -1,6 +1,6 @@
 /** A model of images in Ceph. Every client can write unless it is shut out, which Ceph calls blocklisted. */
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
-import type { EngineModel, Surroundings } from './engine.ts';
+import type { EngineEnvironment, EngineModel } from './engine.ts';
 
 /** What a host's pool records about an image, and the host's Ceph client while the image is mapped. */
 interface Mapping {
@@ -15,7 +15,7 @@ interface Mapping {
 
 /** Ceph and its clients. */
 export class CephModel implements EngineModel {
-  readonly #machines: Surroundings;
+  readonly #machines: EngineEnvironment;
   /** The numbers of the writes in each image, by name. */
   readonly #images = new Map<string, Set<number>>();
   readonly #sizes = new Map<string, number>();
@@ -23,7 +23,7 @@ export class CephModel implements EngineModel {
   #mappings: Mapping[] = [];
   #clientCount = 0;
 
-  constructor(machines: Surroundings) {
+  constructor(machines: EngineEnvironment) {
     this.#machines = machines;
   }
 

@@ -26,7 +26,7 @@ export interface MirrorData {
 }
 
 /** The hooks of a run that has images or snapshots. */
-export interface ContentScene {
+export interface ContentHooks {
   /** Returns the content of an image or snapshot, or undefined unless the machine has all of it. */
   source(hostId: number, from: MirrorSource): number | undefined;
   /** Called when a write of an attempt has reached a disk. */
@@ -36,7 +36,7 @@ export interface ContentScene {
 /** Tracks the attempts to fill mirrors, the stamps, and the last acknowledged write of each mirror. */
 export class MirrorContents {
   /** Undefined unless the run has images or snapshots on mirrors. */
-  scene: ContentScene | undefined;
+  hooks: ContentHooks | undefined;
   readonly #engines: () => Readonly<Record<MirrorEngine, EngineModel>>;
   /** The content of each attempt. */
   readonly #attempts: number[] = [];
@@ -63,7 +63,7 @@ export class MirrorContents {
   /** Performs one step of a `format` from an image or a snapshot. */
   format(hostId: number, action: MirrorAction, from: MirrorSource): 'done' | 'failed' | 'waits' {
     const { name } = action.mirror;
-    const content = this.scene?.source(hostId, from);
+    const content = this.hooks?.source(hostId, from);
     if (content === undefined) return 'failed';
     const filling = this.#formats.get(action) ?? this.#write(hostId, name, content);
     this.#formats.set(action, filling);
@@ -146,7 +146,7 @@ export class MirrorContents {
       const { engine, found } = this.#find(hostId, name) ?? {};
       if (!found?.isOpen || found.epoch !== atStart.epoch || found.client !== atStart.client) return false;
       const result = engine?.write(hostId, name, -(writesBefore + piece));
-      if (result !== 'held') this.scene?.written(hostId, name);
+      if (result !== 'held') this.hooks?.written(hostId, name);
       if (result === 'acknowledged') piece++;
       yield;
     }

@@ -11,7 +11,7 @@ import type { Random } from '@n3x/core/base/random';
 import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { type Difference, Differences } from './differences.ts';
-import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';
+import { type EngineEnvironment, type EngineModel, WORK_MS } from './engine.ts';
 
 /** Mean time in ms until one side notices a broken connection. */
 const NOTICE_MS = 1_500;
@@ -111,14 +111,14 @@ function agreeOnSize(a: UpImage, b: UpImage): void {
 /** DRBD on all hosts. */
 export class DrbdModel implements EngineModel {
   #images: Image[] = [];
-  readonly #machines: Surroundings;
+  readonly #machines: EngineEnvironment;
   readonly #random: Random;
   /** The promotions that have already run the fence-peer handler. */
   readonly #promotionsThatAsked = new WeakSet<MirrorAction>();
   readonly #differences = new Differences<Image>();
   #askCount = 0;
 
-  constructor(machines: Surroundings, random: Random) {
+  constructor(machines: EngineEnvironment, random: Random) {
     this.#machines = machines;
     this.#random = random;
   }

@@ -8,7 +8,7 @@ import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 export const WORK_MS = 100;
 
 /** What an engine can ask about the machines. */
-export interface Surroundings {
+export interface EngineEnvironment {
   /** Whether data passes between two hosts. Without `other`: between a host and Ceph. */
   reaches(hostId: number, other?: number): boolean;
   /** Whether a process has the device open, even a frozen one. */
