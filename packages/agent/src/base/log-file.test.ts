@@ -2,7 +2,7 @@ import { appendFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { BuildLog } from '../nix/build-log.ts';
-import { lastLines, rotateInPlace, tailFile } from './log-file.ts';
+import { lastLines, rotateInPlace, tailFile, tailLogs } from './log-file.ts';
 import { scratch } from './test-scratch.ts';
 
 async function file(t: { teardown(work: () => Promise<void>): void }): Promise<string> {
@@ -67,4 +67,15 @@ t.test('a build’s log is bounded, the one before is kept', async (t) => {
   const read = (from: string) => text(tailFile(from, { lines: 100, follow: false, signal: never() }));
   t.equal(await read(path), '12345678\nn3x: the log exceeds 8 bytes; the rest is dropped\n');
   t.equal(await read(`${path}.1`), 'first\n');
+});
+
+t.test('the previous file adds only the lines just before those of the current one', async (t) => {
+  const path = await file(t);
+  const last = (lines: number) => text(tailLogs(path, { lines, follow: false, signal: never() }));
+  await writeFile(`${path}.1`, 'one\ntwo\n');
+  await writeFile(path, 'three\n');
+  t.equal(await last(1), 'three\n');
+  t.equal(await last(2), 'two\nthree\n');
+  await appendFile(path, `${'filler\n'.repeat(200_000)}last\n`);
+  t.equal(await last(2), 'filler\nlast\n');
 });

@@ -76,9 +76,8 @@ export interface TailOptions {
 /** Like `tailFile`, for a log whose previous file is `<path>.1`. Takes missing lines from there. */
 export async function* tailLogs(path: string, options: TailOptions): AsyncGenerator<Uint8Array> {
   const size = await fileSize(path);
-  // The number of lines that are missing from the current file. For a large file, which is not counted, it is all of
-  // them.
-  const lines = size > LOOK_BACK_BYTES ? options.lines : options.lines - countLines(await readRange(path, 0, size));
+  // The lines that the current file lacks. Only the end of a large file is read, so older lines would leave a gap.
+  const lines = size > LOOK_BACK_BYTES ? 0 : options.lines - countLines(await readRange(path, 0, size));
   const hasEarlier = lines > 0 && (await unlessRefused(checkLog(`${path}.1`).then(() => true)));
   if (hasEarlier) yield* tailFile(`${path}.1`, { ...options, lines, follow: false });
   yield* tailFile(path, options);
