@@ -4,16 +4,25 @@ import { type FileHandle, open, unlink } from './disk.ts';
 import { unlessCode, unlessMissing } from './files.ts';
 import { putInPlace, randomSibling, trustedEntry } from './guarded-files.ts';
 
+/** The paths for which a writer in this process owns the fixed name of the temporary file. */
+const beingReplaced = new Set<string>();
+
 /**
  * Creates a temporary file next to `path`. Its name is fixed, so that crashes leave only one behind. If that name is
- * taken, a random one is used.
+ * taken, or belongs to another writer, a random one is used.
  */
-async function createTemporary(path: string, mode: number): Promise<{ temporary: string; file: FileHandle }> {
-  const fixedName = join(dirname(path), `.${basename(path)}.tmp`);
-  const file = await unlessCode(open(fixedName, 'wx', mode), 'EEXIST');
-  if (file !== undefined) return { temporary: fixedName, file };
-  // Remove what a crash has left, so that the fixed name is free next time. Leave an entry of another user alone.
-  if ((await trustedEntry(fixedName)) !== undefined) await unlessMissing(unlink(fixedName));
+async function createTemporary(
+  path: string,
+  mode: number,
+  ownsFixedName: boolean,
+): Promise<{ temporary: string; file: FileHandle }> {
+  if (ownsFixedName) {
+    const fixedName = join(dirname(path), `.${basename(path)}.tmp`);
+    const file = await unlessCode(open(fixedName, 'wx', mode), 'EEXIST');
+    if (file !== undefined) return { temporary: fixedName, file };
+    // Remove what a crash has left, so that the fixed name is free next time. Leave an entry of another user alone.
+    if ((await trustedEntry(fixedName)) !== undefined) await unlessMissing(unlink(fixedName));
+  }
   const temporary = randomSibling(path);
   return { temporary, file: await open(temporary, 'wx', mode) };
 }
@@ -33,7 +42,11 @@ export async function replaceFile(
   mode: number,
   fill: (file: FileHandle) => Promise<void>,
 ): Promise<void> {
-  const { temporary, file } = await createTemporary(path, mode);
+  const ownsFixedName = !beingReplaced.has(path);
+  beingReplaced.add(path);
+  using cleanUp = new DisposableStack();
+  if (ownsFixedName) cleanUp.defer(() => beingReplaced.delete(path));
+  const { temporary, file } = await createTemporary(path, mode, ownsFixedName);
   try {
     try {
       // The umask must not decide who can read it.
