@@ -1,7 +1,8 @@
+import { PassThrough } from 'node:stream';
 import t from 'tap';
 import { ApiDouble } from '../../testing/api-double.ts';
 import { makeHost } from '../../testing/objects.ts';
-import { runCli } from '../../testing/run-cli.ts';
+import { runCli, startCli, until } from '../../testing/run-cli.ts';
 
 const OURS = { kind: 'interface' as const, what: 'n3x4x0', why: 'no microVM of this host has it', ours: true };
 const OTHERS = { kind: 'image' as const, what: '/var/lib/microvms/old/data.img', why: 'nothing uses it', ours: false };
@@ -51,4 +52,22 @@ t.test('what is left is shown, and cleaned only as far as is agreed', async (t) 
   t.match(all.stdout, /^image .*data.img: cleaned\n$/);
   t.match(all.stderr, /data.img: .*EBUSY/);
   t.match((await orphans('n1')).stdout, /^no leftovers.*\n/);
+});
+
+t.test('an orphan that appears during the prompt is not deleted unseen', async (t) => {
+  const api = await ApiDouble.start(t);
+  const items: (typeof OURS | typeof OTHERS)[] = [OURS];
+  api.on('listOrphans', () => ({ host: 'n1', items }));
+  api.on('cleanOrphans', () => ({ host: 'n1', cleaned: items, failed: [] }));
+  const confirm = async (meanwhile: () => void) => {
+    const stdin = Object.assign(new PassThrough(), { isTTY: true });
+    const run = startCli(['host', 'orphans', 'delete', 'n1', '--force', '--socket', api.socket], { stdin });
+    await until(() => / to continue: /.test(run.output().stderr));
+    meanwhile();
+    stdin.end('n1\n');
+    return run.result;
+  };
+  t.match(await confirm(() => items.push(OTHERS)), { code: 4, stderr: /nothing was deleted.*data.img.*again/ });
+  t.same(api.seen('cleanOrphans'), []);
+  t.match(await confirm(() => undefined), { code: 0, stdout: /data.img: cleaned/ });
 });

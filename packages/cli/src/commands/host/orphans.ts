@@ -3,6 +3,7 @@
  */
 
 import type { FoundVmView, LeftVolumeView, OldCopyView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
@@ -204,18 +205,27 @@ async function deleteNamed(
   if (answer.failed.length > 0) throw new ExitWith(EXIT_CODES.refused);
 }
 
+/** Throws if the host has an orphan now that was not in the list that the user confirmed. */
+function refuseUnseen(confirmed: readonly OrphanView[], current: readonly OrphanView[]): void {
+  const unseen = current.find((one) => !confirmed.some(({ kind, what }) => kind === one.kind && what === one.what));
+  if (unseen === undefined) return;
+  throw new N3xError(
+    ERROR_CODES.conflict,
+    `nothing was deleted, because ${printable(unseen.what)} has become an orphan meanwhile: run the command again`,
+  );
+}
+
 /** `host orphans delete NAME [WHAT...] [--dry-run] [--force] [--yes]`. */
 export async function clean(context: Context, args: readonly string[], options: CleanOptions): Promise<void> {
   context.refuseStale();
   const [name = '', ...what] = args;
   if (what.length > 0) return deleteNamed(context, name, what, options);
   const all = options.force === true;
-  const found = await context.call('listOrphans', {
-    deadline: context.deadline(SCAN_TIMEOUT_MS),
-    params: { name },
-  });
+  const scan = () => context.call('listOrphans', { deadline: context.deadline(SCAN_TIMEOUT_MS), params: { name } });
   // `ours` means that n3x has made the orphan.
-  const toDelete = found.items.filter(({ ours }) => ours || all);
+  const isWanted = ({ ours }: OrphanView) => ours || all;
+  const found = await scan();
+  const toDelete = found.items.filter(isWanted);
   const keptCount = found.items.length - toDelete.length;
   if (keptCount > 0) context.note(`${keptCount} more may not be from n3x, and are kept; --force deletes them too`);
   if (found.setAside !== undefined)
@@ -227,6 +237,8 @@ export async function clean(context: Context, args: readonly string[], options: 
     return context.show({ host: name, wouldClean: toDelete }, { names: toDelete.map(({ what }) => what), text });
   }
   await agree(context, `${table(toDelete)}These are deleted with their contents.`, name, options.yes === true);
+  // The host deletes the orphans that it has by then, and the prompt may have been open for hours.
+  if (options.yes !== true) refuseUnseen(toDelete, (await scan()).items.filter(isWanted));
   const answer = await context.call('cleanOrphans', {
     deadline: context.deadline(CLEAN_TIMEOUT_MS),
     params: { name },
