@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SecretView } from '@n3x/core/api/secret-routes';
 import type { SetView } from '@n3x/core/api/set-routes';
+import { N3xError } from '@n3x/core/base/errors';
 import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import type { Context } from '../../invocation/context.ts';
 import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
@@ -160,6 +161,9 @@ export async function remove(context: Context, [name = '']: readonly string[], {
   context.showNotes(answer);
 }
 
+const UNSEEN_KEY =
+  'the cluster may now have a recovery key that nobody has seen: run `n3xctl secret recovery-key --force` before the next backup';
+
 /**
  * `secret recovery-key`. Fetches the new key first and activates it in a second request, so that a retry after a lost
  * response activates the same key. The key is printed only after that request has succeeded.
@@ -176,9 +180,12 @@ export async function recoveryKey(
     flags.recipient === undefined
       ? await context.call('drawRecoveryKey', { deadline })
       : { identity: undefined, recipient: flags.recipient };
-  const answer = await context.call('setRecoveryKey', {
-    deadline,
-    body: { recipient, replace: flags.force === true },
+  const body = { recipient, replace: flags.force === true };
+  const signal = context.terminal.interrupted;
+  const answer = await context.call('setRecoveryKey', { deadline, body, signal }).catch((error: unknown) => {
+    const isRefused = error instanceof N3xError && error.details?.['outcome'] !== 'unknown';
+    if (identity !== undefined && (!isRefused || signal.aborted)) context.note(UNSEEN_KEY);
+    throw error;
   });
   const text = () =>
     identity === undefined
