@@ -6,6 +6,9 @@ export const TAR_BLOCK = 512;
 /** Offsets of the fields of a header. The name comes first. Most fields end where the next one here begins. */
 const OFFSET = { mode: 100, owner: 108, size: 124, time: 136, sum: 148, type: 156, target: 157, magic: 257 } as const;
 
+/** Where POSIX ustar keeps the leading directories of a long path. GNU tar has other fields there. */
+const PREFIX = { from: 345, to: 500 } as const;
+
 /** The types of entries. */
 export const TAR_TYPE = {
   file: '0',
@@ -85,7 +88,9 @@ export function readTarHeader(header: Uint8Array, extension: TarExtension = {}):
     header[OFFSET.size] === 0x80
       ? header.subarray(OFFSET.size + 1, OFFSET.time).reduce((sum, byte) => sum * 256 + byte, 0)
       : octal(OFFSET.size, OFFSET.time);
-  const { path = text(0, OFFSET.mode), target = text(OFFSET.target, OFFSET.magic), bytes = size } = extension;
+  const prefix = text(OFFSET.magic, PREFIX.from) === 'ustar' ? text(PREFIX.from, PREFIX.to) : '';
+  const ownPath = `${prefix}${prefix === '' ? '' : '/'}${text(0, OFFSET.mode)}`;
+  const { path = ownPath, target = text(OFFSET.target, OFFSET.magic), bytes = size } = extension;
   if (header.length < TAR_BLOCK || octal(OFFSET.sum, OFFSET.type) !== checksumOf(header) || !(bytes >= 0))
     return undefined;
   const type = text(OFFSET.type, OFFSET.target) || TAR_TYPE.file;
