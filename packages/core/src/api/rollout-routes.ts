@@ -112,7 +112,7 @@ export const ROLLOUT_ROUTES = routeTable('rollouts', {
     path: '/v1/rollouts',
     summary: 'Start or plan a rollout of a NixOS configuration to hosts, a few at a time',
     description:
-      'Each host builds `nixosConfigurations.<its name>` of the flake itself, so it must be able to fetch the flake. ' +
+      'Each host builds `nixosConfigurations.<its name>` of the flake itself, or else the configuration of its class, so it must be able to fetch the flake. ' +
       'With `plan`, the hosts build and nothing else happens until the rollout is started.',
     access: { action: 'govern', resource: 'rollout', verb: 'create' },
     dryRun: true,

@@ -10,7 +10,8 @@ import { commandLine, type Form, linesOf, NO_FILES, step } from './form.ts';
 export const drain = (name: string): Form => ({
   title: `Drain ${name}`,
   submit: 'Drain',
-  intro: 'Its VMs shut down and boot on other hosts, a few at a time. It gets no new VMs until you undrain it.',
+  intro:
+    'Its VMs move to other hosts, a few at a time. Those that cannot migrate live restart. It gets no new VMs until you undrain it.',
   fields: () => [
     { name: 'parallel', label: 'VMs at a time', short: true, hint: 'Optional.' },
     { name: 'deadline', label: 'Deadline', short: true, hint: 'Optional, like 30m.' },
@@ -53,7 +54,7 @@ export const startRollout = (flake: string | undefined): Form => ({
       label: 'Flake reference',
       required: true,
       initial: flake,
-      hint: 'Like github:me/infra. Each host takes the configuration with its name.',
+      hint: 'Like github:me/infra. Each host takes the configuration with its name, or that of its class.',
     },
     { name: 'hosts', label: 'Only these hosts', hint: 'Like n1 n2. Empty: all hosts.' },
     { name: 'maxUnavailable', label: 'Hosts at a time', group: MORE, hint: 'A number, or a share like 25%.' },
