@@ -1,4 +1,5 @@
 /** KVM and a thin pool really stop a guest, and the code of n3xd finds that. */
+import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { START_ARGUMENTS } from '@n3x/core/model/move/live';
 import { build } from 'esbuild';
@@ -19,7 +20,12 @@ t.teardown(() => bare.lab.destroy());
 const bundle = commonFile(bare.lab.place, 'examine.mjs');
 const entryPoints = [join(import.meta.dirname, 'examine.ts')];
 await build({ entryPoints, outfile: bundle.outside, bundle: true, platform: 'node', format: 'esm' });
+// A module in it loads this script from its own folder.
+const script = new URL('undo.sh', import.meta.resolve('@n3x/agent/drivers/guests/undo-guard'));
+await copyFile(script, commonFile(bare.lab.place, 'undo.sh').outside);
 const examine = (name: string) => bare.sh(`${PACKAGE}/lib/node ${bundle.inside} $(cat /srv/${name}/pid)`);
+// `until` would repeat a program that cannot even start.
+await bare.sh(`${PACKAGE}/lib/node ${bundle.inside} 1`);
 const problemOf = (name: string) => until(`${name} has a problem`, SLOW_MS, async () => (await examine(name)) || false);
 
 await t.test('an internal error of KVM is a problem', { timeout }, async (t) => {
