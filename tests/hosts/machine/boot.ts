@@ -26,6 +26,10 @@ export function bootFirmware(variables: string): string[] {
 export function bootKernel(directory: string): string[] {
   // On a busy computer Linux would give up the TSC, and each look at the clock would go through an emulated device.
   const parameters =
-    'console=ttyS0 loglevel=4 mitigations=off tsc=reliable cryptomgr.notests norandmaps net.ifnames=0 systemd.show_status=error panic=10';
-  return ['-kernel', join(directory, 'kernel'), '-initrd', join(directory, 'initrd'), '-append', parameters];
+    'console=ttyS0 loglevel=4 mitigations=off tsc=reliable cryptomgr.notests norandmaps net.ifnames=0 systemd.show_status=error panic=10 nr_cpus=1';
+  // With room for only one processor, QEMU leaves out the guest's memory barriers. The guest can then miss an answer of
+  // virtiofsd, after which no program starts any more.
+  const processors = ['-smp', '1,maxcpus=2'];
+  const files = ['-kernel', join(directory, 'kernel'), '-initrd', join(directory, 'initrd')];
+  return [...processors, ...files, '-append', parameters];
 }
