@@ -9,8 +9,8 @@ export const VOLUME_MUTATIONS: readonly Mutation[] = [
     { budget: 40, workload: 'volumes' },
     {
       file: 'host/volumes/start-blocker',
-      find: 'if (found === undefined) {',
-      replace: 'if (found === undefined) return undefined;\n  if (found === undefined) {',
+      find: 'if (found === undefined && failedPool !== undefined) {',
+      replace: 'if (found === undefined) return undefined;\n  if (false) {',
     },
   ),
   bug(
