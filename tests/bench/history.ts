@@ -108,7 +108,6 @@ async function costsOf(host: Host) {
   };
 }
 
-/** Runs the measurement. */
 export async function benchHistory(): Promise<Figure[]> {
   const recording = await Cluster.create(1, 'linux');
   const plain = await Cluster.create(1, 'linux');

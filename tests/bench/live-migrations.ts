@@ -83,7 +83,6 @@ async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
   await target.execute('cont');
 }
 
-/** Runs the measurement. */
 export async function benchLiveMigrations(): Promise<Figure[]> {
   const cluster = await Cluster.create(3, 'linux');
   const ends: (() => void)[] = [];

@@ -111,7 +111,6 @@ function crowded(names: readonly string[]): MeteredWorld {
   return cluster;
 }
 
-/** Runs the measurement. */
 export async function benchMetrics(): Promise<Figure[]> {
   const names = Array.from({ length: VMS }, (_, number) => `web-${number}`);
   const cluster = crowded(names);

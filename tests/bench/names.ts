@@ -7,7 +7,6 @@ import { median, round } from './statistics.ts';
 const ROUNDS = 7;
 const PATIENCE_MS = 60_000;
 
-/** Runs the measurement. */
 export async function benchNames(): Promise<Figure[]> {
   const lab = await Lab.start();
   try {

@@ -33,7 +33,6 @@ function keptMib(): number {
   return (heapUsed + arrayBuffers) / 2 ** 20;
 }
 
-/** Runs the measurement. */
 export async function benchRecorder(): Promise<Figure[]> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-recorder-'));
   const guests = Array.from({ length: VMS }, () => spawn('sleep', ['600'], { stdio: 'ignore' }));

@@ -116,7 +116,7 @@ await t.test('the web UI shows last night of a VM, a host and a pool', async (t)
   await close();
 });
 
-await t.test('it follows a live and a cold migration, and outlasts a rename and a stop', async (t) => {
+await t.test('it follows a live and an offline migration, and outlasts a rename and a stop', async (t) => {
   const { pid } = (await n1.vm('web')).status;
   await ctl('vm migrate web --to n3 --live --wait');
   await isOnlyOn(n3);

@@ -13,6 +13,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
+import { NONE } from '@n3x/core/raft/types';
 import type { AccessNote } from '../access/access-host.ts';
 import type {
   ApiBackend,
@@ -107,7 +108,7 @@ export class DaemonBackend implements ApiBackend {
       peerId,
       addresses,
       role: status?.role ?? 'none',
-      leaderId: status?.leaderId ?? 0,
+      leaderId: status?.leaderId ?? NONE,
       term: status?.term ?? 0,
       commitIndex: status?.commitIndex ?? 0,
       appliedIndex: status?.appliedIndex ?? 0,

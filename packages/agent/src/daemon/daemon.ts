@@ -381,7 +381,7 @@ export class Daemon {
   async #stop(): Promise<void> {
     this.#shutdown.abort();
     const member = this.#member;
-    await member?.holdLease(this.#journal);
+    await member?.requestRestartLease(this.#journal);
     await member?.handOver();
     this.#addresses.stop();
     await this.#fleetlock?.close();

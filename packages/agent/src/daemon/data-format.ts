@@ -8,7 +8,7 @@ import type { LoopShell } from './loop-shell.ts';
  * Raises the data directory's format whenever the cluster's command format changes, until the shell stops. After a
  * failure, the next start of n3xd tries again.
  */
-export function followCommandFormat(
+export function trackCommandFormat(
   shell: Pick<LoopShell, 'state' | 'subscribe'>,
   data: Pick<DataDirectory, 'raiseFormat'>,
   journal: Pick<JournalPort, 'log'>,

@@ -62,7 +62,7 @@ import { Libp2pTransport } from '../transport/libp2p-transport.ts';
 import { HISTORY_PROTOCOL, MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
 import type { PeerNode } from '../transport/node.ts';
 import { Contacts } from './contacts.ts';
-import { followCommandFormat } from './data-format.ts';
+import { trackCommandFormat } from './data-format.ts';
 import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { LoopShell } from './loop-shell.ts';
@@ -385,7 +385,7 @@ export class Member {
     member.tell(info);
     member.backups.start();
     member.files.start();
-    followCommandFormat(member.shell, components.data, journal);
+    trackCommandFormat(member.shell, components.data, journal);
     member.shell.start();
     member.#volumeStreams.prepare();
     member.#rekeying.start();
@@ -452,7 +452,7 @@ export class Member {
    * Requests the longer lease under which fenced VMs run while the daemon restarts, and waits for a limited time. The
    * daemon may end in any case. Without this lease, the VMs are frozen at the end of the current one.
    */
-  async holdLease(journal: Journal): Promise<void> {
+  async requestRestartLease(journal: Journal): Promise<void> {
     this.shell.handle({ type: 'restarting' });
     const beganMs = performance.now();
     while (shouldKeepWaiting(this.shell.restartLease, performance.now() - beganMs)) {

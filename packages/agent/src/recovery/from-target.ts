@@ -135,8 +135,8 @@ export async function planRestore(
     .flatMap(({ code, message }) => (code === 'HostSettingsEnd' ? message : []));
   const formerTargets = new Map([...state.table('backuptarget').all()].map((one) => [one.name, one.settings]));
   const clusterId = randomBytes(16).toString('hex');
-  // Hold back, which means do not start, only VMs whose own Nix code would create new, empty disks. A VM with volumes
-  // never starts without them anyway.
+  // Keep only those VMs stopped whose own Nix code would create new, empty disks. A VM with volumes never starts
+  // without them anyway.
   const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
   const held = [...(await vmsWithoutData(state, config))].filter(([name]) => withDisks.has(name));
   const renewed = renew(state, {
@@ -146,7 +146,7 @@ export async function planRestore(
     lastIndex: header.index,
     term: header.term + 1,
     successor: { type: 'new', host },
-    holdBack: new Map(held),
+    keepStopped: new Map(held),
     secrets: secrets?.rescued,
     totalLoss: {
       source: { settings, recipient: key.recipient, stored: listing.stored, templates: listing.templates },

@@ -58,7 +58,7 @@ export async function restore(options: RestoreOptions, console: Console): Promis
         type: 'new',
         host: { name, uid: randomUUID(), peerId: data.identity.peerId, addresses: [], settings: config.settings },
       },
-      holdBack: heldBack,
+      keepStopped: heldBack,
       secrets: secrets?.rescued,
     });
     await data.becomeMember({ clusterId, hostId, name, peers: [] }, { meta, records });

@@ -8,7 +8,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
 import { BACKOFF_PER_HOST_MS } from '@n3x/core/ports/transport';
-import type { NodeId } from '@n3x/core/raft/types';
+import { NONE, type NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
@@ -116,7 +116,7 @@ export class Libp2pTransport implements TransportPort {
       // Other news goes only to the peers that it dials, because the log tells agents about other agents.
       recipients: (about) => {
         const isForAll = about.some(
-          (peerId) => peerId === options.node.peerId || this.#dials(this.memberOf(peerId)?.id ?? 0),
+          (peerId) => peerId === options.node.peerId || this.#dials(this.memberOf(peerId)?.id ?? NONE),
         );
         return [...this.#links].flatMap(([id, link]) => (isForAll || this.#dials(id) ? link.peer.peerId : []));
       },

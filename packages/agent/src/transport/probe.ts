@@ -210,13 +210,13 @@ export class Prober {
     const largeMs = LARGE_MS + 4 * (Date.now() - beforeMs);
     Object.assign(soFar, { hello, aheadMs });
     onHello(hello);
-    const back = (await this.#ask(connection, { type: 'back' }))?.back;
-    if (back === undefined) return { port, hello, aheadMs };
-    Object.assign(soFar, { back });
+    const reverseProbe = (await this.#ask(connection, { type: 'back' }))?.back;
+    if (reverseProbe === undefined) return { port, hello, aheadMs };
+    Object.assign(soFar, { back: reverseProbe });
     // Test large packets last, because a lost one blocks the connection for all later data.
     const isEchoed = async (bytes: number, limitMs: number) =>
       (await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(bytes) }, limitMs))?.padding?.length === bytes;
-    const found = { port, hello, aheadMs, back };
+    const found = { port, hello, aheadMs, back: reverseProbe };
     // Allow extra time, because the probes of several hosts may share a slow link.
     if (!(await isEchoed(PACKET_BYTES, Math.max(largeMs, EXCHANGE_MS)))) return { ...found, passesLarge: false };
     return (await isEchoed(LARGE_BYTES, largeMs)) ? { ...found, passesLarge: true } : { ...found, isCutShort: true };

@@ -2,16 +2,18 @@
  * Detects drift: differences between the system that a host runs and what its flake describes or its last rollout
  * installed.
  */
+
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
 import { hostOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Rollout } from '@n3x/core/model/rollout/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
+import { NONE } from '@n3x/core/raft/types';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
 
 /** Returns the rollouts that include the host `name`, newest first, each with the host's entry (`one`). */
 function rolloutsOf(state: ClusterState, name: string): { readonly rollout: Rollout; readonly one: RolloutHost }[] {
-  const hostId = state.hostByName(name)?.id ?? 0;
+  const hostId = state.hostByName(name)?.id ?? NONE;
   return [...state.table('rollout').all()]
     .sort((a, b) => b.createdIndex - a.createdIndex)
     .flatMap((rollout) => {

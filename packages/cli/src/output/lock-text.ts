@@ -14,7 +14,7 @@ import { type Column, renderFields, renderTable } from './table.ts';
 const NAMED_MAX = 3;
 
 type Claim = LockView['waiters'][number];
-type Hold = LockView['holders'][number];
+type Holder = LockView['holders'][number];
 
 function holdersText(claims: readonly Claim[]): string {
   const names = claims.map((claim) => claim.holder);
@@ -54,7 +54,7 @@ export function lockTable(locks: readonly LockView[], paint: Paint, nowMs: numbe
 }
 
 /** Whether the holder must renew the claim. A rollout need not. */
-function needsRenewal(claim: Claim | Hold): boolean {
+function needsRenewal(claim: Claim | Holder): boolean {
   return !('rollout' in claim) || claim.rollout === undefined;
 }
 
@@ -69,7 +69,7 @@ function ttlText(claim: Claim): string {
 function claimColumns(nowMs: number): Column<Claim>[] {
   return [
     { head: 'HOLDER', cell: (claim) => claim.holder },
-    { head: 'TOKEN', cell: (claim) => ('token' in claim ? String((claim as Hold).token) : '-') },
+    { head: 'TOKEN', cell: (claim) => ('token' in claim ? String((claim as Holder).token) : '-') },
     { head: 'TICKET', cell: (claim) => String(claim.ticket) },
     { head: 'ASKED', cell: (claim) => `${formatAge(claim.requestedAtMs, nowMs)} ago` },
     { head: 'RENEWED', cell: (claim) => (needsRenewal(claim) ? `${renewedText(claim, nowMs)} ago` : '-') },

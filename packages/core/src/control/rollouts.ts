@@ -176,11 +176,11 @@ function nextControls(situation: Situation): RolloutControl[] {
     ({ one, host }) => !isTaken(one) && !isHostDone(one) && host?.reachable === false,
   );
   const unfinished = parts.filter(({ one }) => !isHostDone(one));
-  const isOnHold = rollout.state === 'planned' || rollout.state === 'paused';
+  const isWaitingForUser = rollout.state === 'planned' || rollout.state === 'paused';
   const skips = parts
-    .filter((part) => canSkip(part, rollout, !isOnHold && unreachableHosts.length === unfinished.length))
+    .filter((part) => canSkip(part, rollout, !isWaitingForUser && unreachableHosts.length === unfinished.length))
     .map(({ one }): RolloutControl => ({ type: 'skip', hostId: one.hostId }));
-  if (skips.length > 0 || isOnHold) return skips;
+  if (skips.length > 0 || isWaitingForUser) return skips;
   const isOver =
     unfinished.length === 0 && parts.every(({ one, isSoaking, isGone }) => !isSoaking && !isGone && one.ill !== true);
   // Do not pause after the last host, because there would be nothing to resume.

@@ -11,6 +11,7 @@ import type { Host } from '../model/host/host.ts';
 import type { ObjectChange } from '../model/object.ts';
 import { assignedAt } from '../model/vm/frozen.ts';
 import { isFenced, isHalted } from '../model/vm/vm.ts';
+import { NONE } from '../raft/types.ts';
 import { UNPLACEABLE_REASONS } from '../scheduler/feasible.ts';
 import { type Forecast, shouldRun } from './forecast.ts';
 import { type StateSnapshot, snapshotOf } from './sandbox.ts';
@@ -30,7 +31,7 @@ export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[])
   // The former host of the VM that changed last. A VM's change comes before its `FailedOver` event.
   let fromId = 0;
   for (const { object: event, before } of changes) {
-    if (before?.kind === 'vm') fromId = before.assignment?.hostId ?? 0;
+    if (before?.kind === 'vm') fromId = before.assignment?.hostId ?? NONE;
     if (event?.kind !== 'event') continue;
     const isLost = event.reason === 'HostLost' && event.about.kind === 'host';
     const host = isLost ? state.hostByName(event.about.name) : state.host(fromId);

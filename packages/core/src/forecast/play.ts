@@ -20,6 +20,7 @@ import { isLeaving, moveOf, streamOf } from '../model/move/move.ts';
 import { memberName } from '../model/set/vm-set.ts';
 import { isPending } from '../model/snapshot/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { NONE } from '../raft/types.ts';
 import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
 import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
@@ -40,7 +41,7 @@ function nextReport(state: ClusterState, vm: Vm): Command | undefined {
   if (vm.deleting) return removed;
   if (move === undefined) return isLeaving(vm) ? removed : undefined;
   if (move.step === 'leave') return { ...removed, moveIndex: move.index };
-  const target = { name, uid, index: move.index, hostId: move.targetId ?? 0 };
+  const target = { name, uid, index: move.index, hostId: move.targetId ?? NONE };
   if (move.step === 'prepare') return { type: 'vmMoveBuilt', ...target, runner: vm.status.bootedRunner };
   if (move.step === 'stream') return { type: 'vmHandedOver', ...target, pid: vm.status.pid ?? 0 };
   return { type: 'vmMoveCopied', ...target, volumes: vmVolumes(vm).map(({ uid, writer }) => ({ uid, epoch: writer })) };

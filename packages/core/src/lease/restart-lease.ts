@@ -126,7 +126,7 @@ export class RestartLease {
   run(situation: RestartSituation): void {
     const stopRequest = this.#stopRequest;
     if (stopRequest === null) {
-      if (situation.current) this.#holdLeaseForWork(situation);
+      if (situation.current) this.#requestLeaseForWork(situation);
       return;
     }
     // Without a current state nothing can be announced. Wait for one if this host has fenced VMs or shuts down: in a
@@ -198,7 +198,7 @@ export class RestartLease {
   }
 
   /** While the daemon keeps running: holds a longer lease during planned work, and ends it afterwards. */
-  #holdLeaseForWork(situation: RestartSituation): void {
+  #requestLeaseForWork(situation: RestartSituation): void {
     const { work, nowMs, lease } = situation;
     let request = this.#workRequest;
     if (work === undefined) {

@@ -2,7 +2,7 @@
 import { NONE, type NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of a follower. */
-export interface Follower {
+export interface FollowerProgress {
   /** The last index of the log that the follower is known to have. */
   readonly match: number;
   readonly recentActive: boolean;
@@ -10,7 +10,7 @@ export interface Follower {
 
 /** The reachable voter with most of the log, other than the leader itself; `NONE` if there is none. */
 export function successor(
-  progress: ReadonlyMap<NodeId, Follower>,
+  progress: ReadonlyMap<NodeId, FollowerProgress>,
   voters: readonly NodeId[],
   leaderId: NodeId,
 ): NodeId {

@@ -86,7 +86,6 @@ export function rollbackWithData(shop: Shop): Note[] {
   return rollbackNotes(shop.state, before);
 }
 
-/** `vm rename`. */
 export function rename(shop: Shop): Note[] {
   const to = `shop${shop.state.index}`;
   ask(shop, { type: 'vmRename', name: shop.name, to });

@@ -193,7 +193,7 @@ t.test('a bare host takes the place of its name, or is a new one', async (t) => 
   const same = reread(lab().state, {
     cause: 'restored',
     successor: { type: 'new', host: bare },
-    holdBack: new Map([['one', 'its files are not here']]),
+    keepStopped: new Map([['one', 'its files are not here']]),
   });
   t.match(same.host(1), { name: 'n1', peerId: 'peer-bare', membership: 'voter', settings: { role: 'server' } });
   t.equal(same.hostByPeer('peer-1'), undefined);

@@ -11,7 +11,7 @@ import { type Cluster, RECOVERIES_MAX, type Recovery } from '../model/cluster/cl
 import type { Host } from '../model/host/host.ts';
 import { restartLimits } from '../model/host/restart-lease.ts';
 import type { Restarting } from '../model/host/restarting.ts';
-import type { SnapshotMeta, Term } from '../raft/types.ts';
+import { NONE, type SnapshotMeta, type Term } from '../raft/types.ts';
 import { fitOnto } from './one-host.ts';
 import { adoptTarget, giveUpHosts, imageNotes, type RepositorySource } from './total-loss.ts';
 
@@ -62,7 +62,7 @@ export interface RenewOptions {
   readonly term: Term;
   readonly successor: Successor;
   /** VMs on the successor's host that must not start automatically, each with the reason. */
-  readonly holdBack?: ReadonlyMap<string, string>;
+  readonly keepStopped?: ReadonlyMap<string, string>;
   /** Secrets whose keys were wrapped for the successor's host, so that it can open them. */
   readonly secrets?: RescuedSecrets | undefined;
   readonly totalLoss?: TotalLoss;
@@ -93,13 +93,13 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   const notes: string[] = [];
   if (totalLoss !== undefined && successor.type === 'new') {
     const former = totalLoss.keepsPlace ? state.hostByName(successor.host.name) : undefined;
-    notes.push(...giveUpHosts(tx, { ...successor.host, id: former?.id ?? 0 }));
+    notes.push(...giveUpHosts(tx, { ...successor.host, id: former?.id ?? NONE }));
   }
   const successorHost = putSuccessor(tx, state.cluster ?? cluster, options);
   if (totalLoss?.isAlone) notes.push(...fitOnto(tx, successorHost));
   const lost = markOthersLost(tx, successorHost);
   if (successor.type === 'new') forgetVolumeReports(tx, successorHost);
-  holdBack(tx, successorHost, options.holdBack ?? new Map());
+  keepStopped(tx, successorHost, options.keepStopped ?? new Map());
   notes.push(...pauseFollows(tx));
   if (options.secrets !== undefined) putRescued(tx, successorHost, options.secrets);
   // Join tokens name the old cluster, and by now anybody could have one.
@@ -208,7 +208,7 @@ function forgetVolumeReports(tx: Transaction, successorHost: Host): void {
 }
 
 /** Sets the power of the host's VMs in `reasons` to stopped, and records each reason as a warning event. */
-function holdBack(tx: Transaction, successorHost: Host, reasons: ReadonlyMap<string, string>): void {
+function keepStopped(tx: Transaction, successorHost: Host, reasons: ReadonlyMap<string, string>): void {
   for (const vm of [...tx.state.vmsOnHost(successorHost.id)]) {
     const reason = reasons.get(vm.name);
     if (reason === undefined || vm.power === 'stopped' || vm.deleting) continue;

@@ -3,6 +3,7 @@
  * run of the scheduler), and the ranking is kept up to date while VMs are placed. So a pass checks every host once per
  * kind, and only a few hosts per VM.
  */
+
 import { assert } from '../base/assert.ts';
 import { type Misfit, misfits, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
 import { inProject } from '../machine/state/label-scope.ts';
@@ -14,6 +15,7 @@ import { hasPair, type Strategy } from '../model/placement/placement.ts';
 import { RUNNERS_UP } from '../model/placement/weighing.ts';
 import { isFenced, type Vm, vmResources, vmVolumes } from '../model/vm/vm.ts';
 import { DEFAULT_PROJECT, projectOf } from '../model/vm/vm-name.ts';
+import { NONE } from '../raft/types.ts';
 import { HostHeap, HostRanks } from './host-heap.ts';
 import type { HostList } from './host-list.ts';
 import type { PassLoads } from './loads.ts';
@@ -312,7 +314,7 @@ class ByTurn implements Candidates {
     let high = hosts.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((hosts[middle]?.id ?? 0) <= lastTurnId) low = middle + 1;
+      if ((hosts[middle]?.id ?? NONE) <= lastTurnId) low = middle + 1;
       else high = middle;
     }
     let at = low;

@@ -11,6 +11,7 @@ import { type MoveCause, TOGETHER_MAX } from '../model/move/move.ts';
 import { hasPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
+import { NONE } from '../raft/types.ts';
 import { remediesText } from './feasible.ts';
 
 /**
@@ -81,7 +82,7 @@ export function hostsTogether(
   hosts: readonly Host[],
   loads: Loads,
 ): { readonly hosts: readonly Host[] } | { readonly message: string } {
-  const sourceId = vms[0]?.assignment?.hostId ?? 0;
+  const sourceId = vms[0]?.assignment?.hostId ?? NONE;
   const misfitsByHost = hosts.map((host) => {
     const loadsOf = loadsBeside(state, loads, vms, sourceId, host.id);
     const found = vms.flatMap((vm) => misfits(vm, host, loadsOf(vm)).map((misfit) => ({ vm, misfit })));

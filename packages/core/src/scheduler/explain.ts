@@ -15,6 +15,7 @@ import type { Strategy } from '../model/placement/placement.ts';
 import { withRoom } from '../model/placement/reservation.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
+import { NONE } from '../raft/types.ts';
 import { bestOf } from './candidates.ts';
 import { explainUnplaceable, manualPlacementReason } from './feasible.ts';
 import { planPreemption } from './preemption.ts';
@@ -84,7 +85,7 @@ export function explainPlacement(state: ClusterState, storedVm: Vm): PlacementEx
   const opinions = hosts.map((host) => opinion(vm, host, strategy, loads, withKvm));
   const isManual = strategy === 'manual' && vm.spec.placement.host === undefined;
   const fitting = hosts.filter((_, at) => opinions[at]?.fits);
-  const best = isManual ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? 0);
+  const best = isManual ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? NONE);
   const current = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
   const mayDisplace = vm.assignment === null && best === undefined && !isManual;
   const preemption = mayDisplace ? planPreemption(state, vm, hosts, loads, new Set()) : undefined;

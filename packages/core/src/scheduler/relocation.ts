@@ -20,6 +20,7 @@ import { isIdle, withRoom } from '../model/placement/reservation.ts';
 import type { Weighing } from '../model/placement/weighing.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
+import { NONE } from '../raft/types.ts';
 import { bestOf } from './candidates.ts';
 import { companyOf, hostsTogether } from './company.ts';
 import { explainUnplaceable, type Unplaceable } from './feasible.ts';
@@ -96,7 +97,7 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
     scoringStrategy,
     live.length > 0 ? live : fitting,
     loadsWithoutVm,
-    state.cluster?.lastTurnHostId ?? 0,
+    state.cluster?.lastTurnHostId ?? NONE,
   );
   if (host !== undefined) {
     const question = {
@@ -148,10 +149,16 @@ export function relocateTogether(
   const scoredVm = cause === 'evacuate' ? withoutPreferences(vm) : vm;
   const scoringStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   const loadsWithoutVm = loadsWithout(state, vm, passLoads);
-  const host = bestOf(scoredVm, scoringStrategy, [...found.hosts], loadsWithoutVm, state.cluster?.lastTurnHostId ?? 0);
+  const host = bestOf(
+    scoredVm,
+    scoringStrategy,
+    [...found.hosts],
+    loadsWithoutVm,
+    state.cluster?.lastTurnHostId ?? NONE,
+  );
   if (host === undefined) return undefined;
   const { vms, labels } = company;
-  const loadsOf = loadsBeside(state, loads, vms, vm.assignment?.hostId ?? 0, host.id);
+  const loadsOf = loadsBeside(state, loads, vms, vm.assignment?.hostId ?? NONE, host.id);
   const weigh = (by: number) =>
     vms.map((one) => {
       const own = strategyOf(state.cluster, findProject(state, projectOf(one.name)), one.spec.placement);

@@ -24,6 +24,7 @@ import { MAX_HOSTS_RECORDED, type Weighing } from '../model/placement/weighing.t
 import { formerEpoch } from '../model/vm/frozen.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
+import { NONE } from '../raft/types.ts';
 import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
 import { explainUnplaceable, manualPlacementReason, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
 import { HostList } from './host-list.ts';
@@ -202,7 +203,7 @@ class Pass {
       hosts: this.#hosts.all,
       loads: this.#loads,
       from: this.#state.index,
-      by: this.#deciderId ?? 0,
+      by: this.#deciderId ?? NONE,
     };
   }
 

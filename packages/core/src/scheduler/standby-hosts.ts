@@ -121,7 +121,7 @@ function tieBreaker(vm: Vm, { id }: Host): number {
 }
 
 /** Returns the VM that `vm` will follow to another host because of its affinity. Two VMs never follow each other. */
-function followedVm(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
+function affinityTarget(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
   const label = vm.spec.placement.near?.[0];
   if (label === undefined) return undefined;
   let first: Vm | undefined;
@@ -213,7 +213,7 @@ export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | u
   let looks = 1 + STANDBY_WANTED + (vm.spec.placement.near === undefined ? 0 : state.indexes.onHost(home.id).size);
   // A VM that follows another by affinity uses that VM's standby hosts.
   const shared =
-    followedVm(state, vm, home)?.standbyHosts?.filter(({ hostId }) => availabilityOfId(hostId) !== 'never') ?? [];
+    affinityTarget(state, vm, home)?.standbyHosts?.filter(({ hostId }) => availabilityOfId(hostId) !== 'never') ?? [];
   if (shared.length > 0) return { hostIds: shared.map(({ hostId }) => hostId), looks };
 
   let kept = (vm.standbyHosts ?? []).flatMap((entry): JudgedHost[] => {

@@ -136,7 +136,6 @@ export class BackupChecker implements WorldObserver, RepositoryObserver {
   readonly #verified = new Set<string>();
   /** By target, the number of slices that have been read without a gap. A verification reads its target in slices. */
   readonly #slices = new Map<string, number>();
-  /** The jobs that succeeded. */
   readonly #succeededJobs = new Set<string>();
   /** All whole backups that this cluster has ever stored, and their copies. */
   readonly #storedBackups: RepositoryBackup[] = [];

@@ -1,5 +1,7 @@
 /** Combines the checkers of snapshots and replicas. */
+
 import type { ObjectChange } from '@n3x/core/model/object';
+import { NONE } from '@n3x/core/raft/types';
 import type { WorldObserver } from '../world/observer.ts';
 import { CloneChecker } from './clones.ts';
 import { DataHistory } from './data-history.ts';
@@ -55,8 +57,8 @@ export class DataCheckers {
     if (state === undefined) return;
     const proposal = applied?.result.ok === true ? applied.proposal : undefined;
     const command = proposal?.command;
-    if (command?.type === 'hostLeave') this.#leavers.add(state.hostByName(command.name)?.id ?? 0);
-    if (command?.type === 'hostRemove') this.#leavers.delete(state.hostByName(command.name)?.id ?? 0);
+    if (command?.type === 'hostLeave') this.#leavers.add(state.hostByName(command.name)?.id ?? NONE);
+    if (command?.type === 'hostRemove') this.#leavers.delete(state.hostByName(command.name)?.id ?? NONE);
     this.#snapshots.applied(state, changes, command);
     this.#replicas.applied(state, changes, proposal);
     this.#clones.applied(state, changes, command);

@@ -3,6 +3,7 @@
  * volumes, and nothing is left over on a disk or in the log. Each `why…` function describes what has not settled, or
  * returns undefined.
  */
+
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
@@ -11,6 +12,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { poolAbilities, poolFailure } from '@n3x/core/model/volume/pool';
 import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
 import { DEFAULT_POOL, lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume/volume';
+import { NONE } from '@n3x/core/raft/types';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { otherHolders, replicasOf, wantsReplicas } from './replicas.ts';
 import { type DataWorld, volumesFor } from './snapshots.ts';
@@ -170,7 +172,7 @@ function whyReplicasUnsettled(context: DataContext, vm: Vm): string | undefined 
   if (!wantsReplicas(vm))
     return vmReplicas.length > 0 ? `VM ${name} still has replica ${vmReplicas[0]?.id}, and wants none` : undefined;
   if (vmReplicas.length > REPLICAS_MAX) return `VM ${name} has ${vmReplicas.length} replicas in the log`;
-  const volumeHostId = volumes[0]?.place?.hostId ?? 0;
+  const volumeHostId = volumes[0]?.place?.hostId ?? NONE;
   if (!living.has(volumeHostId) || !hasInstantSnapshots(state.host(volumeHostId))) return undefined;
   if (volumes.some(({ created, origin }) => !created || origin !== undefined) || vm.assignment === null)
     return undefined;

@@ -155,9 +155,9 @@ export class FailoverChecker implements WorldObserver {
     const isGivenUp = volumeHost === undefined || volumeHost.drain !== undefined || volumeHost.membership === 'leaving';
     const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 0) * 1_000;
     if (isByUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
-    const [leastError, mostError] = this.#clockErrors;
+    const [minError, maxError] = this.#clockErrors;
     // Give the cluster the benefit of the largest difference between its clocks.
-    const nowMs = this.#history.nowMs() + (mostError - leastError);
+    const nowMs = this.#history.nowMs() + (maxError - minError);
     const writtenMs = Math.max(...volumes.map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
     const starts = [...this.#starts].flatMap(([{ id }, { atMs }]) => (id === volumeHost.id ? [] : atMs));
     const startMs = Math.min(...starts);
@@ -209,9 +209,9 @@ export class FailoverChecker implements WorldObserver {
     const writtenMs = Math.max(...vmVolumes(vm).map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
     if (isLossAccepted(proposal) || writtenMs <= takenMs) return undefined;
     // The cluster can judge only by its wall clocks, so use the lowest age that their errors allow.
-    const [leastError, mostError] = this.#clockErrors;
+    const [minError, maxError] = this.#clockErrors;
     const endedMs = Math.min(proposal.atMs, vm.leaseEndedAtMs ?? proposal.atMs);
-    const trueMs = Math.max(endedMs - mostError, writtenMs - (mostError - leastError)) - takenMs;
+    const trueMs = Math.max(endedMs - maxError, writtenMs - (maxError - minError)) - takenMs;
     // However wrong the clocks are, the cluster must respect the age that they show.
     const ageMs = Math.max(trueMs, endedMs - askedMs);
     const limit = vm.spec.maxLossSeconds ?? 0;

@@ -6,12 +6,14 @@
  * its system, and then changes the guests in *steps*. To *go back* is to roll back. A follow's `change` is its pending
  * commit.
  */
+
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Follow, Outcome } from '@n3x/core/model/follow/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemChange } from '@n3x/core/ports/system';
+import { NONE } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { type Commit, hasInHistory, type SimulatedBranch } from '../world/simulated-branch.ts';
 import { KERNELS } from '../world/simulated-system.ts';
@@ -341,7 +343,8 @@ export class FollowChecker implements WorldObserver {
   #assertBuilt(state: ClusterState, commit: Commit, { name, old, next, wasDown }: Effect): void {
     if (wasDown || old?.runs !== true || next?.runs !== true || old.edition === next.edition) return;
     for (const vm of this.#changedByOthers.has(name) ? [] : vmNames(name, next).flatMap((one) => state.vm(one) ?? [])) {
-      if (!this.#placedUids.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? 0, vm.name, next.edition)) continue;
+      if (!this.#placedUids.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? NONE, vm.name, next.edition))
+        continue;
       fail(FOLLOW_BUILT, commit, `changes ${vm.name}, whose host does not have ${next.edition}`);
     }
   }

@@ -3,11 +3,13 @@
  * if no difference in it was missed, and a found difference must raise a warning. The checker knows every block in
  * which the images really differ. Such a block is *marked* once a comparison has found it.
  */
+
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { Mirror } from '@n3x/core/model/mirror/mirror';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { NONE } from '@n3x/core/raft/types';
 import type { Difference } from '../world/mirrors/differences.ts';
 import type { DrbdModel } from '../world/mirrors/drbd-model.ts';
 import { Violation } from '../world/observer.ts';
@@ -68,7 +70,7 @@ export class MirrorComparisonChecker {
 
   #differences(state: ClusterState, name: string): Difference[] {
     const { place, link } = findMirrored(state, name) ?? {};
-    return this.#drbd().differences(name, place?.hostId ?? 0, link?.peer?.hostId ?? 0);
+    return this.#drbd().differences(name, place?.hostId ?? NONE, link?.peer?.hostId ?? NONE);
   }
 
   /** Checks that a newly found difference raises a warning, and that a newly finished part has missed no difference. */

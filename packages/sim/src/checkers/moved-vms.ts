@@ -10,6 +10,7 @@ import type { Host } from '@n3x/core/model/host/host';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
+import { NONE } from '@n3x/core/raft/types';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
@@ -75,7 +76,7 @@ export class MovedVmChecker {
       const where = state.host(move.targetId)?.name;
       throw new Violation(TARGET_STARTS, `a ${move.cause} stops ${name} for ${where}, where ${failed.name} fails`);
     }
-    this.#stoppedByMove.set(name, assignment?.hostId ?? 0);
+    this.#stoppedByMove.set(name, assignment?.hostId ?? NONE);
   }
 
   /**

@@ -3,12 +3,14 @@
  * limit of unavailable VMs, wait for the VMs that they have taken down, do nothing while paused, and leave the cluster
  * a voter. The checker is derived from these promises, not from the state machine's `apply`.
  */
+
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Rollout, shareOf } from '@n3x/core/model/rollout/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
+import { NONE } from '@n3x/core/raft/types';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { whyNeedNotStay } from './room.ts';
@@ -157,7 +159,7 @@ export class UpkeepChecker {
     if (vm.deleting || vm.power === 'stopped')
       for (const { originalHosts } of this.#rollouts.values()) originalHosts.delete(vm.name);
     if (before === undefined || (move?.cause !== 'drain' && move?.cause !== 'rebalance')) return;
-    const hostId = vm.assignment?.hostId ?? 0;
+    const hostId = vm.assignment?.hostId ?? NONE;
     const isNewMove = moveOf(before)?.index !== move.index;
     const beginsToLeave = isLeaving(vm) && !isLeaving(before);
     for (const [name, effects] of this.#rollouts) {

@@ -8,6 +8,7 @@
 
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { DriverVm } from '@n3x/core/ports/driver';
+import { NONE } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
@@ -49,7 +50,7 @@ export class VouchingChecker {
         assignment,
         status: { built },
       } = object;
-      if (!this.#confinesAgents || assignment?.hostId === (this.liarId ?? 0)) this.#exempt.add(uid);
+      if (!this.#confinesAgents || assignment?.hostId === (this.liarId ?? NONE)) this.#exempt.add(uid);
       if (built?.agentId === undefined || this.#exempt.has(uid)) continue;
       this.counts.buildsOfAgents += 1;
       const pin = built.pins.find(({ agentId }) => agentId !== undefined);

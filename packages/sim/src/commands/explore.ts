@@ -26,7 +26,6 @@ const BUDGET_FLAGS: Readonly<Record<Budget, string>> = {
   transfers: 'transfers',
 };
 
-/** Flags of `explore`. */
 export interface ExploreFlags extends Partial<Record<string, string | boolean>> {
   readonly scenario: string;
   readonly depth?: string;

@@ -10,7 +10,6 @@ import { parseCount } from './run-options.ts';
 /** The minimum and maximum number of hosts. Agents use relays from 17 hosts on, and a cluster takes at most 1,000. */
 const HOST_RANGE = { least: 17, most: 1_000 };
 
-/** Flags of `fleet`. */
 export interface FleetFlags {
   readonly fault: string;
   readonly hosts: string;

@@ -7,7 +7,6 @@ import { checkOutputs, writeOutput } from './input-file.ts';
 import { EXIT, type ProgramOutput } from './program-output.ts';
 import { parseCount, parseDuration } from './run-options.ts';
 
-/** Flags of `shrink`. */
 export interface ShrinkFlags extends OneRunFlags {
   readonly runs: string;
   readonly time: string;

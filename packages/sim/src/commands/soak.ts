@@ -78,7 +78,6 @@ const PROGRESS_MS = 5_000;
 /** Real time in ms after which a soak without a limit ends: one day. */
 const DAY_MS = 86_400_000;
 
-/** Flags of `soak`. */
 export interface SoakFlags extends RunFlags {
   readonly seeds: string;
   readonly jobs: string;

@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'access', profile: 'flaky', hosts: 3 } as const;
 
-/** The planted bugs. */
 export const ACCESS_MUTATIONS: readonly Mutation[] = [
   bug('permit-not-checked', 'a command takes effect whatever has changed since a host allowed it', WHERE, {
     find: '!stillHolds(state, by, atMs, command)',

@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 30, workload: 'clones', profile: 'calm', hosts: 3, durationMs: 30_000 } as const;
 
-/** The planted bugs. */
 export const CLONE_MUTATIONS: readonly Mutation[] = [
   bug('rename-starts-early', 'a host starts a renamed VM while it still runs under its old name', WHERE, {
     find: 'const former = pass.misnamed.get(vm.uid);',

@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'collections', profile: 'calm', hosts: 3 } as const;
 
-/** The planted bugs. */
 export const COLLECTION_MUTATIONS: readonly Mutation[] = [
   bug('apply-ignores-its-base', 'an apply takes effect although its plan is outdated', WHERE, {
     find: 'baseOf(tx.state, name, items) !== base',

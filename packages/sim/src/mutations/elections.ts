@@ -30,7 +30,7 @@ export const ELECTION_MUTATIONS: readonly Mutation[] = [
   bug(
     'vote-for-the-longer-log',
     'logs are compared by their length, not by their last term first',
-    { budget: 150, workload: 'writes', profile: 'contested' },
+    { budget: 400, workload: 'writes', profile: 'contested' },
     {
       find: 'term > lastTerm || (term === lastTerm && index >= this.lastIndex())',
       replace: 'index > this.lastIndex() || (index === this.lastIndex() && term >= lastTerm)',

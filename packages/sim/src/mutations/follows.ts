@@ -19,7 +19,6 @@ function staleHeads(): Tampering {
   };
 }
 
-/** The planted bugs. */
 export const FOLLOW_MUTATIONS: readonly Mutation[] = [
   bug('failed-commit-tried-again', 'a follow forgets that its head has failed', CALM, {
     find: 'const after = { ...follow, hosts };',

@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const COPIES = { workload: 'mirror-backups', profile: 'calm', budget: 30, hosts: 3, durationMs: 30_000 } as const;
 
-/** The planted bugs. */
 export const MIRROR_COPY_MUTATIONS: readonly Mutation[] = [
   bug('half-restored-mirror-starts', 'a restored mirror counts before its job has written it', COPIES, {
     find: "if (origin?.type === 'outside') return {};",

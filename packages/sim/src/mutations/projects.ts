@@ -4,7 +4,6 @@ import { bug, type Mutation } from './mutation.ts';
 /** Settings in which requests for volumes and snapshots reach the quotas. */
 const TIGHT = { workload: 'snapshot-quotas', profile: 'calm', hosts: 3, durationMs: 30_000 } as const;
 
-/** The planted bugs. */
 export const PROJECT_MUTATIONS: readonly Mutation[] = [
   bug(
     'quota-checked-by-the-api-only',

@@ -4,7 +4,6 @@ import { bug, type Mutation } from './mutation.ts';
 const WHERE = { budget: 20, workload: 'protected', profile: 'calm', hosts: 3, durationMs: 30_000 } as const;
 const file = 'machine/deletion/guard';
 
-/** The planted bugs. */
 export const PROTECTED_MUTATIONS: readonly Mutation[] = [
   bug(
     'protected-vm-marked',

@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const CALM = { budget: 20, workload: 'reservations', profile: 'calm', hosts: 3, durationMs: 60_000 } as const;
 
-/** The planted bugs. */
 export const RESERVATION_MUTATIONS: readonly Mutation[] = [
   bug('starts-without-room', 'a host starts a VM that has not got its memory back', CALM, {
     find: 'roomBlocker(state, vm, hostId) ??',

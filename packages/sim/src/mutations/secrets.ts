@@ -3,7 +3,6 @@ import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'secrets', profile: 'leases', hosts: 3 } as const;
 
-/** The planted bugs. */
 export const SECRET_MUTATIONS: readonly Mutation[] = [
   bug('secret-for-every-agent', 'the secret of a VM is wrapped for all agents', WHERE, {
     find: '[...ofVms].map((id) => state.host(id))',

@@ -5,7 +5,6 @@ const CALM = { budget: 20, workload: 'start-order', profile: 'calm', hosts: 3, d
 const DARK = { ...CALM, profile: 'blackouts' } as const;
 const PLANNED = { ...CALM, profile: 'power-offs', budget: 40, hosts: 5, durationMs: 240_000 } as const;
 
-/** The planted bugs. */
 export const START_ORDER_MUTATIONS: readonly Mutation[] = [
   bug('ready-by-last-report', 'a report from before a power cut counts as proof that a predecessor is ready', DARK, {
     find: 'index !== undefined && readyIndex >= index',

@@ -2,10 +2,12 @@
  * Simulates the mirrors of a twin (a simulated copy of a real cluster). They hold no data, and no action fails. A peer
  * that was behind stays behind.
  */
+
 import type { LoopInput } from '@n3x/core/loop/input';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { DrbdSetup, MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
+import { NONE } from '@n3x/core/raft/types';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
@@ -101,7 +103,7 @@ export class TwinMirrors {
     return [...(this.#sidesByHost.get(hostId)?.values() ?? [])].map(({ setup, ...part }) => {
       if (setup === undefined) return part;
       const known = findMirrored(this.#state, part.name);
-      const other = known?.mirror.members.find((one) => one.hostId !== hostId)?.hostId ?? 0;
+      const other = known?.mirror.members.find((one) => one.hostId !== hostId)?.hostId ?? NONE;
       const isInSync = known?.link.peer?.inSync === true && this.#world().hostById(other)?.isUp === true;
       return { ...part, drbd: { setup, disk: 'good', link: isInSync ? 'equal' : 'searching', hasCompared: true } };
     });

@@ -2,6 +2,7 @@
 
 import type { Random } from '@n3x/core/base/random';
 import { builtInParams } from '@n3x/core/model/host/link-profile';
+import { NONE } from '@n3x/core/raft/types';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -40,7 +41,7 @@ class BurstWorkload extends RecurringActivity {
     const bytesPerSecond =
       1_000 *
       (SLOW_LINK_KB_PER_SECOND.least + random.below(SLOW_LINK_KB_PER_SECOND.most - SLOW_LINK_KB_PER_SECOND.least));
-    world.network.shape(world.hosts.at(-1)?.id ?? 0, { ...builtInParams('default'), bytesPerSecond });
+    world.network.shape(world.hosts.at(-1)?.id ?? NONE, { ...builtInParams('default'), bytesPerSecond });
   }
 
   protected step(): void {

@@ -2,11 +2,13 @@
  * Exercises and checks mirrors. After the faults, every VM must write to complete mirrors again. Then the users delete
  * everything, and nothing may be left in the log, on a host or in Ceph.
  */
+
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
+import { NONE } from '@n3x/core/raft/types';
 import { MirrorComparisonChecker } from '../checkers/mirror-comparisons.ts';
 import { MirrorChecker } from '../checkers/mirrors.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -116,7 +118,7 @@ export class MirrorFeature implements WorkloadFeature {
       const { name, uid, power, deleting } = vm;
       const { drbd } = this.observer.engines;
       const hasLostWrites = vmVolumes(vm).some(({ mirror, place }) =>
-        drbd.hasLostWrites(place?.hostId ?? 0, mirror?.name ?? ''),
+        drbd.hasLostWrites(place?.hostId ?? NONE, mirror?.name ?? ''),
       );
       if (hasLostWrites) this.#stopped.add(uid);
       // Skip a VM that already has the right power: stopped while its mirror has lost writes, and running afterwards.

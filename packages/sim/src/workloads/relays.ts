@@ -3,6 +3,7 @@
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isGuarded } from '@n3x/core/machine/user/guarded';
+import { NONE } from '@n3x/core/raft/types';
 import { RelayChecker } from '../checkers/relays.ts';
 import type { World } from '../world/world.ts';
 import type { WorkloadFeature } from './parts.ts';
@@ -25,7 +26,7 @@ class FalseRelay extends RecurringActivity {
   constructor(world: World, random: Random, checker: RelayChecker) {
     super(world, random, PAUSE_MS);
     this.#checker = checker;
-    this.#liarId = world.hosts.at(-1)?.id ?? 0;
+    this.#liarId = world.hosts.at(-1)?.id ?? NONE;
   }
 
   protected step(): void {

@@ -26,7 +26,6 @@ export interface Incarnation {
   dialling: Dialling | undefined;
 }
 
-/** A message in flight. */
 export interface MessageInFlight {
   readonly receiver: Incarnation;
   /** Undefined for injected bytes that are not a message. */

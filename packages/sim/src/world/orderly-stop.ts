@@ -34,7 +34,7 @@ export interface StoppableHost {
   readonly isUp: boolean;
   input(input: LoopInput): void;
   /** Stops all guests, each within the given ms, and then calls back. */
-  readonly driver: { shutDown(mostMs: number, off: () => void): void };
+  readonly driver: { shutDown(limitMs: number, off: () => void): void };
   /** Ends the daemon or the whole machine, and keeps it from restarting. */
   keepDown(kind: 'process' | 'power'): void;
   /** Tells the observers that the shutdown begins. */

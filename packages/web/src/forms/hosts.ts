@@ -6,7 +6,6 @@ import { some } from '../parts/words.ts';
 import { MORE } from './common-fields.ts';
 import { commandLine, type Form, linesOf, NO_FILES, step } from './form.ts';
 
-/** `host drain`. */
 export const drain = (name: string): Form => ({
   title: `Drain ${name}`,
   submit: 'Drain',

@@ -1,4 +1,5 @@
 /** Formats numbers, sizes, lists and roles for display, and matches search words. */
+import { formatBytes } from '@n3x/cli/sdk/texts/memory';
 
 /** Formats a number with thousands separators. */
 export const formatNumber = (amount: number): string => amount.toLocaleString('en');
@@ -7,12 +8,8 @@ export const formatNumber = (amount: number): string => amount.toLocaleString('e
 export const count = (amount: number, noun: string): string =>
   `${formatNumber(amount)} ${noun}${amount === 1 ? '' : 's'}`;
 
-/** A size in bytes, in the units of n3xctl. */
-export function bytes(amount: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, amount)) / 10));
-  const scaled = amount / 1024 ** power;
-  return `${Number(scaled.toFixed(scaled < 100 ? 1 : 0))}${'BKMGT'[power]}`;
-}
+/** A size as in the tables of n3xctl, but with `4K` for `4.0K`, because the page aligns no digits. */
+export const bytes = (amount: number): string => formatBytes(amount).replace('.0', '');
 
 /** Joins the first `limit` names, followed by "and N more" if there are others. */
 export function some(names: readonly string[], limit = 8): string {

@@ -141,7 +141,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     await scene.poolsWork();
   },
 
-  async 'db moves live between block pools'(t, scene) {
+  async 'db migrates live between block pools'(t, scene) {
     // n2 takes such a VM only after it has tried its fencing watchdog again.
     await scene.cluster.shows('host show n2', /Fence: +works/);
     await scene.moveLive(t, 'db', 'n2');
@@ -150,7 +150,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     await scene.ctl('vm stop db --wait');
   },
 
-  async 'web moves live to a directory and back, and its holes take no room'(t, scene) {
+  async 'web migrates live to a directory and back, and its holes take no room'(t, scene) {
     await scene.moveLive(t, 'web', 'n1');
     t.notOk(await scene.hasDevice('web'));
     await scene.moveLive(t, 'web', 'n2');
@@ -174,7 +174,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     await scene.moveLive(t, 'web', 'n2');
   },
 
-  async 'web moves cold to a directory and back'(t, scene) {
+  async 'web migrates offline to a directory and back'(t, scene) {
     await scene.moveCold(t, 'web', 'n1');
     await scene.moveCold(t, 'web', 'n2');
   },

@@ -122,7 +122,7 @@ export class MirrorCluster {
       reports: [{ name, uid, epoch, status: { ...status, ...guest, ...seen } }],
     });
     const result = this.commit({ type: 'vmMove', name, uid, epoch, targetId, cause: 'migrate', way: 'live' });
-    assert(result.ok, 'the VM can move live');
+    assert(result.ok, 'the VM can migrate live');
     const ofMove = { name, uid, hostId: targetId, index: result.index };
     this.commit({ type: 'vmMoveBuilt', ...ofMove, runner: RUNNER });
     return ofMove;

@@ -15,6 +15,7 @@ import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { usedMib } from '@n3x/core/model/volume/volume';
 import { givenBackNotes } from '@n3x/core/notes/data-places';
 import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
+import { NONE } from '@n3x/core/raft/types';
 import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
 import type { Adoptable } from '../../drivers/vm/adoption.ts';
@@ -38,7 +39,7 @@ async function listFound(call: Call<'listFound'>): Promise<RouteResult<'listFoun
 /** Interfaces of the VMs on this host, or on their way to it. */
 function interfacesHere(call: HostCall): ReadonlySet<string> {
   const state = call.stateNow();
-  const hostId = call.backend.local().hostId ?? 0;
+  const hostId = call.backend.local().hostId ?? NONE;
   const here = [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)];
   return new Set(here.flatMap((vm) => vm.allocation.interfaceNames));
 }
@@ -46,7 +47,7 @@ function interfacesHere(call: HostCall): ReadonlySet<string> {
 /** Lists the old copies on this host of volumes that have moved to another host, as far as the caller may see them. */
 function oldCopiesHere(call: HostCall): OldCopyView[] {
   const state = call.stateNow();
-  return [...state.indexes.oldCopiesOn(call.backend.local().hostId ?? 0)].sort().flatMap((uid) => {
+  return [...state.indexes.oldCopiesOn(call.backend.local().hostId ?? NONE)].sort().flatMap((uid) => {
     const { volume, vm } = volumeOf(state, uid) ?? {};
     if (volume?.place === undefined || !call.caller.sees('volume', uid)) return [];
     return { uid, name: volume.name, vm: vm?.name ?? null, movedTo: volume.place.host, dataMib: usedMib(volume) };
@@ -127,7 +128,7 @@ function proposeAdoption(call: Call<'adoptVm'>, hostId: number, { spec, power }:
 
 /** Makes a microVM of this host a VM of the cluster. */
 async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true; examined?: Adoptable }> {
-  const hostId = call.backend.local().hostId ?? 0;
+  const hostId = call.backend.local().hostId ?? NONE;
   const before = call.stateNow().vm(call.body.vm);
   // An earlier attempt has already recorded the VM on this host, and was interrupted. Continue from there.
   if (before?.assignment?.hostId === hostId && before.adoptedAt === before.assignment.epoch) {

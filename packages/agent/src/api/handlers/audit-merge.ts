@@ -15,8 +15,8 @@ type Item = RouteResult<'getAudit'>;
  * Time in ms between two polls of the hosts, and the maximum number of lines per poll from each series (sequence of
  * audit files) of a host.
  */
-const FOLLOW_MS = 1_000;
-const FOLLOW_LINES = 1_000;
+const POLL_MS = 1_000;
+const POLL_LINES = 1_000;
 /** Number of hosts that are asked at the same time. */
 const HOSTS_AT_ONCE = 16;
 
@@ -71,11 +71,11 @@ class Merge {
 
   /** Waits for the next poll, and yields the new lines. A host that was unreachable continues where it stopped. */
   async *news(): AsyncGenerator<Item> {
-    await setTimeout(this.#hasMore ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
+    await setTimeout(this.#hasMore ? 0 : POLL_MS, undefined, { signal: this.#call.signal });
     this.#hasMore = false;
     const round = this.#askAllHosts(({ id }) => ({
       withoutChanges: id !== this.#ownId,
-      limit: FOLLOW_LINES,
+      limit: POLL_LINES,
       /** Without a cursor, begin at the start of the log, but show only lines since this request began. */
       after: this.#cursors.get(id) ?? '0.0.0.0.0.0',
       ...(this.#cursors.has(id) ? {} : { sinceMs: this.#startedAtMs }),

@@ -2,6 +2,7 @@
  * Handlers that list and download single files from backups and snapshots. This host reads a backup itself. A snapshot
  * is read by a host that holds it.
  */
+
 import { snapshotNeed, vmVolumeNeed, volumeNeed } from '@n3x/core/access/data-needs';
 import { type BackupFiles, backupFilesSchema } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -10,6 +11,7 @@ import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { Host } from '@n3x/core/model/host/host';
 import { holds } from '@n3x/core/model/snapshot/snapshot';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
+import { NONE } from '@n3x/core/raft/types';
 import { withDeadline } from '../../base/waiting.ts';
 import { backupDisks, snapshotDisks } from '../../single-files/disks.ts';
 import type { Source } from '../../single-files/reader.ts';
@@ -74,7 +76,7 @@ async function snapshotSource(call: FileCall, ref: string): Promise<FoundSource>
   for (const { uid, name } of snapshot.parts)
     caller.require(volumeOf(state, uid) ? volumeNeed(state, action, uid) : vmVolumeNeed(action, vm, name));
   const what = `snapshot ${snapshot.name} of ${vm}`;
-  const isHere = holds(snapshot, backend.local().hostId ?? 0);
+  const isHere = holds(snapshot, backend.local().hostId ?? NONE);
   const holder = isHere ? undefined : [...state.hosts()].find(({ id, reachable }) => reachable && holds(snapshot, id));
   if (!isHere && holder === undefined) {
     const message = `${what} is ${snapshotView(state, snapshot).state}: choose a ready one from \`n3xctl snapshot list ${vm}\``;

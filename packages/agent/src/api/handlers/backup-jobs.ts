@@ -1,4 +1,5 @@
 /** Handlers for backups of VMs, and for the jobs that make, check and delete them. */
+
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
@@ -9,6 +10,7 @@ import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Warning } from '@n3x/core/model/warning/warning';
 import { savedGapNotes } from '@n3x/core/notes/backup-gaps';
+import { NONE } from '@n3x/core/raft/types';
 import { jobView } from '../../views/backup-view.ts';
 import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
@@ -37,7 +39,7 @@ export function backupReference({ target, id, vm }: StoredBackup): BackupCommand
 
 /** The id of this host. A new job runs here, because this host has just reached the repository. */
 function localHostId(call: Pick<Call, 'backend'>): number {
-  return call.backend.local().hostId ?? 0;
+  return call.backend.local().hostId ?? NONE;
 }
 
 /** `GET /v1/backups` */

@@ -8,7 +8,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import type { LockHold, LockWaiter } from '@n3x/core/model/lock/lock';
+import type { HeldClaim, LockWaiter } from '@n3x/core/model/lock/lock';
 import { holderLimitMs } from '@n3x/core/model/lock/lock-timing';
 import { lockView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
@@ -82,7 +82,7 @@ function tokenCommand(
   return call.command({ type, name: call.params.name, holder, token });
 }
 
-function claimOf(state: ClusterState | null, name: string, ticket: number): LockHold | LockWaiter | undefined {
+function claimOf(state: ClusterState | null, name: string, ticket: number): HeldClaim | LockWaiter | undefined {
   const lock = state?.table('lock').get(name);
   return lock?.holders.find((one) => one.ticket === ticket) ?? lock?.waiters.find((one) => one.ticket === ticket);
 }

@@ -12,6 +12,7 @@ import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { evacuationNotes } from '@n3x/core/notes/host';
 import { relocationNotes } from '@n3x/core/notes/successors';
+import { NONE } from '@n3x/core/raft/types';
 import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
 import { relocate, relocateTogether } from '@n3x/core/scheduler/relocation';
 import { vmView } from '../../views/views.ts';
@@ -126,7 +127,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
   const { host, together, ...wishes } = call.body;
-  const decidingHostId = call.backend.local().hostId ?? 0;
+  const decidingHostId = call.backend.local().hostId ?? NONE;
   const groupMove = together ? groupMoveCommand(before, vm, host, decidingHostId) : undefined;
   // The command for a group has no `ifModifiedIndex`, so check that here.
   if (groupMove !== undefined && ifModifiedIndex !== undefined && ifModifiedIndex !== vm.modifiedIndex) {

@@ -13,6 +13,7 @@ import { noteFields } from '@n3x/core/model/note';
 import { memberName, memberSpec } from '@n3x/core/model/set/vm-set';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
+import { NONE } from '@n3x/core/raft/types';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
@@ -33,7 +34,7 @@ async function explainSet(call: Call<'explainSet'>): Promise<View> {
   // `places` are the wanted members, and `excess` those that exist but are no longer wanted.
   const { places, excess } = setProgress(state, set);
   const vms = [...places, ...excess].flatMap(({ vm }) => vm ?? []);
-  const members = memberViews(placeTogether(state, vms, call.backend.local().hostId ?? 0));
+  const members = memberViews(placeTogether(state, vms, call.backend.local().hostId ?? NONE));
   return { name, replicas: set.replicas, members, index: state.index, stale: consistency === 'stale' };
 }
 
@@ -76,7 +77,7 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
   const vms = draftMembers(state, state.cluster, body);
   const quotaExcess = vmSetQuotaExcess(state, name, template, replicas);
   const allowedCount = quotaExcess?.allowed ?? replicas;
-  const members = memberViews(placeTogether(state, vms.slice(0, allowedCount), call.backend.local().hostId ?? 0));
+  const members = memberViews(placeTogether(state, vms.slice(0, allowedCount), call.backend.local().hostId ?? NONE));
   const overQuota = vms.slice(allowedCount).map((vm) => ({
     name: vm.name,
     host: null,

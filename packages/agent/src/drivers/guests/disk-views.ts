@@ -169,7 +169,6 @@ export async function nbdServerId(pid: number): Promise<string | undefined> {
   return found && `${found.ino}/${found.ctimeMs}`;
 }
 
-/** Connects to a view. */
 export function connectToView({ pid }: Guest, { name }: DiskView): Promise<NbdClient> {
   return NbdClient.open(processSocket(pid, SOCKET), name);
 }

@@ -24,7 +24,6 @@ export type PowerAction = 'reboot' | 'poweroff';
 export class HostPower {
   /** Why n3xd cannot reboot the host or power it off. In a message, the text follows the name of the host. */
   readonly problem: string | undefined;
-  /** Id of this boot. */
   readonly bootId = bootId;
   readonly #run: Exec;
   #requestedAction: PowerAction | undefined;

@@ -4,7 +4,7 @@
  */
 
 import { COLLECT_GARBAGE } from '@n3x/core/model/host/space';
-import { formatSizeMib } from '@n3x/core/model/quantity';
+import { formatSizeMib, sizeText } from '@n3x/core/model/quantity';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
 import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
@@ -28,15 +28,11 @@ export async function storeSpace(): Promise<DiskSpace> {
   return { size: bsize * blocks, free: bsize * bavail };
 }
 
-function formatBytes(bytes: number): string {
-  return formatSizeMib(Math.ceil(bytes / MIB));
-}
-
 /** Throws `DiskFull` if a copy of `bytes` would take space that guests, logs and builds may need. */
 export function requireFreeSpace(bytes: number, { size, free }: DiskSpace): void {
   const keep = Math.min(KEEP_FREE_MAX, size * KEEP_FREE_SHARE);
   if (free - bytes >= keep) return;
-  const message = `needs ${formatBytes(bytes)} for the runner and keeps ${formatBytes(keep)} free, but its Nix store has ${formatBytes(free)}: run ${COLLECT_GARBAGE} there`;
+  const message = `needs ${sizeText(bytes)} for the runner and keeps ${sizeText(keep)} free, but its Nix store has ${sizeText(free)}: run ${COLLECT_GARBAGE} there`;
   throw new DriverFailure(DISK_FULL, message, true);
 }
 
@@ -92,7 +88,7 @@ export class HeldSpace {
       this.#bytes = [...paths.values()].reduce((sum, bytes) => sum + bytes, 0);
     }
     if (fits()) return;
-    const message = `holds ${formatBytes(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
+    const message = `holds ${sizeText(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
     throw new DriverFailure(OVER_LIMIT, message, true);
   }
 }

@@ -17,7 +17,7 @@ import { whatWentWrong } from './units.ts';
 const KEPT_ROLLOUTS = 8;
 const CALL_TIMEOUT_MS = 30_000;
 /** Longest time in ms that a log is followed. */
-const FOLLOW_MS = 24 * 3_600_000;
+const TAIL_TIMEOUT_MS = 24 * 3_600_000;
 /** Bytes kept of the journal's answer, and bytes that may wait for a slow reader. */
 const JOURNAL_BYTES = 16 * 1_048_576;
 /** How far the clock of the host may be behind the leader's clock, in ms. */
@@ -129,7 +129,7 @@ async function* followJournal(
   const end = new AbortController();
   const ended = exec(argv, {
     env,
-    timeoutMs: FOLLOW_MS,
+    timeoutMs: TAIL_TIMEOUT_MS,
     keepBytes: 4096,
     signal: AbortSignal.any([signal, end.signal]),
     onOutput: (chunk, stream) => {

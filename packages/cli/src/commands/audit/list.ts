@@ -19,7 +19,6 @@ const LINES_MAX = 5_000;
 /** Time limit in ms between two lines of the stream, including keep-alives. */
 const SILENCE_MS = 25_000;
 
-/** Flags of `audit`. */
 export interface AuditOptions {
   readonly principal?: string;
   readonly action?: string;

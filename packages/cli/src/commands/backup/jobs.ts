@@ -43,7 +43,6 @@ export async function waitForJob(context: Context, started: JobView): Promise<Jo
   throw new CommandFailure(ERROR_CODES.driver, `${jobSubject(job)} failed: ${job.message}`, { details: { job } });
 }
 
-/** `backup job list`. */
 export async function list(
   context: Context,
   _: readonly string[],

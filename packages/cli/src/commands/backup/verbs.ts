@@ -111,7 +111,6 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
   });
 }
 
-/** `backup prune`. */
 export function prune(context: Context, _: readonly string[], flags: Flags): Promise<void> {
   return runJob(context, flags, async () =>
     context.call('pruneBackupTarget', await targetRequest(context, flags, 'name a target with --target')),

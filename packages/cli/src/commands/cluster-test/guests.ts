@@ -111,7 +111,6 @@ export class Guest {
     return move?.live === undefined ? (move?.whyCold ?? 'it cannot migrate live') : undefined;
   }
 
-  /** Closes its console. */
   closeConsole(): void {
     this.#console.close();
   }

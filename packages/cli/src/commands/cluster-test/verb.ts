@@ -28,7 +28,6 @@ import { guestHosts, guestObstacle, hostObstacle, type Part, readScope, type Sco
 import type { TestRun } from './trial.ts';
 import { workContext } from './work-context.ts';
 
-/** Flags of `cluster test`. */
 export interface TestFlags extends ScopeFlags {
   readonly report: string;
   readonly clean?: true;

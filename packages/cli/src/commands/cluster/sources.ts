@@ -9,7 +9,6 @@ import { printable } from '../../sdk/texts/printable.ts';
 /** Default time limit in ms. The host may have to download nixpkgs. */
 const UPDATE_TIMEOUT_MS = 900_000;
 
-/** `cluster update-sources`. */
 export async function updateSources(
   context: Context,
   _args: readonly string[],

@@ -20,7 +20,6 @@ async function showMembership(context: Context, verb: string, answer: RouteResul
   await context.show(answer, { names: [answer.clusterName], text });
 }
 
-/** `cluster init`. */
 export async function init(
   context: Context,
   _args: readonly string[],
@@ -98,7 +97,6 @@ async function explainNoQuorum(context: Context, error: unknown): Promise<never>
   throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
 }
 
-/** `cluster status`. */
 export async function status(context: Context): Promise<void> {
   const answer = await context.client
     .call('getCluster', { deadline: context.requestDeadline(), query: context.consistency })

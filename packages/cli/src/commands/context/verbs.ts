@@ -45,7 +45,6 @@ export function warnIfOverridden(context: Context, name: string): void {
   }
 }
 
-/** `context list`. */
 export async function list(context: Context): Promise<void> {
   const file = readContexts(context.terminal.env);
   const items = file.contexts.map((saved) => viewOf(file, saved));

@@ -5,7 +5,6 @@ import { endpointFields, grantsText } from '../../output/access-text.ts';
 import { renderFields } from '../../output/table.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 
-/** `whoami`. */
 export async function whoami(context: Context): Promise<void> {
   const me = await context.call('whoami');
   const { key, cluster } = me;

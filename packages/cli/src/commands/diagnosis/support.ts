@@ -1,8 +1,10 @@
 /** `support FILE`: writes a support bundle, an archive of the cluster's state and logs without secrets. */
+
 import { access, constants, lstat, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { CONSOLES_MAX } from '@n3x/core/api/support-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { sizeText } from '@n3x/core/model/quantity';
 import type { Context } from '../../invocation/context.ts';
 import { openBeside } from '../../output/output-file.ts';
 import { renderTable } from '../../output/table.ts';
@@ -50,15 +52,11 @@ async function write(path: string, bytes: Buffer, flags: Flags): Promise<void> {
   }
 }
 
-function kilobytes(bytes: number): string {
-  return `${Math.ceil(bytes / 1000)} kB`;
-}
-
 function contentsText({ files, missing }: Manifest): string {
   const table = renderTable<Manifest['files'][number]>(
     [
       { head: 'FILE', cell: ({ path }) => path },
-      { head: 'SIZE', cell: ({ bytes }) => kilobytes(bytes) },
+      { head: 'SIZE', cell: ({ bytes }) => sizeText(bytes) },
     ],
     files,
     false,
@@ -91,7 +89,7 @@ export async function support(context: Context, [file = '']: readonly string[], 
   if (!isDryRun) await write(path, bytes, flags);
   const outcomeText = isDryRun
     ? 'nothing was written'
-    : `wrote ${file} (${kilobytes(bytes.length)}); read it before you share it`;
+    : `wrote ${file} (${sizeText(bytes.length)}); read it before you share it`;
   await context.show(
     { file, written: !isDryRun, bytes: bytes.length, ...manifest },
     { names: isDryRun ? [] : [file], text: () => `\n${outcomeText}\n` },

@@ -80,7 +80,6 @@ export async function set(context: Context, args: Args, { wait, ...flags }: Foll
   await showChange(context, name, await context.call('setFollow', { params: { name }, body }), outcomeText, wait);
 }
 
-/** `follow list`. */
 export async function list(context: Context): Promise<void> {
   const answer = await context.call('listFollows', { query: context.consistency });
   await showList(context, answer, { name: ({ name }) => name, table: followTable });

@@ -17,7 +17,6 @@ import { printable } from '../../sdk/texts/printable.ts';
 const LINES = 100;
 const LINES_MAX = 4096;
 
-/** Flags of `events`. */
 export interface EventsOptions {
   readonly follow?: true;
   readonly lines?: string;

@@ -14,7 +14,6 @@ import { untilStopped } from '../../verbs/until-stopped.ts';
 import { GuestPorts, isFatal } from './guest-ports.ts';
 import { type LoginOptions, runningVm } from './login.ts';
 
-/** Flags of `vm port-forward`. */
 export interface PortForwardOptions extends LoginOptions {
   readonly address: string;
   readonly via: 'auto' | 'ssh' | 'network';

@@ -9,7 +9,6 @@ import { type LoginOptions, UNATTENDED_FLAGS, withLogin } from './login.ts';
 import { start, waitForPrograms } from './programs.ts';
 import { scriptLine } from './shell-text.ts';
 
-/** Flags of `vm exec`. */
 export interface ExecOptions extends LoginOptions {
   readonly tty?: true;
   readonly stdin: boolean;

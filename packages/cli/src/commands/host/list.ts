@@ -31,7 +31,6 @@ const verbs = readingVerbs({
 /** `host show NAME`. */
 export const { show } = verbs;
 
-/** `host list`. */
 export async function list(
   context: Context,
   args: readonly string[],

@@ -15,7 +15,6 @@ const query = { consistency: 'stale' } as const;
 
 type Answer = RouteResult<'cycleHost'>;
 
-/** Flags of `host power`. */
 export interface PowerOptions {
   readonly pxe?: 'uefi' | 'bios';
   readonly force?: true;

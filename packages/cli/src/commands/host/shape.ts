@@ -17,7 +17,6 @@ import { pollWithProgress } from '../../wait/poll.ts';
 /** Default time limit in ms for the host's confirmation. A host that is cut off by its shaping cannot confirm it. */
 const CONFIRM_MS = 30_000;
 
-/** Flags of `host shape`. */
 export interface ShapeFlags {
   readonly for?: string;
   readonly yes?: true;

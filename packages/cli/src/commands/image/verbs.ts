@@ -98,7 +98,6 @@ export async function create(
   await context.show(image, { names: [name], text: () => `image ${name}: ${result}\n` });
 }
 
-/** `image list`. */
 export async function list(
   context: Context,
   _: readonly string[],

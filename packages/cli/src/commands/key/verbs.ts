@@ -34,7 +34,6 @@ export async function create(
   context.tell(`use it as N3X_TOKEN, with ${project}N3X_URL=${host.urls[0]}${pins}`);
 }
 
-/** `key list`. */
 export async function list(context: Context): Promise<void> {
   const answer = await context.call('listKeys', { query: context.consistency });
   await showList(context, answer, { name: ({ id }) => id, table: keyTable });

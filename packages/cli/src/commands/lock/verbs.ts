@@ -71,7 +71,6 @@ export async function release(context: Context, [name = '']: readonly string[], 
   await context.show({ name, holder, token, changed: true }, { names: [name], text: () => `lock ${name}: released\n` });
 }
 
-/** Flags of `break`. */
 export interface BreakFlags {
   readonly holder?: string;
   readonly token?: string;

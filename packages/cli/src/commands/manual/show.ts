@@ -9,7 +9,6 @@ import type { Context } from '../../invocation/context.ts';
 import { createSearch, PAGES_FILE, type Page, type Section, titleOf, withAnchor } from '../../sdk/manual/search.ts';
 import { browserCommand, launch } from '../../ui/browser.ts';
 
-/** Flags of `manual`. */
 export interface ManualFlags {
   readonly search?: true;
   readonly open: boolean;

@@ -25,7 +25,6 @@ function table(items: readonly Profile[]): string {
   return renderTable(COLUMNS, items, false);
 }
 
-/** `network profile list`. */
 export async function list(context: Context): Promise<void> {
   const answer = await context.call('listLinkProfiles', { query: context.consistency });
   await showList<Profile>(context, answer, { name: ({ name }) => name, table });

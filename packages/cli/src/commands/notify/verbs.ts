@@ -59,7 +59,6 @@ export async function create(context: Context, args: readonly string[], flags: F
   if (answer.changed) context.tell(`try it with "n3xctl notify test ${name}"`);
 }
 
-/** `notify list`. */
 export async function list(context: Context): Promise<void> {
   const answer = await context.call('listChannels', { query: context.consistency });
   await showList(context, answer, { name: ({ name }) => name, table: channelTable });

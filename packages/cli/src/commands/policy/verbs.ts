@@ -65,7 +65,6 @@ export async function remove(context: Context, [name = '']: readonly string[]): 
   await context.show({ name, ...answer }, { names: [name], text: () => `policy ${name}: deleted\n` });
 }
 
-/** `policy schema`. */
 export async function schema(context: Context): Promise<void> {
   const { cedar } = await context.call('listRoles');
   if (context.structured) await context.showStructured(cedar);

@@ -16,7 +16,6 @@ const PAUSE_MS = 1_000;
 /** Matches the timestamp that starts a journal line. The lines before the first timestamp are the output of Nix. */
 const TIMESTAMP = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) /;
 
-/** Flags of `rollout logs`. */
 export interface LogsOptions {
   readonly follow?: true;
   readonly lines: string;

@@ -16,7 +16,6 @@ type Change = RouteResult<'startRollout'>;
 interface Wait {
   readonly wait?: boolean;
 }
-/** Flags of `rollout start`. */
 export interface StartOptions extends RolloutFlags, Wait {}
 
 /** Creates a rollout. With `plan`, the hosts only build their systems, and nothing switches until it is started. */

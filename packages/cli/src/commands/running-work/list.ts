@@ -31,7 +31,6 @@ function workLine(item: Work): string {
   return `${ROWS.name(item)}: ${work}${host === null ? '' : ` on ${host}`}${detail && `: ${printable(detail)}`}\n`;
 }
 
-/** `work list`. */
 export async function list(
   context: Context,
   _args: readonly string[],

@@ -100,7 +100,6 @@ function secretsOf(context: Context, allProjects: boolean) {
   return context.call('listSecrets', { query });
 }
 
-/** `secret list`. */
 export async function list(
   context: Context,
   _: readonly string[],

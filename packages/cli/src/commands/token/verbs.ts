@@ -55,7 +55,6 @@ function tokenTable(tokens: readonly TokenView[], paint: Paint, nowMs: number, w
   return renderTable(columns, tokens, wide);
 }
 
-/** `token list`. */
 export async function list(context: Context): Promise<void> {
   const answer = await context.call('listTokens', { query: context.consistency });
   await showList(context, answer, { name: (token) => token.id, table: tokenTable });

@@ -10,7 +10,6 @@ import { findEither } from '../../verbs/vm-or-set.ts';
 import { showHistory } from './history.ts';
 import { showLive } from './live.ts';
 
-/** Flags of `top`. */
 export interface TopOptions {
   readonly host?: string;
   readonly allProjects?: true;

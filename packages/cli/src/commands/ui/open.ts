@@ -13,7 +13,6 @@ import { pagePath } from '../../ui/pages.ts';
 import { serve, type UiServer } from '../../ui/server.ts';
 import { CODE_LIFETIME_MS, Sessions } from '../../ui/sessions.ts';
 
-/** Flags of `ui`. */
 export interface UiFlags {
   readonly port?: string;
   readonly open: boolean;

@@ -5,7 +5,6 @@ import { throwIfForbidden } from '../../verbs/permission.ts';
 import { openAt, type UiFlags } from './open.ts';
 import { serveViewers } from './viewer-socket.ts';
 
-/** Flags of `vm screen`. */
 export interface ScreenFlags extends UiFlags {
   readonly listen?: string;
 }

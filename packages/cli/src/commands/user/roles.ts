@@ -9,7 +9,6 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { grantOf, namedProject, type ScopeFlags } from './scope.ts';
 import { showUserChange } from './verbs.ts';
 
-/** `role list`. */
 export async function list(context: Context): Promise<void> {
   const { roles: items } = await context.call('listRoles');
   const columns: Column<(typeof items)[number]>[] = [

@@ -15,7 +15,6 @@ import { parseFlake } from '../../sdk/requests/flake-reference.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
 import { waitForBootIf } from '../../wait/vm-wait.ts';
 
-/** Flags of `vm adopt`. */
 export interface AdoptOptions {
   readonly all?: true;
   readonly host?: string;

@@ -12,14 +12,12 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
-/** Flags of `vm rename`. */
 export interface RenameFlags {
   readonly force?: true;
   readonly dryRun?: true;
   readonly wait?: boolean;
 }
 
-/** Flags of `vm clone`. */
 export interface CloneFlags extends Omit<RenameFlags, 'force'> {
   readonly snapshot?: string;
   readonly host?: string;

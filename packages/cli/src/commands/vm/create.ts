@@ -18,7 +18,6 @@ import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 import { parseCount } from './sets.ts';
 import { nameTaken } from './taken-name.ts';
 
-/** Flags of `vm create`. */
 export interface VmCreateOptions extends VmCreateFlags, SetFlags {
   readonly wait?: boolean;
   readonly dryRun?: true;

@@ -11,7 +11,6 @@ import { findEither } from '../../verbs/vm-or-set.ts';
 import { waitForSetGone } from '../../wait/set-wait.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
-/** Flags of `vm delete`. */
 export interface DeleteOptions {
   readonly keepVolumes?: true;
   readonly yes?: true;

@@ -8,7 +8,6 @@ import { vmLine } from '../../output/vm-text.ts';
 import { findEither, notAVmError } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
-/** Flags of `vm failover`. */
 export interface FailoverFlags {
   readonly acceptLoss?: true;
   readonly to?: string;

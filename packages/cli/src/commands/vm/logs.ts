@@ -10,7 +10,6 @@ import { LINES_MAX, type LogReader, readLog, TRANSIENT } from '../../verbs/log-r
 
 const PAUSE_MS = 500;
 
-/** Flags of `vm logs`. */
 export interface LogsOptions {
   readonly follow?: true;
   readonly lines: string;

@@ -16,7 +16,6 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 
-/** Flags of `vm update`. */
 export interface VmUpdateOptions extends VmFlags, SetFlags {
   readonly rebuild?: true;
   readonly atNextStart?: true;

@@ -7,7 +7,6 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
 import { waitForBootIf } from '../../wait/vm-wait.ts';
 
-/** Flags of `volume adopt`. */
 export interface AdoptFlags {
   readonly pool?: string;
   readonly size?: string;

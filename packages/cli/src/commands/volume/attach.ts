@@ -12,7 +12,6 @@ export async function show(context: Context, ref: string, answer: Changed, done:
   await context.show({ ...answer }, { names: [uid], text });
 }
 
-/** Flags of `volume attach`. */
 export interface AttachFlags {
   readonly name?: string;
   readonly mount?: string;

@@ -16,7 +16,6 @@ import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { show } from './attach.ts';
 
-/** Flags of `volume create`. */
 export interface CreateFlags {
   readonly host?: string;
   readonly wait?: boolean;

@@ -11,7 +11,6 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import { waitForPeer, waitForVolumeMove } from '../../wait/volume-wait.ts';
 
-/** Flags of `volume move`. */
 export interface MoveFlags {
   readonly to?: string;
   readonly pool?: string;

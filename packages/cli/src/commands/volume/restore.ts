@@ -12,7 +12,6 @@ import { waitDeadlines, waitForBootIf } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { findSnapshot } from './snapshots.ts';
 
-/** Flags of `volume snapshot restore`. */
 export interface RestoreFlags {
   readonly as?: string;
   readonly wait?: boolean;

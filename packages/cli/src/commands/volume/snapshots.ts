@@ -69,7 +69,6 @@ export function createOfVm(context: Context, [vm = '', name]: readonly string[],
   );
 }
 
-/** Flags of `volume snapshot list`. */
 export interface ListFlags {
   readonly vm?: string;
   readonly all?: true;

@@ -10,7 +10,6 @@ import { findStale } from '../../verbs/stale-lookup.ts';
 import { projectOfVolume, volumeAmong } from '../../verbs/volume-reference.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 
-/** `volume list`. */
 export async function list(
   context: Context,
   _args: readonly string[],

@@ -21,6 +21,7 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { isMigrationUnderWay } from '../../ports/live.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
+import { NONE } from '../../raft/types.ts';
 import { imageBlocker } from '../images/start-blocker.ts';
 import { hasOpenedMirrors } from '../mirrors/receiver.ts';
 import { networkBlocker } from '../networks/host-networks.ts';
@@ -170,7 +171,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
     const base = commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1);
     return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
   });
-  const incoming = { sourceId: vm.assignment?.hostId ?? 0, copies: Object.fromEntries(copies), ...bootedOf(vm) };
+  const incoming = { sourceId: vm.assignment?.hostId ?? NONE, copies: Object.fromEntries(copies), ...bootedOf(vm) };
   const start: DriverAction = {
     type: 'start',
     vm: driverVm(vm, move.index),

@@ -26,7 +26,7 @@ t.test(
     }
     feeds.sendNow(100, log.length);
     const done: number[] = [];
-    let mostEntries = 0;
+    let maxEntries = 0;
     for (let tick = 0; tick < 60; tick++) {
       feeds.tick(tick * 50);
       let count = 0;
@@ -38,9 +38,9 @@ t.test(
       }
       sent.length = 0;
       if (tick === 0) t.same(done, [100]);
-      mostEntries = Math.max(mostEntries, count);
+      maxEntries = Math.max(maxEntries, count);
     }
-    t.ok(mostEntries < 2_400, `${mostEntries} entries fit into one tick`);
+    t.ok(maxEntries < 2_400, `${maxEntries} entries fit into one tick`);
     t.same(
       done.toSorted((a, b) => a - b),
       ids,

@@ -4,10 +4,12 @@
  * frozen. A "former claim" then reserves the device until the host releases it. This runs after every command, so that
  * no rule can forget it.
  */
+
 import type { Device } from '../../model/device/device.ts';
 import { claimedDevices, mappingOn } from '../../model/device/device-uses.ts';
 import { moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { NONE } from '../../raft/types.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 
@@ -24,7 +26,7 @@ function formerClaimsOf(
 ): Device['formerClaims'] {
   const claims = [...device.formerClaims];
   for (const vm of before) {
-    const hostId = vm.assignment?.hostId ?? 0;
+    const hostId = vm.assignment?.hostId ?? NONE;
     // If the host already has a former claim, this VM was still waiting for the device, and has never started with it.
     if (!claimsOn(vm, hostId, device.name) || claims.some((one) => one.hostId === hostId)) continue;
     claims.push({ hostId, vm: vm.name, uid: vm.uid, generation: vm.generation, index: tx.index });

@@ -2,8 +2,10 @@
  * Tracks the builds of guests that hosts run in advance while a follow's commit waits, so that a broken package is
  * noticed before anything restarts.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type AheadBuild, type Change, type FollowStep, isChanging } from '../../model/follow/follow.ts';
+import { NONE } from '../../raft/types.ts';
 import { findDeclarable, referenceText } from '../collection/members.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -15,7 +17,7 @@ import { isUnwell } from './guests.ts';
 /** The id of the host that must build a VM. It changes when the VM moves, and is 0 while the VM has no host. */
 export function builderOf(state: ClusterState, { name, hostId }: AheadBuild): number {
   const vm = state.vm(name);
-  return vm === undefined ? hostId : (vm.assignment?.hostId ?? 0);
+  return vm === undefined ? hostId : (vm.assignment?.hostId ?? NONE);
 }
 
 /** The builds for the guests of some steps. */

@@ -4,7 +4,7 @@
  * the slot. Each command frees at most one slot, so no two holders get the same token.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { LOCK_WAITERS_MAX, type Lock, type LockHold, type LockWaiter } from '../../model/lock/lock.ts';
+import { type HeldClaim, LOCK_WAITERS_MAX, type Lock, type LockWaiter } from '../../model/lock/lock.ts';
 import { whyNeeded } from '../rollout/guard.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';
@@ -12,7 +12,7 @@ import type { LockCommand } from './commands.ts';
 import { aboutLock, holdersText, newLock, reasonSuffix, whyNoNewLock, whyOtherSlots, withdraw } from './slots.ts';
 
 /** The answer to a claim that holds a slot. */
-function heldVerdict({ token, ticket }: LockHold): Verdict {
+function heldVerdict({ token, ticket }: HeldClaim): Verdict {
   return done({ state: 'held', token, ticket });
 }
 
@@ -22,7 +22,7 @@ function waitingVerdict(lock: Lock, { ticket }: LockWaiter): Verdict {
 }
 
 /** Refuses a change to a claim that belongs to a rollout. Undefined for all other claims. */
-function rolloutClaimRefusal(name: string, claim: LockHold | LockWaiter): Verdict | undefined {
+function rolloutClaimRefusal(name: string, claim: HeldClaim | LockWaiter): Verdict | undefined {
   if (!('rollout' in claim) || claim.rollout === undefined) return undefined;
   const { rollout, holder } = claim;
   const message =
@@ -32,7 +32,7 @@ function rolloutClaimRefusal(name: string, claim: LockHold | LockWaiter): Verdic
 }
 
 /** The claim of `holder` with this `token`, which is a fencing token or a ticket. */
-function claimOf(lock: Lock | undefined, holder: string, token: number): LockHold | LockWaiter | undefined {
+function claimOf(lock: Lock | undefined, holder: string, token: number): HeldClaim | LockWaiter | undefined {
   return (
     lock?.holders.find((one) => one.holder === holder && (one.token === token || one.ticket === token)) ??
     lock?.waiters.find((one) => one.holder === holder && one.ticket === token)
@@ -66,7 +66,7 @@ function withRenewed<T extends LockWaiter>(tx: Transaction, claims: readonly T[]
 }
 
 /** Renews a claim, so that its time to live begins again. */
-function renew(tx: Transaction, lock: Lock, claim: LockHold | LockWaiter, ttlMs?: number): Verdict {
+function renew(tx: Transaction, lock: Lock, claim: HeldClaim | LockWaiter, ttlMs?: number): Verdict {
   const { ticket } = claim;
   const next = tx.put({
     ...lock,
@@ -105,10 +105,10 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     const why = host === undefined ? undefined : whyNeeded(tx.state, host, []);
     if (why !== undefined) return no(ERROR_CODES.refused, why, { kind: 'lock', name, host: host?.name });
     const hostField = host === undefined ? {} : { hostId: host.id };
-    const hold: LockHold = { ...claim, token: index, acquiredAtMs: atMs, ...hostField };
-    tx.put({ ...lock, holders: [...lock.holders, hold] });
+    const claimed: HeldClaim = { ...claim, token: index, acquiredAtMs: atMs, ...hostField };
+    tx.put({ ...lock, holders: [...lock.holders, claimed] });
     tx.event(aboutLock(name), 'LockAcquired', `by ${holder}${reasonSuffix(reason)}, token ${index}`);
-    return heldVerdict(hold);
+    return heldVerdict(claimed);
   }
   const details = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder), waiters: lock.waiters.length };
   // A claim for a host cannot queue, because the quorum is not checked again when a queued claim gets its slot.
@@ -156,9 +156,9 @@ export function applyLockRelease(tx: Transaction, command: LockCommand<'lockRele
 }
 
 /** The claim to break, or the reason why there is none. */
-function claimToBreak(lock: Lock, command: LockCommand<'lockBreak'>): LockHold | LockWaiter | Verdict {
+function claimToBreak(lock: Lock, command: LockCommand<'lockBreak'>): HeldClaim | LockWaiter | Verdict {
   const { name, holder, token } = command;
-  const all: (LockHold | LockWaiter)[] = [...lock.holders, ...lock.waiters];
+  const all: (HeldClaim | LockWaiter)[] = [...lock.holders, ...lock.waiters];
   const named = all.filter(
     (one) =>
       (holder === undefined || one.holder === holder) &&
@@ -206,7 +206,7 @@ export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'
 export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpire'>): Verdict {
   const { name, ticket, renewedIndex } = command;
   const lock = tx.state.table('lock').get(name);
-  const all: (LockHold | LockWaiter)[] = lock === undefined ? [] : [...lock.holders, ...lock.waiters];
+  const all: (HeldClaim | LockWaiter)[] = lock === undefined ? [] : [...lock.holders, ...lock.waiters];
   const claim = all.find((one) => one.ticket === ticket);
   const canExpire = claim !== undefined && rolloutClaimRefusal(name, claim) === undefined;
   if (lock === undefined || !canExpire || claim?.renewedIndex !== renewedIndex) {

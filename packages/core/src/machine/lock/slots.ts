@@ -3,7 +3,7 @@
  * holds a slot or waits for one. Its `ticket`, the log index of its request, identifies it.
  */
 import { firstFew } from '../../base/first-few.ts';
-import { LOCK_LIMIT, type Lock, type LockHold } from '../../model/lock/lock.ts';
+import { type HeldClaim, LOCK_LIMIT, type Lock } from '../../model/lock/lock.ts';
 import { LOCK_TTL_MS_RANGE } from '../../model/lock/lock-timing.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
@@ -91,7 +91,7 @@ export function takeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, 
   if (spec.lock === undefined) return;
   const { index, atMs } = tx;
   const lock = tx.state.table('lock').get(spec.lock) ?? newLock(tx, spec.lock, spec.lockSlots);
-  const hold: LockHold = {
+  const claimed: HeldClaim = {
     holder: holderFor({ rollout, host }),
     reason: 'rollout',
     rollout,
@@ -105,15 +105,15 @@ export function takeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, 
     renewedAtMs: atMs,
     acquiredAtMs: atMs,
   };
-  tx.put({ ...lock, holders: [...lock.holders, hold] });
+  tx.put({ ...lock, holders: [...lock.holders, claimed] });
   tx.event(aboutLock(lock.name), 'LockAcquired', `by rollout ${rollout} for ${host}, token ${index}`);
 }
 
 /** Frees the slot that a rollout has for one of its hosts. */
 export function freeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, host }: RolloutHost): void {
   const lock = spec.lock === undefined ? undefined : tx.state.table('lock').get(spec.lock);
-  const hold = lock?.holders.find((one) => one.rollout === rollout && one.hostId === hostId);
-  if (lock === undefined || hold === undefined) return;
-  tx.event(aboutLock(lock.name), 'LockReleased', `by rollout ${rollout}: ${host} is done, token ${hold.token}`);
-  withdraw(tx, lock, hold.ticket);
+  const claimed = lock?.holders.find((one) => one.rollout === rollout && one.hostId === hostId);
+  if (lock === undefined || claimed === undefined) return;
+  tx.event(aboutLock(lock.name), 'LockReleased', `by rollout ${rollout}: ${host} is done, token ${claimed.token}`);
+  withdraw(tx, lock, claimed.ticket);
 }

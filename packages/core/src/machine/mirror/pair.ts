@@ -18,6 +18,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity, poolFailure } from '../../model/volume/pool.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
+import { NONE } from '../../raft/types.ts';
 import type { Entry } from '../kind.ts';
 import { isLasting, misfits } from '../placement/fit.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -178,7 +179,9 @@ export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorP
   const members = before?.members.map((one) => (one.hostId === owner.id ? one : newMember(peer)));
   const drbd = { minor: before?.drbd?.minor ?? freeMinor(state), port, pairedAt: tx.index };
   const { nextPeer: _next, formerPeers: earlier = [], ...kept } = before ?? {};
-  const formerPeers = [...earlier, found.volume.mirror?.peer?.hostId ?? 0].filter((id) => state.host(id) !== undefined);
+  const formerPeers = [...earlier, found.volume.mirror?.peer?.hostId ?? NONE].filter(
+    (id) => state.host(id) !== undefined,
+  );
   tx.put({
     ...kept,
     ...fields,

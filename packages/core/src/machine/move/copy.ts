@@ -3,11 +3,13 @@
  * left on its host. One entry then confirms that all copies are complete, and hands the VM and its volumes to the
  * target together. Until then they stay where they were.
  */
+
 import { assert } from '../../base/assert.ts';
 import { type Move, withoutMove } from '../../model/move/move.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
+import { NONE } from '../../raft/types.ts';
 import { hostNameOf } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { assign, unfit } from '../placement/assign.ts';
@@ -22,7 +24,7 @@ const MIB = 1_048_576;
 
 /** Progress of copying, as in `512M of 10G`. */
 export function copiedText(vm: Vm, move: Move): string {
-  const wholeMib = volumesToCopy(vm, move.targetId ?? 0).reduce((sum, { sizeMib }) => sum + sizeMib, 0);
+  const wholeMib = volumesToCopy(vm, move.targetId ?? NONE).reduce((sum, { sizeMib }) => sum + sizeMib, 0);
   return `${roughSizeMib(Math.floor((move.copiedBytes ?? 0) / MIB))} of ${roughSizeMib(wholeMib)}`;
 }
 

@@ -8,6 +8,7 @@ import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
+import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
@@ -78,7 +79,7 @@ export function loadsWithout(state: ClusterState, vm: Vm, loads: Loads = state.i
   };
   const targetId = moveTargetId(vm);
   const held = targetId === undefined ? undefined : place(targetId);
-  return withoutVm(loads, vm, place(vm.assignment?.hostId ?? 0), held);
+  return withoutVm(loads, vm, place(vm.assignment?.hostId ?? NONE), held);
 }
 
 /** Number of VMs that are leaving the host because of a drain. */

@@ -73,7 +73,7 @@ t.test('a stream and a snapshot exclude each other', async (t) => {
   t.match(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), 'changing hosts');
 });
 
-t.test('an obstacle makes a move cold, and --live refuses it', async (t) => {
+t.test('an obstacle makes a migration offline, and --live refuses it', async (t) => {
   const lab = new LiveCluster();
   lab.processor(2, SMALL);
   t.match(

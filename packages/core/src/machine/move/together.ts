@@ -1,8 +1,10 @@
 /** Moves VMs with an affinity to each other together, because none of them would fit on another host alone. */
+
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { NONE } from '../../raft/types.ts';
 import { respectsSetLimits, spareBlocker } from '../set/spare.ts';
 import { type Loads, withoutVms, withVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -52,7 +54,7 @@ export function applyVmMoveTogether(
     if (group.includes(vm)) return no(ERROR_CODES.invalid, `VM ${name} is named twice`, { name });
     group.push(vm);
   }
-  const sourceId = group[0]?.assignment?.hostId ?? 0;
+  const sourceId = group[0]?.assignment?.hostId ?? NONE;
   const source = tx.state.host(sourceId);
   const elsewhere = group.find(({ assignment }) => assignment?.hostId !== sourceId);
   if (elsewhere !== undefined || source === undefined) {

@@ -5,8 +5,8 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { unusedText } from '../volume/unused-text.ts';
 import type { Misfit } from './fit.ts';
 
-/** A size for people, rounded: `5.5G`. */
-function sizeText(mib: number): string {
+/** An amount of memory or disk, like `5.5G` or `nothing`. */
+function amountText(mib: number): string {
   if (mib <= 0) return 'nothing';
   return mib > 1024 && mib % 1024 !== 0 ? `${(mib / 1024).toFixed(1)}G` : formatSizeMib(mib);
 }
@@ -64,7 +64,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'vcpu':
       return `has ${Math.max(0, misfit.free)} vcpu free of ${misfit.capacity}`;
     case 'memory':
-      return `has ${sizeText(misfit.free)} of memory free of ${sizeText(misfit.capacity)}`;
+      return `has ${amountText(misfit.free)} of memory free of ${amountText(misfit.capacity)}`;
     case 'data':
       if (misfit.gap !== undefined) return `${MIRROR_GAP_TEXTS[misfit.gap].why} its mirrored volume ${misfit.volume}`;
       return misfit.volume === ''
@@ -78,8 +78,10 @@ export function describeMisfit(misfit: Misfit): string {
       return `cannot replicate a running VM from its pool ${misfit.pool} on ${misfit.backend}`;
     case 'disk': {
       const copies =
-        misfit.copies === undefined ? '' : `, where full copies of the snapshots take ${sizeText(misfit.copies)} more`;
-      return `has ${sizeText(misfit.free)} free of ${sizeText(misfit.capacity)} in its pool ${misfit.pool}${copies}${unusedText(misfit.unused ?? [])}`;
+        misfit.copies === undefined
+          ? ''
+          : `, where full copies of the snapshots take ${amountText(misfit.copies)} more`;
+      return `has ${amountText(misfit.free)} free of ${amountText(misfit.capacity)} in its pool ${misfit.pool}${copies}${unusedText(misfit.unused ?? [])}`;
     }
     case 'apart':
       return misfit.asked
@@ -109,7 +111,7 @@ export function isHeldByStopped(misfit: Misfit): boolean {
 export function explainMisfit(misfit: Misfit): string {
   const text = describeMisfit(misfit);
   if (!('stopped' in misfit && isHeldByStopped(misfit))) return text;
-  return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : sizeText(misfit.stopped)})`;
+  return `${text} (stopped VMs hold ${misfit.rule === 'vcpu' ? misfit.stopped : amountText(misfit.stopped)})`;
 }
 
 /** The remedy for data that is on another host, `on`. An empty `volume` means data that n3x does not manage. */
@@ -122,7 +124,7 @@ function dataRemedy({ gap, on, volume }: Misfit & { rule: 'data' }, host: string
 export function remedy(misfit: Misfit, host: string): string {
   if ('stopped' in misfit && isHeldByStopped(misfit)) {
     const lacking = misfit.needed - misfit.free;
-    const amount = misfit.rule === 'vcpu' ? `${lacking} vcpu` : `${sizeText(lacking)} of memory`;
+    const amount = misfit.rule === 'vcpu' ? `${lacking} vcpu` : `${amountText(lacking)} of memory`;
     return `free ${amount} on ${host}, as with n3xctl cluster set reserve-stopped=off or vm update --no-reserve`;
   }
   switch (misfit.rule) {
@@ -162,8 +164,8 @@ export function remedy(misfit: Misfit, host: string): string {
         : `free ${misfit.needed - misfit.free} vcpu on ${host}, or raise overcommit.vcpu in its configuration`;
     case 'memory':
       return misfit.needed > misfit.capacity
-        ? `ask for ${sizeText(misfit.needed - misfit.capacity)} of memory less, or add a larger host`
-        : `free ${sizeText(misfit.needed - misfit.free)} of memory on ${host}`;
+        ? `ask for ${amountText(misfit.needed - misfit.capacity)} of memory less, or add a larger host`
+        : `free ${amountText(misfit.needed - misfit.free)} of memory on ${host}`;
     case 'data':
       return dataRemedy(misfit, host);
     case 'pool':
@@ -175,11 +177,11 @@ export function remedy(misfit: Misfit, host: string): string {
     case 'disk':
       // The volumes alone would fit, but not with the full copies of their snapshots.
       if (misfit.copies !== undefined && misfit.needed - misfit.copies <= misfit.free) {
-        return `delete ${sizeText(misfit.needed - misfit.free)} of its snapshots, or free that in the pool ${misfit.pool} on ${host}`;
+        return `delete ${amountText(misfit.needed - misfit.free)} of its snapshots, or free that in the pool ${misfit.pool} on ${host}`;
       }
       return misfit.needed > misfit.capacity
-        ? `ask for volumes ${sizeText(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`
-        : `free ${sizeText(misfit.needed - misfit.free)} of the pool ${misfit.pool} on ${host}`;
+        ? `ask for volumes ${amountText(misfit.needed - misfit.capacity)} smaller, or enlarge the pool ${misfit.pool}`
+        : `free ${amountText(misfit.needed - misfit.free)} of the pool ${misfit.pool} on ${host}`;
     case 'apart':
       return misfit.asked
         ? `move the VM with ${misfit.label} off ${host}`

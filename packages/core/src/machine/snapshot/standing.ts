@@ -2,8 +2,10 @@
  * Describes the state of a VM's replicas and scheduled snapshots, and why they fail. A "round" is one snapshot taken
  * for replication.
  */
+
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { NONE } from '../../raft/types.ts';
 import type { ClusterState } from '../state/state.ts';
 import { type OwnedVolume, snapshotsOf } from './find.ts';
 import { poolProblem } from './request.ts';
@@ -36,7 +38,7 @@ export function replicaHosts(state: ClusterState, vm: Vm, rounds: readonly Snaps
     ...(vm.replication?.hostIds ?? []),
     ...rounds.flatMap(({ holders }) => holders.map((one) => one.hostId)),
   ]);
-  ids.delete(vm.volumes?.[0]?.place?.hostId ?? 0);
+  ids.delete(vm.volumes?.[0]?.place?.hostId ?? NONE);
   const targets = rounds.flatMap((round) => round.targets);
   return [...ids]
     .flatMap((id) => state.host(id) ?? [])

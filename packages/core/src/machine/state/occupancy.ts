@@ -257,7 +257,7 @@ export interface Loads {
    */
   stored(hostId: number, pool: string): number;
   /** The data in snapshots. */
-  readonly snapshots: Pick<SnapshotIndexes, 'keptMib' | 'followingMib'>;
+  readonly snapshots: Pick<SnapshotIndexes, 'keptMib' | 'mibToCopy'>;
   /** The data in images. */
   readonly images: Pick<ImageIndexes, 'mib'>;
   /** The data that no VM uses. */

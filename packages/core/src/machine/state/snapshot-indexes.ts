@@ -95,7 +95,7 @@ export class SnapshotIndexes {
    * MiB of data in the manual and scheduled snapshots of a line that a host would have to fetch if the volume moved
    * there.
    */
-  followingMib(line: string, hostId: number): number {
+  mibToCopy(line: string, hostId: number): number {
     return this.#mibByLine.of(line) - this.#mibByHostAndLine.of(`${hostId}/${line}`);
   }
 

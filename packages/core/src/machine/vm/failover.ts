@@ -6,6 +6,7 @@ import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
 import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
+import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -57,7 +58,7 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
   const taken: Pick<Vm, 'takenFrom' | 'leaseEndedAtMs'> = former === undefined ? {} : { takenFrom: former };
   if (inForce(tx.state, 8)) {
     taken.leaseEndedAtMs = tx.atMs;
-    const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? 0);
+    const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? NONE);
     if (former !== undefined) taken.takenFrom = { ...former, load: { vcpu, memoryMib } };
   }
   tx.putVmStatus(

@@ -33,7 +33,7 @@ export function assignedMib(loads: Loads, host: Host, pool: string): number {
 
 /** MiB of the full copies that the snapshots of a volume would become if it moved to a host. */
 export function snapshotCopiesMib(loads: Loads, host: Host, volume: Pick<VmVolume, 'uid' | 'line' | 'pool'>): number {
-  return copiesSnapshots(host, volume.pool) ? loads.snapshots.followingMib(lineOf(volume), host.id) : 0;
+  return copiesSnapshots(host, volume.pool) ? loads.snapshots.mibToCopy(lineOf(volume), host.id) : 0;
 }
 
 /** MiB of a pool that are not assigned; undefined when the host has no such pool. */

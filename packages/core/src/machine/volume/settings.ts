@@ -9,6 +9,7 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/volume/protection.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
+import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';
@@ -88,7 +89,7 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if ((vm?.moving ?? volume.poolMove) !== undefined || ('moving' in volume && volume.moving !== undefined)) {
     return 'it is moving: try again when it has arrived';
   }
-  const hostId = volume.place?.hostId ?? 0;
+  const hostId = volume.place?.hostId ?? NONE;
   if (state.host(hostId) === undefined) return `its host ${volume.place?.host} has left the cluster`;
   const more = [{ pool: volume.pool, sizeMib: sizeMib - volume.sizeMib }];
   const peer = state.host(volume.mirror?.peer?.hostId);

@@ -9,6 +9,7 @@ import type { Host } from '../../model/host/host.ts';
 import { startImages } from '../../model/image/image-uses.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
+import { NONE } from '../../raft/types.ts';
 import { aboutVm } from '../about.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
@@ -158,7 +159,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   }
   const volume = tx.state.table('volume').get(uid);
   if (volume === undefined) return unchanged();
-  const inUse = foundInUseProblem(tx.state, volume.place?.hostId ?? 0, uid);
+  const inUse = foundInUseProblem(tx.state, volume.place?.hostId ?? NONE, uid);
   if (inUse !== undefined) return no(ERROR_CODES.refused, inUse, { uid });
   const hasNoHost = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
   // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes

@@ -28,6 +28,7 @@ import {
   volumeUid,
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
+import { NONE } from '../../raft/types.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
@@ -133,7 +134,7 @@ export function takeOverRefusal(
   if (found.vm !== undefined)
     return refuse(`it belongs to VM ${found.vm.name}: detach it there first, \`n3xctl volume detach ${uid}\``);
   if ('deleting' in volume && volume.deleting === true) return refuse('it is being deleted');
-  const inUse = foundInUseProblem(state, volume.place?.hostId ?? 0, uid, vm);
+  const inUse = foundInUseProblem(state, volume.place?.hostId ?? NONE, uid, vm);
   if (inUse !== undefined) return refuse(inUse);
   const job = jobFilling(state, uid);
   if (job !== undefined) return refuse(`job ${job.name} is restoring it for VM ${job.vm}`);

@@ -52,7 +52,7 @@ export const lockWaiterSchema = z.strictObject({
 export type LockWaiter = z.infer<typeof lockWaiterSchema>;
 
 /** A claim that holds a slot. */
-export const lockHoldSchema = lockWaiterSchema.extend({
+export const heldClaimSchema = lockWaiterSchema.extend({
   /** Fencing token: the Raft index at which it got its slot. */
   token: z.int().min(1),
   /** Wall clock of that moment, for display. */
@@ -66,7 +66,7 @@ export const lockHoldSchema = lockWaiterSchema.extend({
   rollout: nameSchema.optional(),
 });
 /** A claim that holds a slot. */
-export type LockHold = z.infer<typeof lockHoldSchema>;
+export type HeldClaim = z.infer<typeof heldClaimSchema>;
 
 export const lockSchema = z.strictObject({
   kind: z.literal('lock'),
@@ -75,7 +75,7 @@ export const lockSchema = z.strictObject({
   createdAtMs: z.number(),
   slots: lockSlotsSchema,
   /** Sorted by token. */
-  holders: z.array(lockHoldSchema).max(LOCK_SLOTS_MAX),
+  holders: z.array(heldClaimSchema).max(LOCK_SLOTS_MAX),
   /** Sorted by ticket; the first one is next. */
   waiters: z.array(lockWaiterSchema).max(LOCK_WAITERS_MAX),
 });

@@ -53,7 +53,6 @@ export const templateRevisionSchema = z.strictObject({
 });
 export type TemplateRevision = z.infer<typeof templateRevisionSchema>;
 
-/** A set of VMs. */
 export const vmSetSchema = z.strictObject({
   kind: z.literal('vmset'),
   /** Must differ from all VM names. Members are named NAME-0, NAME-1 and so on. */
@@ -88,7 +87,6 @@ export const vmSetSchema = z.strictObject({
   /** Absent unless `n3xctl apply` manages it. */
   collection: collectionMarkSchema.optional(),
 });
-/** A set of VMs. */
 export type VmSet = z.infer<typeof vmSetSchema>;
 
 export function memberName(set: string, ordinal: number): string {

@@ -151,7 +151,6 @@ export const vmVolumeSchema = z.strictObject({
   /** Whether it is kept when the VM is deleted. Absent when it is not. */
   keep: z.literal(true).optional(),
 });
-/** A volume of a VM. */
 export type VmVolume = z.infer<typeof vmVolumeSchema>;
 
 /** What is needed to create a declared volume, for a backup or a clone. */

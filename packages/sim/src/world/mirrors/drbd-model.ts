@@ -7,9 +7,11 @@
  * blocks that DRBD knows to differ. `tests/hosts/machine/mirrors/drbd-rules.test.ts` asks the real DRBD for these
  * rules.
  */
+
 import type { Random } from '@n3x/core/base/random';
 import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror } from '@n3x/core/ports/mirrors';
+import { NONE } from '@n3x/core/raft/types';
 import { type Difference, Differences } from './differences.ts';
 import { type EngineEnvironment, type EngineModel, WORK_MS } from './engine.ts';
 
@@ -151,7 +153,7 @@ export class DrbdModel implements EngineModel {
     const { comparison, isPrimary } = image.kernel;
     // A side that has not yet noticed the loss of its peer still reports the marked differences.
     const peerId = this.#linkOf(image) === 'equal' ? image.kernel.peer?.hostId : undefined;
-    const marked = this.differences(image.name, image.hostId, peerId ?? 0).filter(({ isMarked }) => isMarked).length;
+    const marked = this.differences(image.name, image.hostId, peerId ?? NONE).filter(({ isMarked }) => isMarked).length;
     // On a primary, an interrupted comparison looks complete, because the guest's reads make up for the blocks that it
     // has not read.
     const hasCompared = comparison?.stage === 'whole' || (comparison?.stage === 'cut' && isPrimary);

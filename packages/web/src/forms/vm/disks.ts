@@ -244,7 +244,6 @@ export const diskBackups = (disk: VmVolume): Form => ({
   ],
 });
 
-/** `volume replace-peer`. */
 export const replacePeer = ({ uid, name, host }: VolumeView): Form => ({
   title: `Mirror the disk ${name} to another host`,
   submit: 'Replace peer',

@@ -7,7 +7,6 @@ import { hostField, QUIESCE } from '../common-fields.ts';
 import { checked, commandLine, type Form, step } from '../form.ts';
 import { changedMeanwhile } from './update.ts';
 
-/** `vm migrate`. */
 export const migrate = (name: string, from: string | null): Form => ({
   title: `Migrate ${name}`,
   submit: 'Migrate',

@@ -53,7 +53,7 @@ const CONSOLE_LINES = 2000;
 /** Maximum number of bytes buffered for a slow reader of the journal. */
 const FOLLOW_BUFFER_BYTES = 8 * 1_048_576;
 /** Time limit in ms for following the journal: one day. Normally the reader's signal ends it earlier. */
-const FOLLOW_MS = 86_400_000;
+const TAIL_TIMEOUT_MS = 86_400_000;
 
 export interface SystemdSupervisorOptions {
   readonly layout: Layout;
@@ -258,7 +258,7 @@ export class SystemdSupervisor implements Supervisor {
       ...(options.follow ? ['--follow'] : []),
     ];
     void this.#exec(argv, {
-      timeoutMs: options.follow ? FOLLOW_MS : CALL_TIMEOUT_MS,
+      timeoutMs: options.follow ? TAIL_TIMEOUT_MS : CALL_TIMEOUT_MS,
       keepBytes: 4096,
       signal,
       onOutput: (chunk, stream) => {
