@@ -4,7 +4,7 @@
  */
 
 import { COLLECT_GARBAGE } from '@n3x/core/model/host/space';
-import { formatSizeMib, sizeText } from '@n3x/core/model/quantity';
+import { sizeText } from '@n3x/core/model/quantity';
 import { DISK_FULL, OVER_LIMIT } from '@n3x/core/ports/standby';
 import { statfs } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
@@ -88,7 +88,7 @@ export class HeldSpace {
       this.#bytes = [...paths.values()].reduce((sum, bytes) => sum + bytes, 0);
     }
     if (fits()) return;
-    const message = `holds ${sizeText(this.#bytes)} of runners, and this one exceeds its limit of ${formatSizeMib(limitMib)}: raise nix.standby_space there`;
+    const message = `holds ${sizeText(this.#bytes)} of runners, and this one exceeds its limit of ${sizeText(limitMib * MIB)}: raise nix.standby_space there`;
     throw new DriverFailure(OVER_LIMIT, message, true);
   }
 }

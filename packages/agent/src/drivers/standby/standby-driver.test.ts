@@ -126,7 +126,7 @@ t.test('a shared system is copied and counted once, and held until its last runn
   await host.start();
   t.match(host.held, [{ runner: A }, { runner: B }], 'the next daemon finds them');
   const refused = await host.hold('c', C);
-  t.match(refused, { reason: 'OverLimit', message: /^holds 4M .* limit of 4M: raise nix.standby_space/ });
+  t.match(refused, { reason: 'OverLimit', message: /^holds 3.0 MiB .* limit of 4.0 MiB: raise nix.standby_space/ });
   t.equal(host.copied.length, 2, 'before anything is copied');
   await host.act({ type: 'release', name: 'a' });
   t.same(await host.kept(), ['b', 'shared']);
@@ -139,7 +139,10 @@ t.test('a shared system is copied and counted once, and held until its last runn
 t.test('nothing is copied to a disk that is nearly full, and nothing is built', async (t) => {
   const host = await new Standby().start();
   host.space = { size: 100 * 2 ** 20, free: 12 * 2 ** 20 };
-  t.match(await host.hold('a', A), { reason: 'DiskFull', message: /keeps 10M free, but its Nix store has 12M/ });
+  t.match(await host.hold('a', A), {
+    reason: 'DiskFull',
+    message: /keeps 10.0 MiB free, but its Nix store has 12.0 MiB/,
+  });
   t.match(await host.hold('a', `${A}.drv`), { reason: 'NotCopied', message: /not a store path/ });
   const unknown = `/nix/store/${'0'.repeat(32)}-none`;
   t.match(await host.hold('a', unknown), { reason: 'NotCopied', message: /n1: it does not have it$/ });
