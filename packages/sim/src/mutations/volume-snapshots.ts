@@ -16,7 +16,7 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'part-counts-as-whole',
     'a host reports a snapshot that it has only begun to fetch',
     { budget: 40, ...SNAPSHOTS },
-    { find: 'const isThere = found?.isWhole === true;', replace: 'const isThere = found !== undefined;' },
+    { find: '} else if (found?.isWhole === true) {', replace: '} else if (found !== undefined) {' },
   ),
   bug(
     'fetched-snapshot-dropped',
