@@ -14,10 +14,11 @@ import { type Release, ReleasedBuild } from '../e2e/released.ts';
 import { addImageVm, addTofuResources } from './make-format-6.ts';
 import { addUsage } from './make-format-7.ts';
 import { commitArgument } from './sources.ts';
-import { type Digests, digestsOf, SECRETS, type Written } from './used-host.ts';
+import { type Boot, digestsOf, SECRETS, type Written } from './used-host.ts';
 
 const SLOW_MS = 400_000;
 const release = commitArgument() as Release;
+const canExclude = !['b6bebde5', 'e5356626', 'bbaf659e'].includes(release);
 const cluster = await Cluster.create(1, 'linux');
 const host = cluster.host(0);
 const file = (name: string): string => join(host.directory, name);
@@ -56,13 +57,15 @@ try {
 
   const volumes = '--volume name=data,size=8M,mount=/data --volume name=logs,size=4M,mount=/logs';
   await ctl(`vm create db --memory 128M --no-ssh --failover stay --secret pw ${volumes} --no-start`);
-  const boots: { backup: string; images: Digests }[] = [];
+  const boots: Boot[] = [];
   for (const boot of [1, 2]) {
     await ctl('vm start db --wait --timeout 400s');
     await ctl('vm stop db --wait --timeout 400s');
     await ctl(`vm snapshot db boot-${boot} --all-volumes`);
+    const excluded = boot === 2 && canExclude ? ['logs'] : [];
+    for (const volume of excluded) await ctl(`volume set db/${volume} --no-backup`);
     const backup = /^backup (\w+)/.exec(await ctl('backup now db --timeout 400s'))?.[1] ?? '';
-    boots.push({ backup, images: await digestsOf(host, 'db') });
+    boots.push({ backup, images: await digestsOf(host, 'db'), excluded });
   }
   await ctl(`vm export db ${file('db.tar')} --timeout 400s`);
   await ctl(`cluster backup ${file('cluster.n3x')}`);

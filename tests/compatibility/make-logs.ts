@@ -62,17 +62,20 @@ function hashOf(state: ClusterState): string {
   return sum.digest();
 }
 
-/** Notes each entry when the first host applies it. */
+/** Notes each entry when the first host applies it. Some workloads have further clusters, which are left out. */
 function record(run: string): Recording {
   const [workload = '', seed = '1', profile = 'default'] = run.split(':');
   let start: Pick<Recording, 'index' | 'records'> | undefined;
+  let clusterId: string | undefined;
   const entries: Recording['entries'][number][] = [];
   const hashes: [number, string][] = [];
   Replica.prototype.apply = function (entry, confState) {
     const { state } = this;
     start ??= { index: state.index, records: [...state.records()].map(([key, bytes]) => [key, base64(bytes)]) };
     const changes = apply.call(this, entry, confState);
-    if (entry.index === start.index + entries.length + 1 && entries.length < ENTRIES_MAX) {
+    clusterId ??= state.cluster?.id;
+    const isNext = state.cluster?.id === clusterId && entry.index === start.index + entries.length + 1;
+    if (isNext && entries.length < ENTRIES_MAX) {
       entries.push([entry.term, entry.type === 'confChange' ? (confState ?? '') : base64(entry.data)]);
       hashes.push([entry.index, hashOf(state)]);
     }

@@ -63,7 +63,7 @@ try {
     logLevel: 'warning',
   });
   // Modules look for their scripts and Nix files in their own folder.
-  for (const script of globSync('packages/{agent,cli}/src/**/*.{sh,nix}', { cwd: source })) {
+  for (const script of globSync('packages/{agent,cli}/src/**/*.{sh,pl,nix}', { cwd: source })) {
     copyFileSync(join(source, script), join(out, basename(script)));
   }
   copyFileSync(join(source, 'LICENSE'), join(out, 'LICENSE'));

@@ -20,6 +20,7 @@ const FORMAT_4 = { commit: '418e983', format: 4, applied: new Set<string>() };
 const FORMAT_5 = { commit: 'b6bebde5', format: 5, applied: new Set<string>() };
 const FORMAT_6 = { commit: 'e5356626', format: 6, applied: new Set<string>() };
 const FORMAT_7 = { commit: 'bbaf659e', format: 7, applied: new Set<string>() };
+const FORMAT_8 = { commit: '5c191af5', format: 8, applied: new Set<string>() };
 
 function replay(t: Test, { format, applied }: typeof RELEASED, recording: Recording): void {
   const hashes = new Map(recording.hashes);
@@ -50,7 +51,7 @@ function replay(t: Test, { format, applied }: typeof RELEASED, recording: Record
   t.equal(ClusterState.fromRecords(state.index, state.records()).hash(), state.hash(), 'a restart keeps the hash');
 }
 
-for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7]) {
+for (const build of [RELEASED, FORMAT_3, FORMAT_4, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8]) {
   const folder = join(import.meta.dirname, build.commit, 'log');
   for (const name of readdirSync(folder)) {
     t.test(`a log of ${name.replace('.json.gz', '')} gives the state that ${build.commit} had`, async (t) => {
@@ -128,4 +129,9 @@ t.test('the logs of format 7 hold its new commands, except for these', async (t)
     'vmResolveVolumes',
     'volumeReplacePeer',
   ]);
+});
+
+t.test('the logs of format 8 hold its new commands, except for these', async (t) => {
+  const missing = [...COMMAND_SINCE].filter(([type, since]) => since === 8 && !FORMAT_8.applied.has(type));
+  t.same(missing.map(([type]) => type).sort(), ['clusterResumed']);
 });

@@ -2,4 +2,4 @@
 import { testVerbs } from './verb-tests.ts';
 
 testVerbs('66b8f75');
-testVerbs('bbaf659e');
+testVerbs('5c191af5');

@@ -1,6 +1,7 @@
 /** Hosts for the data directory and the backup of an earlier build. Its folder here is named after its commit. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { Test } from 'tap';
 import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
 
@@ -17,12 +18,13 @@ export async function storedHosts(t: Test, build: string, clusterId: string) {
   return { old, bare, restore };
 }
 
-/** Starts a host. Once its format has risen, each command line must list these names. */
+/** Starts a host. Once the newest format is in force, each command line must list these names. */
 export async function opens(t: Test, host: Host, lists: Record<string, readonly string[]>): Promise<void> {
   await host.start();
-  await until('the format has risen', 60_000, async () =>
-    (await host.items<{ reason: string }>(['events'])).some(({ reason }) => reason === 'CommandFormatRaised'),
-  );
+  await until('the newest format is in force', 60_000, async () => {
+    const { cluster } = await host.json<{ cluster: { commandFormat: number } }>(['cluster', 'status']);
+    return cluster.commandFormat === COMMAND_FORMATS[1];
+  });
   for (const [line, names] of Object.entries(lists)) {
     const items = await host.items<{ name: string }>(line.split(' '));
     t.same(items.map(({ name }) => name).sort(), names, line);

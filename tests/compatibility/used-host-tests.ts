@@ -58,7 +58,7 @@ export async function testUsedHost(
     const shown = await items(old, 'audit --lines 5000');
     for (const line of written.filter(({ type }) => type !== 'gap'))
       t.has(
-        shown.find(({ time, action }) => time === line.time && action === line.action),
+        shown.find(({ time, index, action }) => time === line.time && index === line.index && action === line.action),
         line,
       );
     t.ok(

@@ -16,11 +16,19 @@ export const SECRETS: Readonly<Record<string, Buffer>> = {
 /** SHA-256 of images, by the names of their volumes. */
 export type Digests = Readonly<Record<string, string>>;
 
+/** The volumes of the VM `db` after a boot, and their backup. */
+export interface Boot {
+  readonly backup: string;
+  readonly images: Digests;
+  /** The volumes whose data the backup lacks. Earlier releases than 5c191af5 could not exclude any. */
+  readonly excluded?: readonly string[];
+}
+
 /** The content of `written.json`. */
 export interface Written {
   readonly clusterId: string;
   /** After each boot of the VM `db`, it got the snapshot `boot-N` and a backup. The export is from the last one. */
-  readonly boots: readonly { readonly backup: string; readonly images: Digests }[];
+  readonly boots: readonly Boot[];
 }
 
 /** The content of `usage.json`, from bbaf659e on: the measured steps that the release showed at `atMs`. */

@@ -62,7 +62,7 @@ export function testVerbs(commit: string): void {
         const wanted = isEarly ? expected(released, values, now) : { ...released.defaults, ...values };
         const updated = { ...renamed(wanted, RENAMED_LATER[verb]), ...ADDED_LATER[verb] };
         found.push([line, now]);
-        meant.push([line, commit === 'bbaf659e' ? wanted : updated]);
+        meant.push([line, isEarly || commit === 'e5356626' ? updated : wanted]);
       }
       t.strictSame(found, meant, `the flags of ${verb}`);
       // Since b6bebde5 it reads the VM first, to name the volumes that go with it.

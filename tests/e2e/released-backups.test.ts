@@ -1,12 +1,21 @@
 /** A new cluster lists, checks, restores and extends the restic repository that a release wrote. */
 import { join } from 'node:path';
-import t from 'tap';
-import { digestsOf, unpackUsedHost } from '../compatibility/used-host.ts';
+import t, { type Test } from 'tap';
+import { type Boot, digestsOf, unpackUsedHost } from '../compatibility/used-host.ts';
 import { revealsSecrets } from '../compatibility/used-host-tests.ts';
 import { consoleOf, ctl, items, ok } from './backup-tools.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, type Host } from './cluster.ts';
 
-for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
+/** Checks that a VM has all volumes of a backup, and the data of exactly those that were not excluded. */
+async function isRestored(t: Test, host: Host, vm: string, boot: Boot | undefined): Promise<void> {
+  if (boot === undefined) throw new Error('the release has made no backup');
+  const found = await digestsOf(host, vm);
+  t.same(Object.keys(found).sort(), Object.keys(boot.images).sort());
+  const changed = Object.keys(found).filter((name) => found[name] !== boot.images[name]);
+  t.same(changed, boot.excluded ?? [], boot.backup);
+}
+
+for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const) {
   await t.test(release, async (t) => {
     const cluster = await Cluster.formed(1, 'linux');
     t.teardown(() => cluster.destroy());
@@ -21,9 +30,9 @@ for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
       t.same(await listed(), boots.map(({ backup }) => backup).sort());
       await ok(host, 'backup verify --target vault');
       await ok(host, 'secret set pw --random');
-      for (const [at, { backup, images }] of boots.entries()) {
-        await ok(host, `backup restore ${backup} --as db${at + 1} --no-start`);
-        t.same(await digestsOf(host, `db${at + 1}`), images, backup);
+      for (const [at, boot] of boots.entries()) {
+        await ok(host, `backup restore ${boot.backup} --as db${at + 1} --no-start`);
+        await isRestored(t, host, `db${at + 1}`, boot);
       }
     });
 
@@ -38,17 +47,19 @@ for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
   });
 }
 
-await t.test('the state in a target of bbaf659e restores its cluster, with secrets and data', async (t) => {
-  const cluster = await Cluster.create(1, 'linux');
-  t.teardown(() => cluster.destroy());
-  const host = cluster.host(0);
-  const { boots } = await unpackUsedHost('bbaf659e', cluster.directory);
-  const repository = join(cluster.directory, 'repository');
-  await host.start();
-  const restored = await ctl(host, `cluster restore --from ${repository} --key-file ${repository}.key`);
-  t.match(restored, { code: 3, stderr: /vault has no backup of infra.db, whole:/ }, 'the release backed up only db');
-  const vms = await items<{ name: string }>(host, 'vm list -A');
-  t.same(vms.map(({ name }) => name).sort(), ['db', 'infra.db', 'infra.web-0', 'whole']);
-  t.same(await digestsOf(host, 'db'), boots.at(-1)?.images);
-  await revealsSecrets(t, host);
-});
+for (const release of ['bbaf659e', '5c191af5'] as const) {
+  await t.test(`the state in a target of ${release} restores its cluster, with secrets and data`, async (t) => {
+    const cluster = await Cluster.create(1, 'linux');
+    t.teardown(() => cluster.destroy());
+    const host = cluster.host(0);
+    const { boots } = await unpackUsedHost(release, cluster.directory);
+    const repository = join(cluster.directory, 'repository');
+    await host.start();
+    const restored = await ctl(host, `cluster restore --from ${repository} --key-file ${repository}.key`);
+    t.match(restored, { code: 3, stderr: /vault has no backup of infra.db, whole:/ }, 'the release backed up only db');
+    const vms = await items<{ name: string }>(host, 'vm list -A');
+    t.same(vms.map(({ name }) => name).sort(), ['db', 'infra.db', 'infra.web-0', 'whole']);
+    await isRestored(t, host, 'db', boots.at(-1));
+    await revealsSecrets(t, host);
+  });
+}

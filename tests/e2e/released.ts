@@ -10,7 +10,7 @@ import { Session } from './session.ts';
 const ROOT = join(import.meta.dirname, '../..');
 
 /** A released build whose programs are kept. */
-export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e';
+export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e' | '5c191af5';
 
 /** The programs of a released build. */
 export class ReleasedBuild {

@@ -3,3 +3,4 @@ import { testVerbs } from '../verb-tests.ts';
 
 testVerbs('b6bebde5');
 testVerbs('e5356626');
+testVerbs('bbaf659e');

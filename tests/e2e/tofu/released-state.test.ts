@@ -7,7 +7,7 @@ import { unpackUsedHost } from '../../compatibility/used-host.ts';
 import { Cluster } from '../cluster.ts';
 import { HEAD, Workspace } from './workspace.ts';
 
-for (const release of ['e5356626', 'bbaf659e'] as const) {
+for (const release of ['e5356626', 'bbaf659e', '5c191af5'] as const) {
   t.test(`the upgrade from ${release} changes no resource, and an update changes only what it names`, async (t) => {
     const cluster = await Cluster.create(1);
     t.teardown(() => cluster.destroy());

@@ -1,4 +1,4 @@
 /** What bbaf659e has stored opens completely: a data directory of format 3, a backup, images and a runner of hardware revision 2. */
-import { testImageHost } from './image-host-tests.ts';
+import { testImageHost } from '../image-host-tests.ts';
 
 await testImageHost('bbaf659e');
