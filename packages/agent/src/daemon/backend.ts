@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { NONE } from '@n3x/core/base/none';
 import { TAKEN_OUT } from '@n3x/core/loop/exclusion';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
@@ -13,7 +14,6 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import { NONE } from '@n3x/core/raft/types';
 import type { AccessNote } from '../access/access-host.ts';
 import type {
   ApiBackend,

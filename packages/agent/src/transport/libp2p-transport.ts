@@ -5,10 +5,11 @@
 
 import type { BackoffLimits } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { NONE } from '@n3x/core/base/none';
 import { same } from '@n3x/core/machine/state/difference';
 import type { Dialling, PeerAddress, TransportPort } from '@n3x/core/ports/transport';
 import { BACKOFF_PER_HOST_MS } from '@n3x/core/ports/transport';
-import { NONE, type NodeId } from '@n3x/core/raft/types';
+import type { NodeId } from '@n3x/core/raft/types';
 import { encodePeerMessage, WIRE_VERSION } from '@n3x/core/wire/codec';
 import type { Hello } from '@n3x/core/wire/hello';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';

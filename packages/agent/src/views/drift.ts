@@ -4,11 +4,11 @@
  */
 
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
+import { NONE } from '@n3x/core/base/none';
 import { hostOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Rollout } from '@n3x/core/model/rollout/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
-import { NONE } from '@n3x/core/raft/types';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
 
 /** Returns the rollouts that include the host `name`, newest first, each with the host's entry (`one`). */

@@ -1,6 +1,7 @@
 /** Compares the real loss of a host with the forecast from the last state before it. */
 
 import type { VmFate } from '../api/forecast-routes.ts';
+import { NONE } from '../base/none.ts';
 import { COMPARED_MAX, type HostCommand } from '../machine/host/commands.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
 import { recordKey } from '../machine/state/record-codec.ts';
@@ -11,7 +12,6 @@ import type { Host } from '../model/host/host.ts';
 import type { ObjectChange } from '../model/object.ts';
 import { assignedAt } from '../model/vm/frozen.ts';
 import { isFenced, isHalted } from '../model/vm/vm.ts';
-import { NONE } from '../raft/types.ts';
 import { UNPLACEABLE_REASONS } from '../scheduler/feasible.ts';
 import { type Forecast, shouldRun } from './forecast.ts';
 import { type StateSnapshot, snapshotOf } from './sandbox.ts';

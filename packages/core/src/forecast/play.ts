@@ -3,6 +3,7 @@
  * hosts do their part immediately, and never fail.
  */
 
+import { NONE } from '../base/none.ts';
 import type { Steps } from '../base/steps.ts';
 import { EXAMINED_WHEN_STUCK, planMoves, TURN_MS } from '../control/moves.ts';
 import type { Command } from '../machine/command.ts';
@@ -20,7 +21,6 @@ import { isLeaving, moveOf, streamOf } from '../model/move/move.ts';
 import { memberName } from '../model/set/vm-set.ts';
 import { isPending } from '../model/snapshot/snapshot.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
-import { NONE } from '../raft/types.ts';
 import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
 import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 

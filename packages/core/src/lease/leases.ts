@@ -15,6 +15,7 @@
  * leader, those of all hosts. A leader renews its own lease by the same rules.
  */
 
+import { NONE } from '../base/none.ts';
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -25,7 +26,7 @@ import { FROZEN } from '../model/vm/frozen.ts';
 import { isFenced } from '../model/vm/vm.ts';
 import type { FenceOutcome } from '../ports/fence.ts';
 import type { Ports } from '../ports/ports.ts';
-import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';
+import type { LogIndex, NodeId, Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 import { HostLease, type LeaseState } from './host-lease.ts';
 import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';

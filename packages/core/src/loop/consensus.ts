@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { NONE } from '../base/none.ts';
 import type { RecordChange } from '../machine/state/record.ts';
 import type { ObjectRecordChange, RecordObject } from '../machine/state/record-codec.ts';
 import type { Ports } from '../ports/ports.ts';
@@ -24,7 +25,6 @@ import {
   type MsgStorageAppend,
   type MsgStorageApply,
   type MsgVote,
-  NONE,
   type NodeId,
   type ReadState,
   type SnapshotMeta,

@@ -3,7 +3,8 @@
  * is not enough: Raft forgets who is active once per election timeout, and the chosen host may be dead or may refuse to
  * campaign.
  */
-import { NONE, type NodeId } from '../raft/types.ts';
+import { NONE } from '../base/none.ts';
+import type { NodeId } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import { successor } from './successor.ts';
 

@@ -4,6 +4,7 @@
  * decision is simply made again.
  */
 
+import { NONE } from '../base/none.ts';
 import { Arrivals } from '../control/arrivals.ts';
 import { BackupControl } from '../control/backups.ts';
 import { ChannelControl } from '../control/channels.ts';
@@ -21,7 +22,7 @@ import { StandbyControl } from '../control/standby.ts';
 import { UnreachableSince } from '../control/unreachable-since.ts';
 import type { Leases } from '../lease/leases.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type ConfState, type LogIndex, NONE, type NodeId } from '../raft/types.ts';
+import type { ConfState, LogIndex, NodeId } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import type { LoopOptions } from './options.ts';
 import type { Overload } from './overload.ts';

@@ -5,8 +5,10 @@
  * guess. A leader that is alive and heard by the others keeps their votes, because the campaign starts with a pre-vote,
  * and its next heartbeat wins this follower back.
  */
+
+import { NONE } from '../base/none.ts';
 import type { Random } from '../base/random.ts';
-import { NONE, type NodeId } from '../raft/types.ts';
+import type { NodeId } from '../raft/types.ts';
 
 /** Time in ms after which a leader with a broken stream is forgotten. Enough for a few attempts to reconnect. */
 export const FORGET_MS = 100;

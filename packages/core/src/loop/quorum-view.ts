@@ -1,5 +1,6 @@
 /** Tracks whether this host knows a leader with a quorum, and which one. */
-import { NONE, type NodeId } from '../raft/types.ts';
+import { NONE } from '../base/none.ts';
+import type { NodeId } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import type { LoopOptions } from './options.ts';
 import type { LastHeard } from './peers.ts';

@@ -5,8 +5,9 @@
  * A voter asks the others before it campaigns. If only its own link is slow, or all links are, an election would only do harm.
  */
 import { backoffDelay } from '../base/backoff.ts';
+import { NONE } from '../base/none.ts';
 import type { Random } from '../base/random.ts';
-import { type ConfState, NONE, type NodeId, type Term } from '../raft/types.ts';
+import type { ConfState, NodeId, Term } from '../raft/types.ts';
 import type { SlowLeaderMessage } from '../wire/peer-message.ts';
 import type { LoopOptions } from './options.ts';
 

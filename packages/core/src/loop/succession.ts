@@ -1,9 +1,9 @@
 /** The changes of leader that n3x starts itself, because Raft's election timeout would come late or never. */
 
+import { NONE } from '../base/none.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Ports } from '../ports/ports.ts';
-import { NONE } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
 import { HandOver } from './hand-over.ts';
 import { LeaderLoss } from './leader-loss.ts';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { NONE } from '../raft/types.ts';
+import { NONE } from '../base/none.ts';
 import { successor } from './successor.ts';
 
 const at = (match: number, recentActive = true) => ({ match, recentActive });

@@ -1,5 +1,6 @@
 /** Chooses the successor of a leader that is stopping. */
-import { NONE, type NodeId } from '../raft/types.ts';
+import { NONE } from '../base/none.ts';
+import type { NodeId } from '../raft/types.ts';
 
 /** The leader's knowledge of a follower. */
 export interface FollowerProgress {

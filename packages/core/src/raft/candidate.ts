@@ -1,10 +1,12 @@
 /** Message handling of candidates and pre-candidates (Raft section 5.2). */
+
+import { NONE } from '../base/none.ts';
 import { campaign } from './election.ts';
 import { handleFromLeader } from './follower.ts';
 import type { NodeState } from './node-state.ts';
 import { broadcastAppend } from './replication.ts';
 import { STEPPED, type StepResult } from './step-result.ts';
-import { type Message, type MsgVoteResp, NONE } from './types.ts';
+import type { Message, MsgVoteResp } from './types.ts';
 
 /** Steps a message of this term, or one without a term. */
 export function stepCandidate(r: NodeState, m: Message): StepResult {

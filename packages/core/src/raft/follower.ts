@@ -1,9 +1,11 @@
 /** Message handling of followers (Raft sections 5.3 and 7). */
+
+import { NONE } from '../base/none.ts';
 import { hup } from './election.ts';
 import { adoptConfState } from './membership.ts';
 import type { NodeState } from './node-state.ts';
 import { type DropReason, STEPPED, type StepResult } from './step-result.ts';
-import { type Message, type MsgApp, type MsgHeartbeat, type MsgSnap, NONE, type SnapshotMeta } from './types.ts';
+import type { Message, MsgApp, MsgHeartbeat, MsgSnap, SnapshotMeta } from './types.ts';
 
 /** Steps a message of this term, or one without a term. */
 export function stepFollower(r: NodeState, m: Message): StepResult {

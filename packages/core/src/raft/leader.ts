@@ -1,12 +1,13 @@
 /** Message handling of the leader. */
 
+import { NONE } from '../base/none.ts';
 import type { NodeState } from './node-state.ts';
 import { proposeAsLeader } from './proposal.ts';
 import { handleReadAck, readAsLeader, releasePostponedReads } from './read-index.ts';
 import { broadcastAppend, broadcastHeartbeat, maybeCommit, sendAppend } from './replication.ts';
 import { STEPPED, type StepResult } from './step-result.ts';
 import type { Progress } from './tracker/progress.ts';
-import { type Message, type MsgAppResp, type MsgSnapStatus, NONE, type NodeId } from './types.ts';
+import type { Message, MsgAppResp, MsgSnapStatus, NodeId } from './types.ts';
 
 /** Steps a message of this term, or one without a term. */
 export function stepLeader(r: NodeState, m: Message): StepResult {

@@ -2,10 +2,12 @@
  * Takes committed entries and snapshots from a node that need not be the leader. Nothing is acknowledged, so no quorum
  * counts on them.
  */
+
+import { NONE } from '../base/none.ts';
 import { restore } from './follower.ts';
 import { isAppend, isSnapshot } from './message-check.ts';
 import type { NodeState } from './node-state.ts';
-import { type Entry, NONE, type SnapshotMeta, type Term } from './types.ts';
+import type { Entry, SnapshotMeta, Term } from './types.ts';
 
 /**
  * The sender's term is at least the one in which the entries were committed. In a lower term, this node would later

@@ -1,4 +1,6 @@
 /** Switches to another configuration, and handles the immediate consequences. */
+
+import { NONE } from '../base/none.ts';
 import { Changer } from './confchange/changer.ts';
 import { LEAVE_JOINT } from './confchange/describe.ts';
 import { restoreConfig } from './confchange/restore.ts';
@@ -7,7 +9,7 @@ import { proposeAsLeader } from './proposal.ts';
 import { confirmReads, releasePostponedReads } from './read-index.ts';
 import { broadcastAppend, maybeCommit, probeAll } from './replication.ts';
 import { describeConfig, type GroupConfig, type ProgressMap } from './tracker/tracker.ts';
-import { type ConfChange, type ConfState, type LogIndex, NONE, type SnapshotMeta } from './types.ts';
+import type { ConfChange, ConfState, LogIndex, SnapshotMeta } from './types.ts';
 
 /** The configuration in force after a change. `refused` says why it is still the old one. */
 export interface ConfChangeResult {

@@ -3,24 +3,24 @@
  * rules of the protocol are in the modules next to this one, as functions on this state, with one topic each.
  */
 import { assert, InvariantError } from '../base/assert.ts';
+import { NONE } from '../base/none.ts';
 import type { RaftConfig } from './config.ts';
 import { entriesSize } from './entry-size.ts';
 import type { IgnoreReason, RaftEvent } from './events.ts';
 import { RaftLog } from './log.ts';
 import { ReadQueue } from './read-queue.ts';
 import { Tracker } from './tracker/tracker.ts';
-import {
-  type Entry,
-  type HardState,
-  type LogIndex,
-  type Message,
-  NONE,
-  type NodeId,
-  type ProposedEntry,
-  type ReadState,
-  type Role,
-  type SoftState,
-  type Term,
+import type {
+  Entry,
+  HardState,
+  LogIndex,
+  Message,
+  NodeId,
+  ProposedEntry,
+  ReadState,
+  Role,
+  SoftState,
+  Term,
 } from './types.ts';
 
 /** Owned by a RawNode. Only the modules in this folder may change it. */

@@ -1,10 +1,11 @@
 /** Proposals at the leader, and when configuration changes are allowed among them (thesis chapter 4). */
 
+import { NONE } from '../base/none.ts';
 import type { NodeState } from './node-state.ts';
 import { broadcastAppend } from './replication.ts';
 import type { ProposeResult } from './step-result.ts';
 import { describeConfig } from './tracker/tracker.ts';
-import { type ConfChange, NONE, type ProposedEntry } from './types.ts';
+import type { ConfChange, ProposedEntry } from './types.ts';
 
 /** Appends `proposed` and starts replicating it, or returns the reason why not. */
 export function proposeAsLeader(r: NodeState, proposed: readonly ProposedEntry[]): ProposeResult {

@@ -3,6 +3,7 @@
  * to this file is the contract for its driver.
  */
 import { assert } from '../base/assert.ts';
+import { NONE } from '../base/none.ts';
 import { type RaftConfig, type RaftOptions, resolveConfig } from './config.ts';
 import { forwardingProblem } from './follower.ts';
 import { imageOf, type NodeImage } from './image.ts';
@@ -16,20 +17,19 @@ import { type Handed, hasReady, takeReady } from './ready.ts';
 import { describeProgress, type RaftStatus, statusOf } from './status.ts';
 import { step } from './step.ts';
 import type { ProposeResult, ReadResult, StepResult } from './step-result.ts';
-import {
-  type ConfChange,
-  type ConfState,
-  type Entry,
-  type LogIndex,
-  type Message,
-  NONE,
-  type NodeId,
-  type ProposedEntry,
-  type Ready,
-  type Role,
-  type SnapshotMeta,
-  type SoftState,
-  type Term,
+import type {
+  ConfChange,
+  ConfState,
+  Entry,
+  LogIndex,
+  Message,
+  NodeId,
+  ProposedEntry,
+  Ready,
+  Role,
+  SnapshotMeta,
+  SoftState,
+  Term,
 } from './types.ts';
 
 /** A Raft node. It is not reentrant: `onEvent` must not call it. */

@@ -2,6 +2,8 @@
  * Entry point for messages: handles the message's term (Raft section 5.1), then passes it to the handler of the current
  * role.
  */
+
+import { NONE } from '../base/none.ts';
 import { stepCandidate } from './candidate.ts';
 import { handleVote, hup, learnCommit, refuseVote } from './election.ts';
 import { entriesSize } from './entry-size.ts';
@@ -10,7 +12,7 @@ import { stepLeader } from './leader.ts';
 import { noteApplied, noteSnapshotApplied } from './membership.ts';
 import type { NodeState } from './node-state.ts';
 import { STEPPED, type StepResult } from './step-result.ts';
-import { type Message, type MsgStorageAppendResp, type MsgStorageApplyResp, NONE } from './types.ts';
+import type { Message, MsgStorageAppendResp, MsgStorageApplyResp } from './types.ts';
 
 /** Steps a message that has been validated. */
 export function step(r: NodeState, m: Message): StepResult {

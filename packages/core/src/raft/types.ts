@@ -7,9 +7,6 @@
 /** Id of a node in the Raft group: a positive safe integer, never reused. Zero means none. */
 export type NodeId = number;
 
-/** No node. */
-export const NONE: NodeId = 0;
-
 /** A log position. The first entry has index 1; zero is the position before it. */
 export type LogIndex = number;
 

@@ -3,6 +3,7 @@
  * single voter. All other hosts are lost until they join again. They keep their ids, and so their VMs.
  */
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
+import { NONE } from '../base/none.ts';
 import { pauseFollows } from '../machine/follow/follow.ts';
 import { putRescued, type RescuedSecrets } from '../machine/secret/wraps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -11,7 +12,7 @@ import { type Cluster, RECOVERIES_MAX, type Recovery } from '../model/cluster/cl
 import type { Host } from '../model/host/host.ts';
 import { restartLimits } from '../model/host/restart-lease.ts';
 import type { Restarting } from '../model/host/restarting.ts';
-import { NONE, type SnapshotMeta, type Term } from '../raft/types.ts';
+import type { SnapshotMeta, Term } from '../raft/types.ts';
 import { fitOnto } from './one-host.ts';
 import { adoptTarget, giveUpHosts, imageNotes, type RepositorySource } from './total-loss.ts';
 

@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { NONE } from '../base/none.ts';
 import { type Misfit, misfits, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
 import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
@@ -15,7 +16,6 @@ import { hasPair, type Strategy } from '../model/placement/placement.ts';
 import { RUNNERS_UP } from '../model/placement/weighing.ts';
 import { isFenced, type Vm, vmResources, vmVolumes } from '../model/vm/vm.ts';
 import { DEFAULT_PROJECT, projectOf } from '../model/vm/vm-name.ts';
-import { NONE } from '../raft/types.ts';
 import { HostHeap, HostRanks } from './host-heap.ts';
 import type { HostList } from './host-list.ts';
 import type { PassLoads } from './loads.ts';

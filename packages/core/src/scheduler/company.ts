@@ -1,5 +1,6 @@
 /** Finds the VMs that must move together with a VM because of its affinity. */
 
+import { NONE } from '../base/none.ts';
 import { whyMustStay } from '../machine/move/moving.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -11,7 +12,6 @@ import { type MoveCause, TOGETHER_MAX } from '../model/move/move.ts';
 import { hasPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { NONE } from '../raft/types.ts';
 import { remediesText } from './feasible.ts';
 
 /**

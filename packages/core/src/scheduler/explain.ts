@@ -2,6 +2,7 @@
  * Explains where a VM runs or would run: lists every host with the rules that exclude it, or with its score by part.
  */
 
+import { NONE } from '../base/none.ts';
 import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { explainMisfit, remedy } from '../machine/placement/fit-text.ts';
@@ -15,7 +16,6 @@ import type { Strategy } from '../model/placement/placement.ts';
 import { withRoom } from '../model/placement/reservation.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { NONE } from '../raft/types.ts';
 import { bestOf } from './candidates.ts';
 import { explainUnplaceable, manualPlacementReason } from './feasible.ts';
 import { planPreemption } from './preemption.ts';

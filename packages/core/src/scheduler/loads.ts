@@ -1,12 +1,12 @@
 /** Resource usage during a pass (one run of the scheduler), including the VMs that it has already placed. */
 
+import { NONE } from '../base/none.ts';
 import { LabelCounts } from '../machine/state/label-counts.ts';
 import { type Loads, Occupancy } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { hostZone } from '../model/host/host.ts';
 import type { LabelPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
-import { NONE } from '../raft/types.ts';
 
 /** Usage of all hosts during one pass. The cost of placing a VM does not depend on how many were placed before. */
 export class PassLoads implements Loads {

@@ -3,6 +3,7 @@
  * migrations.
  */
 
+import { NONE } from '../base/none.ts';
 import { loadsWithout, whyMustStay } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { isParked } from '../machine/move/parked.ts';
@@ -20,7 +21,6 @@ import { isIdle, withRoom } from '../model/placement/reservation.ts';
 import type { Weighing } from '../model/placement/weighing.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { NONE } from '../raft/types.ts';
 import { bestOf } from './candidates.ts';
 import { companyOf, hostsTogether } from './company.ts';
 import { explainUnplaceable, type Unplaceable } from './feasible.ts';

@@ -9,6 +9,7 @@
  */
 
 import { rotated } from '../base/in-turn.ts';
+import { NONE } from '../base/none.ts';
 import { type Steps, stride } from '../base/steps.ts';
 import type { Command } from '../machine/command.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
@@ -24,7 +25,6 @@ import { MAX_HOSTS_RECORDED, type Weighing } from '../model/placement/weighing.t
 import { formerEpoch } from '../model/vm/frozen.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { NONE } from '../raft/types.ts';
 import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
 import { explainUnplaceable, manualPlacementReason, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
 import { HostList } from './host-list.ts';

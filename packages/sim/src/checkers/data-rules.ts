@@ -1,7 +1,7 @@
 /** Combines the checkers of snapshots and replicas. */
 
+import { NONE } from '@n3x/core/base/none';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { NONE } from '@n3x/core/raft/types';
 import type { WorldObserver } from '../world/observer.ts';
 import { CloneChecker } from './clones.ts';
 import { DataHistory } from './data-history.ts';

@@ -4,6 +4,7 @@
  * returns undefined.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
@@ -12,7 +13,6 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { poolAbilities, poolFailure } from '@n3x/core/model/volume/pool';
 import { DEFAULT_RETENTION } from '@n3x/core/model/volume/protection';
 import { DEFAULT_POOL, lineOf, type StoredVolume, type VmVolume } from '@n3x/core/model/volume/volume';
-import { NONE } from '@n3x/core/raft/types';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import { otherHolders, replicasOf, wantsReplicas } from './replicas.ts';
 import { type DataWorld, volumesFor } from './snapshots.ts';

@@ -7,13 +7,13 @@
  * commit.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Follow, Outcome } from '@n3x/core/model/follow/follow';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemChange } from '@n3x/core/ports/system';
-import { NONE } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
 import { type Commit, hasInHistory, type SimulatedBranch } from '../world/simulated-branch.ts';
 import { KERNELS } from '../world/simulated-system.ts';

@@ -4,12 +4,12 @@
  * which the images really differ. Such a block is *marked* once a comparison has found it.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { Mirror } from '@n3x/core/model/mirror/mirror';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { NONE } from '@n3x/core/raft/types';
 import type { Difference } from '../world/mirrors/differences.ts';
 import type { DrbdModel } from '../world/mirrors/drbd-model.ts';
 import { Violation } from '../world/observer.ts';

@@ -4,13 +4,13 @@
  * moved VMs.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import { NONE } from '@n3x/core/raft/types';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

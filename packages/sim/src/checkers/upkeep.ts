@@ -4,13 +4,13 @@
  * a voter. The checker is derived from these promises, not from the state machine's `apply`.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Rollout, shareOf } from '@n3x/core/model/rollout/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
-import { NONE } from '@n3x/core/raft/types';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import { whyNeedNotStay } from './room.ts';

@@ -6,9 +6,9 @@
  * it.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { NONE } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 

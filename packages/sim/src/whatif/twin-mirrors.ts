@@ -3,11 +3,11 @@
  * that was behind stays behind.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { DrbdSetup, MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
-import { NONE } from '@n3x/core/raft/types';
 import type { SimulatedHost } from '../world/simulated-host.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';

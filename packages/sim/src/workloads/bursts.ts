@@ -1,8 +1,8 @@
 /** Simulates bursts of changes that exceed the bandwidth of one agent's slow link. */
 
+import { NONE } from '@n3x/core/base/none';
 import type { Random } from '@n3x/core/base/random';
 import { builtInParams } from '@n3x/core/model/host/link-profile';
-import { NONE } from '@n3x/core/raft/types';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';

@@ -3,12 +3,12 @@
  * everything, and nothing may be left in the log, on a host or in Ceph.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { findMirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
-import { NONE } from '@n3x/core/raft/types';
 import { MirrorComparisonChecker } from '../checkers/mirror-comparisons.ts';
 import { MirrorChecker } from '../checkers/mirrors.ts';
 import type { Trace } from '../trace/trace.ts';

@@ -1,9 +1,9 @@
 /** Simulates a cluster whose agents use relays. If agents are confined, one of them also pretends to be a relay. */
 
+import { NONE } from '@n3x/core/base/none';
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isGuarded } from '@n3x/core/machine/user/guarded';
-import { NONE } from '@n3x/core/raft/types';
 import { RelayChecker } from '../checkers/relays.ts';
 import type { World } from '../world/world.ts';
 import type { WorkloadFeature } from './parts.ts';

@@ -6,12 +6,12 @@
 import { snapshotNeed, vmVolumeNeed, volumeNeed } from '@n3x/core/access/data-needs';
 import { type BackupFiles, backupFilesSchema } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { NONE } from '@n3x/core/base/none';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { Host } from '@n3x/core/model/host/host';
 import { holds } from '@n3x/core/model/snapshot/snapshot';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { NONE } from '@n3x/core/raft/types';
 import { withDeadline } from '../../base/waiting.ts';
 import { backupDisks, snapshotDisks } from '../../single-files/disks.ts';
 import type { Source } from '../../single-files/reader.ts';

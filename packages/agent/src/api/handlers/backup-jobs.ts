@@ -2,6 +2,7 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
+import { NONE } from '@n3x/core/base/none';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
 import { isOwn } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -10,7 +11,6 @@ import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Warning } from '@n3x/core/model/warning/warning';
 import { savedGapNotes } from '@n3x/core/notes/backup-gaps';
-import { NONE } from '@n3x/core/raft/types';
 import { jobView } from '../../views/backup-view.ts';
 import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';

@@ -2,6 +2,7 @@
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { NONE } from '@n3x/core/base/none';
 import { drainProgress } from '@n3x/core/control/drain-progress';
 import type { Command } from '@n3x/core/machine/command';
 import { atItsData, dataHostIds } from '@n3x/core/machine/move/parked';
@@ -12,7 +13,6 @@ import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { evacuationNotes } from '@n3x/core/notes/host';
 import { relocationNotes } from '@n3x/core/notes/successors';
-import { NONE } from '@n3x/core/raft/types';
 import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
 import { relocate, relocateTogether } from '@n3x/core/scheduler/relocation';
 import { vmView } from '../../views/views.ts';

@@ -3,6 +3,7 @@
 import { specNeeds } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { NONE } from '@n3x/core/base/none';
 import { vmSetQuotaExcess } from '@n3x/core/machine/project/quota';
 import { setProgress } from '@n3x/core/machine/set/progress';
 import { templateRefusal } from '@n3x/core/machine/set/set';
@@ -13,7 +14,6 @@ import { noteFields } from '@n3x/core/model/note';
 import { memberName, memberSpec } from '@n3x/core/model/set/vm-set';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { newMemberNotes, newVmNotes } from '@n3x/core/notes/new-vm';
-import { NONE } from '@n3x/core/raft/types';
 import { type MemberPlacement, placeTogether } from '@n3x/core/scheduler/set-placement';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';

@@ -7,6 +7,7 @@
  * is the log entry that assigns the VM to the target. A move is identified by the log index that began it.
  */
 
+import { NONE } from '../../base/none.ts';
 import type { MoveCommand } from '../../machine/move/commands.ts';
 import { streamWaits } from '../../machine/move/stream.ts';
 import { commonBase } from '../../machine/snapshot/find.ts';
@@ -21,7 +22,6 @@ import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { isMigrationUnderWay } from '../../ports/live.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
-import { NONE } from '../../raft/types.ts';
 import { imageBlocker } from '../images/start-blocker.ts';
 import { hasOpenedMirrors } from '../mirrors/receiver.ts';
 import { networkBlocker } from '../networks/host-networks.ts';

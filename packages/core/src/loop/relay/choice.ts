@@ -4,8 +4,9 @@
  * to the best two relays.
  */
 
+import { NONE } from '../../base/none.ts';
 import { recordHash } from '../../machine/state/record-hash.ts';
-import { NONE, type NodeId } from '../../raft/types.ts';
+import type { NodeId } from '../../raft/types.ts';
 
 /** Time in ms for which a failure counts against a relay. */
 export const FAILURE_MEMORY_MS = 30_000;

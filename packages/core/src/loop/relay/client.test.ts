@@ -1,6 +1,7 @@
 import t from 'tap';
+import { NONE } from '../../base/none.ts';
 import { SeededRandom } from '../../base/random.ts';
-import { type Message, NONE } from '../../raft/types.ts';
+import type { Message } from '../../raft/types.ts';
 import type { SubscribeMessage } from '../../wire/peer-message.ts';
 import { RelayClient } from './client.ts';
 

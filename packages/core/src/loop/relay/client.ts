@@ -6,10 +6,11 @@
  */
 
 import { backoffDelay } from '../../base/backoff.ts';
+import { NONE } from '../../base/none.ts';
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
 import { hostZone } from '../../model/host/host.ts';
 import { leaseTimingOf, renewEveryMs } from '../../model/host/lease-timing.ts';
-import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import type { LogIndex, NodeId } from '../../raft/types.ts';
 import type { ConfirmMessage, FeedMessage, SnapshotChunk, SubscribeMessage } from '../../wire/peer-message.ts';
 import { GIVE_UP_MS } from '../snapshot-sender.ts';
 import { RelayChoice, type RelayView } from './choice.ts';

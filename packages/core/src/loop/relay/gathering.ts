@@ -3,7 +3,8 @@
  * one read. The delay is safe for leases: an agent counts from its request, and the leader from the arrival.
  */
 
-import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import { NONE } from '../../base/none.ts';
+import type { LogIndex, NodeId } from '../../raft/types.ts';
 import type { AgentReport, LeaseRenewMessage, SubscribeMessage } from '../../wire/peer-message.ts';
 import type { Feeds } from './feeds.ts';
 import type { RelayParts } from './parts.ts';

@@ -7,9 +7,9 @@
  * for a host's lease and the leader's answers. An agent is "stranded" if it reaches no relay.
  */
 
+import { NONE } from '../../base/none.ts';
 import { memo } from '../../machine/state/memo.ts';
-import type { MsgProp } from '../../raft/types.ts';
-import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import type { LogIndex, MsgProp, NodeId } from '../../raft/types.ts';
 import type { AgentReport, GrantsMessage, PeerMessage, RelayMessage } from '../../wire/peer-message.ts';
 import type { Introductions } from '../introductions.ts';
 import { RelayClient, SPARE_MS } from './client.ts';

@@ -6,8 +6,9 @@
  * agents have applied, and shrinks by the entries that some agent lacks.
  */
 
+import { NONE } from '../../base/none.ts';
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
-import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
+import type { LogIndex, NodeId } from '../../raft/types.ts';
 
 /** Time in ms for which entries widen the window, once all agents have them. */
 const SPAN_MS = 1_000;

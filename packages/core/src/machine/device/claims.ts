@@ -5,11 +5,11 @@
  * no rule can forget it.
  */
 
+import { NONE } from '../../base/none.ts';
 import type { Device } from '../../model/device/device.ts';
 import { claimedDevices, mappingOn } from '../../model/device/device-uses.ts';
 import { moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { NONE } from '../../raft/types.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 

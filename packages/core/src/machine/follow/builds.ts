@@ -4,8 +4,8 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import { type AheadBuild, type Change, type FollowStep, isChanging } from '../../model/follow/follow.ts';
-import { NONE } from '../../raft/types.ts';
 import { findDeclarable, referenceText } from '../collection/members.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -4,6 +4,7 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import { type Host, hostZone } from '../../model/host/host.ts';
 import {
   FIRST_MINOR,
@@ -18,7 +19,6 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity, poolFailure } from '../../model/volume/pool.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
-import { NONE } from '../../raft/types.ts';
 import type { Entry } from '../kind.ts';
 import { isLasting, misfits } from '../placement/fit.ts';
 import type { ClusterState } from '../state/state.ts';

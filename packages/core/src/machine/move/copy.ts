@@ -5,11 +5,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { NONE } from '../../base/none.ts';
 import { type Move, withoutMove } from '../../model/move/move.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { NONE } from '../../raft/types.ts';
 import { hostNameOf } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { assign, unfit } from '../placement/assign.ts';

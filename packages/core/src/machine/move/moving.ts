@@ -2,13 +2,13 @@
  * Shared rules for moving VMs: which VMs must stay, on which host their resources count, and how a move is cancelled.
  */
 
+import { NONE } from '../../base/none.ts';
 import { type Host, hostZone } from '../../model/host/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
-import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';

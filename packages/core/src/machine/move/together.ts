@@ -2,9 +2,9 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import { hostZone } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { NONE } from '../../raft/types.ts';
 import { respectsSetLimits, spareBlocker } from '../set/spare.ts';
 import { type Loads, withoutVms, withVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -3,9 +3,9 @@
  * for replication.
  */
 
+import { NONE } from '../../base/none.ts';
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { NONE } from '../../raft/types.ts';
 import type { ClusterState } from '../state/state.ts';
 import { type OwnedVolume, snapshotsOf } from './find.ts';
 import { poolProblem } from './request.ts';

@@ -1,12 +1,12 @@
 /** Failover: moves VMs off a lost host once the leader has seen its lease expire. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import type { Host } from '../../model/host/host.ts';
 import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
 import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
-import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';

@@ -1,6 +1,7 @@
 /** Changes of an existing volume that need no stop of its VM: its size, its replicas and its scheduled snapshots. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import type { VolumeMirror } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { maxRetained } from '../../model/snapshot/retention.ts';
@@ -9,7 +10,6 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/volume/protection.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { NONE } from '../../raft/types.ts';
 import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';

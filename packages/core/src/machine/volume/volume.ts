@@ -5,11 +5,11 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import type { Host } from '../../model/host/host.ts';
 import { startImages } from '../../model/image/image-uses.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
-import { NONE } from '../../raft/types.ts';
 import { aboutVm } from '../about.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';

@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
+import { NONE } from '../../base/none.ts';
 import type { Host } from '../../model/host/host.ts';
 import { canTakeOver } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -28,7 +29,6 @@ import {
   volumeUid,
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
-import { NONE } from '../../raft/types.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';

@@ -8,10 +8,10 @@
  * rules.
  */
 
+import { NONE } from '@n3x/core/base/none';
 import type { Random } from '@n3x/core/base/random';
 import { drbdImageMib } from '@n3x/core/model/mirror/mirror';
 import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror } from '@n3x/core/ports/mirrors';
-import { NONE } from '@n3x/core/raft/types';
 import { type Difference, Differences } from './differences.ts';
 import { type EngineEnvironment, type EngineModel, WORK_MS } from './engine.ts';
 
