@@ -5,7 +5,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/host/lease-timing.ts';
 import type { Note } from '../model/note.ts';
-import type { VmSpec } from '../model/vm/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { cannotReplicateLive, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 
@@ -63,4 +63,21 @@ export function* maxLossNotes(state: ClusterState, spec: VmSpec): Generator<Note
   if (problem === undefined) return;
   const message = `${problem.text}, so --max-loss cannot protect a VM there, and placement avoids it: "n3xctl volume pool list" shows the pools that can`;
   yield { code: 'NoInstantSnapshots', message };
+}
+
+/**
+ * The note for a VM from a flake that gets `--max-loss` while its volumes are in a pool that cannot replicate them.
+ * Its spec names no volumes, so {@link maxLossNotes} does not see them.
+ */
+export function ownVolumeNotes(state: ClusterState, before: Vm, after: Vm): Note[] {
+  const { source, maxLossSeconds } = after.spec;
+  if (source.kind === 'inline' || maxLossSeconds === undefined || maxLossSeconds === before.spec.maxLossSeconds)
+    return [];
+  for (const { name, place, pool } of vmVolumes(after)) {
+    const host = state.host(place?.hostId);
+    if (host === undefined || !cannotReplicateLive(host, pool)) continue;
+    const message = `pool ${pool} of ${host.name} has no instant snapshots, so --max-loss cannot protect the volume ${name} there: "n3xctl volume pool list" shows the pools that can`;
+    return [{ code: 'NoInstantSnapshots', message }];
+  }
+  return [];
 }

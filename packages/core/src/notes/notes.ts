@@ -14,6 +14,7 @@ import { exclusionNotes, newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
 import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
+import { ownVolumeNotes } from './max-loss.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
 import { withoutKnown } from './once.ts';
@@ -62,9 +63,11 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
         return [...guestNotes(state, undefined, after, rebuild), ...exclusionNotes(undefined, after)];
       // Both sides include their pending changes, so that the notes come when a change is requested.
       const earlier = before.pending === undefined ? before : { ...before, spec: wantedSpec(before) };
+      const wanted = afterPending(state, after);
       return [
         ...pendingNotes(state, before, after),
-        ...guestNotes(state, earlier, afterPending(state, after), rebuild),
+        ...guestNotes(state, earlier, wanted, rebuild),
+        ...ownVolumeNotes(state, earlier, wanted),
         ...exclusionNotes(before, after),
       ];
     }
