@@ -42,7 +42,8 @@ t.test('a test and a new VM get it empty', async (t) => {
   t.match(await told('backup restore media --as copy'), /excludes the volume films, so the restored VM has no data/);
   t.equal(await read('copy'), 'none saved');
   t.match(await host.vm('copy'), { annotations: { notes: 'cinema' }, volumes: [{ protection: { backup: false } }] });
-  await ok(host, 'vm delete copy --yes --wait');
+  await ok(host, 'vm delete copy --keep-volumes --yes --wait');
+  t.match(await ok(host, 'volume list'), /data +\(copy\) .* yes +-\n/, 'no backup has a detached volume');
 });
 
 t.test('with --backup, the next backup has it again', async (t) => {

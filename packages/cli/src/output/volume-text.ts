@@ -40,6 +40,12 @@ function stateText(volume: VolumeView, paint: Paint): string {
   return paint(TONES[volume.state], volume.state);
 }
 
+/** Whether backups include a volume. They are made of VMs, so a detached volume is in none. */
+function backupCell(volume: VolumeView): string {
+  if (volume.vm === null) return '-';
+  return isExcludedFromBackups(volume) ? 'no' : 'yes';
+}
+
 /** The columns of the table. Those that only some clusters need appear only if a volume has something to show there. */
 function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): Column<VolumeView>[] {
   const ifAny = (field: keyof VolumeView, head: string, cell: Column<VolumeView>['cell']): Column<VolumeView>[] =>
@@ -58,9 +64,7 @@ function columns(volumes: readonly VolumeView[], paint: Paint, nowMs: number): C
     { head: 'SIZE', cell: (volume) => formatMemory(volume.sizeMib) },
     { head: 'USED', cell: usedText },
     { head: 'KEEP', cell: (volume) => (volume.keep ? 'yes' : 'no') },
-    ...(volumes.some(isExcludedFromBackups)
-      ? [{ head: 'BACKUP', cell: (one: VolumeView) => (isExcludedFromBackups(one) ? 'no' : 'yes') }]
-      : []),
+    ...(volumes.some(isExcludedFromBackups) ? [{ head: 'BACKUP', cell: backupCell }] : []),
     ...ifAny('snapshots', 'SNAPSHOTS', ({ snapshots }) => String(snapshots ?? '-')),
     ...ifAny('replicas', 'REPLICA', ({ replicas }) => replicaCell(replicas, paint, nowMs)),
     ...ifAny('mirror', 'MIRROR', ({ mirror }) => mirrorCell(mirror, paint)),
