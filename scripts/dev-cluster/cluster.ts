@@ -72,10 +72,12 @@ export class DevCluster {
    * first. Returns problems as lines for the user. The machine is clean in any case.
    */
   async end(gentle: boolean): Promise<string[]> {
+    // Nobody deletes the VMs of a daemon that the user has killed, so their processes are expected.
+    const expectsLeftovers = !gentle || this.#daemons.some((daemon) => !daemon.running);
     const problems = gentle ? await this.#deleteVms() : [];
     await Promise.all(this.#daemons.map((daemon) => daemon.stop(gentle ? DAEMON_END_MS : 0)));
     const killed = await removePlace(this.#place, gentle ? 2000 : 0);
-    if (gentle) problems.push(...killed.map((command) => `had to kill: ${command.slice(0, 120)}`));
+    if (!expectsLeftovers) problems.push(...killed.map((command) => `had to kill: ${command.slice(0, 120)}`));
     return problems;
   }
 
