@@ -17,8 +17,8 @@ const run = promisify(execFile);
 const LISTS: readonly { readonly file: string; readonly to: string; readonly add: string; readonly from: string }[] = [
   {
     file: 'packages/core/src/model/object-kinds.ts',
-    to: '  lock: named(',
-    add: '  gadget: named(gadgetSchema),\n',
+    to: '  lock: namedKind(',
+    add: '  gadget: namedKind(gadgetSchema),\n',
     from: './gadget/gadget.ts',
   },
   { file: 'packages/core/src/machine/kinds.ts', to: 'LOCK,', add: 'GADGET, ', from: './gadget/kind.ts' },
