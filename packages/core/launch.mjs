@@ -20,8 +20,47 @@ function isCheckout() {
   return statSync(new URL('../../.git', import.meta.url), { throwIfNoEntry: false }) !== undefined;
 }
 
+/** The parts of `AsyncDisposableStack` that n3x uses. Node has that class since version 24. */
+class CleanupStack {
+  #steps = [];
+
+  use(resource) {
+    const dispose = resource?.[Symbol.asyncDispose] ?? resource?.[Symbol.dispose];
+    if (dispose !== undefined) this.defer(() => dispose.call(resource));
+    return resource;
+  }
+
+  defer(step) {
+    this.#steps.push(step);
+  }
+
+  move() {
+    const moved = new CleanupStack();
+    moved.#steps = this.#steps.splice(0);
+    return moved;
+  }
+
+  /** Runs all steps, the newest first, also if some fail. Rejects with the last failure. */
+  async disposeAsync() {
+    const failures = [];
+    for (const step of this.#steps.splice(0).reverse()) {
+      try {
+        await step();
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+    if (failures.length > 0) throw failures.at(-1);
+  }
+
+  [Symbol.asyncDispose]() {
+    return this.disposeAsync();
+  }
+}
+
 /** What the bundles need and Node 20 lacks; the rest of them is built for it. */
 function catchUp() {
+  globalThis.AsyncDisposableStack ??= CleanupStack;
   Promise.withResolvers ??= function withResolvers() {
     const parts = {};
     parts.promise = new this((resolve, reject) => Object.assign(parts, { resolve, reject }));

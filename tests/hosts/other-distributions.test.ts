@@ -29,7 +29,8 @@ t.test('the recipe works, and so does a guest', async (t) => {
   await host.must(['sh', '-ec', AS_NEW], SLOW);
 
   const installed = await shell(recipe ?? 'false');
-  t.equal(installed.code, 0, `${installed.stdout}${installed.stderr}`);
+  const journal = await host.must(['journalctl', '--unit', 'n3xd', '--lines', '20', '--output', 'cat']);
+  t.equal(installed.code, 0, 'the recipe succeeds', { output: `${installed.stdout}${installed.stderr}`, journal });
   t.notMatch(installed.stderr, /warn/i);
   const unit = await host.unit('n3xd.service', ['ActiveState', 'UnitFileState']);
   t.same(unit, { ActiveState: 'active', UnitFileState: 'enabled' });
@@ -37,6 +38,9 @@ t.test('the recipe works, and so does a guest', async (t) => {
   await host.must(['n3xctl', 'cluster', 'init', '--timeout', '120s'], SLOW);
   const flake = `path:${PACKAGE}/lib/n3x/examples/tiny-guest#hello`;
   await host.must(['n3xctl', 'vm', 'create', 'hello', '--flake', flake, '--wait', '--timeout', '400s'], SLOW);
+  // These use features of JavaScript that Debian's Node lacks.
+  await host.must(['n3xctl', 'volume', 'create', 'spare:16M', '--host', 'n1'], SLOW);
+  await host.must(['n3xctl', 'snapshot', 'create', 'spare', 'first'], SLOW);
   const guest = () => host.must(['pgrep', '-f', '^[^ ]*qemu-system']);
   const before = await guest();
   const upgraded = await shell(`${recipe}systemctl daemon-reload && systemctl restart n3xd`);

@@ -44,8 +44,7 @@ export async function replaceFile(
 ): Promise<void> {
   const ownsFixedName = !beingReplaced.has(path);
   beingReplaced.add(path);
-  using cleanUp = new DisposableStack();
-  if (ownsFixedName) cleanUp.defer(() => beingReplaced.delete(path));
+  using _release = ownsFixedName ? { [Symbol.dispose]: () => beingReplaced.delete(path) } : undefined;
   const { temporary, file } = await createTemporary(path, mode, ownsFixedName);
   try {
     try {

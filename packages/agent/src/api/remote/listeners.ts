@@ -79,7 +79,7 @@ export class Listeners {
   /** The validity period of the certificate from a CA, if the host uses one. */
   get validity(): HostFacts['certificate'] {
     const issued = this.#credentials?.issued;
-    return issued && { fromMs: issued.validFromDate.getTime(), toMs: issued.validToDate.getTime() };
+    return issued && { fromMs: Date.parse(issued.validFrom), toMs: Date.parse(issued.validTo) };
   }
 
   /** Whether the certificate from a CA has this name. */
