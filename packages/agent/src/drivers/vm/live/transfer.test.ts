@@ -37,6 +37,12 @@ function gateBeforeMemory(sending: Pair['sending']) {
   return gate;
 }
 
+/** Before version 8.2, QEMU cannot slow a guest down. Its job then gets ready only in a moment without new writes. */
+async function waitsForQuiet(source: Pair['source']): Promise<boolean> {
+  const jobs = await source.ask('query-block-jobs');
+  return jobs.some(({ status, offset, len }) => status === 'running' && offset > 0 && len - offset < 4 * 1_048_576);
+}
+
 for (const isBased of [false, true]) {
   t.test(
     `the target gets every write, ${isBased ? 'and nothing that its replica has' : 'and stays paused'}`,
@@ -48,7 +54,7 @@ for (const isBased of [false, true]) {
       const gate = gateBeforeMemory(sending);
       // The monitor could also write to a paused guest. So the sender's next step waits for the last write.
       for (let at = 1; !sender.signal.aborted && !gate.isReached; at += 1)
-        await source.write(((at * 37) % 40) * 800, 4, (at % 250) + 1);
+        if (!(await waitsForQuiet(source))) await source.write(((at * 37) % 40) * 800, 4, (at % 250) + 1);
       gate.open();
       t.same([await sent, await received], [undefined, undefined]);
       t.same([sender.transfer.phase, receiver.transfer.phase], ['letGo', 'whole']);
