@@ -9,6 +9,7 @@ import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
 import t, { type Test } from 'tap';
 import { execPiped } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
+import type { Result } from '../../qmp/commands.ts';
 import { openMoveSocket, resumeMoved } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { takeBack } from './sender.ts';
@@ -39,7 +40,7 @@ function gateBeforeMemory(sending: Pair['sending']) {
 
 /** Before version 8.2, QEMU cannot slow a guest down. Its job then gets ready only in a moment without new writes. */
 async function waitsForQuiet(source: Pair['source']): Promise<boolean> {
-  const jobs = await source.ask('query-block-jobs');
+  const jobs = (await source.ask('query-block-jobs')) as Result<'query-block-jobs'>;
   return jobs.some(({ status, offset, len }) => status === 'running' && offset > 0 && len - offset < 4 * 1_048_576);
 }
 
