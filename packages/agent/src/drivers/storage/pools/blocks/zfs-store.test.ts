@@ -246,6 +246,17 @@ t.test('one list answers all questions until the next change', async (t) => {
   t.ok((await store.sizes(to)).has(to), 'only a new list proves that a device is missing');
 });
 
+t.test('a device that has appeared since the last list is removed', async (t) => {
+  const zfs = new TestZfs();
+  const store = new ZfsStore(ROOT, zfs.exec);
+  t.capture(performance, 'now', () => 0);
+  await store.sizes();
+  const name = newDeviceName();
+  await new ZfsStore(ROOT, zfs.exec).create(name, BLOCK * BLOCKS);
+  await store.remove(name);
+  t.same(zfs.entries, []);
+});
+
 t.test('a volume that udev has missed gets its link', async (t) => {
   const zfs = new TestZfs();
   const { pool, from } = await poolOn(zfs);

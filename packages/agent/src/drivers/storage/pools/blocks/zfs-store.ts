@@ -182,8 +182,10 @@ export class ZfsStore implements DeviceStore {
   }
 
   remove(name: string): Promise<void> {
-    return this.#inQueue(async (all) => {
-      const named = all.filter((one) => one.name === name && !one.isRemoved);
+    return changeQueue.run(this.place, async () => {
+      // The caller then deletes the device's record, so a device that a cached list misses would stay for good.
+      this.#forgetList();
+      const named = (await this.#datasets()).filter((one) => one.name === name && !one.isRemoved);
       const [snapshot, volume] = [true, false].map((is) => named.find(({ isSnapshot }) => isSnapshot === is));
       // Remove the snapshot first, so that a crash cannot leave a live snapshot with a removed volume of the same name.
       if (snapshot !== undefined) await this.#zfs('destroy', '-d', snapshot.path);
