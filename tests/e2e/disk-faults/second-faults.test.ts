@@ -128,8 +128,11 @@ const FAULTS: Record<string, (host: Host) => Promise<void>> = {
     await rm(join(cluster.directory, 'hold'), { force: true });
     // A source may have nothing to write.
     await tool('sh', '-c', 'echo >"$0" && sync "$0"; rm -f "$0"; :', join(scene.disk(host).path, 'trigger'));
-    await until('the pool fails', PATIENCE_MS, async () => /PoolFailed/.test(await scene.ctl('cluster status')));
+    const hasFailed = async () => /PoolFailed/.test(await scene.ctl('cluster status'));
+    await until('the pool fails', PATIENCE_MS, hasFailed);
     await scene.reboot(host);
+    // Until the host reports again, the cluster refuses to migrate a VM to it.
+    await until('the pool works again', PATIENCE_MS, async () => !(await hasFailed()));
   },
 };
 
