@@ -58,7 +58,7 @@ const LINES = [
   {
     file: 'packages/cli/src/sdk/requests/vm-flags.ts',
     to: "    flag('--hypervisor",
-    add: "    flag('--colour <name>', 'its colour').sets('spec', 'colour', one(plain)),\n",
+    add: "    flag('--colour <name>', 'its colour').sets('spec', 'colour', one(verbatim)),\n",
   },
   { ...SPEC, add: "    forgotten: since(7, 'refuse', z.string().optional()),\n" },
 ];
