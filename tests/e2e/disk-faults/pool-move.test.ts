@@ -129,9 +129,7 @@ await t.test('the target fills halfway', async (t) => {
   await host.kill('SIGSTOP');
   await fill(4);
   await host.kill('SIGCONT');
-  // If QEMU has copied everything by now, the switch fails instead. The next copy is then refused for lack of room.
-  const isFull = /stays in the pool nvme: .*(?:the pool hdd became full|pool hdd of this host has 0 MiB free)/;
-  t.match(await moved, { code: 7, stderr: isFull });
+  t.match(await moved, { code: 7, stderr: /stays in the pool nvme: .*the pool hdd became full/ });
   await restsIn('nvme');
   await rm(filler);
   await syncsMore();
