@@ -78,6 +78,12 @@ async function restsIn(pool: Pool): Promise<void> {
   });
 }
 
+/** The space that the files of a volume take in a pool, whether they are its copy or the volume itself. */
+async function usedBytes(pool: Pool, uid: string): Promise<number> {
+  const blocks = await tool('find', disks[pool].path, '-maxdepth', '2', '-path', `*${uid}*`, '-printf', '%b\n');
+  return blocks.split('\n').reduce((sum, count) => sum + Number(count) * 512, 0);
+}
+
 async function jobBegins(watch: Qmp): Promise<void> {
   while ((await watch.event('JOB_STATUS_CHANGE')).data['status'] !== 'created');
 }
@@ -117,22 +123,37 @@ await t.test('a disk moves while its guest writes, and the answer tells of its s
 });
 
 await t.test('the target fills halfway', async (t) => {
-  using watch = await monitor();
+  const { pid } = (await desk.vm('db')).status;
+  const { uid } = await volume();
   const filler = join(disks.hdd.path, 'filler');
   const fill = async (leftMib: number) => {
     const { bfree, bsize } = await statfs(disks.hdd.path);
     await tool('sh', '-c', 'fallocate -l "$1" "$0" || :', filler, String(bfree * bsize - leftMib * MIB));
   };
-  const moved = ctl(desk, 'volume move db/data --pool hdd --wait');
-  // The pool has passed the check of its room by now. Older versions of QEMU pause for the start of a job.
-  while (!['STOP', 'JOB_STATUS_CHANGE'].includes((await watch.event()).event));
-  await host.kill('SIGSTOP');
-  await fill(4);
-  await host.kill('SIGCONT');
+  const { moved } = await until('the copy is caught at its start', SLOW_MS, async () => {
+    using watch = await monitor();
+    const moved = ctl(desk, 'volume move db/data --pool hdd --wait');
+    // The pool has passed the check of its room by now. Older versions of QEMU pause for the start of a job.
+    while (!['STOP', 'JOB_STATUS_CHANGE'].includes((await watch.event()).event));
+    signalProcess(pid, 'SIGSTOP');
+    await host.kill('SIGSTOP');
+    await fill(4);
+    // The guest has more than 8 MiB of data. The pool fills only if the rest of that exceeds its free space.
+    const isInTime = (await usedBytes('hdd', uid)) < 2 * MIB;
+    if (!isInTime) await rm(filler);
+    signalProcess(pid, 'SIGCONT');
+    await host.kill('SIGCONT');
+    if (isInTime) return { moved };
+    await moved;
+    await ok(desk, 'volume move db/data --pool nvme --wait');
+    await restsIn('nvme');
+    return false;
+  });
   t.match(await moved, { code: 7, stderr: /stays in the pool nvme: .*the pool hdd became full/ });
   await restsIn('nvme');
   await rm(filler);
   await syncsMore();
+  using watch = await monitor();
   t.same(await watch.execute('query-block-jobs'), []);
 });
 
