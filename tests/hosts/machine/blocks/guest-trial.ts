@@ -137,7 +137,6 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     const web = await scene.booted('web', 'n2');
     const kept = await web.found();
     t.ok(kept >= acknowledged, `web has the records to ${kept}, and had acknowledged those to ${acknowledged}`);
-    await web.write();
     await scene.poolsWork();
   },
 
@@ -151,6 +150,8 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
   },
 
   async 'web migrates live to a directory and back, and its holes take no room'(t, scene) {
+    // Not earlier: its writes would take the emulated processor that n2 needs to receive db within the limit of a pause.
+    await scene.guest('web').write();
     await scene.moveLive(t, 'web', 'n1');
     t.notOk(await scene.hasDevice('web'));
     await scene.moveLive(t, 'web', 'n2');
