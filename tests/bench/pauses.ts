@@ -1,11 +1,11 @@
-/** How long a guest is paused for a backup from a pool on ext4. */
+/** How long a guest is paused for a snapshot in a pool on ext4. */
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SAFE_START_MAJOR } from '@n3x/agent/drivers/guests/disk-mirrors';
 import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import { loopDisk } from '../compliance/pools/loop-disk.ts';
-import { consoleOf, GUEST_FLAGS, items, keyFile, ok, SLOW_MS } from '../e2e/backup-tools.ts';
+import { consoleOf, GUEST_FLAGS, items, ok, SLOW_MS } from '../e2e/backup-tools.ts';
 import { Cluster, until } from '../e2e/cluster.ts';
 import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
@@ -36,8 +36,6 @@ export async function benchPauses(): Promise<Figure[]> {
     );
     const volumes = '--volume one:64M:/one --volume two:64M:/two --volume name=bulk,size=256M';
     await ok(host, `vm create db ${GUEST_FLAGS} --module ${module} ${volumes}`);
-    const key = await keyFile(cluster.directory);
-    await ok(host, `backup target create vault ${join(cluster.directory, 'repository')} --key-file ${key}`);
     await until('the guest writes', SLOW_MS, async () => /writes to its volumes/.test(await consoleOf(host, 'db')));
     // The guest does not mount this volume.
     const bulk = (await items<{ uid: string; name: string }>(host, 'volume list')).find(({ name }) => name === 'bulk');
@@ -47,7 +45,7 @@ export async function benchPauses(): Promise<Figure[]> {
     const count = (await watch.execute('query-version')).qemu.major >= SAFE_START_MAJOR ? 1 : 2;
     const pauses: number[] = [];
     for (let turn = 0; turn < ROUNDS; turn += 1) {
-      await ok(host, 'backup create db');
+      await ok(host, `vm snapshot db turn-${turn} --wait`);
       const each: number[] = [];
       while (each.length < count) {
         const stoppedMs = await eventMs(watch, 'STOP');
@@ -55,7 +53,7 @@ export async function benchPauses(): Promise<Figure[]> {
       }
       pauses.push(Math.max(...each));
     }
-    const name = 'pause of a guest for a backup';
+    const name = 'pause of a guest for a snapshot';
     return [
       { name, value: round(median(pauses)), unit: 'ms', aim: 'under 100' },
       { name: `${name}, longest`, value: round(Math.max(...pauses)), unit: 'ms' },
