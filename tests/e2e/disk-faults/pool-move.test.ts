@@ -1,4 +1,5 @@
 /** A Linux guest syncs numbered records while its disk moves between two pools, each on a disk that loses what it has not flushed. */
+import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signalProcess } from '@n3x/agent/base/exec';
@@ -124,6 +125,7 @@ await t.test('a disk moves while its guest writes, and the answer tells of its s
 
 await t.test('the target fills halfway', async (t) => {
   const { pid } = (await desk.vm('db')).status;
+  assert.ok(pid !== undefined);
   const { uid } = await volume();
   const filler = join(disks.hdd.path, 'filler');
   const fill = async (leftMib: number) => {
