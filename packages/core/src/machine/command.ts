@@ -14,7 +14,7 @@ import { KINDS } from './kinds.ts';
  * are applied differently now, so it is no longer read. While format 2 is in force, this build applies commands exactly
  * as the build of Git commit 66b8f75 does (`in-force.ts`).
  */
-export const COMMAND_FORMATS: FormatRange = [2, 8];
+export const COMMAND_FORMATS: FormatRange = [2, 9];
 
 type Schema = (typeof KINDS)[number]['commands'][number];
 
