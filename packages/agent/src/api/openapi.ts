@@ -147,6 +147,14 @@ export async function openApiDocument(version: string): Promise<OpenApiDocument>
             default: DEFAULT_TIMEOUT_MS,
           },
         },
+        Accept: {
+          name: 'accept',
+          in: 'query',
+          required: false,
+          description:
+            'The codes of the harms that the user accepts, with commas between them, or `all`. A request with another harm gets `N3X_REFUSED`, with `details.consequences`.',
+          schema: { type: 'string' },
+        },
         RequestId: {
           name: REQUEST_ID_HEADER,
           in: 'header',
@@ -160,7 +168,7 @@ export async function openApiDocument(version: string): Promise<OpenApiDocument>
 }
 
 const DRY_RUN_DESCRIPTION =
-  'Change nothing. The answer also has `dryRun.events`: the events that the request would cause.';
+  'Change nothing. The answer also has `dryRun.events`: the events that the request would cause. `dryRun.consequences` has those that would need `accept`.';
 
 function operation(id: string, route: Route): Operation {
   const parameters = [
@@ -168,7 +176,9 @@ function operation(id: string, route: Route): Operation {
     ...parametersOf(route.query, 'query'),
     ...(route.dryRun ? parametersOf(z.object({ dryRun: z.boolean().describe(DRY_RUN_DESCRIPTION) }), 'query') : []),
     { $ref: '#/components/parameters/Timeout' },
-    ...(route.changes ? [{ $ref: '#/components/parameters/RequestId' }] : []),
+    ...(route.changes
+      ? [{ $ref: '#/components/parameters/RequestId' }, { $ref: '#/components/parameters/Accept' }]
+      : []),
   ];
   return {
     operationId: id,

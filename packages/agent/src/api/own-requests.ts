@@ -37,7 +37,7 @@ export async function sendOwnRequest(
       const outgoing = httpRequest({
         createConnection: () => clientEnd,
         method,
-        path: `${path.replace(':name', name)}${isDryRun ? '?dryRun=true' : ''}`,
+        path: `${path.replace(':name', name)}?accept=all${isDryRun ? '&dryRun=true' : ''}`,
         headers: { host: 'n3x', 'content-type': 'application/json', [TIMEOUT_HEADER]: String(REQUEST_TIMEOUT_MS) },
         signal,
       });

@@ -12,6 +12,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { callerOf } from '../access/authenticator.ts';
 import type { ApiBackend } from './calls/backend.ts';
 import { Call, type JsonHandler, type StreamHandler } from './calls/call.ts';
+import { splitAccepted } from './calls/consent.ts';
 import { splitDryRun } from './calls/dry-run.ts';
 import { type ApiRequest, JSON_TYPE, type Reply } from './calls/exchange.ts';
 import { isLargeList, listText } from './calls/large-list.ts';
@@ -202,7 +203,7 @@ function jsonEndpoint<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint 
     const call = readCall(backend, request, reply, id, route);
     if (reveals) await call.caller.record();
     const handlerResult = await handler(call);
-    const dryRun = call.dryRun && { events: call.dryRun.eventsFor(call.caller) };
+    const dryRun = call.dryRun?.reportFor(call.caller);
     // `shown` removes the names of VMs that the caller may not see.
     const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, handlerResult) : handlerResult);
     const status = mayCreate && !dryRun && isNew(result) ? 201 : 200;
@@ -259,7 +260,8 @@ function readCall<Id extends OperationId>(
   route: Route,
 ): Call<Id> {
   const params = route.params === undefined ? undefined : readInput(route.params, request.params);
-  const [dryRun, rawQuery] = splitDryRun(route, request.query);
+  const [accepted, otherQuery] = splitAccepted(route, request.query);
+  const [dryRun, rawQuery] = splitDryRun(route, otherQuery);
   const query = route.query === undefined ? noQuery(rawQuery) : readInput(route.query, rawQuery);
   const rawBody = normalizedBody(backend, id, request.body, params?.['name']);
   // This route's body holds a secret. Its fixed message replaces the validation errors, which could quote the body.
@@ -280,6 +282,7 @@ function readCall<Id extends OperationId>(
       params: params as RouteParams<Id>,
       query: query as RouteQuery<Id>,
       body: body as RouteBody<Id>,
+      accepted,
     },
     dryRun,
   );

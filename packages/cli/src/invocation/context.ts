@@ -3,6 +3,7 @@
  * a stored cluster: that is `SavedContext`.
  */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { codesOf, dryRunConsequences, refusedConsequences, unaccepted } from '@n3x/core/model/consent';
 import { messagesOf, type WithNotes } from '@n3x/core/model/note';
 import { dialerOf } from '../contexts/addresses.ts';
 import type { Remote, SavedContext } from '../contexts/schema.ts';
@@ -45,6 +46,8 @@ export interface GlobalOptions {
   readonly color: boolean;
   readonly quiet?: true;
   readonly trace?: true;
+  /** The user consents to all that the command does. */
+  readonly yes?: true;
 }
 
 /** Marks a result that may be stale, because it was read without a quorum. */
@@ -128,9 +131,33 @@ export class Context {
     return this.#client;
   }
 
-  /** Calls an operation as {@link ApiClient.call} does. The deadline defaults to {@link requestDeadline}. */
-  call<Id extends ClientOperation>(operation: Id, options: Partial<CallOptions<Id>> = {}): Promise<RouteResult<Id>> {
-    return this.client.call(operation, { deadline: this.requestDeadline(), ...options });
+  /**
+   * Calls an operation as {@link ApiClient.call} does. The deadline defaults to {@link requestDeadline}. If n3xd refuses
+   * it for harms, it asks for consent and repeats it. `named` are the harms that the user's words name already.
+   */
+  async call<Id extends ClientOperation>(
+    operation: Id,
+    { named = [], ...options }: Partial<CallOptions<Id>> & { readonly named?: readonly string[] } = {},
+  ): Promise<RouteResult<Id>> {
+    let request = { deadline: this.requestDeadline(), ...options };
+    // Each round accepts at least one more code, so the rounds end.
+    for (;;) {
+      try {
+        const answer = await this.client.call(operation, request);
+        const needed = codesOf(unaccepted(dryRunConsequences(answer), named));
+        if (needed.length > 0 && !this.options.yes)
+          this.warn([`this needs your consent, or --yes: ${needed.join(', ')}`]);
+        return answer;
+      } catch (error) {
+        const { accept = [], deadline } = request;
+        const harms = unaccepted(refusedConsequences(error), accept);
+        if (harms.length === 0) throw error;
+        const { agreeToHarms } = await import('./consent.ts');
+        const leftMs = deadline.remainingMs();
+        await agreeToHarms(this, unaccepted(harms, named));
+        request = { ...request, accept: [...accept, ...codesOf(harms)], deadline: new Deadline(leftMs) };
+      }
+    }
   }
 
   /** Creates a client for any remote cluster. It is closed when the command ends. */

@@ -19,8 +19,7 @@ export interface Verb<T extends OptionValues> {
   /** Whether its noun alone runs it. */
   readonly isDefault?: true;
   /**
-   * The verb deletes or interrupts something. It therefore first prints which remote cluster it acts on, and it accepts
-   * `--yes`.
+   * The verb deletes or interrupts something. It therefore first prints which remote cluster it acts on.
    */
   readonly destructive?: true;
   /**
@@ -49,6 +48,9 @@ const DECLARED = new WeakMap<Command, Omit<Verb<OptionValues>, 'load'>>();
 /** The nouns whose hooks are already installed. */
 const NOUNS = new WeakSet<Command>();
 
+/** The verbs that have got the hidden `--yes`. */
+const CONSENTED = new WeakSet<Command>();
+
 /** How a command was declared. Undefined for a noun. */
 export function declarationOf(command: Command): Omit<Verb<OptionValues>, 'load'> | undefined {
   return DECLARED.get(command);
@@ -62,9 +64,10 @@ function acceptUsualFlags(verb: Command): void {
   if (!DECLARED.has(verb)) return;
   const has = (flags: string) => verb.options.some((option) => option.flags.endsWith(flags));
   if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
-  if ((DECLARED.get(verb)?.destructive || verb.name() === 'delete') && !has('--yes')) acceptFlag(verb, '-y, --yes');
-  // A verb that runs a command gets no `--json`, because that command may have such a flag itself.
-  if (verb.registeredArguments.every((one) => one.name() !== 'command')) acceptFlag(verb, '--json', 'output', 'json');
+  // A verb that runs a command gets neither of these, because that command may have such a flag itself.
+  if (verb.registeredArguments.some((one) => one.name() === 'command')) return;
+  if (!has('--yes')) acceptFlag(verb, '-y, --yes').on('option:yes', () => CONSENTED.add(verb));
+  acceptFlag(verb, '--json', 'output', 'json');
 }
 
 function addWaiting(command: Command, until: string, waits: boolean): void {
@@ -93,7 +96,10 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
     command.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);
     return command.action(async () => {
       const run = await load();
-      const context = new Context(terminal, command.optsWithGlobals<GlobalOptions>());
+      const context = new Context(terminal, {
+        ...command.optsWithGlobals<GlobalOptions>(),
+        ...(CONSENTED.has(command) && { yes: true }),
+      });
       if (verb.destructive) context.announceCluster();
       try {
         await run(context, await argumentsOf(command, context), command.opts());

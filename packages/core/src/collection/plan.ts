@@ -25,6 +25,7 @@ import { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
 import { no, type Verdict } from '../machine/verdict.ts';
 import { DECLARED_KINDS, DECLARED_MAX } from '../model/collection/collection.ts';
+import { harmsIn } from '../model/consent.ts';
 import { shownSource } from '../model/image/image.ts';
 import { type Note, type NoteCode, noteLists } from '../model/note.ts';
 import { bootProblem } from '../model/vm/boot-rules.ts';
@@ -308,7 +309,7 @@ function* planOn(
   yield* mapInSteps(outcomes, ({ planned, before }) => addConsequences(trial.state, planned, before));
   yield* addPlacements(trial.state, objects);
   const items = outcomes.map(({ item }) => item);
-  const actions = objects.map(({ action, restarts }) => [action, restarts]);
+  const actions = objects.map((one) => [one.action, one.restarts, ...harmsIn(one).map(({ code }) => code)]);
   const id = recordHash(state.cluster?.id ?? '', { ...hashes, actions })
     .toString(16)
     .padStart(14, '0');

@@ -7,11 +7,13 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import { isOutdated } from '@n3x/core/machine/permit';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster/cluster';
+import { type Consequence, consentRefusal, isHarm, unaccepted } from '@n3x/core/model/consent';
+import { harmsOf, mayHarm } from '@n3x/core/notes/harms';
 import { callerOf } from '../../access/authenticator.ts';
 import type { Caller } from '../../access/caller.ts';
 import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
-import type { DryRun } from './dry-run.ts';
+import { type DryRun, inSlices } from './dry-run.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
 import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
 import { stateAsSeen } from './sight.ts';
@@ -33,6 +35,8 @@ export class Call<Id extends OperationId = OperationId> {
   readonly timeoutMs: number;
   /** Set if the request must change nothing. */
   readonly dryRun: DryRun | undefined;
+  /** The codes in the parameter `accept`. */
+  readonly #accepted: readonly string[];
   #signal: AbortSignal | undefined;
   /**
    * Whether the authenticator has just passed a read barrier, so that the first linearizable read of this request can
@@ -44,7 +48,7 @@ export class Call<Id extends OperationId = OperationId> {
     backend: ApiBackend,
     request: ApiRequest,
     reply: Reply,
-    input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id> },
+    input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id>; accepted: readonly string[] },
     dryRun?: DryRun,
   ) {
     this.dryRun = dryRun;
@@ -56,6 +60,7 @@ export class Call<Id extends OperationId = OperationId> {
     this.params = input.params;
     this.query = input.query;
     this.body = input.body;
+    this.#accepted = input.accepted;
     this.timeoutMs = timeoutOf(request.raw.headers);
   }
 
@@ -130,16 +135,43 @@ export class Call<Id extends OperationId = OperationId> {
     return { items: items(state), index: state.index, stale: consistency === 'stale' };
   }
 
-  /** Makes a command take effect. For an unknown name, the error suggests the nearest existing one. */
+  /**
+   * Throws if the notes have a harm that the request does not accept. A dry run only records it. Call it after the
+   * checks of permissions, and before anything is changed.
+   */
+  requireConsent(notes: readonly Consequence[]): void {
+    const lacking = unaccepted(notes, this.#accepted).filter(({ code }) => isHarm(code));
+    if (lacking.length === 0) return;
+    if (this.dryRun !== undefined) this.dryRun.consequences.push(...lacking);
+    else if (!this.#isRetry()) throw consentRefusal(lacking);
+  }
+
+  /** Whether the log has this request already. It then gets its first result, and changes nothing. */
+  #isRetry(): boolean {
+    return this.stateNow().request(this.caller.requestId(requestIdOf(this.request.raw.headers))) !== undefined;
+  }
+
+  /** Tries a command on the newest state, and requires consent to its harms. */
+  async #judge(command: Command): Promise<void> {
+    const state = await this.stateFor('linearizable');
+    this.requireConsent(await inSlices(harmsOf(state, command, this.backend.local().term, Date.now()), this.signal));
+  }
+
+  /**
+   * Makes a command take effect, unless it has a harm that the request does not accept. For an unknown name, the error
+   * suggests the nearest existing one.
+   */
   async command(command: Command): Promise<CommandResult & { ok: true }> {
     if (this.dryRun !== undefined) {
       const state = await this.stateFor('linearizable');
       this.caller.permit(command);
+      if (mayHarm(state, command)) await this.#judge(command);
       return await this.withNameSuggestion(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
     let options = this.options(command, abortWhenClosed(this.request.raw.socket));
     for (let attempt = 1; ; attempt++) {
+      if (mayHarm(this.stateNow(), command)) await this.#judge(command);
       try {
         return await this.backend.command(command, options);
       } catch (error) {

@@ -6,17 +6,20 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import { tryCommand } from '@n3x/core/machine/dry-run';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import type { Consequence } from '@n3x/core/model/consent';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Caller } from '../../access/caller.ts';
 import { slicedQueue } from '../../base/sliced-queue.ts';
 
 /** A queue that runs long computations in short slices, so that they do not block the event loop. */
-const inSlices = slicedQueue();
+export const inSlices = slicedQueue();
 
 /** The dry run of one request. */
 export class DryRun {
   /** The copy, after the first command. */
   state: ClusterState | undefined;
+  /** The harms for which the real request would be refused. */
+  readonly consequences: Consequence[] = [];
   readonly #events: ClusterEvent[] = [];
 
   /** Rejects as the real command would. */
@@ -36,11 +39,13 @@ export class DryRun {
     return result;
   }
 
-  /** The events that the request would cause, as far as the caller may see them. */
-  eventsFor(caller: Caller): ClusterEvent[] {
-    return this.#events.filter(({ about: { kind, name } }) =>
+  /** The field `dryRun` of the answer. It has the events that the caller may see. */
+  reportFor(caller: Caller): { events: ClusterEvent[]; consequences?: Consequence[] } {
+    const { consequences } = this;
+    const events = this.#events.filter(({ about: { kind, name } }) =>
       caller.seesIn(kind, projectOfObject(this.state ?? null, kind, name)),
     );
+    return consequences.length === 0 ? { events } : { events, consequences };
   }
 }
 

@@ -14,6 +14,7 @@ import { inForce } from '@n3x/core/machine/in-force';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isOriginalKind } from '@n3x/core/model/collection/collection';
+import { planHarms } from '@n3x/core/model/consent';
 import type { Note } from '@n3x/core/model/note';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { USER_NETWORKING } from '@n3x/core/model/user/role';
@@ -94,7 +95,7 @@ function requireReading(call: PlanCall): void {
 }
 
 /** Computes the plan. Throws if it has a step that the caller may not even plan. */
-async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['refusals']): Promise<Plan> {
+async function planFor(call: PlanCall, state: ClusterState, { refusals, doubts }: Findings): Promise<Plan> {
   const { caller, params } = call;
   const steps = makePlan(state, params.name, call.body, {
     uid: randomUUID,
@@ -102,6 +103,10 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['
     refusal: (declared) => refusals.get(referenceText(declared)),
   });
   const plan = await inSlices(steps, call.signal);
+  for (const planned of plan.view.objects) {
+    if (planned.action === 'create' || planned.action === 'change')
+      addNotes(planned, doubts.get(referenceText(planned)) ?? []);
+  }
   if (caller.seesAllVms) return plan;
   // The result of a step can reveal volumes, networks and quotas outside the caller's projects.
   const permissions = [
@@ -115,11 +120,10 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['
 /** `POST /v1/collections/:name/plan` */
 async function planCollection(call: Call<'planCollection'>): Promise<RouteResult<'planCollection'>> {
   requireReading(call);
-  const { refusals, doubts } = await checkAll(call, await call.stateFor('linearizable'));
-  const { view, after } = await planFor(call, call.stateNow(), refusals);
+  const findings = await checkAll(call, await call.stateFor('linearizable'));
+  const { view, after } = await planFor(call, call.stateNow(), findings);
   for (const planned of view.objects) {
     if (planned.action !== 'create' && planned.action !== 'change') continue;
-    addNotes(planned, doubts.get(referenceText(planned)) ?? []);
     if (planned.fields.some(({ path }) => /^volumes\b/.test(path)))
       addNotes(planned, replicaNotes(after, after.vm(planned.name)));
   }
@@ -130,7 +134,7 @@ async function planCollection(call: Call<'planCollection'>): Promise<RouteResult
 async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResult<'applyCollection'>> {
   const { name } = call.params;
   requireReading(call);
-  const { refusals } = await checkAll(call, await call.stateFor('linearizable'));
+  const findings = await checkAll(call, await call.stateFor('linearizable'));
   const state = call.stateNow();
   // The state knows this request id, so this is a retry. It would get a different plan, because its first attempt has
   // changed the state. So propose an empty command with the same request id, which returns the first result.
@@ -138,7 +142,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
     const request = requestDigest(name, call.body);
     return await call.change({ type: 'collectionApply', name, request, base: 0, items: [] });
   }
-  const { view, command, writes } = await planFor(call, state, refusals);
+  const { view, command, writes } = await planFor(call, state, findings);
   // If the request names the plan that the user has reviewed, that plan must still be the current one.
   if ((call.body.plan ?? view.id) !== view.id) throw new N3xError('N3X_CONFLICT', outdatedPlanText(name));
   const refused = view.objects.find(({ action }) => action === 'refuse');
@@ -146,15 +150,17 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
     const message = `nothing was done, because of ${referenceText(refused)}: ${refused.notes[0]}`;
     throw new N3xError('N3X_REFUSED', message, { details: { errorCode: refused.errorCode } });
   }
-  if (!writes) {
+  if (writes) {
+    call.caller.permit(command);
+    call.requireConsent(planHarms(view));
+  } else {
     if (call.dryRun === undefined) await call.caller.record();
     return { changed: false, index: view.index };
   }
-  // Open or create the repository of each new backup target before proposing the command.
+  // Open or create the repository of each new backup target before proposing the command. restic runs as root, so the
+  // caller's rights were checked above.
   for (const step of stepsOf(command)) {
     if (step.type !== 'backupTargetAdd' || call.dryRun !== undefined) continue;
-    // restic runs as root, so check the caller's rights first.
-    call.caller.permit(command);
     await withRepository(call, step, (restic) => restic.openOrCreate());
     // From command format 7, the step also carries the public key for the secrets in that repository.
     if (inForce(state, 7)) step.draft = { recipient: await recipientOf(call, step) };

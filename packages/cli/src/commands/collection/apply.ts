@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { agree } from '../../invocation/consent.ts';
+import { codesOf, planHarms } from '@n3x/core/model/consent';
+import { agree, agreeToHarms } from '../../invocation/consent.ts';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith, RefusedPlan } from '../../output/exit-codes.ts';
 import { planSummary, planText } from '../../output/plan-text.ts';
@@ -124,6 +125,8 @@ export async function diff(context: Context, _args: readonly string[], options: 
   const text = () => `${plans.map((plan) => planText(plan, context.paint)).join('')}${summaries} (plan ${id})\n`;
   await context.show(document(plans), { names, text });
   for (const { plan, files } of parts) checkRefusals(plan, files);
+  const needed = codesOf(plans.flatMap(planHarms));
+  if (needed.length > 0) context.tell(`applying this needs your consent, or --yes: ${needed.join(', ')}`);
   if (names.length > 0) throw new ExitWith(EXIT_CODES.differs);
 }
 
@@ -170,13 +173,18 @@ export async function apply(context: Context, _args: readonly string[], options:
     const message = `plan ${options.plan} is no longer valid, because the cluster, the files or the flags have changed: nothing was done. Run "${diffCommand}" again`;
     throw new N3xError(ERROR_CODES.conflict, message);
   }
-  if (options.yes !== true && options.plan === undefined)
-    for (const { plan, files } of parts) await confirm(context, plan, files);
+  const harms = parts.flatMap(({ plan }) => planHarms(plan));
+  // The id of a plan is consent too, because `diff` has shown that plan.
+  if (options.yes !== true && options.plan === undefined) {
+    await agreeToHarms(context, harms);
+    if (harms.length === 0) for (const { plan, files } of parts) await confirm(context, plan, files);
+  }
   const applied = [];
   try {
     for (const { request, plan } of parts) {
       const body = { ...request.body, plan: plan.id };
-      applied.push({ plan, ...(await context.call('applyCollection', { ...request, body })) });
+      const accept = codesOf(planHarms(plan));
+      applied.push({ plan, ...(await context.call('applyCollection', { ...request, body, accept })) });
     }
   } catch (error) {
     for (const { plan } of applied) context.note(`note: this was applied before the error: ${planSummary(plan, true)}`);

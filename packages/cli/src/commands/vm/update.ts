@@ -9,6 +9,7 @@ import type { Context } from '../../invocation/context.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
+import { harmsNamedByUpdate } from '../../sdk/requests/named-harms.ts';
 import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
 import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
@@ -110,7 +111,7 @@ async function send(context: Context, specChange: Change, deadline: Deadline) {
   // Keep the failover mode, whose default may change with the new spec. A VM without a host has no fixed mode yet.
   const failoverToKeep = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(currentSpec, asked);
   // An n3xd that is too old for a dry run of an update refuses the request, so nothing is changed by accident.
-  const request = { deadline, params: { name }, dryRun: flags.dryRun };
+  const request = { deadline, params: { name }, dryRun: flags.dryRun, named: harmsNamedByUpdate(flags) };
   const ask = async (spec: VmView['spec']) => {
     if ('set' in found) {
       const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };

@@ -61,6 +61,8 @@ export interface CallOptions<Id extends ClientOperation> {
   readonly body?: RouteBodyInput<Id>;
   /** n3xd tries the change on a copy of its state. */
   readonly dryRun?: true | undefined;
+  /** The codes of the harms that the user accepts. */
+  readonly accept?: readonly string[] | undefined;
   /**
    * Each attempt is a separate request, which takes effect again. By default, a change takes effect once, however many
    * attempts it needs.
@@ -235,7 +237,12 @@ export class ApiClient {
    */
   async call<Id extends ClientOperation>(operation: Id, options: CallOptions<Id>): Promise<RouteResult<Id>> {
     const { method } = OPERATIONS[operation];
-    const path = operationPath(operation, options.params, { ...queryValues(options.query), dryRun: options.dryRun });
+    const query = {
+      ...queryValues(options.query),
+      dryRun: options.dryRun,
+      accept: options.accept?.join(',') || undefined,
+    };
+    const path = operationPath(operation, options.params, query);
     const body = options.body === undefined ? {} : { body: JSON.stringify(options.body) };
     // A progress line would overwrite a prompt from ssh.
     const observer = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
