@@ -6,6 +6,7 @@ import { exec } from '@n3x/agent/base/exec';
 import { findDisk, isOnCopy } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
+import { LivePoolCopy } from '@n3x/agent/drivers/storage/pool-moves/live-pool-copy';
 import { PoolMover } from '@n3x/agent/drivers/storage/pool-moves/pool-mover';
 import { LoopStore } from '@n3x/agent/drivers/storage/pools/blocks/test-loop-store';
 import { LiveCopies } from '@n3x/agent/drivers/storage/snapshots/live-copies';
@@ -199,6 +200,33 @@ await t.test('a target that fills fails the move, and no write of the guest', as
   await host.has('fast');
   await host.isTidy(0);
   t.match(await failureOf(host.copy('fast', 'slow', 6)), { reason: 'DiskFull', retriable: false });
+});
+
+await t.test('a copy that lacks a write fails the move, and trims do not', async (t) => {
+  const host = await hostOf(t);
+  const guest = await host.start();
+  const { check } = LivePoolCopy.prototype;
+  let beforeCheck = async (): Promise<unknown> => {
+    await guest.write(0, 20 * MIB, 4_096, 9);
+    await using copy = await open(join(await host.store.directory(host.volume('fast'), 'copy'), 'volume.img'), 'r+');
+    const hasArrived = async () => (await copy.read(Buffer.alloc(1), 0, 1, 20 * MIB)).buffer[0] === 9;
+    await until('the write has arrived', WAIT_MS, hasArrived);
+    return await copy.write(Buffer.alloc(512), 0, 512, 20 * MIB);
+  };
+  t.capture(LivePoolCopy.prototype, 'check', async function (this: LivePoolCopy, signal) {
+    await beforeCheck();
+    await check.call(this, signal);
+  });
+  t.match(await failureOf(host.copy('slow', 'fast', 5)), { reason: 'CopyBroken', retriable: false });
+  host.expected.fill(9, 20 * MIB, 20 * MIB + 4_096);
+  t.same(await host.found(), ['slow 0']);
+  await host.has('slow');
+  await host.isTidy(0);
+  beforeCheck = async () => {
+    await guest.write(0, MIB, MIB, 5);
+    return await guest.ask('human-monitor-command', { 'command-line': `qemu-io vd0 "discard -q ${MIB + 4_096} 200k"` });
+  };
+  for (const [at, to] of ['fast', 'thin'].entries()) await t.resolves(host.copy('slow', to, 6 + at));
 });
 
 await t.test('a discard ends the job, and leaves the guest on its disk', async (t) => {

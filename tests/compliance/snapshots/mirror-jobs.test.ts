@@ -1,15 +1,21 @@
-/** A real QEMU must survive the start and the end of its jobs while writes are in flight. */
+/** A real QEMU must survive the start and the end of its jobs while writes are in flight, and must miss no write. */
+import { once } from 'node:events';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execPiped } from '@n3x/agent/base/exec';
 import { scratch } from '@n3x/agent/base/test-scratch';
 import {
   type DiskMirror,
   mirrorsAreReady,
+  mirrorWrites,
   removeMirrors,
   SAFE_START_MAJOR,
+  SUCCESSOR_PREFIX,
   startMirrors,
 } from '@n3x/agent/drivers/guests/disk-mirrors';
+import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
+import { checkJob, UncachedImage } from '@n3x/agent/drivers/storage/copy/job-check';
 import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
 import { loopDisk } from '../pools/loop-disk.ts';
@@ -97,4 +103,92 @@ await t.test('a job with a full target waits for its removal', async (t) => {
   for (const command of ['stop', 'cont']) await guest.ask(command);
   await t.rejects(mirrorsAreReady(guest, 1), /could not read or write/, 'also when QEMU has forgotten the cause');
   await survivesRemoval();
+});
+
+/** Lets a thread run only for a moment every 100 ms, as on a busy host. The numbers are those of ptrace(2) on x86-64. */
+const HOLD_BACK = `my $thread = 0 + shift; syscall(101, 0x4206, $thread, 0, 0) == 0 or die "ptrace: $!"; $| = 1;
+  for (;;) {
+    syscall(101, 0x4207, $thread, 0, 0); waitpid($thread, 0x40000000) > 0 or exit; my $status = \${^CHILD_ERROR_NATIVE};
+    print "held\\n"; select(undef, undef, undef, 0.1);
+    syscall(101, 7, $thread, 0, $status >> 16 ? 0 : ($status >> 8) & 255); select(undef, undef, undef, 0.0003);
+  }`;
+
+/** A guest, and the means to start a job into a target that the caller would fill. */
+async function prefilling(t: Test) {
+  const directory = await scratch(t);
+  const image = await sparse(join(directory, 'volume'));
+  const target = await sparse(join(directory, 'copy'));
+  const guest = await diskGuest([image]);
+  t.teardown(() => guest.end());
+  const options = { isDevice: false, isDirect: false, mayUseIoUring: false, isCut: false };
+  const successor = { ...options, node: `${SUCCESSOR_PREFIX}1`, way: 'prefilled' } as const;
+  const offer: DiskMirror['offer'] = async (_, use) => void (await use(target));
+  return {
+    guest,
+    image,
+    target,
+    start: () => startMirrors(guest, [{ name: 'data', image, offer, successor }]),
+    async byteOfCopy(offset: number): Promise<number | undefined> {
+      await using file = await open(target, 'r');
+      return (await file.read(Buffer.alloc(1), 0, 1, offset)).buffer[0];
+    },
+  };
+}
+
+await t.test('a job that starts paused records each write, although its I/O thread is late', async (t) => {
+  const { guest, start, byteOfCopy } = await prefilling(t);
+  await guest.ask('object-add', { 'qom-type': 'iothread', id: 'io' });
+  const [drive] = await withControl(guest, (control) => control.execute('query-block'));
+  await guest.ask('x-blockdev-set-iothread', {
+    'node-name': drive?.inserted?.['node-name'],
+    iothread: 'io',
+    force: true,
+  });
+  const [thread] = (await guest.ask('query-iothreads')) as { 'thread-id': number }[];
+  for (let round = 1; round <= 3; round += 1) {
+    const holder = execPiped(['perl', '-e', HOLD_BACK, String(thread?.['thread-id'])]);
+    const ended = once(holder, 'exit');
+    await once(holder.stdout, 'data');
+    await start().finally(() => holder.kill('SIGKILL') && ended);
+    t.match(await guest.ask('query-jobs'), [{ status: /^standby$/ }], 'it was ready before its pause');
+    await guest.write(0, round * MIB, 4_096, round);
+    t.equal(await byteOfCopy(round * MIB), 0, 'it copies nothing yet');
+    await withControl(guest, mirrorWrites);
+    await until('the write has arrived', WAIT_MS, async () => (await byteOfCopy(round * MIB)) === round);
+    await removeMirrors(guest);
+  }
+});
+
+await t.test('the check of a job', async (t) => {
+  /** Writes to a guest whose job is paused. `watch` runs during the check. */
+  const checked = async (t: Test, watch: (copying: Awaited<ReturnType<typeof prefilling>>) => Promise<unknown>) => {
+    const copying = await prefilling(t);
+    const { guest, image, target } = copying;
+    const [job] = await copying.start();
+    if (job === undefined) throw new Error('no job');
+    await guest.write(0, 3_000 * MIB + 512, 512, 7);
+    await using copy = await UncachedImage.open(target);
+    const { signal } = new AbortController();
+    const check = { guest, job, volume: 'data', source: image, copy, signal, watch: () => watch(copying) };
+    const outcome = await checkJob(check, 2_000).catch((error: unknown) => error);
+    await removeMirrors(guest);
+    t.notMatch(JSON.stringify(await guest.ask('query-named-block-nodes')), /name":"n3x-/, 'no bitmap is left');
+    t.same(await guest.ask('query-block-exports'), []);
+    return outcome;
+  };
+  await t.test('finds a write that never arrives', async (t) => {
+    t.match(await checked(t, async () => undefined), { reason: 'CopyBroken', message: /volume data lacks 4 KiB/ });
+  });
+  await t.test('waits for a write that is late', async (t) => {
+    let calls = 0;
+    const resumeLater = async ({ guest, byteOfCopy }: Awaited<ReturnType<typeof prefilling>>) => {
+      if (++calls !== 2) return;
+      await withControl(guest, mirrorWrites);
+      await until('the write has arrived', WAIT_MS, async () => (await byteOfCopy(3_000 * MIB + 512)) === 7);
+    };
+    t.equal(await checked(t, resumeLater), undefined);
+  });
+  await t.test('does not wait for a block that the guest keeps writing', async (t) => {
+    t.equal(await checked(t, ({ guest }) => guest.write(0, 3_000 * MIB, 512, 8)), undefined);
+  });
 });

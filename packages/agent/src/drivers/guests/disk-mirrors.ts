@@ -6,6 +6,9 @@
  * bitmaps before it waits for the guest's writes, which still use them. Older versions also let writes use them before they
  * exist, so there a job must start in a pause too.
  *
+ * Only {@link startJobs} starts a job. It keeps a bitmap of the guest's writes beside each one, by which
+ * ../storage/copy/job-check.ts checks the job's result.
+ *
  * Each function holds the control socket only briefly, because that serves one client.
  */
 
@@ -15,18 +18,21 @@ import { DriverFailure } from '../../base/failure.ts';
 import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
-import { findDisk } from './guest-disks.ts';
+import { endRecords, recordWrites } from './disk-views.ts';
+import { type Drive, findDisk } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
-/** The names of n3x's jobs and of their targets begin with this. */
+/** The names of n3x's jobs, of their bitmaps and of their targets begin with this. */
 export const MIRROR_PREFIX = 'n3x-copy-';
 /** Name prefix of a successor: a target that is to replace the guest's disk. */
 export const SUCCESSOR_PREFIX = 'n3x-disk-';
-/** The first major version of QEMU in which a job can safely start while its guest writes. */
+/** The first major version of QEMU that does not crash if the guest writes while a job starts. */
 export const SAFE_START_MAJOR = 9;
 /** Maximum time in ms for which a guest stays paused while its jobs start. */
 const START_TIMEOUT_MS = 2_000;
+/** Time in ms for a job to set itself up and to pause. Its I/O thread may be short of processor time. */
+const PAUSE_TIMEOUT_MS = 60_000;
 /** Time in ms for cancelled jobs to end. */
 const END_TIMEOUT_MS = 10_000;
 /**
@@ -34,7 +40,7 @@ const END_TIMEOUT_MS = 10_000;
  * written to part of a unit, some versions of QEMU compute a negative length (`do_sync_target_write` in
  * block/mirror.c).
  */
-export const GRANULARITY = 512;
+const GRANULARITY = 512;
 /** The major version of QEMU that needs {@link GRANULARITY} for a full copy whose writes go to both files. */
 export const NEEDS_GRANULARITY = 10;
 
@@ -51,18 +57,31 @@ const COPY_MODES = {
   active: { sync: 'full', 'copy-mode': 'write-blocking' },
   /** Writes go only to the guest's disk, so the job falls behind a guest that writes faster than the job copies. */
   background: { sync: 'full' },
+  /** Like `background`, for a job whose writes may later go to both files. See {@link NEEDS_GRANULARITY}. */
+  fineBackground: { sync: 'full', granularity: GRANULARITY },
   /**
-   * The caller copies the existing data. The job starts paused, and only records each write until {@link mirrorWrites}.
+   * The caller copies the existing data. The job starts paused, and only records each write until it is resumed.
    */
   prefilled: { sync: 'none' },
 } as const;
+
+/** One job, and the drive that it copies. */
+export interface MirrorJob extends Drive {
+  /** Begins with {@link MIRROR_PREFIX}. It is also the name of the bitmap beside the job. */
+  readonly id: string;
+  /** The node of the target. */
+  readonly target: string;
+  readonly way: keyof typeof COPY_MODES;
+  /** Bytes per second. Default: no limit. */
+  readonly speed?: number;
+}
 
 /** A target that is to become the guest's disk. */
 export interface Successor {
   /** The target's node name in QEMU. */
   readonly node: string;
   /** The copy mode of the job. */
-  readonly way: keyof typeof COPY_MODES;
+  readonly way: MirrorJob['way'];
   /** Whether the target is a block device, and not a file. */
   readonly isDevice: boolean;
   /** Whether QEMU opens it with direct I/O, past the page cache. */
@@ -111,34 +130,49 @@ export async function areJobsReady(control: Qmp, count: number): Promise<boolean
 }
 
 /**
- * Maps the id of each job to its drive. The id is also the node name of the job's target, unless the target is a
- * successor.
+ * Whether a job has set itself up. Until then, QEMU from 8.2 on may not record the guest's writes (`mirror_run` in
+ * block/mirror.c; the commit 0f51f9c3420b ends that). No other status tells: a job that is paused before its first
+ * instruction says `paused` too (`job_co_entry` in job.c).
  */
-type DrivesByJob = ReadonlyMap<string, { readonly device: string; readonly successor: Successor | undefined }>;
+function isSetUp({ status, len }: Job): boolean {
+  return status === 'ready' || status === 'standby' || len > 0;
+}
 
-async function startJobs(control: Qmp, devices: DrivesByJob): Promise<void> {
-  for (const [id, { device, successor }] of devices) {
+/** Waits until `holds` is true of each of these jobs. Returns false after `limitMs`. Rejects if one has ended. */
+async function waitForJobs(control: Qmp, jobs: readonly MirrorJob[], holds: (job: Job) => boolean, limitMs: number) {
+  for (const deadline = performance.now() + limitMs; performance.now() < deadline; await sleep(1)) {
+    const found = (await ownJobs(control)).filter(({ device }) => jobs.some(({ id }) => id === device));
+    const ended = found.find(({ status }) => status === 'concluded');
+    if (ended !== undefined || found.length < jobs.length)
+      throw new Error(ended?.error ?? 'somebody has cancelled its job');
+    if (found.every(holds)) return true;
+  }
+  return false;
+}
+
+/** Starts jobs whose targets QEMU has open. When it resolves, each `prefilled` job is paused, and records every write. */
+export async function startJobs(control: Qmp, jobs: readonly MirrorJob[]): Promise<void> {
+  for (const { id, device, node, bytes, target, way, speed = 0 } of jobs) {
+    await recordWrites(control, [{ name: id, node, bytes }]);
     await control.execute('blockdev-mirror', {
       'job-id': id,
       device,
-      target: successor?.node ?? id,
-      ...COPY_MODES[successor?.way ?? 'fine'],
+      target,
+      speed,
+      ...COPY_MODES[way],
       // This stops only the job. With `report`, it would end while the guest runs.
       'on-source-error': 'stop',
       'on-target-error': 'stop',
       'auto-dismiss': false,
     });
   }
-}
-
-/**
- * Waits until all jobs have created their bitmaps, at most `START_TIMEOUT_MS`. A job that reports a length has them. If its
- * target cannot make holes, the length comes only after that limit.
- */
-async function waitForBitmaps(control: Qmp): Promise<void> {
-  for (const deadline = performance.now() + START_TIMEOUT_MS; performance.now() < deadline; await sleep(1)) {
-    if ((await ownJobs(control)).every(({ status, len }) => status !== 'running' || len > 0)) return;
-  }
+  const prefilled = jobs.filter(({ way }) => way === 'prefilled');
+  if (!(await waitForJobs(control, prefilled, isSetUp, PAUSE_TIMEOUT_MS)))
+    throw new Error('QEMU does not start the copy of its disks');
+  for (const { id } of prefilled) await control.execute('job-pause', { id });
+  const isPaused = ({ status }: Job) => status === 'paused' || status === 'standby';
+  if (!(await waitForJobs(control, prefilled, isPaused, PAUSE_TIMEOUT_MS)))
+    throw new Error('QEMU does not pause the copy of its disks');
 }
 
 /** Opens a successor in QEMU as a raw node. */
@@ -159,14 +193,6 @@ async function addSuccessor(control: Qmp, successor: Successor, filename: string
   if (!mayUseIoUring || (await unlessRefused(add('io_uring'))) === undefined) await add('threads');
 }
 
-async function pauseJob(control: Qmp, id: string): Promise<void> {
-  await control.execute('job-pause', { id });
-  for (const deadline = performance.now() + END_TIMEOUT_MS; performance.now() < deadline; await sleep(1)) {
-    if ((await ownJobs(control)).every(({ status }) => status === 'paused' || status === 'standby')) return;
-  }
-  throw new Error('its job did not pause in time');
-}
-
 /** Lets the jobs of prefilled targets copy the writes since their start. From QEMU 8.2 on, later writes go to both files. */
 export async function mirrorWrites(control: Qmp): Promise<void> {
   const canChange = (await control.execute('query-commands')).some(({ name }) => name === 'block-job-change');
@@ -176,9 +202,9 @@ export async function mirrorWrites(control: Qmp): Promise<void> {
   }
 }
 
-/** Starts a job for each disk. After a rejection, some of them may run. */
-export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<void> {
-  const devices = new Map<string, { device: string; successor: Successor | undefined }>();
+/** Starts a job for each disk, into a file or device of this host. After a rejection, some of them may run. */
+export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<MirrorJob[]> {
+  const jobs: MirrorJob[] = [];
   for (const [at, { name, image, offer, successor }] of mirrors.entries()) {
     const disk = await withControl(guest, (control) => findDisk(control, guest, image));
     if (disk === undefined) {
@@ -195,19 +221,19 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
           : addSuccessor(control, successor, filename, disk.bytes),
       ),
     );
-    devices.set(id, { device: disk.device, successor });
+    jobs.push({ ...disk, id, target: successor?.node ?? id, way: successor?.way ?? 'fine' });
   }
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, devices));
+  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, jobs));
   else {
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');
-      await startJobs(control, devices);
-      await waitForBitmaps(control);
+      await startJobs(control, jobs);
+      // If a target cannot make holes, its job has its bitmaps long before it has a length.
+      await waitForJobs(control, jobs, isSetUp, START_TIMEOUT_MS);
     });
   }
-  for (const [id, { successor }] of devices)
-    if (successor?.way === 'prefilled') await withControl(guest, (control) => pauseJob(control, id));
+  return jobs;
 }
 
 /** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
@@ -229,7 +255,7 @@ export async function detachMirrors(control: Qmp, count: number): Promise<void> 
   if (failed !== undefined || jobs.length !== count) throw new Error(failed?.error ?? 'somebody has cancelled its job');
 }
 
-/** Removes all jobs and targets of n3x from a guest, whichever n3xd has started them. Running jobs need a pause. */
+/** Removes all jobs, their bitmaps and targets of n3x from a guest, whichever n3xd has started them. Running jobs need a pause. */
 export async function removeMirrors(guest: RunningGuest): Promise<void> {
   const running = (await withControl(guest, ownJobs)).filter(({ status }) => status !== 'concluded');
   if (running.length > 0) {
@@ -242,6 +268,7 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   }
   await withControl(guest, async (control) => {
     for (const { device: id } of await waitForJobsToEnd(control)) await control.execute('job-dismiss', { id });
+    await endRecords(control, MIRROR_PREFIX);
     for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
       if (name.startsWith(MIRROR_PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
       // QEMU refuses to delete a successor that a drive already uses.

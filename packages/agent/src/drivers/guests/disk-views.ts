@@ -74,6 +74,18 @@ async function removeExports(control: Qmp, prefix: string): Promise<void> {
   await waitForEnd('an export', async () => (await exportsOf(control, prefix)).length === 0);
 }
 
+/** Starts QEMU's NBD server, unless it has exports. */
+async function startServer(control: Qmp): Promise<void> {
+  if ((await exportsOf(control, '')).length > 0) return;
+  // An n3xd that was killed may have left the server.
+  await unlessRefused(control.execute('nbd-server-stop'));
+  await control.execute('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } });
+}
+
+async function stopIdleServer(control: Qmp): Promise<void> {
+  if ((await exportsOf(control, '')).length === 0) await unlessRefused(control.execute('nbd-server-stop'));
+}
+
 /** The node of the raw drive that `findDisk` has found. Undefined if the drive is of another kind, or shares its file. */
 export async function rawNodeOf(control: Qmp, file: string): Promise<string | undefined> {
   const nodes = await control.execute('query-named-block-nodes', { flat: true });
@@ -105,7 +117,7 @@ function bitmapAction({ name, node, bytes }: DiskView) {
   return { type: 'block-dirty-bitmap-add', data: { node, name, granularity: granularityOf(bytes) } };
 }
 
-/** Starts the bitmaps for {@link startPatches}. */
+/** Starts a bitmap with each name, for {@link startPatches} or {@link writtenSince}. */
 export async function recordWrites(control: Qmp, disks: readonly DiskView[]): Promise<void> {
   await control.execute('transaction', { actions: disks.map(bitmapAction) });
 }
@@ -151,11 +163,7 @@ export async function startViews(control: Qmp, views: readonly DiskView[]): Prom
 
 /** Makes started views readable. */
 export async function exportViews(control: Qmp, views: readonly DiskView[]): Promise<void> {
-  if ((await exportsOf(control, PREFIX)).length === 0) {
-    // An n3xd that was killed may have left the server.
-    await unlessRefused(control.execute('nbd-server-stop'));
-    await control.execute('nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } });
-  }
+  await startServer(control);
   for (const { name } of views)
     await control.execute('block-export-add', { type: 'nbd', id: name, 'node-name': name, name, writable: false });
 }
@@ -174,8 +182,8 @@ export function connectToView({ pid }: Guest, { name }: DiskView): Promise<NbdCl
 }
 
 /**
- * Returns the ranges that the guest has written or discarded since the view `since` was started. That view may have
- * ended. `view` must be an open view of the same disk. Returns undefined when QEMU has no such record.
+ * Returns the ranges of a disk that the guest has written or discarded since the bitmap `since` was started. Its view
+ * may have ended. Returns undefined when QEMU has no such record. QEMU must {@link supportsViews support views}.
  */
 export async function writtenSince(guest: Guest, view: DiskView, since: string) {
   const { node, bytes } = view;
@@ -191,6 +199,7 @@ export async function writtenSince(guest: Guest, view: DiskView, since: string) 
     ];
     // A transaction first waits for the writes in progress, which set their bits at their end.
     await control.execute('transaction', { actions });
+    await startServer(control);
     const exported = { id: name, 'node-name': node, name, writable: false, bitmaps: [name] };
     await control.execute('block-export-add', { type: 'nbd', ...exported });
     return true;
@@ -200,11 +209,15 @@ export async function writtenSince(guest: Guest, view: DiskView, since: string) 
     await using client = await NbdClient.open(processSocket(guest.pid, SOCKET), name, name);
     return await client.dirtyRanges(bytes);
   } finally {
-    await withControl(guest, async (control) => {
-      await removeExports(control, name);
-      await removeBitmaps(control, name);
-    });
+    await withControl(guest, (control) => endRecords(control, name));
   }
+}
+
+/** Removes the bitmaps whose names begin with `prefix`, and what {@link writtenSince} has left of their exports. */
+export async function endRecords(control: Qmp, prefix: string): Promise<void> {
+  await removeExports(control, prefix);
+  await removeBitmaps(control, prefix);
+  await stopIdleServer(control);
 }
 
 /** Removes the bitmaps of the view with this name, which has ended. */
@@ -240,7 +253,7 @@ export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
     return left.length === 0;
   });
   await remove('file');
-  if ((await exportsOf(control, '')).length === 0) await unlessRefused(control.execute('nbd-server-stop'));
+  await stopIdleServer(control);
 }
 
 /** Whether a guest has the view with this name, or any. */

@@ -47,12 +47,21 @@ export async function isOnCopy(control: Qmp): Promise<boolean> {
   return false;
 }
 
-/** Finds the drive that uses `image`. Returns its name, QEMU's name for the file, and the size that the guest sees. */
+/** A drive of a running QEMU. */
+export interface Drive {
+  readonly device: string;
+  /** The node at its top. */
+  readonly node: string;
+  /** The size that the guest sees. */
+  readonly bytes: number;
+}
+
+/** Finds the drive that uses `image`, and QEMU's name for that file. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
-): Promise<{ readonly device: string; readonly file: string; readonly bytes: number } | undefined> {
+): Promise<(Drive & { readonly file: string }) | undefined> {
   const target = await realpath(image);
   const uid = VOLUME_PATH.exec(image)?.[1];
   for (const { device, inserted } of await control.execute('query-block')) {
@@ -60,7 +69,8 @@ export async function findDisk(
     // The runner knows the image by a link, whose name may be an earlier name of the volume.
     const file = await realpath(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
     const hasMoved = uid !== undefined && movedVolume(inserted.file) === uid;
-    if (file === target || hasMoved) return { device, file: inserted.file, bytes: inserted.image['virtual-size'] };
+    if (file === target || hasMoved)
+      return { device, node: inserted['node-name'], file: inserted.file, bytes: inserted.image['virtual-size'] };
   }
   return undefined;
 }

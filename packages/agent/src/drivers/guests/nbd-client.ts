@@ -2,7 +2,7 @@
  * Reads data and dirty bitmaps from QEMU's NBD server, as doc/proto.md of the NBD project describes it. A guest may have
  * taken over its QEMU, so no answer is trusted to have the right size.
  */
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 
 /** Time in ms without an answer after which a connection ends. A frozen guest gives none. */
@@ -70,20 +70,28 @@ function append(ranges: Range[], { offset, length }: Range, gap: number): void {
 
 /** One connection to one export. After a rejection, it is closed. */
 export class NbdClient implements AsyncDisposable {
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #chunks: AsyncIterator<Buffer>;
   #unreadBytes: Buffer = Buffer.alloc(0);
   #queueTail: Promise<unknown> = Promise.resolve();
+  /** Runs while a call waits for answers. */
+  #silence: NodeJS.Timeout | undefined;
 
-  private constructor(socket: Socket) {
+  private constructor(socket: Duplex) {
     this.#socket = socket;
     this.#chunks = socket[Symbol.asyncIterator]();
-    socket.on('timeout', () => socket.destroy(new Error(`QEMU has not answered for ${SILENCE_TIMEOUT_MS / 1000} s`)));
+    // The next read reports an error.
+    socket.on('error', () => undefined);
   }
 
   /** Connects to an export. With `bitmap`, the connection answers only {@link dirtyRanges}, and otherwise only {@link read}. */
   static async open(socket: ProcessSocket, name: string, bitmap?: string): Promise<NbdClient> {
-    const client = new NbdClient(await connectOwned(socket));
+    return await NbdClient.over(await connectOwned(socket), name, bitmap);
+  }
+
+  /** Like {@link open}, on a stream that leads to the server. */
+  static async over(stream: Duplex, name: string, bitmap?: string): Promise<NbdClient> {
+    const client = new NbdClient(stream);
     await client.#runSerially(async () => {
       // Skip the server's greeting, and answer with the client's flags.
       await client.#readBytes(18);
@@ -201,6 +209,7 @@ export class NbdClient implements AsyncDisposable {
         const next = await this.#chunks.next();
         if (next.done === true) throw new Error('QEMU has closed the connection');
         this.#unreadBytes = next.value;
+        this.#silence?.refresh();
       }
       const copied = this.#unreadBytes.copy(bytes, at);
       this.#unreadBytes = this.#unreadBytes.subarray(copied);
@@ -212,14 +221,15 @@ export class NbdClient implements AsyncDisposable {
   #runSerially<T>(work: () => Promise<T>): Promise<T> {
     const run = async (): Promise<T> => {
       if (this.#socket.destroyed) throw new Error('the connection to QEMU has ended');
-      this.#socket.setTimeout(SILENCE_TIMEOUT_MS);
+      const giveUp = () => this.#socket.destroy(new Error(`QEMU has not answered for ${SILENCE_TIMEOUT_MS / 1000} s`));
+      this.#silence = setTimeout(giveUp, SILENCE_TIMEOUT_MS).unref();
       try {
         return await work();
       } catch (error) {
         this.#socket.destroy();
         throw error;
       } finally {
-        this.#socket.setTimeout(0);
+        clearTimeout(this.#silence);
       }
     };
     const result = this.#queueTail.then(run, run);

@@ -3,6 +3,7 @@
  * switch renames the copy's directory, which makes it the volume.
  */
 import { join } from 'node:path';
+import { assert } from '@n3x/core/base/assert';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { open, rm } from '../../../base/disk.ts';
@@ -12,6 +13,7 @@ import { replaceLink } from '../../../base/guarded-files.ts';
 import { pause } from '../../../base/waiting.ts';
 import {
   areJobsReady,
+  type MirrorJob,
   mirrorWrites,
   NEEDS_GRANULARITY,
   ownJobs,
@@ -27,6 +29,7 @@ import type { RunningGuest } from '../../guests/running-guests.ts';
 import { imageSupport, whyNoIoUring } from '../../host/io-support.ts';
 import { COPY_FILE } from '../copy/copy-store.ts';
 import { dropCached } from '../copy/image-file.ts';
+import { checkJob, UncachedImage } from '../copy/job-check.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { isFirmwareVolume } from '../snapshots/view-choice.ts';
@@ -98,6 +101,7 @@ export class LivePoolCopy {
   readonly #guest: RunningGuest;
   readonly #order: CopyOrder;
   readonly #node: string;
+  #job: MirrorJob | undefined;
 
   constructor(copy: PoolCopy, guest: RunningGuest, order: CopyOrder) {
     this.#copy = copy;
@@ -136,10 +140,10 @@ export class LivePoolCopy {
     // The copy is open from the start, so that the final sync reports every write that the disk has lost.
     await using file = await open(image, 'r');
     const offer = async (_bytes: number, use: (path: string) => Promise<unknown>) => void (await use(image));
-    const start = (mode: Successor['way']) =>
-      startMirrors(guest, [
-        { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way: mode } },
-      ]);
+    const start = async (way: Successor['way']): Promise<void> => {
+      const mirror = { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way } };
+      [this.#job] = await startMirrors(guest, [mirror]);
+    };
     await start(copyMode);
     if (copyMode === 'prefilled') {
       if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
@@ -156,6 +160,15 @@ export class LivePoolCopy {
       await this.#catchUp(signal, false);
     }
     await file.datasync();
+  }
+
+  /** Rejects unless the filled copy has what the guest has written since its job began. */
+  async check(signal: AbortSignal): Promise<void> {
+    assert(this.#job !== undefined, 'a copy is filled before its check');
+    const { source, image } = this.#copy;
+    await using copy = await UncachedImage.open(image);
+    const names = { volume: source.stamp.name, source: source.image };
+    await checkJob({ guest: this.#guest, job: this.#job, ...names, copy, signal, watch: () => this.inspect() });
   }
 
   /** Returns the progress of the job. Rejects if the job has failed, or the pool is down to its reserve. */

@@ -189,6 +189,7 @@ export class PoolMover {
       const copy = await this.#createCopy(session);
       const live = new LivePoolCopy(copy, guest, session.order);
       await live.fill(session.abort.signal);
+      await live.check(session.abort.signal);
       await session.waitForPermission(() => live.inspect());
       await copy.stamp();
       await live.switch(await linkOf(name, session.order.volume));

@@ -10,19 +10,24 @@ import { pause } from '../../../base/waiting.ts';
 import {
   areJobsReady,
   detachMirrors,
-  GRANULARITY,
   MIRROR_PREFIX,
+  type MirrorJob,
   NEEDS_GRANULARITY,
   ownJobs,
+  startJobs,
 } from '../../guests/disk-mirrors.ts';
+import { supportsViews } from '../../guests/disk-views.ts';
+import type { Drive } from '../../guests/guest-disks.ts';
+import { NbdClient } from '../../guests/nbd-client.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { dropCached } from '../../storage/copy/image-file.ts';
+import { checkJob } from '../../storage/copy/job-check.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
+import type { FoundVolume } from '../../storage/volumes/volume-store.ts';
 import { PATIENCE_MS, type Peer } from './peer.ts';
-import type { Drive } from './qemu.ts';
 import { MIB, type Sending } from './sending.ts';
 
 const POLL_MS = 100;
@@ -51,8 +56,8 @@ export class DiskSender {
   }
 
   /**
-   * Copies the disks, and resolves when the target has caught up. `based` has the uids of the volumes that the target
-   * may already have most of, from a snapshot. Those are compared, and only the differences are sent.
+   * Copies the disks, and resolves when the target has caught up and is checked. `based` has the uids of the volumes
+   * that the target may already have most of, from a snapshot. Those are compared, and only the differences are sent.
    */
   async copy(based: readonly string[]): Promise<void> {
     const qemu = this.#qemu;
@@ -67,23 +72,23 @@ export class DiskSender {
     peer.patienceMs = PATIENCE_MS.long;
     const basedDisks = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
     // A paused job still records each write. So it later resends whatever changes after the comparison has read it.
-    for (const disk of basedDisks) {
-      await this.#mirror(disk, 'none');
-      await qemu.execute('job-pause', { id: disk.id });
-    }
-    const cancelLimit = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
-    while ((await ownJobs(qemu)).some(({ status }) => status !== 'paused' && status !== 'standby'))
-      await this.#pollDelay();
-    cancelLimit();
-    peer.say({ word: 'compare' });
+    for (const disk of basedDisks) await this.#mirror(disk, 'prefilled');
+    peer.say({ word: 'compare', checks: await supportsViews(qemu) });
     for (const disk of basedDisks) await this.#sending.session.within(this.#compare(disk));
-    await peer.hear('compared');
+    const { checks } = await peer.hear('compared');
+    const copies = checks ? await this.#openCopies() : [];
+    // The small granularity costs memory. So only QEMU 10 gets it, which could otherwise crash in write-blocking mode.
+    const { major } = (await qemu.execute('query-version')).qemu;
+    const way = major === NEEDS_GRANULARITY ? 'fineBackground' : 'background';
     for (const disk of this.#disks) {
-      await (basedDisks.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, 'full'));
+      await (basedDisks.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, way));
     }
     if (this.#disks.length > 0) await this.#catchUp();
     // Remove the speed limit, so that the remaining writes do not lengthen the pause.
     for (const { id } of this.#disks) await qemu.execute('block-job-set-speed', { device: id, speed: 0 });
+    // QEMU finishes the requests to the target before it shows a bitmap, and the guest waits for that.
+    peer.patienceMs = PATIENCE_MS.short;
+    for (const [disk, copy] of copies) await this.#sending.session.within(this.#check(disk, copy));
   }
 
   /**
@@ -103,30 +108,53 @@ export class DiskSender {
     return pause(POLL_MS, this.#sending.session.signal);
   }
 
-  /** Starts a disk's job. With `none`, it sends only new writes, and with `full` all data. */
-  async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
+  #mirror(disk: Disk, way: MirrorJob['way']): Promise<void> {
     // The speed limit is divided among the disks by their size.
-    const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
-    // The small granularity costs memory. So only QEMU 10 gets it, which could otherwise crash in write-blocking mode.
-    const { qemu } = await this.#qemu.execute('query-version');
-    await this.#qemu.execute('blockdev-mirror', {
-      ...(qemu.major === NEEDS_GRANULARITY && sync === 'full' && { granularity: GRANULARITY }),
-      'job-id': id,
-      device,
-      target: id,
-      sync,
-      speed: Math.ceil(this.#sending.order.mibPerSecond * MIB * share),
-      'on-source-error': 'stop',
-      'on-target-error': 'stop',
-      'auto-dismiss': false,
+    const share = disk.bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
+    const speed = Math.ceil(this.#sending.order.mibPerSecond * MIB * share);
+    return startJobs(this.#qemu, [{ ...disk, target: disk.id, way, speed }]);
+  }
+
+  async #imageOf(disk: Disk): Promise<FoundVolume> {
+    const image = await this.#sending.order.store.find(disk);
+    if (image === undefined) throw new Error(`its volume ${disk.name} is gone`);
+    return image;
+  }
+
+  /** Connects to the target's QEMU once more for each disk. The connections end with the session. */
+  async #openCopies(): Promise<ReadonlyMap<Disk, NbdClient>> {
+    const copies = new Map<Disk, NbdClient>();
+    for (const disk of this.#disks) {
+      const link = await this.#sending.link(`check-${disk.uid}`);
+      copies.set(disk, await this.#sending.session.within(NbdClient.over(link, disk.uid)));
+    }
+    return copies;
+  }
+
+  /** Rejects unless the target's QEMU reads what the guest has written since the disk's job began. */
+  async #check(disk: Disk, copy: NbdClient): Promise<void> {
+    const { order, session } = this.#sending;
+    const pace = new Pace(order.mibPerSecond);
+    await checkJob({
+      guest: { ...order.guest, hypervisor: 'qemu' },
+      job: disk,
+      volume: disk.name,
+      source: (await this.#imageOf(disk)).image,
+      copy: {
+        async read(ranges, bytes) {
+          await pace.take(bytes.length, session.signal);
+          await copy.read(ranges, bytes);
+        },
+      },
+      signal: session.signal,
+      watch: () => this.keepUp(),
     });
   }
 
   /** Sends the ranges of a disk that differ from the target's copy. */
   async #compare(disk: Disk): Promise<void> {
     const sending = this.#sending;
-    const image = await sending.order.store.find(disk);
-    if (image === undefined) throw new Error(`its volume ${disk.name} is gone`);
+    const image = await this.#imageOf(disk);
     const channel = new CopyChannel(await sending.link(`compare-${disk.uid}`), MAX_QUESTION_BYTES);
     const { key } = decode('open', (await channel.next()) ?? Buffer.of());
     const pace = new Pace(sending.order.mibPerSecond);

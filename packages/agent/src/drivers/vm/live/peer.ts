@@ -4,7 +4,7 @@
  *     target   ready      its QEMU waits, with these CPU features and this hash of the guest's Nix store disk
  *     source   compare    QEMU records all writes from now on, so the `based` volumes may be brought up to date
  *     target   compared
- *     source   memory     the disks have caught up, and the memory follows
+ *     source   memory     the disks have caught up and are checked, and the memory follows
  *     source   letGo      everything is sent, and only the cluster's log can resume the guest on the source
  *
  * Both also send `beat` as a heartbeat, and `failed` when their session ends.
@@ -25,6 +25,8 @@ const messageSchema = z.object({
    * With `ready`: the uids of the volumes that the target fills by comparison, such as those that began as snapshots.
    */
   based: z.array(z.string()).default([]),
+  /** With `compare` and `compared`: the source reads the copies back, and the target has opened the links for that. */
+  checks: z.boolean().default(false),
   /** With `letGo`: how long the guest has been paused so far. */
   pausedMs: z.number().min(0).max(3_600_000).default(0),
   /** With `failed`: the reason. */

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import { isRunnerPath } from '../../../nix/store-exchange.ts';
-import { driveFilePath, movedVolume } from '../../guests/guest-disks.ts';
+import { type Drive, driveFilePath, movedVolume } from '../../guests/guest-disks.ts';
 import type { Result } from '../../qmp/commands.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { processSocket } from '../../qmp/process-arguments.ts';
@@ -32,13 +32,6 @@ const featureWordsSchema = z.array(
     features: z.number(),
   }),
 );
-
-/** The drive with a volume. */
-export interface Drive {
-  readonly device: string;
-  readonly node: string;
-  readonly bytes: number;
-}
 
 /** Whether QEMU has a volume as a drive. The state of a TPM is migrated with the memory instead. */
 export function isDrive({ name }: { readonly name: string }): boolean {

@@ -66,7 +66,7 @@ async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpo
 
 /**
  * Opens a link to the source, and retries until the time limit. The source accepts no link before it has applied the
- * log entry that began the move. `purpose` is `words`, `memory`, a volume's uid, or `compare-` and a uid.
+ * log entry that began the move. `purpose` is `words`, `memory`, a volume's uid, or `compare-` or `check-` and a uid.
  */
 async function dial(order: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
   let lastError: unknown = 'it does not answer';
@@ -156,14 +156,18 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
     features: await cpuFeatures(qemu),
     based: based.map(({ volume }) => volume.uid),
   });
-  await peer.hear('compare');
+  const { checks } = await peer.hear('compare');
   for (const copy of based) await session.within(compare(order, session, copy));
   // A copy only counts after the hand-over. So it can be recorded as complete now, outside of the guest's pause.
   const cancelPrepareLimit = session.limit(600_000, 'its pool or its network does not answer');
   for (const { image } of copies) await session.within(image.finish());
   await session.within(order.prepare());
   cancelPrepareLimit();
-  peer.say({ word: 'compared' });
+  // QEMU waits only briefly for a handshake, so these links come last.
+  const checkLinks: Duplex[] = [];
+  for (const { uid } of checks ? drives : []) checkLinks.push(await dial(order, session, `check-${uid}`));
+  for (const link of checkLinks) await connectToQemu(link, DISKS_SOCKET);
+  peer.say({ word: 'compared', checks });
 
   // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. So connect it only
   // after the disks are copied.

@@ -36,7 +36,8 @@ export interface SendOrder {
 
 /**
  * One send in progress: its order, and the links that the target opens for it. A link's purpose is `words` (control
- * messages), `memory`, a volume's uid (its writes), or `compare-` and a uid (its differing ranges).
+ * messages), `memory`, a volume's uid (its writes), `compare-` and a uid (its differing ranges), or `check-` and a uid
+ * (reads of its copy).
  */
 export class Sending {
   readonly order: SendOrder;
@@ -48,7 +49,7 @@ export class Sending {
   constructor(order: SendOrder, session: Session) {
     this.order = order;
     this.session = session;
-    const ofDisks = order.volumes.filter(isDrive).flatMap(({ uid }) => [uid, `compare-${uid}`]);
+    const ofDisks = order.volumes.filter(isDrive).flatMap(({ uid }) => [uid, `compare-${uid}`, `check-${uid}`]);
     this.#links = new Map(['words', 'memory', ...ofDisks].map((purpose) => [purpose, Promise.withResolvers<Duplex>()]));
   }
 

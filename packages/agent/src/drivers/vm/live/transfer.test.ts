@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, writeFile } from 'node:fs/promises';
+import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
@@ -64,7 +64,7 @@ for (const isBased of [false, true]) {
         [await source.ask('query-status'), await target.ask('query-status')],
         [{ running: false }, { running: false }],
       );
-      if (isBased) t.ok((links.at(-1)?.bytesRead ?? Number.NaN) < 4 * 1_048_576, 'less than half of the data was sent');
+      if (isBased) t.ok((links.at(-2)?.bytesRead ?? Number.NaN) < 4 * 1_048_576, 'less than half of the data was sent');
       receiver.end('it has arrived');
       using qemu = await openMoveSocket(target);
       await resumeMoved(qemu);
@@ -81,7 +81,7 @@ t.test('a mirrored volume is not copied, and the target forgets what it has cach
   await source.ask('human-monitor-command', { 'command-line': 'qemu-io log "write -q -P 7 0 4k"' });
   gate.open();
   t.same([await sent, await received], [undefined, undefined]);
-  t.equal(links.length, 3, 'one link each for the words, the memory and the other volume');
+  t.equal(links.length, 4, 'one link each for the words, the memory, the other volume and its check');
   t.ok((await source.image()).equals(await target.image()));
   t.equal((await target.image('log'))[0], 0, 'its cache has the old data');
   receiver.end('it has arrived');
@@ -116,6 +116,24 @@ for (const [what, options] of [
     if (written !== undefined) t.ok(written < 16 * 1_048_576, `${written} bytes were written for 8 MiB of data in 32`);
   });
 }
+
+t.test('a copy that lacks a write of the guest gets no guest', async (t) => {
+  const pair = await startPair(t);
+  const { source, target, sending } = pair;
+  const { store } = sending.order;
+  const find = store.find.bind(store);
+  // Without a comparison, only the check looks for the volume.
+  store.find = async (volume) => {
+    await source.write(30_000, 4, 9);
+    while ((await target.image())[30_000 * 1_024] !== 9) await sleep(20);
+    await using copy = await open(`/proc/${target.pid}/cwd/data.img`, 'r+');
+    await copy.write(Buffer.alloc(512), 0, 512, 30_000 * 1_024);
+    return await find(volume);
+  };
+  t.match(await pair.sent, /^QEMU's copy of the volume data lacks 4 KiB/);
+  await isAsBefore(t, pair);
+  t.not(pair.receiver.transfer.phase, 'whole');
+});
 
 t.test('a source that has let go can take its guest back', async (t) => {
   const pair = await startPair(t);
