@@ -146,7 +146,7 @@
     };
     quiesce = {
       type = "bool";
-      description = "ask the guest to freeze its file systems for the snapshot";
+      description = "flush and freeze the file systems of the guest first (default: if its agent answers)";
     };
     copyTo = { type = "string"; description = "copy each backup to this second target"; };
     verify = {

@@ -35,8 +35,8 @@ await ok(
 await t.test('a running VM on another host gives an image, and a VM from it gets the same machine', async (t) => {
   t.match(await ctl(one, 'image create base --from-vm web'), {
     code: 0,
-    stdout: /^image base: ready, disk of 8/,
-    stderr: /every file of the disk.*web runs.*it lacks the volume data/s,
+    stdout: /^image base: ready, disk of 8.*, as after a power cut$/m,
+    stderr: /every file of the disk.*it lacks the volume data/s,
   });
   t.ok(DISK.equals(await dataOf('base')));
   t.match(await ok(one, 'image show base'), /Source: +VM web.*Taken: +while the VM ran.*Machine: +--firmware bios/s);

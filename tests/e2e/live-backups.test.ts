@@ -66,7 +66,7 @@ t.test('a quiesced copy needs no replay of the journal', async (t) => {
   await prints('db', /starts qemu-ga/);
   // On a busy machine the guest may miss its deadline.
   const { id } = await until('the guest freezes', SLOW_MS, async () => {
-    await ok(host, 'vm snapshot db quiet --quiesce');
+    await ok(host, 'vm snapshot db quiet');
     const found = await snapshot('quiet');
     if (found?.consistency === 'quiesced') return found;
     await ok(host, 'volume snapshot delete db/one quiet');

@@ -93,7 +93,7 @@ t.test('every snapshot of two volumes is one moment', async (t) => {
   let last = 0;
   for (let n = 0; n < SNAPSHOTS; n += 1) {
     await writes();
-    await ok('vm', 'snapshot', 'db', `at-${n}`);
+    await ok('vm', 'snapshot', 'db', `at-${n}`, '--no-quiesce');
     const snapshot = await find(`at-${n}`);
     t.equal(snapshot.consistency, 'running');
     pauses.push(snapshot.pausedMs ?? 0);
@@ -109,7 +109,7 @@ t.test('a quiesced snapshot needs no replay of the journal', async (t) => {
   await prints(/starts qemu-ga/);
   // On a busy machine the guest may miss its deadline.
   const { id, note } = await until('the guest freezes', 2 * WAIT_MS, async () => {
-    await ok('vm', 'snapshot', 'db', 'quiet', '--quiesce');
+    await ok('vm', 'snapshot', 'db', 'quiet');
     const snapshot = await find('quiet');
     if (snapshot.consistency === 'quiesced') return snapshot;
     t.comment(snapshot.note ?? '');

@@ -136,7 +136,7 @@ await t.test('it mounts a new disk with the command that n3xctl prints', async (
 await t.test('it is backed up, cloned, and restored beside itself', async (t) => {
   await n1.must(['sh', '-c', 'umask 077; echo password >/srv/vault']);
   await ctl('backup target create vault /var/lib/vault --key-file /srv/vault');
-  await ctl('backup create db --quiesce');
+  await ctl('backup create db');
   t.same(await ask('db', 'backup'), { ...db, rows: 'boot key move disk backup' });
   await ctl('vm clone db twin --no-wait');
   // One boot shows both the restore and the rename.
@@ -155,7 +155,7 @@ await t.test('the clone is another machine with the same data', async (t) => {
 
 await t.test('a VM from an image of it is another machine, with the files of its first disk', async (t) => {
   await inside('db', 'echo template >/etc/made-in');
-  const made = await n1.run(n3xctl('image create base --from-vm db --quiesce'), { timeoutMs });
+  const made = await n1.run(n3xctl('image create base --from-vm db'), { timeoutMs });
   t.match(made, { code: 0, stdout: /^image base: ready/, stderr: /it lacks the volume data/ });
   t.match(await ctl('image show base'), /Taken: +while the guest had frozen/);
   await ctl(

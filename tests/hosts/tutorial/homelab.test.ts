@@ -100,6 +100,7 @@ const STAND_INS: readonly (readonly [RegExp, Action])[] = [
   [/^sudo systemctl poweroff --force --force$/, (host) => host.crash()],
 ];
 
+/** A time soon after the backup, which has made the guest write its file to the disk. */
 let writtenAt = 0;
 
 /** What the page asks for in words before a command, and what replaces the internet. */
@@ -118,11 +119,11 @@ const BEFORE: readonly (readonly [RegExp, Action])[] = [
         (await host.must(['n3xctl', 'whoami', '-o', 'json'])).includes(`"pageUrl": "${WEB_UI}"`),
       ),
   ],
-  [/^n3xctl backup create /, async () => (writtenAt = Date.now())],
   [
     /^n3xctl vm show /,
     () =>
       until('a replica has the file', timeoutMs, async () => {
+        writtenAt ||= Date.now();
         const { replicas } = await n1.ask<VmView>('/v1/vms/deb');
         return (replicas?.newest?.atMs ?? 0) > writtenAt;
       }),

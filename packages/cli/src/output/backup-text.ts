@@ -74,7 +74,7 @@ export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number
     ['At', `${settings.at.join(', ')} ${settings.timeZone}`],
     ['Next', formatTime(nextAtMs)],
     ['Keep', keepText(settings.keep)],
-    ['Quiesce', settings.quiesce && 'yes'],
+    ['Quiesce', settings.quiesce === undefined ? undefined : settings.quiesce ? 'yes' : 'no'],
     ...results,
     ...followUps.map(({ problem }) => ['Warning', problem && paint('bad', printable(problem.message))] as const),
   ]);

@@ -7,7 +7,8 @@ import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
 const MIB = 1_048_576;
-const CONSISTENCY_TEXTS = {
+/** When the disk of a VM was taken for an image. */
+export const CONSISTENCY_TEXTS = {
   stopped: 'while the VM was stopped',
   running: 'while the VM ran, as after a power cut',
   quiesced: 'while the guest had frozen its file systems',

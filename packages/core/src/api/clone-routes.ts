@@ -32,8 +32,8 @@ export const CLONE_ROUTES = routeTable('vms', {
       /** Default: those of the source, without its MACs and addresses. */
       interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).optional(),
       start: z.boolean().default(true),
-      /** Asks the guest of the source to freeze its file systems for a moment. */
-      quiesce: z.boolean().default(false),
+      /** Whether the guest of the source freezes its file systems for a moment. Default: if its agent answers. */
+      quiesce: z.boolean().optional(),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema, created: true },
     errors: [...CHANGE, 'N3X_NOT_FOUND'],

@@ -86,8 +86,8 @@ const restart = z.boolean().optional();
 const createBody = z.strictObject({
   /** Default: its id. */
   name: nameSchema.optional(),
-  /** Asks the guest to flush and freeze its file systems first. */
-  quiesce: z.boolean().default(false),
+  /** Whether the guest flushes and freezes its file systems first. Default: if its agent answers. */
+  quiesce: z.boolean().optional(),
 });
 const createdAnswer = {
   type: 'json',

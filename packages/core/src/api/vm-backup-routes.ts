@@ -79,8 +79,8 @@ const targetParams = z.strictObject({ name: nameSchema });
 const projectQuery = readQuerySchema.extend({ project: projectNameSchema.optional() });
 /** Whether the repository key of a target also decrypts the cluster's secrets. A new target's key does by default. */
 const secrets = z.boolean().optional();
-/** Asks the guest to flush and freeze its file systems first. */
-const quiesce = z.boolean().default(false);
+/** Whether the guest flushes and freezes its file systems first. Default: if its agent answers. */
+const quiesce = z.boolean().optional();
 /** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
 const backupRefSchema = z.strictObject({
   backup: z.string().min(1).max(64),

@@ -173,9 +173,13 @@ function setSteps(state: ClusterState, declared: Declared<'vmset'>, uid: () => s
   return steps;
 }
 
-function scheduleSteps(state: ClusterState, { kind, name, ...settings }: Declared<'backupschedule'>): Step[] {
+function scheduleSteps(state: ClusterState, { kind, name, ...declared }: Declared<'backupschedule'>): Step[] {
   const before = state.table(kind).get(name)?.settings;
-  const { target, quiesce = false, ...rest } = settings;
+  const { quiesce, ...others } = declared;
+  const { target, ...rest } = others;
+  // Before command format 9, `false` is the default, and is not stored.
+  const defaultQuiesce = inForce(state, 9) ? null : false;
+  const settings = quiesce === defaultQuiesce ? others : declared;
   // Before command format 7, the target cannot change. Send an add then, which the state machine refuses with an
   // explanation.
   if (before === undefined || (before.target !== target && !inForce(state, 7)))
@@ -183,7 +187,7 @@ function scheduleSteps(state: ClusterState, { kind, name, ...settings }: Declare
   // Null turns off an option that the schedule has and the file omits.
   const changes = {
     ...rest,
-    quiesce,
+    quiesce: quiesce ?? defaultQuiesce,
     ...(before.target !== target && { target }),
     ...(before.copyTo !== undefined && { copyTo: settings.copyTo ?? null }),
     ...(before.verifyDays !== undefined && { verifyDays: settings.verifyDays ?? null }),

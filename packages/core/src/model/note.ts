@@ -82,7 +82,6 @@ export const NOTE_LEVELS = {
 
   ImageHasFiles: 'hint',
   ImageUnsaved: 'hint',
-  ImageOfRunningVm: 'hint',
   ImageLacksVolumes: 'warning',
   ImageKeepsIdentity: 'warning',
 

@@ -51,10 +51,6 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
     if (inForce(state, 8)) yield { code: 'ImageUnsaved', message };
     else yield { code: 'ImageUnsaved', message: 'no backup has the image until all hosts are upgraded' };
   }
-  if (source.snapshot === undefined && !source.quiesce && vm.power === 'running') {
-    const message = `${vm.name} runs, so the image is only crash-consistent: for its latest writes, stop it first or use --quiesce`;
-    yield { code: 'ImageOfRunningVm', message };
-  }
   const [, ...otherDisks] = guestDisks(vm).map((one) => one.name);
   if (source.volume === undefined && otherDisks.length > 0) {
     const message = `an image is one disk, so it lacks the ${otherDisks.length === 1 ? 'volume' : 'volumes'} ${otherDisks.join(', ')}: --volume chooses another disk, and a clone has all`;

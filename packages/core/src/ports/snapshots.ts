@@ -48,8 +48,8 @@ export type SnapshotAction =
       readonly volumes: readonly (SnapshotVolume & { readonly writer: number; readonly mirror?: OpenMirror })[];
       /** The VM that may be writing to them. */
       readonly vm?: string;
-      /** Ask the guest to freeze its file systems for the snapshot. */
-      readonly quiesce?: true;
+      /** Ask the guest to freeze its file systems for the snapshot. If it does not, the snapshot is taken without. */
+      readonly quiesce?: Quiesce;
       /** Uids of the volumes that were added after the VM's process had started, and that it may not have. */
       readonly late?: readonly string[];
       /** Set if the VM should run. If it does not, a full copy would delay its start, so the take fails instead. */
@@ -100,3 +100,6 @@ export interface SnapshotPort {
   /** The `snapshotDone` input repeats `token`. */
   perform(token: number, action: SnapshotAction): void;
 }
+
+/** A guest without an agent gets a note on its snapshot if the freeze was `asked` for, and none with `withAgent`. */
+export type Quiesce = 'asked' | 'withAgent';

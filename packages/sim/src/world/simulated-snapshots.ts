@@ -220,7 +220,7 @@ export class SimulatedSnapshots {
     const isLiveCopy = can === 'copy' && this.#isVmRunning(vm);
     if (can === 'copy' && !isLiveCopy && action.shouldRun === true) return refusal('HostError', 'it is about to start');
     const snapshot = this.#begin(id);
-    const runningConsistency = quiesce === true ? 'quiesced' : 'running';
+    const runningConsistency = quiesce === undefined ? 'running' : 'quiesced';
     let consistency: Consistency = 'stopped';
     const copyMs = action.volumes.some(({ mirror }) => mirror !== undefined) ? MIRROR_MS : COPY_MS;
     for (const volume of action.volumes) {
@@ -249,7 +249,7 @@ export class SimulatedSnapshots {
       const image = this.#dataOf(volume, undefined);
       if (image !== undefined) snapshot.volumes.set(volume.uid, { content: image.content, sizeMib: image.sizeMib });
     }
-    snapshot.moment = { atMs: this.#machine.wallMs(), consistency: action.quiesce === true ? 'quiesced' : 'running' };
+    snapshot.moment = { atMs: this.#machine.wallMs(), consistency: action.quiesce ? 'quiesced' : 'running' };
     yield CLONE_MS;
     if (!isAlive()) return refusal('HostError', 'it has stopped');
     snapshot.view = { isReleased: false, isAlive };

@@ -4,7 +4,7 @@ import { keepText } from '@n3x/cli/sdk/texts/backup-summary';
 import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { some } from '../parts/words.ts';
 import { targetField } from './backups.ts';
-import { NAME, optionsOf, projectChoice, QUIESCE } from './common-fields.ts';
+import { NAME, optionsOf, projectChoice, QUIESCE, quiesceFlag } from './common-fields.ts';
 import { commandLine, type Field, type Findings, type Form, step, type Values } from './form.ts';
 import { valuesOf } from './inputs.ts';
 
@@ -46,7 +46,7 @@ function scheduleFields(targets: readonly string[], entered: Values, settings?: 
         .join(),
       hint: 'Like tier=prod. Empty: all VMs of the project that have volumes.',
     },
-    { ...QUIESCE, initial: settings?.quiesce ? 'true' : undefined },
+    { ...QUIESCE, initial: settings?.quiesce === false ? undefined : 'true' },
     ...(otherTargets.length > 0 ? [copy] : []),
     {
       name: 'verify',
@@ -124,7 +124,7 @@ export async function addSchedule(targets: readonly string[]): Promise<Form> {
         timeZone,
         keep,
         select: select ? [select] : [],
-        ...(quiesce && { quiesce: true as const }),
+        quiesce: quiesceFlag(quiesce),
         copyTo: values.copyTo,
         verify: values.verify,
         test: values.test,

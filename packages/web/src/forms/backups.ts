@@ -3,7 +3,7 @@ import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { LONG_TIMEOUT } from '../api/client.ts';
 import { vms } from '../live/vms.ts';
-import { hostField, NAME, optionsOf, QUIESCE } from './common-fields.ts';
+import { hostField, NAME, optionsOf, QUIESCE, quiesceFlag } from './common-fields.ts';
 import { checked, commandLine, type Field, type Form, step, type Values } from './form.ts';
 
 /** The choice of a backup target. */
@@ -24,7 +24,7 @@ export const backUp = (name: string, targets: readonly string[]): Form => ({
     { name: 'full', label: 'Also read the data that has not changed', type: 'check' },
   ],
   steps: ({ target, quiesce, full }) => {
-    const body = { target, quiesce: checked(quiesce), full: checked(full) };
+    const body = { target, quiesce: quiesceFlag(quiesce), full: checked(full) };
     return [
       step(
         commandLine('backup create', [name], body),

@@ -24,8 +24,12 @@ export const QUIESCE: Field = {
   name: 'quiesce',
   label: 'Freeze the file systems first',
   type: 'check',
-  hint: 'An image-based VM needs the QEMU guest agent for this.',
+  initial: 'true',
+  hint: 'It takes a moment, and includes all saved files. A guest without the QEMU guest agent is not frozen.',
 };
+
+/** The flag for that field: none, or `--no-quiesce`. */
+export const quiesceFlag = (value: string | undefined): false | undefined => (value ? undefined : false);
 
 /** Options whose texts are their values. */
 export const optionsOf = (values: readonly string[]): Option[] => values.map((value) => [value, value]);

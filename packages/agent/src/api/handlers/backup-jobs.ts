@@ -66,7 +66,13 @@ async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'cr
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
   const target = oneTarget(state, call.body.target).name;
-  const command = { type: 'backupNow', name, target, ...(quiesce && { quiesce }), ...(full && { full }) } as const;
+  const command = {
+    type: 'backupNow',
+    name,
+    target,
+    ...(quiesce !== undefined && { quiesce }),
+    ...(full && { full }),
+  } as const;
   return await startJob(call, command, missingDataNotes(state, name, 'backup'));
 }
 

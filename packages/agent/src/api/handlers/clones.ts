@@ -31,7 +31,7 @@ async function cloneVm(call: Call<'cloneVm'>): Promise<Answer> {
     power: start ? 'running' : 'stopped',
     ...(snapshot && { snapshot: await snapshotIdOf(call, name, snapshot) }),
     ...(host && { host }),
-    ...(quiesce && { quiesce }),
+    ...(quiesce !== undefined && { quiesce }),
     ...(interfaces && { interfaces }),
   });
 }

@@ -110,8 +110,8 @@ type CreateCall = Call<'snapshotVolume'> | Call<'snapshotVm'>;
  * Returns the command's optional fields: the snapshot's name (`as`), and whether to freeze the guest's file systems
  * (`quiesce`).
  */
-function snapshotOptions({ body: { name, quiesce } }: CreateCall): { as?: string; quiesce?: true } {
-  return { ...(name === undefined ? {} : { as: name }), ...(quiesce ? { quiesce } : {}) };
+function snapshotOptions({ body: { name, quiesce } }: CreateCall): { as?: string; quiesce?: boolean } {
+  return { ...(name === undefined ? {} : { as: name }), ...(quiesce === undefined ? {} : { quiesce }) };
 }
 
 async function takeSnapshot(call: CreateCall, command: Command): Promise<RouteResult<'snapshotVm'>> {

@@ -295,7 +295,11 @@ export const IMPORT: GuestUpgrade = {
 async function exportVm(call: Call<'exportVm'>): Promise<RouteResult<'exportVm'>> {
   const { quiesce } = call.body;
   const gaps = missingDataNotes(await call.stateFor('linearizable'), call.params.name, 'export');
-  return await startJob(call, { type: 'backupExport', ...call.params, ...(quiesce && { quiesce }) }, gaps);
+  return await startJob(
+    call,
+    { type: 'backupExport', ...call.params, ...(quiesce !== undefined && { quiesce }) },
+    gaps,
+  );
 }
 
 /** `GET /v1/backup-jobs/:name/file` */

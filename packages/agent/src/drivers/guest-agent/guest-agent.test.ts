@@ -150,6 +150,25 @@ t.test('a freeze takes the port from other work, which goes on afterwards', asyn
   t.strictSame(order, ['poll', 'frozen', 'poll']);
 });
 
+t.test('a guest whose freeze hangs gets its snapshot without, and is thawed', async (t) => {
+  const hook = 'echo $1 >>/run/calls; until [ -e /run/go ]; do sleep 1; done';
+  await inGuest(`printf '#!/bin/sh\\n%s\\n' '${hook}' >/run/hook; chmod +x /run/hook`);
+  await restartAgent('-F/run/hook');
+  let calls = 0;
+  const work = async () => {
+    calls += 1;
+  };
+  t.match(await holding((running) => whileFrozen(running, work, 3_000)), { problem: /^the guest did not freeze/ });
+  t.equal(calls, 1);
+  await inGuest('touch /run/go');
+  await eventually(async () => (await inGuest('echo $(cat /run/calls)')) === 'freeze thaw');
+  t.equal(await inGuest('echo written >/data/file; sync; cat /data/file'), 'written');
+  await restartAgent('-b guest-fsfreeze-freeze');
+  t.has(await holding((running) => whileFrozen(running, work, FREEZE_LIMIT_MS)), { isUnable: true }, 'turned off');
+  t.equal(calls, 2);
+  await restartAgent();
+});
+
 t.test('a key is replaced in each account that has it, and other keys stay', async (t) => {
   const accounts = {
     root: [`no-pty ${key('old')}`, key('mine')],

@@ -1,8 +1,8 @@
 /** Freezes the file systems of a guest through its agent. */
 import { describeError } from '@n3x/core/base/errors';
-import { ANSWER_TIMEOUT_MS, type GuestAgent } from '../guest-agent/client.ts';
+import { AgentFailure, ANSWER_TIMEOUT_MS, type GuestAgent } from '../guest-agent/client.ts';
 import { withAgentNow } from '../guest-agent/port.ts';
-import { commandText } from '../qmp/request.ts';
+import { CommandRefused, commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { startGuard } from './undo-guard.ts';
 
@@ -22,12 +22,27 @@ export interface Freeze {
   readonly frozenMs: number;
   /** Why the file systems were not frozen all the time. */
   readonly problem?: string;
+  /** Set if the guest has no agent, or one whose owner has turned freezing off. */
+  readonly isUnable?: true;
+}
+
+/** The guest cannot freeze, however often it is asked. */
+class CannotFreeze extends Error {}
+
+function isUnable(error: unknown): boolean {
+  if (error instanceof AgentFailure) return error.code === 'NoPort' || error.code === 'NoAgent';
+  return error instanceof CannotFreeze || isTurnedOff(error);
+}
+
+/** qemu-ga answers so for a command that its configuration blocks. */
+function isTurnedOff(error: unknown): boolean {
+  return error instanceof CommandRefused && error.errorClass === 'CommandNotFound';
 }
 
 /** Runs `work` with the agent, after it has thawed what an earlier attempt left frozen. */
 async function withThawed<T>(guest: RunningGuest, work: (agent: GuestAgent) => Promise<T>): Promise<T> {
   if (guest.hypervisor !== 'qemu')
-    throw new Error(`n3x reaches a guest agent only on qemu, not on ${guest.hypervisor}`);
+    throw new CannotFreeze(`n3x reaches a guest agent only on qemu, not on ${guest.hypervisor}`);
   return await withAgentNow(guest, FIRST_ANSWER_TIMEOUT_MS, async (agent) => {
     if ((await agent.execute('guest-fsfreeze-status')) === 'frozen') await agent.execute(THAW);
     return await work(agent);
@@ -49,15 +64,18 @@ async function freezeFor(
   const began = performance.now();
   const frozenCount = await agent
     .execute('guest-fsfreeze-freeze', undefined, Math.min(ANSWER_TIMEOUT_MS, limitMs))
-    .catch((error: unknown) => {
-      // The freeze may still happen after the timeout. The guard's thaw request then follows it.
-      guard.end(false);
-      throw new Error(`the guest did not freeze (${describeError(error)})`);
+    .catch(async (error: unknown) => {
+      // An agent that refuses has thawed what it had frozen. A freeze without an answer may still happen, and the
+      // guard's thaw request then follows it.
+      const isRefused = error instanceof CommandRefused;
+      guard.end(isRefused);
+      if (isRefused) await guest.note('frozen', false);
+      throw isTurnedOff(error) ? error : new Error(`the guest did not freeze (${describeError(error)})`);
     });
   let thawedCount: number | undefined;
   let wasInTime = false;
   try {
-    if (frozenCount <= 0) throw new Error('the guest has no file system that can be frozen');
+    if (frozenCount <= 0) throw new CannotFreeze('the guest has no file system that can be frozen');
     await work();
     wasInTime = guard.isWaiting();
   } finally {
@@ -87,7 +105,7 @@ export async function whileFrozen(guest: RunningGuest, work: () => Promise<void>
   } catch (error) {
     if (hasBegun) throw error;
     await work();
-    return { frozenMs: 0, problem: describeError(error) };
+    return { frozenMs: 0, problem: describeError(error), ...(isUnable(error) && { isUnable: true }) };
   }
 }
 

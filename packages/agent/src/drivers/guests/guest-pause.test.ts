@@ -57,7 +57,7 @@ t.test('QEMU', async (t) => {
 
   const worked: boolean[] = [];
   const frozen = await whileFrozen(guest, async () => void worked.push(true), WAIT_MS);
-  t.same([frozen, worked], [{ frozenMs: 0, problem: 'its runner has no port for qemu-ga' }, [true]]);
+  t.same([frozen, worked], [{ frozenMs: 0, problem: 'its runner has no port for qemu-ga', isUnable: true }, [true]]);
 });
 
 for (const [hypervisor, flag, pause, resume] of [

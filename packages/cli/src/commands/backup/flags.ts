@@ -9,7 +9,7 @@ export interface Flags extends ImportFlags {
   readonly wait?: boolean;
   readonly start?: boolean;
   /** Ask the guest to freeze its file systems for the snapshot. */
-  readonly quiesce?: true;
+  readonly quiesce?: boolean;
   /** Read all data, also what has not changed. */
   readonly full?: true;
   readonly force?: true;

@@ -4,11 +4,11 @@ import { type Command, Option } from 'commander';
 import { MANAGERS } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
+import { NO_QUIESCE, QUIESCE } from '../volume/snapshot-tree.ts';
 
 const TARGET = ['--target <target>', 'the backup target, if there are several'] as const;
 const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
-const QUIESCE = ['--quiesce', 'ask the guest to freeze its file systems for the snapshot'] as const;
 const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as const;
 const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m keeps 7 daily, 4 weekly and 12 monthly backups'] as const;
 const KEY_FILE = ['--key-file <path>', 'the password that encrypts the repository'] as const;
@@ -143,7 +143,8 @@ function addSchedules(add: AddVerb): void {
     .requiredOption(...KEEP)
     .option('--time-zone <zone>', "the zone of --at (default: this machine's)")
     .option(...TARGET)
-    .option(...QUIESCE);
+    .option(...QUIESCE)
+    .option(...NO_QUIESCE);
   addMaintenanceOptions(create);
   const set = add({
     name: 'set',
@@ -162,7 +163,7 @@ function addSchedules(add: AddVerb): void {
     .option('--time-zone <zone>', 'the zone of --at')
     .option('--target <target>', 'another target for its next backups')
     .option(...QUIESCE)
-    .option('--no-quiesce', 'take the snapshot without freezing the file systems')
+    .option(...NO_QUIESCE)
     .option(...YES);
   addMaintenanceOptions(set);
   add({
@@ -281,6 +282,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     .argument('<vm>', 'name of the VM')
     .option(...TARGET)
     .option(...QUIESCE)
+    .option(...NO_QUIESCE)
     .option('--full', 'read all data, also what has not changed');
   add({
     name: 'list',
@@ -342,7 +344,8 @@ export function addVmFiles(add: AddVerb): void {
     .argument('<vm>', 'name of the VM')
     .argument('<path>', 'the file, or - for standard output')
     .option('--force', 'replace the file if it exists')
-    .option(...QUIESCE);
+    .option(...QUIESCE)
+    .option(...NO_QUIESCE);
   withNewVmOptions(
     add({
       name: 'import',

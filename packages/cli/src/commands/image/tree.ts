@@ -1,7 +1,9 @@
 /** The verbs of images. */
+
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
+import { NO_QUIESCE, QUIESCE } from '../volume/snapshot-tree.ts';
 
 const IMAGE = ['<image>', 'name of the image'] as const;
 
@@ -27,11 +29,8 @@ export function addImages(program: Command, terminal: Terminal): void {
     )
     .option('--volume <name>', 'with --from-vm: another disk than its first')
     .option('--snapshot <snapshot>', 'with --from-vm: take the data from this snapshot (default: the present data)')
-    .addOption(
-      new Option('--quiesce', 'with --from-vm: ask the guest to flush and freeze its file systems').conflicts(
-        'snapshot',
-      ),
-    )
+    .addOption(new Option(QUIESCE[0], `with --from-vm: ${QUIESCE[1]}`).conflicts('snapshot'))
+    .option(NO_QUIESCE[0], `with --from-vm: ${NO_QUIESCE[1]}`)
     .option('--sha256 <digest>', 'refuse a source with another digest')
     .addOption(
       new Option('--arch <arch>', 'architecture of the system in it').choices(['x86_64', 'amd64', 'aarch64', 'arm64']),

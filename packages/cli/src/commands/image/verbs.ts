@@ -10,7 +10,7 @@ import type { ImageSource } from '@n3x/core/model/image/image';
 import { type CatalogueEntry, IMAGE_CATALOGUE } from '@n3x/core/model/image/image-catalogue';
 import { localImageName } from '@n3x/core/model/image/image-names';
 import type { Context } from '../../invocation/context.ts';
-import { contentText, imageDetails, imageTable } from '../../output/image-text.ts';
+import { CONSISTENCY_TEXTS, contentText, imageDetails, imageTable } from '../../output/image-text.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { CATALOGUE_ENTRY, IMAGE_SYSTEMS, parseDigest, urlOf } from '../../sdk/requests/image-source.ts';
@@ -27,7 +27,7 @@ interface CreateFlags {
   readonly fromVm?: string;
   readonly volume?: string;
   readonly snapshot?: string;
-  readonly quiesce?: true;
+  readonly quiesce?: boolean;
   readonly host?: string;
   readonly pool?: string;
   readonly wait?: boolean;
@@ -94,7 +94,9 @@ export async function create(
     // For an image from a VM, `moment` describes when the disk was captured. Its note is a warning about that capture.
     if (image.moment?.note !== undefined) context.warn([printable(image.moment.note)]);
   }
-  const result = image.state === 'ready' ? `ready, ${contentText(image)}` : `accepted, see: n3xctl image show ${name}`;
+  const moment = image.moment?.consistency === 'running' ? `, taken ${CONSISTENCY_TEXTS.running}` : '';
+  const result =
+    image.state === 'ready' ? `ready, ${contentText(image)}${moment}` : `accepted, see: n3xctl image show ${name}`;
   await context.show(image, { names: [name], text: () => `image ${name}: ${result}\n` });
 }
 

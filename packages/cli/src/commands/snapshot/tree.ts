@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';
-import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
+import { NO_QUIESCE, QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 
 const VM_OR_VOLUME_HELP = 'name of the VM, or VM/VOLUME for one volume';
 const SNAPSHOT = ['<snapshot>', 'name or id of the snapshot'] as const;
@@ -47,13 +47,14 @@ export function addSnapshots(program: Command, terminal: Terminal): void {
     name: 'create',
     description: 'take a snapshot of all volumes of a VM, or of one',
     work: SNAPSHOT_TAKEN,
-    examples: ['n3xctl snapshot create db before-upgrade', 'n3xctl snapshot create db/data --quiesce'],
+    examples: ['n3xctl snapshot create db before-upgrade', 'n3xctl snapshot create db/data --no-quiesce'],
     notes: 'A running guest is paused for a moment. Its memory is not saved.',
     load: async () => (await import('./verbs.ts')).create,
   })
     .argument('<vm>', VM_OR_VOLUME_HELP)
     .argument('[name]', 'name of the snapshot (default: its id)')
-    .option(...QUIESCE);
+    .option(...QUIESCE)
+    .option(...NO_QUIESCE);
   add({
     name: 'list',
     description: 'list the snapshots of the project, a VM or a volume',

@@ -22,7 +22,7 @@ export interface CloneFlags extends Omit<RenameFlags, 'force'> {
   readonly snapshot?: string;
   readonly host?: string;
   readonly start: boolean;
-  readonly quiesce?: true;
+  readonly quiesce?: boolean;
   readonly net?: readonly string[];
 }
 

@@ -12,7 +12,7 @@ import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addVmFiles } from '../backup/tree.ts';
 import { addLogins } from '../guest/tree.ts';
 import { addScreen } from '../ui/tree.ts';
-import { QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
+import { NO_QUIESCE, QUIESCE, SNAPSHOT_TAKEN } from '../volume/snapshot-tree.ts';
 import { withVmFlags } from './spec-flags.ts';
 
 const AT_NEXT_START = ['--at-next-start', 'do not restart the guest: changes that need it stay pending'] as const;
@@ -305,6 +305,7 @@ function addCloneAndRename(add: AddVerb): void {
     )
     .option('--no-start', 'do not start the clone')
     .option(...QUIESCE)
+    .option(...NO_QUIESCE)
     .option(...dryRun);
   add({
     name: 'rename',
@@ -342,7 +343,7 @@ Schedules still delete the snapshots and backups that their retention does not k
     name: 'snapshot',
     description: 'take a snapshot of all volumes of a VM at one moment',
     work: SNAPSHOT_TAKEN,
-    examples: ['n3xctl vm snapshot web --all-volumes', 'n3xctl vm snapshot web before-upgrade --quiesce'],
+    examples: ['n3xctl vm snapshot web --all-volumes', 'n3xctl vm snapshot web before-upgrade'],
     notes: `A running guest is paused for a moment. Its memory is not saved.
 "n3xctl vm rollback --with-data" rolls back to the snapshot, and "n3xctl volume snapshot list" shows it.`,
     load: async () => (await import('../volume/snapshots.ts')).createOfVm,
@@ -351,6 +352,7 @@ Schedules still delete the snapshots and backups that their retention does not k
     .argument('[name]', 'name of the snapshot (default: its id)')
     .option('--all-volumes', 'take all volumes (the default)')
     .option(...QUIESCE)
+    .option(...NO_QUIESCE)
     .helpGroup(EARLIER_FORMS_HEADING);
   const failover = add({
     name: 'failover',

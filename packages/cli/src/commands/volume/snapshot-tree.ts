@@ -10,7 +10,12 @@ export const VOLUME = ['<volume>', 'VM/NAME, VM-NAME, the uid of the volume, or 
 /** The `work` of the verbs that take a snapshot: what they wait for. */
 export const SNAPSHOT_TAKEN = { until: 'the host has taken the snapshot', waits: true } as const;
 /** The flag that asks for a consistent snapshot. */
-export const QUIESCE = ['--quiesce', 'ask the guest to flush and freeze its file systems first'] as const;
+export const QUIESCE = [
+  '--quiesce',
+  'flush and freeze the file systems of the guest first (default: if its agent answers)',
+] as const;
+/** Declare it after {@link QUIESCE}, so that neither has a default. */
+export const NO_QUIESCE = ['--no-quiesce', 'take the data as a power cut would leave it'] as const;
 
 function withSnapshot(command: Command): Command {
   return command
@@ -28,13 +33,14 @@ export function addSnapshots(volume: Command, terminal: Terminal): void {
     description: 'take a snapshot of a volume',
     work: SNAPSHOT_TAKEN,
     examples: ['n3xctl volume snapshot create web-data before-upgrade'],
-    notes: `A snapshot of a running VM is crash-consistent, as after a power cut. "n3xctl volume pool list" shows where it is a full copy.
+    notes: `Without a guest agent, a running VM's data is as after a power cut. "n3xctl volume pool list" shows where it is a full copy.
 "n3xctl vm snapshot" takes all volumes of a VM at one moment.`,
     load: async () => (await import('./snapshots.ts')).create,
   })
     .argument(...VOLUME)
     .argument('[name]', 'name of the snapshot (default: its id)')
-    .option(...QUIESCE);
+    .option(...QUIESCE)
+    .option(...NO_QUIESCE);
   add({
     name: 'list',
     description: 'list the snapshots of the project, or of one volume',

@@ -20,14 +20,14 @@ import type { ConsentFlags } from './verbs.ts';
 
 /** Flags of the verbs that take a snapshot. */
 export interface CreateFlags {
-  readonly quiesce?: true;
+  readonly quiesce?: boolean;
   readonly wait?: boolean;
 }
 
 /** Sends the snapshot request for a VM or for a volume. */
 type SendSnapshotRequest = (request: {
   readonly deadline: Deadline;
-  readonly body: { readonly name?: string; readonly quiesce: boolean };
+  readonly body: { readonly name?: string; readonly quiesce: boolean | undefined };
 }) => Promise<RouteResult<'snapshotVm'>>;
 
 async function takeSnapshot(
@@ -39,7 +39,7 @@ async function takeSnapshot(
   context.refuseStale();
   const waits = flags.wait !== false;
   const deadlines = waitDeadlines(context, waits);
-  const body = { ...(name === undefined ? {} : { name }), quiesce: flags.quiesce === true };
+  const body = { ...(name === undefined ? {} : { name }), quiesce: flags.quiesce };
   const answer = await ask({ deadline: deadlines.request, body });
   const snapshot = waits ? await waitForSnapshot(context, answer.snapshot, deadlines.whole) : answer.snapshot;
   context.showNotes(answer);

@@ -18,8 +18,8 @@ export interface ScheduleFlags extends MaintenanceFlags {
   readonly keep: string;
   readonly timeZone?: string;
   readonly target?: string;
-  /** Ask guests to freeze their file systems for the snapshot. */
-  readonly quiesce?: true;
+  /** Whether guests freeze their file systems for the snapshot. Default: if their agent answers. */
+  readonly quiesce?: boolean | undefined;
 }
 
 /** The time zone of this machine. */
@@ -68,7 +68,7 @@ function maintenanceChanges({ copyTo, verify, test }: MaintenanceFlags): RouteBo
   };
 }
 
-export type ScheduleChangeFlags = Partial<Omit<ScheduleFlags, 'quiesce'>> & { readonly quiesce?: boolean };
+export type ScheduleChangeFlags = Partial<ScheduleFlags>;
 
 /** The request that changes a schedule. Throws `UsageError` that names the flag. */
 export function scheduleChanges(flags: ScheduleChangeFlags): RouteBodyInput<'setBackupSchedule'> {

@@ -31,7 +31,7 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { unusedVolumes } from '../../model/volume/vm-data.ts';
 import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
-import { DISK_FULL, type ObservedSnapshot, type SnapshotAction } from '../../ports/snapshots.ts';
+import { DISK_FULL, type ObservedSnapshot, type Quiesce, type SnapshotAction } from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ObservedMirrors, openingToRead } from '../mirrors/content-step.ts';
@@ -133,10 +133,19 @@ function mayStayView(state: ClusterState, { purpose, of }: Snapshot): boolean {
   return inForce(state, 8) && (purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true));
 }
 
+/**
+ * Whether the guest is asked to freeze its file systems. A replica stands in for a host that has crashed, and would
+ * freeze its guest in every round. The snapshot of a move is only the base of a later copy.
+ */
+function quiesceOf(state: ClusterState, { quiesce, purpose }: Snapshot): Quiesce | undefined {
+  if (quiesce !== undefined) return quiesce ? 'asked' : undefined;
+  return inForce(state, 9) && purpose !== 'replica' && purpose !== 'move' ? 'withAgent' : undefined;
+}
+
 /** Adds the step for a pending snapshot: the action that takes it, or the report of its result. */
 function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const { state, hostId, observed, running, trouble } = input;
-  const { id, parts, quiesce } = snapshot;
+  const { id, parts } = snapshot;
   if (running.has(id) || !canBeTaken(state, snapshot)) return;
   // The driver reports a `moment` only for a snapshot that this host has taken.
   const moment = observed.get(id)?.isWhole === true ? observed.get(id)?.moment : undefined;
@@ -172,6 +181,7 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
       ...hotPluggedVolumes(owner ?? {}, owner?.status.bootedRunner),
       ...unusedVolumes(owner ?? {}).map(({ uid }) => uid),
     ];
+    const quiesce = quiesceOf(state, snapshot);
     steps.actions.push({
       type: 'take',
       id,

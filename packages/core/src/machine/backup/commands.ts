@@ -21,6 +21,7 @@ import { imageIdSchema } from '../../model/image/image.ts';
 import { annotationsSchema, nameSchema } from '../../model/names.ts';
 import { recipientSchema } from '../../model/secret/secret.ts';
 import { since } from '../../model/since.ts';
+import { quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { bootIdentitySchema } from '../../model/vm/boot.ts';
 import { stateVersionSchema } from '../../model/vm/built.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm/vm.ts';
@@ -111,8 +112,8 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupScheduleRemove'), name }),
   // Backs up a VM. `quiesce` asks the guest to freeze its file systems. `full` reads all data, and not only the
   // changes.
-  z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: optionalTrue, full: optionalTrue }),
-  z.strictObject({ type: z.literal('backupExport'), name, quiesce: optionalTrue }),
+  z.strictObject({ type: z.literal('backupNow'), name, target, quiesce: quiesceSchema, full: optionalTrue }),
+  z.strictObject({ type: z.literal('backupExport'), name, quiesce: quiesceSchema }),
   /** Checks a repository and reads one backup. `on` is the host that does it. */
   z.strictObject({ type: z.literal('backupVerify'), on: hostId, of: storedBackup }),
   /** Checks a repository and reads all of it. */

@@ -60,7 +60,7 @@ export function capture(
   tx: Transaction,
   vm: Vm,
   asked: Pick<BackupJob, 'type' | 'target'> & { readonly index?: number },
-  quiesce: true | undefined,
+  quiesce: boolean | undefined,
 ): Captured | Verdict {
   const { name, uid, stateVersion, identity } = vm;
   const spec = inForce(tx.state, 8) ? withPresentPools(vm) : vm.spec;
@@ -110,7 +110,7 @@ function save(
   tx: Transaction,
   vm: Vm,
   asked: Pick<BackupJob, 'type' | 'target' | 'schedule' | 'full'>,
-  quiesce: true | undefined,
+  quiesce: boolean | undefined,
 ): Verdict {
   const taken = capture(tx, vm, asked, quiesce);
   if ('ok' in taken) return taken;

@@ -175,7 +175,9 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   const schedule = tx.state.table('backupschedule').get(name);
   if (schedule === undefined) return unknown('schedule', name);
   const old = schedule.settings;
-  const settings = changedSettings(old, changes);
+  // Before format 9, a schedule without `quiesce` froze no guest, and `false` was not stored.
+  const removesQuiesce = changes.quiesce === false && !inForce(tx.state, 9);
+  const settings = changedSettings(old, removesQuiesce ? { ...changes, quiesce: null } : changes);
   const paths = differences(old, settings).map(({ path }) => path);
   if (paths.length === 0) return unchanged();
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);

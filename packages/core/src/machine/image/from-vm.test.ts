@@ -59,7 +59,7 @@ class Shop extends ImageCluster {
 t.test('the host of the VM makes the image from a snapshot of one disk, which expires then', async (t) => {
   const lab = new Shop();
   t.equal(lab.ask(), 'ok');
-  t.same(lab.notes, ['ImageHasFiles', 'ImageOfRunningVm', 'ImageLacksVolumes', 'ImageKeepsIdentity']);
+  t.same(lab.notes, ['ImageHasFiles', 'ImageLacksVolumes', 'ImageKeepsIdentity']);
   t.equal(lab.ask(), 'ok', 'the same request again');
   t.same(
     lab.snapshots.map(({ purpose, parts }) => [purpose, ...parts.map(({ name }) => name)]),

@@ -45,7 +45,8 @@ export function sourceWords(source: ImageSource): string {
   if (source.type !== 'vm') return source.type === 'catalogue' ? source.entry : source.type === 'url' ? 'URL' : 'FILE';
   const volume = source.volume === undefined ? '' : ` --volume ${source.volume}`;
   const snapshot = source.snapshot === undefined ? '' : ` --snapshot ${source.snapshot}`;
-  return `--from-vm ${source.vm}${volume}${snapshot}${source.quiesce ? ' --quiesce' : ''}`;
+  const quiesce = source.quiesce === undefined ? '' : ` --${source.quiesce ? '' : 'no-'}quiesce`;
+  return `--from-vm ${source.vm}${volume}${snapshot}${quiesce}`;
 }
 
 /** Why an image has failed or is lost, with advice for the user. The string is worded to follow the image's name. */

@@ -2,10 +2,11 @@
  * Commands about snapshots and replicas. A snapshot's "holders" are the hosts that have it, and its "targets" are the
  * hosts that still have to fetch it.
  */
+
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
-import { momentSchema, percentSchema } from '../../model/snapshot/snapshot.ts';
+import { momentSchema, percentSchema, quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { REPLICAS_MAX } from '../../model/volume/protection.ts';
 import { snapshotIdSchema, volumeUidSchema } from '../../model/volume/volume.ts';
@@ -17,8 +18,8 @@ const id = snapshotIdSchema;
  * `stops`.
  */
 const restart = since(8, 'refuse', z.literal(true).optional());
-/** `as` names the snapshot. With `quiesce`, the guest is asked to freeze its file systems. */
-const snapshotOptions = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
+/** `as` names the snapshot. */
+const snapshotOptions = { as: nameSchema.optional(), quiesce: quiesceSchema };
 
 /** One schema for each command type. */
 export const SNAPSHOT_COMMANDS = [

@@ -50,8 +50,7 @@ export interface SnapshotRequest extends SnapshotSubject {
   /** For a move or a backup: the log index at which it began. */
   readonly for?: number;
   readonly name?: string | undefined;
-  /** Asks the guest to freeze its file systems. */
-  readonly quiesce?: true | undefined;
+  readonly quiesce?: Snapshot['quiesce'];
 }
 
 function volumesIn({ vm, volumes }: SnapshotSubject): readonly (VmVolume | StoredVolume)[] {
@@ -197,7 +196,7 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
     vm: owner,
     ...(vm === undefined || of === undefined ? {} : { of: isStopped(state, vm) ? { ...of, stopped: true } : of }),
     ...(request.for === undefined ? {} : { for: request.for }),
-    ...(request.quiesce === true ? { quiesce: true } : {}),
+    ...(request.quiesce === undefined ? {} : { quiesce: request.quiesce }),
     parts: volumes.map((volume) => {
       const { uid, name, pool, fsType, madeAs } = volume;
       const sizeMib = copyMib(volume);

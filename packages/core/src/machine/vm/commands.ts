@@ -2,9 +2,11 @@
  * Schemas of the log's commands about VMs: the requests of users, the reports of hosts, and the leader's failover.
  * `since(N, ...)` marks a field that exists from command format N on.
  */
+
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
+import { quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { INTERFACES_MAX, interfaceSchema, powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm/vm.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { snapshotIdSchema } from '../../model/volume/volume.ts';
@@ -100,7 +102,7 @@ export const VM_COMMANDS = [
     power: powerSchema,
     snapshot: snapshotIdSchema.optional(),
     host: nameSchema.optional(),
-    quiesce: z.literal(true).optional(),
+    quiesce: quiesceSchema,
     /** Replace the interfaces of the source. */
     interfaces: since(7, 'refuse', z.array(interfaceSchema).max(INTERFACES_MAX).optional()),
   }),

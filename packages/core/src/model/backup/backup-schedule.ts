@@ -21,8 +21,8 @@ export const scheduleSettingsSchema = z.strictObject({
     .max(24),
   timeZone: z.string().regex(/^[\w/+-]{1,64}$/, 'a time zone is like UTC or Europe/Berlin'),
   keep: retentionSchema,
-  /** Whether guests are asked to freeze their file systems. */
-  quiesce: z.literal(true).optional(),
+  /** Whether guests are asked to freeze their file systems. Default: those that have an agent. */
+  quiesce: since(9, 'refuse', z.boolean().optional(), (asks) => !asks),
   /** A second target. It gets a copy of each backup, and has the same retention. */
   copyTo: since(7, 'refuse', nameSchema.optional()),
   /** The days between two checks that read all data of its targets. */
@@ -34,13 +34,13 @@ export const scheduleSettingsSchema = z.strictObject({
 export type ScheduleSettings = z.infer<typeof scheduleSettingsSchema>;
 
 /**
- * The changes that a user may make to a schedule. The schedule keeps its existing backups. Null turns a setting off.
+ * The changes that a user may make to a schedule. The schedule keeps its existing backups. Null removes a setting.
  */
 export const scheduleChangesSchema = scheduleSettingsSchema
   .omit({ target: true })
-  .extend({ quiesce: z.boolean() })
   .partial()
   .extend({
+    quiesce: since(9, 'refuse', z.boolean().nullable().optional(), (asks) => asks === null),
     target: since(7, 'refuse', nameSchema.optional()),
     copyTo: since(7, 'refuse', nameSchema.nullable().optional()),
     verifyDays: since(7, 'refuse', daysSchema.nullable().optional()),
@@ -60,7 +60,7 @@ export function changedSettings(
     at,
     timeZone,
     keep,
-    ...(quiesce ? { quiesce } : {}),
+    ...(typeof quiesce === 'boolean' && { quiesce }),
     ...(copyTo ? { copyTo } : {}),
     ...(verifyDays ? { verifyDays } : {}),
     ...(testDays ? { testDays } : {}),

@@ -1,10 +1,11 @@
 /** Images: disks that volumes begin as copies of, and ISOs for CD-ROM drives. The content of an image never changes. */
+
 import { z } from 'zod';
 import { backupIdSchema, TARGETS_MAX } from '../backup/vm-backups.ts';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { nameSchema, nixSystemSchema } from '../names.ts';
 import { since } from '../since.ts';
-import { momentSchema } from '../snapshot/snapshot.ts';
+import { momentSchema, quiesceSchema } from '../snapshot/snapshot.ts';
 import { bootSchema, imageRefSchema } from '../vm/boot.ts';
 import { projectOf, qualifiedName, vmNameSchema } from '../vm/vm-name.ts';
 import { snapshotIdSchema, volumeUidSchema } from '../volume/volume.ts';
@@ -57,8 +58,7 @@ export const imageSourceSchema = z.discriminatedUnion('type', [
       volume: nameSchema.optional(),
       /** Name or id of a snapshot of the VM. Default: its present data. */
       snapshot: nameSchema.optional(),
-      /** Asks the guest to freeze its file systems for a moment. */
-      quiesce: z.literal(true).optional(),
+      quiesce: quiesceSchema,
     }),
   ),
 ]);

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
+import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema } from '../volume/volume.ts';
 
@@ -25,6 +26,12 @@ export type SnapshotPurpose = z.infer<typeof snapshotPurposeSchema>;
 export const consistencySchema = z.enum(['stopped', 'running', 'quiesced']);
 /** The state of the guest when a snapshot was taken. */
 export type Consistency = z.infer<typeof consistencySchema>;
+
+/**
+ * Whether a guest is asked to flush and freeze its file systems for a snapshot. By default it is if it has an agent.
+ * With `true`, the snapshot gets a note if it has none. Before format 9, the default was `false`.
+ */
+export const quiesceSchema = since(9, 'omit', z.boolean().optional(), (asks) => !asks);
 
 /** One volume in a snapshot, as it was then. */
 export const snapshotPartSchema = z.strictObject({
@@ -119,8 +126,7 @@ export const snapshotSchema = z.strictObject({
   parts: z.array(snapshotPartSchema).min(1).max(16),
   /** The host that takes it. */
   hostId: z.int().min(1),
-  /** Whether the guest is asked to freeze its file systems. */
-  quiesce: z.literal(true).optional(),
+  quiesce: quiesceSchema,
   /** Wall clock of the request. The snapshot has everything that was written before. */
   atMs: z.number(),
   moment: momentSchema.optional(),

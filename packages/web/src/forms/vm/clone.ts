@@ -4,7 +4,7 @@ import { vmNameIn } from '@n3x/cli/sdk/requests/project-name';
 import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { call, LOCAL } from '../../api/client.ts';
-import { hostField, NAME, optionsOf, QUIESCE } from '../common-fields.ts';
+import { hostField, NAME, optionsOf, QUIESCE, quiesceFlag } from '../common-fields.ts';
 import { checked, commandLine, type Field, type Form, type Option, step } from '../form.ts';
 import { networkOptions } from './fields.ts';
 import { cardOption } from './lists.ts';
@@ -53,7 +53,12 @@ export async function cloneVm(shown: VmView): Promise<Form> {
       const isChanged = cards.some((card) => (values[card.name] ?? '') !== card.initial);
       // Pass `--net` only if the user has changed a NIC.
       const net = isChanged ? (chosen.length > 0 ? chosen : ['none']) : undefined;
-      const flags = { snapshot, host, quiesce: checked(quiesce), start: start ? undefined : false };
+      const flags = {
+        snapshot,
+        host,
+        quiesce: snapshot ? undefined : quiesceFlag(quiesce),
+        start: start ? undefined : false,
+      };
       return [
         step(
           commandLine('vm clone', [name, to], { ...flags, net }),
@@ -87,7 +92,11 @@ export async function makeTemplate(shown: VmView): Promise<Form> {
     ],
     steps: ({ name: given = 'NAME', disk, snapshot, quiesce }) => {
       const name = vmNameIn(project, given);
-      const flags = { volume: disk === disks[0] ? undefined : disk, snapshot, quiesce: checked(quiesce) };
+      const flags = {
+        volume: disk === disks[0] ? undefined : disk,
+        snapshot,
+        quiesce: snapshot || power !== 'running' ? undefined : quiesceFlag(quiesce),
+      };
       return [
         step(
           commandLine('image create', [name], { fromVm: vm, ...flags }),

@@ -3,7 +3,7 @@ import { parseAnnotations } from '@n3x/cli/sdk/requests/annotations';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { call } from '../../api/client.ts';
-import { hostField, QUIESCE } from '../common-fields.ts';
+import { hostField, QUIESCE, quiesceFlag } from '../common-fields.ts';
 import { checked, commandLine, type Form, step } from '../form.ts';
 import { changedMeanwhile } from './update.ts';
 
@@ -34,7 +34,7 @@ export const snapshot = (vm: string): Form => ({
   intro: 'A snapshot has all volumes at one moment, without the memory. It stays on their host, so it is no backup.',
   fields: () => [{ name: 'name', label: 'Name', hint: 'Optional, like before-upgrade.' }, QUIESCE],
   steps: ({ name, ...values }) => {
-    const quiesce = checked(values.quiesce);
+    const quiesce = quiesceFlag(values.quiesce);
     return [
       step(
         commandLine('snapshot create', name ? [vm, name] : [vm], { quiesce }),

@@ -393,11 +393,12 @@ async function captureRunning(
     if (mustPause) pausedMs = await whilePaused(guest, fixMoment);
     else await fixMoment(undefined);
   };
-  const freezeResult = quiesce === true ? await whileFrozen(guest, capture, FREEZE_LIMIT_MS) : await capture();
+  const freezeResult = quiesce === undefined ? await capture() : await whileFrozen(guest, capture, FREEZE_LIMIT_MS);
   pausedMs = Math.round(Math.max(pausedMs, freezeResult?.frozenMs ?? 0));
   const slowNote = `the guest had to wait, because its images are fragmented (estimate: ${Math.round(estimateMs / 1000)} s)`;
+  const isExpected = quiesce === 'withAgent' && freezeResult?.isUnable === true;
   const notes = [
-    freezeResult?.problem && `not quiesced: ${freezeResult.problem}`,
+    !isExpected && freezeResult?.problem && `not quiesced: ${freezeResult.problem}`,
     estimateMs > NOTE_ABOVE_MS && slowNote,
   ];
   const note = notes.filter(Boolean).join('; ').slice(0, 256);

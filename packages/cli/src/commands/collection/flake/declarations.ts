@@ -92,8 +92,8 @@ function pairTexts(pairs: unknown): string[] {
 function flagValue(option: FlakeOption, value: unknown): unknown {
   const { name, type } = option;
   if (name === 'cloudInit') return value ? 'on' : 'off';
-  // False means that the flag is not given, except for `tpm`, where false is passed on.
-  if (type === 'bool') return value || (name === 'tpm' ? false : undefined);
+  // False means that the flag is not given, except for the two whose default may be true.
+  if (type === 'bool') return value || (name === 'tpm' || name === 'quiesce' ? false : undefined);
   if (type === 'retention') return retentionText(value);
   const lines = repeatedTexts(option, value);
   if (lines === undefined) return String(value);
