@@ -739,7 +739,7 @@
     };
     stopTimeout = {
       type = "duration";
-      description = "time limit for a shutdown; then the VM is killed (default: 1m; image-based VM: 8m)";
+      description = "kill the VM if a shutdown takes longer (default: the stop of a VM with data fails after 1m; image-based VM: 8m)";
     };
     power = {
       type = { choices = [ "running" "stopped" ]; };
@@ -1304,7 +1304,7 @@
     };
     stopTimeout = {
       type = "duration";
-      description = "time limit for a shutdown; then the VM is killed (default: 1m; image-based VM: 8m)";
+      description = "kill the VM if a shutdown takes longer (default: the stop of a VM with data fails after 1m; image-based VM: 8m)";
     };
     maxUnavailable = {
       type = "int";

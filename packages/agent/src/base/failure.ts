@@ -18,6 +18,7 @@ export type FailureReason =
   | 'StartFailed'
   | typeof NO_LEASE
   | 'StopFailed'
+  | 'StopIgnored'
   | 'NotBuilt'
   | 'KvmMissing'
   | 'QemuMissing'

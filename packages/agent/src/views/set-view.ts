@@ -8,6 +8,7 @@ import { parseAddress } from '@n3x/core/model/network/ip';
 import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
 import { wantedAddresses } from '@n3x/core/model/network/vm-address';
 import { templateRevision, type VmSet } from '@n3x/core/model/set/vm-set';
+import { hasIgnoredStop } from '@n3x/core/model/vm/ignored-stop';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 
 /** Returns the view of the VM at one numbered position of a set, as a list that is empty if there is no such VM. */
@@ -17,7 +18,8 @@ function memberView(state: ClusterState, { vm, ordinal, available }: Place): Set
   const { name, deleting } = vm;
   const phase = effectivePhase(vm, host);
   const revision = vm.memberOf?.template ?? 0;
-  return [{ name, ordinal, phase, hostName: host?.name ?? null, revision, available, deleting }];
+  const ignored = hasIgnoredStop(vm) && !deleting && { ignoredStop: vm.status.message };
+  return [{ name, ordinal, phase, hostName: host?.name ?? null, revision, available, deleting, ...ignored }];
 }
 
 /** A set with its members, their progress, and the reasons for waiting. */

@@ -11,6 +11,7 @@ import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { pollWithProgress } from './poll.ts';
+import { ignoredStopText } from './set-wait.ts';
 import { checkGoal, type GoalState } from './vm-goal.ts';
 
 /** Time in ms between two checks. Each one lists all VMs. */
@@ -32,6 +33,8 @@ function setGoalState(set: SetView, { fields }: Planned): GoalState {
   // Otherwise judge the current one.
   const revision = set.revisions.findLast(({ number }) => isUpdated || number === set.current);
   if (revision?.outcome === 'failed') return { type: 'overtaken', text: revision.message ?? 'a VM did not get ready' };
+  const ignored = ignoredStopText(set);
+  if (ignored !== undefined) return { type: 'ignored', text: ignored };
   return set.state === 'settled' || set.state === 'stopped' ? REACHED : { type: 'waiting', text: set.waitsFor };
 }
 
@@ -65,6 +68,7 @@ export async function waitForCollection(
       if (state.type === 'reached') return [];
       const text = `${what}: ${printable(state.text)}`;
       if (state.type === 'waiting') return text;
+      if (state.type === 'ignored') throw new CommandFailure(ERROR_CODES.driver, text);
       const verb = state.type === 'failed' ? `logs${state.log === 'build' ? ' --build' : ''}` : 'history';
       throw new CommandFailure(ERROR_CODES.driver, text, { hint: `n3xctl vm ${verb} ${planned.name}` });
     });

@@ -5,6 +5,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { reportKills } from './kills.ts';
 import { pollWithProgress } from './poll.ts';
 
@@ -12,6 +13,12 @@ const LINEARIZABLE = { consistency: 'linearizable' } as const;
 
 function membersOf({ members }: SetView): Set<string> {
   return new Set(members.map(({ name }) => name));
+}
+
+/** Names a member whose guest has ignored its stop, and says why. A member that is still to be changed does not count. */
+export function ignoredStopText({ members, current }: SetView): string | undefined {
+  const member = members.find(({ ignoredStop, revision }) => ignoredStop !== undefined && revision === current);
+  return member && printable(`vm ${member.name} has not stopped: ${member.ignoredStop}`);
 }
 
 /** Returns why the set can no longer reach the wanted state, or undefined while it still can. */
@@ -42,6 +49,8 @@ export async function waitForSet(context: Context, wanted: SetView, deadline: De
     if (failure !== undefined) {
       throw new CommandFailure(ERROR_CODES.driver, `set ${name}: ${failure}`, { hint: `n3xctl vm history ${name}` });
     }
+    const ignored = ignoredStopText(last);
+    if (ignored !== undefined) throw new CommandFailure(ERROR_CODES.driver, `set ${name}: ${ignored}`);
     return last.state === 'settled' || last.state === 'stopped' ? last : undefined;
   };
   const waitStatus = () => ({ what: `set ${name} (${last.waitsFor})`, show: `n3xctl vm show ${name}` });

@@ -1,9 +1,11 @@
 /** Waits while a host copies the data of a VM into volumes, or back out of them. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import { hasIgnoredStop } from '@n3x/core/model/vm/ignored-stop';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { pollWithProgress } from './poll.ts';
 
 /** Default time limit in ms of a command that copies the data of a VM. */
@@ -17,7 +19,9 @@ export async function waitForTransfer(context: Context, name: string, deadline: 
   const status = () => ({ what: `the transfer of the data of vm ${name}`, show: `n3xctl vm show ${name}` });
   const vm = await pollWithProgress(context, deadline, status, async () => {
     const now = await context.call('getVm', { params: { name }, query: { consistency: 'linearizable' } });
-    return now.volumeTransfer === undefined ? now : undefined;
+    if (now.volumeTransfer === undefined) return now;
+    if (!hasIgnoredStop(now)) return undefined;
+    throw new CommandFailure(ERROR_CODES.driver, `vm ${name} has not stopped: ${printable(now.status.message)}`);
   });
   if (vm.transferFailure === undefined) return vm;
   throw new CommandFailure(ERROR_CODES.driver, `the data of vm ${name} stays as it was: ${vm.transferFailure.message}`);

@@ -3,7 +3,9 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { SWITCHING } from '@n3x/core/model/follow/switching';
 import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/vm/boot-limits';
 import { CHANGING_KEYS } from '@n3x/core/model/vm/guest-keys';
+import { hasIgnoredStop, STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import { reasonText } from '../output/vm-text.ts';
+import { printable } from '../sdk/texts/printable.ts';
 import { vmWork } from '../sdk/texts/work.ts';
 
 /**
@@ -19,12 +21,14 @@ export type GoalState =
   | { readonly type: 'waiting'; readonly text: string }
   /** The VM cannot reach the goal without help. `log` is the log that explains why. */
   | { readonly type: 'failed'; readonly text: string; readonly log: 'build' | 'console' }
+  /** The guest has ignored the stop that the goal needs. */
+  | { readonly type: 'ignored'; readonly text: string }
   /** A later change has replaced this one. */
   | { readonly type: 'overtaken'; readonly text: string };
 
 /** The VM as it was when the command changed it. */
 export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revision' | 'pending'> & {
-  readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'>;
+  readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'> & { readonly reason?: string };
 };
 
 /** The failure reasons that the console log explains. For all others, the build log is shown. */
@@ -35,7 +39,7 @@ export function stateText(vm: VmView): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const why = reasonText(vm.status);
   // Until its host has stopped the VM, the phase is still `running`, so show `stopping` or `deleting` instead.
-  const work = vmWork(vm);
+  const work = vmWork({ ...vm, reason: vm.status.reason });
   const state = work === 'stopping' || (work === 'deleting' && vm.phase === 'running') ? work : vm.phase;
   return `${state}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
 }
@@ -68,13 +72,22 @@ function checkFence({ pending }: VmBaseline, vm: VmView): GoalState | undefined 
     : { type: 'overtaken', text: 'its failover stays off: see `n3xctl events`' };
 }
 
+function checkIgnoredStop(baseline: VmBaseline, vm: VmView): GoalState | undefined {
+  // The host reports the generation of a rename only once the guest has stopped under its old name.
+  const isForRename = vm.renamed?.generation === baseline.generation && baseline.status?.reason !== STOP_IGNORED;
+  const isIgnored = hasIgnoredStop(vm) || (isForRename && vm.status.reason === STOP_IGNORED);
+  return isIgnored ? { type: 'ignored', text: printable(vm.status.message) } : undefined;
+}
+
 /** Compares one state of a VM with the goal. */
 export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState {
   const waiting: GoalState = { type: 'waiting', text: stateText(vm) };
   if (goal === 'gone') return vm.uid === baseline.uid ? waiting : { type: 'reached' };
-  if (goal === 'restored') return vm.stoppedForRestore === undefined ? { type: 'reached' } : waiting;
+  const ignored = checkIgnoredStop(baseline, vm);
+  if (goal === 'restored') return vm.stoppedForRestore === undefined ? { type: 'reached' } : (ignored ?? waiting);
   const conflict = conflictText(goal, baseline, vm);
   if (conflict !== undefined) return { type: 'overtaken', text: conflict };
+  if (ignored !== undefined) return ignored;
   const build = goal === 'updated' ? checkBuild(baseline, vm) : undefined;
   const state = build ?? checkStatus(goal, baseline, vm) ?? waiting;
   // A goal counts as reached only once any failover that the change turned on is active too.

@@ -162,6 +162,11 @@ class VmPoller {
         return false;
       case 'overtaken':
         throw new CommandFailure(ERROR_CODES.conflict, `stopped waiting for vm ${name}: ${state.text}`);
+      case 'ignored':
+        throw new CommandFailure(ERROR_CODES.driver, `vm ${name} has not stopped: ${state.text}`, {
+          details: { phase: this.#last.phase, reason: this.#last.status.reason },
+          hint: `n3xctl vm logs ${name} shows whether its shutdown has begun`,
+        });
       case 'failed': {
         const retryNote = this.#last.phase === 'failed' ? 'n3x tries again automatically; ' : '';
         const why = goal === 'updated' ? await this.#rollbackReason() : undefined;

@@ -47,6 +47,8 @@ export const setViewSchema = vmSetSchema.omit({ span: true }).extend({
       /** Revision of the template that the member has. */
       revision: z.int(),
       available: z.boolean(),
+      /** Set if its guest has ignored a stop: why, and the ways out. */
+      ignoredStop: z.string().optional(),
       deleting: z.boolean(),
     }),
   ),

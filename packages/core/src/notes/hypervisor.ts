@@ -35,7 +35,7 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
         : ` on ${hostNamesText(withoutShutdown)}`;
     notes.push({
       code: 'NoShutdown',
-      message: `${hypervisor} cannot ask a guest to shut down${where}: each stop, update and move cuts the guest off like a power failure`,
+      message: `${hypervisor} cannot ask a guest to shut down${where}: a guest with data must be powered off from inside for each stop, update and move, or be stopped with --force`,
     });
   }
   if (scriptedInitrd === true) {

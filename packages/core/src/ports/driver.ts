@@ -186,6 +186,11 @@ export type DriverAction =
       readonly name: string;
       readonly uid: string;
       readonly timeoutSeconds: number;
+      /**
+       * Names the request, if the guest must not be killed. The action then fails with `StopIgnored` instead, and leaves
+       * the guest as it is. A `stopLimit` that has expired still kills.
+       */
+      readonly spares?: string;
       readonly unhealthy?: true;
       /** With `unhealthy`: the state in which QEMU has stopped the guest. */
       readonly crashed?: string;

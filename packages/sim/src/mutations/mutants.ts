@@ -14,6 +14,7 @@ import { DURABILITY_MUTATIONS } from './durability.ts';
 import { ELECTION_MUTATIONS } from './elections.ts';
 import { FOLLOW_MUTATIONS } from './follows.ts';
 import { HOST_MUTATIONS } from './hosts.ts';
+import { IGNORED_STOP_MUTATIONS } from './ignored-stops.ts';
 import { IMAGE_MUTATIONS } from './images.ts';
 import { INSTALL_MUTATIONS } from './installs.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
@@ -121,6 +122,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PROTECTED_MUTATIONS,
   ...CLONE_MUTATIONS,
   ...START_ORDER_MUTATIONS,
+  ...IGNORED_STOP_MUTATIONS,
   ...RESERVATION_MUTATIONS,
   ...SWITCH_MUTATIONS,
   ...PENDING_MUTATIONS,

@@ -178,6 +178,8 @@ export interface Workload {
   readonly reservations?: true;
   /** Adds VMs that start after each other. */
   readonly startOrder?: true;
+  /** Adds guests that ignore their power button. */
+  readonly ignoredStops?: true;
   /** The cluster follows a branch, to which users push. */
   readonly follows?: true;
   /** The cluster follows a branch with weekly commits, and nobody types a command. */

@@ -10,6 +10,7 @@ import { congestionFeature } from './congestion.ts';
 import { deviceFeature } from './devices.ts';
 import { DivergenceFeature } from './divergence.ts';
 import { FollowFeature } from './follows.ts';
+import { ignoredStopFeature } from './ignored-stops.ts';
 import { ImageFeature } from './images.ts';
 import { InstallFeature } from './installs.ts';
 import { LiveMigrationFeature } from './live-migrations.ts';
@@ -82,6 +83,7 @@ export function featuresOf(
   if (workload.startOrder)
     // A profile with `oneByOne` injects one fault at a time, each after the cluster has recovered.
     features.push(startOrderFeature(world, state, random.fork('start order'), profile.oneByOne === true));
+  if (workload.ignoredStops) features.push(ignoredStopFeature(world, random.fork('ignored stops')));
   if (workload.reservations) features.push(reservationFeature(world, state, random.fork('reservations')));
   if (workload.follows) features.push(new FollowFeature(world, state, random.fork('follows'), hasNoFaults));
   if (workload.unattended)

@@ -186,6 +186,15 @@ export const VM_WORKLOADS = {
     startOrder: true,
     next: vmRead,
   },
+  'ignored-stops': {
+    name: 'ignored-stops',
+    summary: 'guests that ignore their power button, while users stop, restart, update, rename and move them',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    ignoredStops: true,
+    next: vmRead,
+  },
   devices: {
     name: 'devices',
     summary: 'VMs that compete for devices while they change, move and fail over',

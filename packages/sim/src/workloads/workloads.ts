@@ -178,6 +178,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'mirror-backups': mirrorBackupWorkload(vmRead),
   ...ownDataWorkloads(vmRead),
   ...poolMoveWorkloads(vmRead),
+  'ignored-stops': VM_WORKLOADS['ignored-stops'],
   cordons: {
     name: 'cordons',
     summary: 'VMs that may fail over, while users cordon most hosts',

@@ -64,6 +64,8 @@ export interface MicroVm {
   lastExit: LastExit | undefined;
   /** Whether the fencing watchdog ended its last process. */
   leaseLost: boolean;
+  /** The last process whose guest has ignored a stop. */
+  askedPid?: number;
   /** Whether QEMU has paused the guest. */
   paused?: boolean;
   /** Set while the guest of the process `pid` does not execute, and n3x is not the cause. */

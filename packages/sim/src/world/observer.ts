@@ -98,9 +98,9 @@ export type VmProcessEvent =
       readonly cause: 'itself' | 'order';
       /**
        * Set when the guest had no time to shut down: the fencing watchdog killed it, or its host went down while it was
-       * frozen.
+       * frozen. With `timeout`, it has ignored a stop.
        */
-      readonly cutShort?: 'watchdog' | 'shutdown';
+      readonly cutShort?: 'watchdog' | 'shutdown' | 'timeout';
       /** Set when the guest has shut down because its host does. */
       readonly withHost?: true;
       /** The exit code. Null when it is unknown. */

@@ -5,6 +5,7 @@
  */
 
 import type { Random } from '@n3x/core/base/random';
+import { STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import {
   type DriverAction,
@@ -90,6 +91,8 @@ export class SimulatedDriver {
   bootsGuests = true;
   /** Names of the guests that do not get ready, whatever the host's system is. */
   readonly sick = new Set<string>();
+  /** Names of the guests that ignore their power button. */
+  readonly deaf = new Set<string>();
   /** Set on a machine whose guests can migrate live. */
   transfers: MachineTransfers | undefined;
   /** Set on a machine whose guests can switch: activate a new system without a reboot. */
@@ -267,6 +270,13 @@ export class SimulatedDriver {
     this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...how });
     this.#end(vm);
     vm.leaseLost = how.cutShort === 'watchdog';
+  }
+
+  /** All guests hear their power button from now on, and those that have ignored it shut down. */
+  obeyLate(): void {
+    this.deaf.clear();
+    for (const vm of this.#vms.values()) if (vm.askedPid === vm.process?.pid) this.#endByOrder(vm);
+    this.#report();
   }
 
   /** Uids of n3x's VMs with a running process. */
@@ -490,25 +500,8 @@ export class SimulatedDriver {
         const vm = this.#managedVm(action.name, action.uid);
         return (vm && this.transfers?.perform(vm, action)) ?? refusal('Unsupported', 'it cannot migrate live');
       }
-      case 'stop': {
-        const vm = this.#managedVm(action.name, action.uid);
-        if (vm === undefined) return { ok: true };
-        Object.assign(vm, { lastExit: undefined, transfer: undefined });
-        if (action.unhealthy === true) {
-          this.#exit(vm, {
-            code: null,
-            signal: null,
-            atMs: this.#hostNowMs(),
-            unhealthy: true,
-            crashed: action.crashed,
-          });
-          return { ok: true };
-        }
-        this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null });
-        vm.again = [];
-        this.#end(vm);
-        return { ok: true };
-      }
+      case 'stop':
+        return this.#stop(action);
       case 'remove': {
         const vm = this.#managedVm(action.name, action.uid);
         if (vm === undefined) return { ok: true };
@@ -518,6 +511,38 @@ export class SimulatedDriver {
         return { ok: true };
       }
     }
+  }
+
+  #stop({
+    name,
+    uid,
+    timeoutSeconds,
+    spares,
+    unhealthy,
+    crashed,
+  }: Extract<DriverAction, { type: 'stop' }>): DriverOutcome {
+    const vm = this.#managedVm(name, uid);
+    if (vm === undefined) return { ok: true };
+    const ignoring = this.deaf.has(name) && timeoutSeconds > 0 ? vm.process : undefined;
+    if (ignoring !== undefined && spares !== undefined) {
+      vm.askedPid = ignoring.pid;
+      return { ok: false, reason: STOP_IGNORED, message: 'it ignores its power button', retriable: false };
+    }
+    Object.assign(vm, { lastExit: undefined, transfer: undefined });
+    if (unhealthy === true) {
+      this.#exit(vm, { code: null, signal: null, atMs: this.#hostNowMs(), unhealthy, crashed });
+      return { ok: true };
+    }
+    this.#machine.onCourse({
+      type: 'ended',
+      uid,
+      cause: 'order',
+      code: null,
+      ...(ignoring && { cutShort: 'timeout' }),
+    });
+    vm.again = [];
+    this.#end(vm);
+    return { ok: true };
   }
 
   /** Attaches volumes to a running VM. */

@@ -398,6 +398,7 @@ export class VmActions {
     name,
     uid,
     timeoutSeconds,
+    spares,
     unhealthy,
     crashed,
   }: Extract<DriverAction, { type: 'stop' }>): Promise<void> {
@@ -434,7 +435,7 @@ export class VmActions {
       );
     };
     await this.#context.transfers.stop({ name, uid }, () =>
-      supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs),
+      supervisorOf(claim.marker).stop(name, timeoutSeconds * 1000, limitMs, spares !== undefined),
     );
     await this.#context.switches?.forget(name);
     await detachSecrets(this.#context, name);

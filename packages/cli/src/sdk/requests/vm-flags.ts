@@ -347,7 +347,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .removedBy('default', 'never'),
     flag(
       '--stop-timeout <duration>',
-      'time limit for a shutdown; then the VM is killed (default: 1m; image-based VM: 8m)',
+      'kill the VM if a shutdown takes longer (default: the stop of a VM with data fails after 1m; image-based VM: 8m)',
     )
       .sets('spec', 'stopTimeoutSeconds', SECONDS)
       .removedBy('default'),

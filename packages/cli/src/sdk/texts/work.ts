@@ -13,6 +13,7 @@ import type { SetView } from '@n3x/core/api/set-routes';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import { jobVm } from './backup-summary.ts';
 import { installText } from './install-text.ts';
 
@@ -55,9 +56,11 @@ export function vmWork({
   movingTo,
   phase,
   power,
+  reason,
   revision,
-}: Pick<VmBrief, 'deleting' | 'movingTo' | 'phase' | 'power' | 'revision'>): string | undefined {
+}: Pick<VmBrief, 'deleting' | 'movingTo' | 'phase' | 'power' | 'reason' | 'revision'>): string | undefined {
   if (deleting) return 'deleting';
+  if (reason === STOP_IGNORED) return undefined;
   if (movingTo !== undefined) return 'moving';
   if (phase === 'building' || phase === 'starting' || phase === 'stopping') return phase;
   if (phase !== 'running' && phase !== 'unhealthy') return undefined;

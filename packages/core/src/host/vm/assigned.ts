@@ -23,11 +23,12 @@ import { clearOrphan, isLeftOver, LEFT_OVER } from './orphans.ts';
 import { addAction, addLiveStep, type Pass, reportStatus } from './pass.ts';
 import { portsInUse } from './ports-in-use.ts';
 import { renamingStatus } from './renamed.ts';
+import { sparing, withSparing } from './sparing.ts';
 import { startKeyOf, withStartOrder } from './start-order.ts';
 import { seenWhile } from './status.ts';
 import type { Step } from './step.ts';
 import { stopSecondsOf } from './stop-limit.ts';
-import { stepFor, stepToGone } from './want.ts';
+import { stepFor, stepToGone, stopOf } from './want.ts';
 
 type Assignment = NonNullable<Vm['assignment']>;
 
@@ -114,7 +115,8 @@ function isUntouched({ power, deleting, moving, status }: Vm): boolean {
 }
 
 function reportRenaming({ input, result }: Pass, vm: Vm, { epoch }: Assignment, former: ObservedVm): void {
-  const status = renamingStatus(vm, former, input);
+  const stop = sparing(input, vm, former, stopOf(former.name, vm.uid, stopSecondsOf(vm, former), former));
+  const status = renamingStatus(vm, former, input, 'seen' in stop ? stop.seen : undefined);
   if (same(vm.status, asRecorded(input.state, vm, input.hostId, status))) return;
   result.reports.push({ name: vm.name, uid: vm.uid, epoch, status });
 }
@@ -174,7 +176,7 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
     result.removed.push(move === undefined ? removal : { ...removal, moveIndex: move.index });
     return;
   }
-  const step = withOrder(pass, vm, found, due);
+  const step = withOrder(pass, vm, found, withSparing(input, vm, found, due));
   reportStatus(pass, vm, step.seen);
   // Only the VM's files record a kill, so they stay until the state has it.
   const isKillUnreported = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
@@ -205,7 +207,7 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
     step = withMissingDevice(found, step);
     step = withKeys(input, vm, found, step);
   }
-  step = withOrder(pass, vm, found, withUnreadableVolume(pass, vm, step));
+  step = withOrder(pass, vm, found, withSparing(input, vm, found, withUnreadableVolume(pass, vm, step)));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
   // The log may wait for this host to confirm that failover is turned on or off, or that the VM has stopped for a

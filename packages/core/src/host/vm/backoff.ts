@@ -4,6 +4,7 @@
  */
 import { backoffDelay } from '../../base/backoff.ts';
 import type { Pin } from '../../model/vm/built.ts';
+import { STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../../ports/driver.ts';
 import type { ActionFailure, Attempt as LaneAttempt } from '../attempts.ts';
 
@@ -87,7 +88,9 @@ export class Backoff implements BackoffView {
   /** Records that an action has ended. Call this once for each action, before the next reconciliation. */
   ended(action: DriverAction, outcome: DriverOutcome, nowMs: number): void {
     const name = action.type === 'build' || action.type === 'start' ? action.vm.name : action.name;
-    const purpose = purposeOf(action);
+    // An ignored stop counts only for its own request, so that it delays neither the next one nor a kill.
+    const isIgnored = action.type === 'stop' && !outcome.ok && outcome.reason === STOP_IGNORED;
+    const purpose = (isIgnored ? action.spares : undefined) ?? purposeOf(action);
     this.#stale.add(name);
     // A cancelled action says nothing about the next attempt.
     if (!outcome.ok && outcome.reason === CANCELLED) return;

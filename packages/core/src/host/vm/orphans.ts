@@ -14,6 +14,7 @@ import { isKeptForLostChanges } from './lost-changes.ts';
 import type { Pass } from './pass.ts';
 import { ownerOf } from './renamed.ts';
 import type { Seen } from './seen.ts';
+import { sparing } from './sparing.ts';
 import { stopSecondsOf } from './stop-limit.ts';
 import { stepToGone } from './want.ts';
 
@@ -67,7 +68,9 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
   // A VM whose host was removed may have its only disks here. No user has allowed their deletion.
   const keepsFiles = owner?.assignment === null;
   if (action === undefined || (keepsFiles && action.type === 'remove')) return;
-  pass.result.actions.push(action);
+  // The guest of a renamed VM is spared like that of a restart.
+  const next = owner === undefined ? { action } : sparing(pass.input, owner, found, action);
+  if ('action' in next) pass.result.actions.push(next.action);
 }
 
 /**

@@ -3,9 +3,9 @@
 import type { Command } from '../../machine/command.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
+import { keepsReason } from '../../machine/vm/ignored-stop.ts';
 import { asRecorded } from '../../machine/vm/vouching.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
-import { isLeaving } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { ObservedMirror } from '../../ports/mirrors.ts';
@@ -173,8 +173,9 @@ export function reportStatus(pass: Pass, vm: Vm, seen: Seen, gate?: TrialResult)
   const { input, observed, result } = pass;
   const { state, hostId } = input;
   // The state keeps the reason of a leaving VM. A report of another reason would have no effect and be repeated forever.
-  const reported =
-    isLeaving(vm) && !vm.deleting ? { ...seen, reason: vm.status.reason, message: vm.status.message } : seen;
+  const reported = keepsReason(state, vm, seen)
+    ? { ...seen, reason: vm.status.reason, message: vm.status.message }
+    : seen;
   const status = withOrderStatus(pass, vm, statusOf(vm, reported, observed.get(vm.name), input));
   const report = { name: vm.name, uid: vm.uid, epoch: vm.assignment?.epoch ?? 0, status };
   if (gate !== undefined) {

@@ -280,7 +280,7 @@ export function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen 
 }
 
 /** How long, in ms, a guest has been unhealthy, as far as this run of the daemon knows. */
-function unhealthyMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
+function unhealthyMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: Omit<StepContext, 'blockerOf'>): number {
   const { name, ready, process, frozen } = observed;
   if (process === undefined || frozen === true || observed.runState !== undefined) return 0;
   if (!ready) return bootingMs(observed, bootMs) - vm.spec.readyTimeoutSeconds * 1000;
@@ -288,7 +288,7 @@ function unhealthyMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: S
 }
 
 /** The step for a VM whose process is running. If it has been unhealthy for too long, it is stopped. */
-function stepWhileRunning(vm: Vm, observed: ObservedVm, context: StepContext): Step {
+export function stepWhileRunning(vm: Vm, observed: ObservedVm, context: Omit<StepContext, 'blockerOf'>): Step {
   const { backoff, nowMs, bootMs } = context;
   const status = seenRunning(vm, observed, bootMs);
   const { unhealthySeconds } = restartOf(vm.spec);

@@ -32,6 +32,7 @@ import { oldLineAt, type Replacement, restoreSpaceProblem, storeReplaced, withRe
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { warnNotStopped } from '../vm/ignored-stop.ts';
 import { setPower, unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import type { RestoredVolume } from '../volume/thin.ts';
@@ -335,6 +336,7 @@ export function endInPlace(tx: Transaction, replaces: Replaces, ok: boolean): vo
   if (!ok) for (const { uid } of replaces.volumes) applyVolumeDelete(tx, { type: 'volumeDelete', uid });
   const vm = replacedVm(tx.state, replaces);
   if (vm === undefined) return;
+  if (!ok && replaces.hasStopped) warnNotStopped(tx, vm, 'restore');
   if (ok ? replaces.start : replaces.hasStopped) setPower(tx, vm, 'running');
   // A VM that stays stopped no longer needs the vCPUs and memory that were kept for its start.
   else if (vm.room === 'kept') tx.put(withRoom(vm));

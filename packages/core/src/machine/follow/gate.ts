@@ -10,6 +10,7 @@ import { findDeclarable, isDeleting, type Reference } from '../collection/member
 import { isAvailable, setProgress, whatSetWaitsFor } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
+import { isStopIgnored } from '../vm/force.ts';
 
 /** Why an object blocks a gate. `message` is one line. */
 export interface GateBlock {
@@ -43,6 +44,7 @@ function vmBlock(state: ClusterState, vm: Vm, index: number): GateBlock | undefi
   if (revision?.restores !== undefined && revision.index > index)
     return failed(`has rolled back: ${vm.revisions?.at(-1)?.message ?? 'a user has asked for that'}`);
   if (revision?.state === 'failed' && revision.index >= index) return failed(`has failed: ${revision.message}`);
+  if (isStopIgnored(state, vm)) return failed(`has not stopped: ${status.message}`);
   const stuck = whyStuck(state, vm);
   const waiting = {
     hasFailed: false,

@@ -65,7 +65,7 @@ export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'vo
 }
 
 /** Clears `stoppedForRestore` and starts the VM again. `failure` says why its volumes were not restored. */
-function startAgain(tx: Transaction, name: string, failure: string | undefined): void {
+export function startAgain(tx: Transaction, name: string, failure: string | undefined): void {
   const found = tx.state.vm(name);
   if (found === undefined) return;
   const { stoppedForRestore: _, ...rest } = found;

@@ -9,6 +9,7 @@ import type { ClusterEvent } from '../../model/event.ts';
 import { isLeaving, moveOf } from '../../model/move/move.ts';
 import { skippedText } from '../../model/start-order/start-order.ts';
 import { LEASE_LOST } from '../../model/vm/health.ts';
+import { IGNORED_STOPS_SINCE, STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
 import { killedText, STOPPED_HARD } from '../../model/vm/killed-text.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
@@ -31,6 +32,7 @@ import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
+import { keepsReason, settleIgnoredStop } from './ignored-stop.ts';
 import { canRollBack, growthShortageText, storeOutgrown } from './outgrown.ts';
 import { hasComposedMessage } from './own-words.ts';
 import { applyTrialResult } from './update.ts';
@@ -54,6 +56,12 @@ const REASON: Partial<Record<VmPhase, string>> = {
 /** Whether a lost lease has just ended the VM. The phase may not show that: it can be `starting` before and after. */
 function hasLostLease(tx: Transaction, { status: before }: Vm, { reason }: VmStatus): boolean {
   return reason === LEASE_LOST && before.reason !== LEASE_LOST && inForce(tx.state, 3);
+}
+
+/** Whether the guest has just ignored a stop. The phase may not show that: a guest that cannot be asked stays `running`. */
+function isNewlyIgnored(tx: Transaction, { status: before }: Vm, { reason, observedGeneration }: VmStatus): boolean {
+  const isKnown = before.reason === STOP_IGNORED && before.observedGeneration === observedGeneration;
+  return reason === STOP_IGNORED && !isKnown && inForce(tx.state, IGNORED_STOPS_SINCE);
 }
 
 /** Warns once for each process about slower I/O that its host has fallen back to. */
@@ -110,8 +118,7 @@ function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport)
     sinceMs: isNewPhase ? sinceMs : vm.status.sinceMs,
     ...(knownResources === undefined ? {} : { evaluated: knownResources }),
   };
-  // While the VM is leaving its host, its status keeps showing why.
-  if (isLeaving(vm) && !vm.deleting) {
+  if (keepsReason(tx.state, vm, status)) {
     status.reason = vm.status.reason;
     status.message = vm.status.message;
   }
@@ -160,7 +167,8 @@ function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: V
   const halted = status.halt !== undefined && !same(status.halt, vm.status.halt);
   // A guest that hangs is often unhealthy before its watchdog expires, so the phase alone would not show the change.
   const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
-  if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status))
+  if (isNewlyIgnored(tx, vm, status)) tx.event(aboutVm(vm.name), STOP_IGNORED, status.message, 'warning');
+  else if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status))
     recordPhaseEvent(tx, stored);
 }
 
@@ -241,6 +249,7 @@ export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): 
   let changed = false;
   for (const report of command.reports) {
     if (!applyReport(tx, hostId, report)) continue;
+    settleIgnoredStop(tx, report.name);
     updateDataPlaces(tx, report.name);
     settleFormerAddresses(tx, report.name);
     changed = true;

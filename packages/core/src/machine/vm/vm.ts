@@ -39,7 +39,7 @@ import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
 import { initialPlaces, PLACES_SINCE } from './data-places.ts';
-import { forceRestart, forceStop } from './force.ts';
+import { forceRestart, forceStop, isStopIgnored } from './force.ts';
 import { initialIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
 
@@ -294,8 +294,8 @@ export function withKeptReservation(state: ClusterState, vm: Vm): Vm {
 export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   if (vm.deleting) return beingDeleted(vm);
   // A halted VM, which its host has stopped retrying, still has the power state `running`. Starting it again is a
-  // change.
-  if (vm.power === power && !isHalted(vm)) return unchanged();
+  // change. So is a stop of a guest that has ignored the last one.
+  if (vm.power === power && !isHalted(vm) && !(power === 'stopped' && isStopIgnored(tx.state, vm))) return unchanged();
   // A VM that was stopped for exceeding a quota counts with its full size once it is started.
   const { overQuota, ...free } = vm;
   const starts = power === 'running';
@@ -332,8 +332,10 @@ export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>)
   }
   const refusal = volumesDifferRefusal(vm, 'restarted') ?? startRefusal(tx.state, vm);
   if (refusal !== undefined) return refusal;
-  if (command.force === true) return forceRestart(tx, vm);
-  tx.put({ ...vm, restarts: vm.restarts + 1 });
+  // A new generation tells the outcome of this request from that of a stop which the guest has ignored.
+  const next = isStopIgnored(tx.state, vm) ? { ...vm, generation: vm.generation + 1 } : vm;
+  if (command.force === true) return forceRestart(tx, next);
+  tx.put({ ...next, restarts: vm.restarts + 1 });
   tx.event(aboutVm(vm.name), 'RestartRequested', 'to be restarted');
   return done();
 }

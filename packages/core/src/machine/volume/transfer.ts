@@ -123,7 +123,7 @@ export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
 }
 
 /** Ends the transfer of a stored VM. With a `failure`, the data keeps its old form. */
-function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
+export function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
   const { volumeTransfer: transfer, ...rest } = vm;
   if (transfer === undefined) return;
   const transferred = vmVolumes(vm).filter(({ uid }) => transfer.volumes.includes(uid));

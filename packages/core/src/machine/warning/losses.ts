@@ -4,6 +4,7 @@
  */
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
+import { NOT_STOPPED } from '../../model/vm/ignored-stop.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -22,7 +23,10 @@ const EVENT_CODES: ReadonlyMap<string, WarningCode> = new Map([
   ['LiveMoveLost', 'MigrationCrashed'],
   ['RolledBack', 'UpdateRolledBack'],
   ['RunnerReverted', 'RunnerReverted'],
+  [NOT_STOPPED, NOT_STOPPED],
 ]);
+/** Reasons of the events that follow the end of a guest. */
+const AFTER_END: ReadonlySet<string> = new Set(['Stopped', 'Starting']);
 /** Time in ms for which such an event is a warning. */
 const EVENT_WARNING_MS = 86_400_000;
 
@@ -80,11 +84,15 @@ export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   for (const { about, reason, message, atMs, index, severity } of state.events()) {
     const code = EVENT_CODES.get(reason);
     const { kind, name } = about;
+    // The guest that did not stop has ended since.
+    if (kind === 'vm' && AFTER_END.has(reason)) newest.delete(`${NOT_STOPPED} ${name}`);
     if (code === undefined || severity === 'info' || Math.abs(wallMs - atMs) >= EVENT_WARNING_MS) continue;
     if (kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
     if (code === 'UpdateRolledBack' && !staysRolledBack(state, name)) continue;
-    // Each event has its own topic, so that a channel also notifies of a second event.
-    newest.set(`${code} ${name}`, { kind, name, topic: `event/${index}`, code, message, sinceMs: atMs });
+    // Each event has its own topic, so that a channel also notifies of a second event. But a drain asks a guest again
+    // and again.
+    const topic = code === NOT_STOPPED ? 'not-stopped' : `event/${index}`;
+    newest.set(`${code} ${name}`, { kind, name, topic, code, message, sinceMs: atMs });
   }
   return [...newest.values()];
 }

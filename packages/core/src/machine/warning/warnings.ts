@@ -18,6 +18,7 @@ import { blockedText } from '../../model/network/bridge-text.ts';
 import { failedUnitsNow } from '../../model/vm/failed-units.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { KEYS_PENDING } from '../../model/vm/guest-keys.ts';
+import { STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
 import { type Vm, type VmPhase, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { COPY_KINDS } from '../../model/volume/copies.ts';
@@ -351,6 +352,7 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   const differs = differingVolumes(vm);
   if (differs !== undefined) found.push(warning(vm, 'volumes', VOLUMES_DIFFER, differs));
   if (reason === DEVICE_MISSING) found.push(warning(vm, 'device', DEVICE_MISSING, message));
+  if (reason === STOP_IGNORED) found.push(warning(vm, 'stop', STOP_IGNORED, message));
   if (reason === KEYS_PENDING) found.push(warning(vm, 'keys', KEYS_PENDING, message));
   if (vm.status.foreignRunner !== undefined)
     found.push(warning(vm, 'runner', 'ForeignRunner', `it ${foreignRunnerText(vm.name)}`));

@@ -118,7 +118,7 @@ export const vmSpecSchema = z
     health: healthSchema.optional(),
     /** What happens when its process ends; the defaults of the schema when absent. */
     restart: restartSchema.optional(),
-    /** Seconds that a guest may take to shut down before it is killed. */
+    /** Seconds that a guest may take to shut down. Then it is killed, unless it has data and this is the default. */
     stopTimeoutSeconds: z.int().min(1).max(3600).default(60),
     /** A running NixOS guest switches to a new build in place, and reboots only if it must. */
     switch: since(8, 'refuse', z.literal(true).optional()),

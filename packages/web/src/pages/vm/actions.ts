@@ -10,6 +10,9 @@ import { action } from '../../parts/action.ts';
 import { box, type View } from '../../parts/elements.ts';
 import { formButton } from '../form-button.ts';
 
+/** Phases with a process. It can outlast a stop that the guest ignores. */
+const WITH_GUEST: readonly VmBrief['phase'][] = ['starting', 'running', 'unhealthy', 'stopping'];
+
 type ActionVm = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'> &
   Pick<VmView, 'pending'>;
 
@@ -51,7 +54,7 @@ export function vmActions(vms: readonly ActionVm[], deleted: () => void, more?: 
       run: (name) => call('restartVm', { params: { name } }),
     }),
     action({
-      ...appliesTo(({ power, phase }) => power === 'running' || phase === 'stopping'),
+      ...appliesTo(({ power, phase }) => power === 'running' || WITH_GUEST.includes(phase)),
       label: 'Stop',
       needs: 'vm.stop',
       confirm: {

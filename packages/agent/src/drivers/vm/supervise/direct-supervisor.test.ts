@@ -125,6 +125,20 @@ t.test('a stop that had to kill leaves a note of why', async (t) => {
   }
 });
 
+t.test('a stop that spares fails instead of killing, until its limit becomes 0', async (t) => {
+  for (const [message, scripts] of [
+    [/did not shut down within 1 s/, { 'microvm-shutdown': 'true' }],
+    [/cannot ask/, {}],
+  ] as const) {
+    const { runner, supervisor, marker, log } = await setUp(t, { 'microvm-run': 'exec sleep 1000', ...scripts });
+    await supervisor.start('vm', runner, { restarts: 0, generation: 1, again: false, fenced: false });
+    await t.rejects(supervisor.stop('vm', 600, undefined, true), { reason: 'StopIgnored', message });
+    t.ok(await supervisor.inspect('vm', await marker()));
+    await supervisor.stop('vm', 600, () => 0, true);
+    t.same([await supervisor.inspect('vm', await marker()), log], [undefined, []]);
+  }
+});
+
 t.test('the time to shut down can be shortened meanwhile', async (t) => {
   const { runner, supervisor, log, read } = await setUp(t, {
     'microvm-run': 'echo up >>order; exec sleep 1000',

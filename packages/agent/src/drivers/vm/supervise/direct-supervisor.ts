@@ -54,7 +54,7 @@ import { type Answer, no } from '../probes/probe.ts';
 import { helperCommand } from './helper-script.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { type Exit, recordRunEnd } from './run-end.ts';
-import { killReason, requestShutdown } from './shutdown-request.ts';
+import { killReason, requestShutdown, stopIgnored } from './shutdown-request.ts';
 import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 
 /** Time limit in ms for a helper script such as tap-up. */
@@ -162,7 +162,7 @@ export class DirectSupervisor implements Supervisor {
     }
   }
 
-  async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs): Promise<void> {
+  async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs, spares = false): Promise<void> {
     const marker = await this.#layout.updateMarkerEvenIfFull(name, (before) => ({
       ...before,
       run: before.run === null ? null : { ...before.run, stopping: true },
@@ -175,6 +175,7 @@ export class DirectSupervisor implements Supervisor {
       const asked = timeoutMs > 0 && (await this.#stopGently(name, run, found.pid, timeoutMs, limitMs));
       // If the process still runs, record the kill before sending any signal.
       if (!(await this.#waitGone(name, run.id, () => 0))) {
+        if (spares && limitMs() > 0) throw stopIgnored(asked, limitMs());
         await noteKilled(this.#layout, name, { pid: found.pid, asked, limitMs: timeoutMs > 0 ? limitMs() : 0 });
       }
       await this.#stopHard(name, run.id, found.pid, timeoutMs === 0 || limitMs() === 0, asked);

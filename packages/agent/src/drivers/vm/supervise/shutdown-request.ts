@@ -7,7 +7,9 @@
  * the request is repeated.
  */
 import { basename, join } from 'node:path';
+import { STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import { childEnvironment, type Exec } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
 import { exists, unlessGone } from '../../../base/files.ts';
 import { type Owner, userOf } from '../../../base/owner.ts';
 import { pause } from '../../../base/waiting.ts';
@@ -45,6 +47,17 @@ export async function requestShutdown(
   const user = await unlessGone(userOf(pid));
   if (user !== undefined) void repeatRequest(exec, script, { directory, pid, user, timeoutMs, signal: abort.signal });
   return abort;
+}
+
+/**
+ * The failure of a stop that spares its guest. Its run stays marked as `stopping`: a guest that obeys late has not
+ * exited on its own, so its restart policy must not keep it down.
+ */
+export function stopIgnored(asked: boolean, limitMs: number): DriverFailure {
+  const why = asked
+    ? `it did not shut down within ${Math.round(limitMs / 1000)} s`
+    : 'its hypervisor cannot ask it to shut down';
+  return new DriverFailure(STOP_IGNORED, why, false);
 }
 
 /** Why a guest was killed, for the log: it was `asked` to shut down but did not, or could not be asked. */

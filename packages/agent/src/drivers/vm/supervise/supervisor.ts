@@ -39,9 +39,10 @@ export interface Supervisor {
   start(name: string, runner: string, cause: StartCause): Promise<void>;
   /**
    * Asks the guest to shut down, and kills it after `timeoutMs`, or immediately with 0. `limitMs` returns the current
-   * limit, so that a user can shorten it for a guest that hangs. Resolves once nothing of the VM runs.
+   * limit, so that a user can shorten it for a guest that hangs. Resolves once nothing of the VM runs. With
+   * `spares`, it rejects with `StopIgnored` instead of killing, unless the limit has become 0.
    */
-  stop(name: string, timeoutMs: number, limitMs?: () => number): Promise<void>;
+  stop(name: string, timeoutMs: number, limitMs?: () => number, spares?: boolean): Promise<void>;
   /** The process of a VM, found by inspecting the host. */
   inspect(name: string, marker: Marker): Promise<RunningProcess | undefined>;
   /** A cheaper {@link inspect} for one pass over all VMs. It may miss a process that others start after this call. */

@@ -206,6 +206,17 @@ t.test('a guest that does not obey is killed, and stays down', async (t) => {
   t.match(await readKilled(layout, 'web'), { cause: 'unasked' });
 });
 
+t.test('a spared guest that does not obey keeps running, and systemd gets no stop job', async (t) => {
+  const { supervisor, marker, runner, layout, directory, pid } = await setUp(t);
+  await writeFile(layout.path('web', 'deaf'), '');
+  await supervisor.start('web', runner, cause(0));
+  const main = await pid();
+  await t.rejects(supervisor.stop('web', 300, undefined, true), { reason: 'StopIgnored', message: /did not shut down/ });
+  t.match(await supervisor.inspect('web', await marker()), { pid: main });
+  t.notMatch(await readFile(join(directory, 'calls'), 'utf8'), /^(stop|kill) /m);
+  await supervisor.stop('web', 0);
+});
+
 t.test('a guest may shut down when systemd stops its unit, whether its runner waits for that or not', async (t) => {
   const { supervisor, runner, directory, pid, marker } = await setUp(t);
   const program = join(runner, 'bin/microvm-shutdown');

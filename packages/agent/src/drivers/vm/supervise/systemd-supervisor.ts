@@ -32,7 +32,7 @@ import { type Answer, no } from '../probes/probe.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, recordRunEnd } from './run-end.ts';
-import { killReason, requestShutdown } from './shutdown-request.ts';
+import { killReason, requestShutdown, stopIgnored } from './shutdown-request.ts';
 import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
 import { exitOf, hasStopped, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
@@ -136,7 +136,7 @@ export class SystemdSupervisor implements Supervisor {
     }
   }
 
-  async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs): Promise<void> {
+  async stop(name: string, timeoutMs: number, limitMs = () => timeoutMs, spares = false): Promise<void> {
     await this.#layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,
       run: marker.run === null ? null : { ...marker.run, stopping: true },
@@ -158,6 +158,8 @@ export class SystemdSupervisor implements Supervisor {
     }
     // The stop job may itself end the process, so check and record the kill before queueing that job.
     if (unit.mainPid > 0 && (await this.#unitState(name)).mainPid === unit.mainPid) {
+      // systemd has no stop job yet, so neither ExecStop nor TimeoutStopSec touches a spared guest.
+      if (spares && limitMs() > 0) throw stopIgnored(wasAsked, limitMs());
       await noteKilled(this.#layout, name, {
         pid: unit.mainPid,
         asked: wasAsked,
