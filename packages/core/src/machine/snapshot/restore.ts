@@ -58,6 +58,11 @@ export function oldLineAt(index: number, position: number): string {
   return volumeUid(index, LINE_OFFSET + position);
 }
 
+/** Whether a line began when its volume was replaced. */
+export function isOldLine(line: string): boolean {
+  return Number(line.split('-')[1]) >= LINE_OFFSET;
+}
+
 /** A volume and its replacement. */
 export interface Replacement {
   readonly old: VmVolume;

@@ -33,6 +33,7 @@ import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
+import { takeSnapshotsAlong } from '../snapshot/hand-over.ts';
 import { differences, shown } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -322,6 +323,7 @@ function putExchanged(
   // The VM's record must drop its old volume before that is stored as a detached one.
   put(tx, draft.vm);
   if (old !== undefined) detachOrDelete(tx, vm, old, true);
+  takeSnapshotsAlong(tx, vm.name, stored);
   const kept = old?.created ? `, and ${old.uid} is detached` : '';
   addVolumeEvents(
     tx,
@@ -461,6 +463,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   tx.delete(stored);
   put(tx, draft.vm);
   const { name } = draft.vm;
+  takeSnapshotsAlong(tx, name, stored);
   addVolumeEvents(
     tx,
     draft.vm,

@@ -15,6 +15,7 @@ import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
+import { rescueSnapshots } from '../snapshot/hand-over.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
@@ -165,6 +166,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes
   // the record. Before command format 6, a repeated request changed nothing.
   if (volume.deleting === true && !(hasNoHost && inForce(tx.state, 6))) return unchanged();
+  rescueSnapshots(tx, volume);
   const { moving: _, ...rest } = volume;
   if (hasNoHost) tx.delete(volume);
   else tx.put({ ...rest, deleting: true });
