@@ -11,6 +11,7 @@ import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { failedUnitsNow } from '@n3x/core/model/vm/failed-units';
 import { foreignRunnerText } from '@n3x/core/model/vm/foreign-runner-text';
 import { KEYS_PENDING } from '@n3x/core/model/vm/guest-keys';
+import { STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import { COPY_KINDS } from '@n3x/core/model/volume/copies';
 import { VOLUMES_DIFFER } from '@n3x/core/model/volume/found-volumes-text';
 import { RESTART_NEEDED, VOLUME_FAILED } from '@n3x/core/model/volume/hot-plug';
@@ -114,6 +115,7 @@ function hostText(vm: VmView): string {
 /** Says why a VM does not run properly, or else why its data is not protected. Empty if all is well. */
 function troubleText(vm: VmView): string {
   const { phase, status } = vm;
+  if (status.reason === STOP_IGNORED) return reasonText(status);
   const problem = phase === 'running' || phase === 'stopped' ? copyProblems(vm)[0] : undefined;
   if (problem !== undefined) return reasonText({ reason: problem.code, message: problem.message });
   const mattersWhileRunning = [RESTART_NEEDED, VOLUME_FAILED, DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER].includes(
