@@ -15,9 +15,14 @@ const FOLDER = join(import.meta.dirname, 'like-nixos');
 /** Time in ms for one script in an emulated guest on a busy machine. */
 const SCRIPT_MS = 120_000;
 
+const FLAWED_APPS: Readonly<Record<string, string>> = {
+  bad: 'exit 1',
+  cut: "trap 'busybox ip link set eth0 up; exit' TERM\nbusybox ip link set eth0 down\nsleep infinity & wait",
+};
+
 /** A system. Beside `app.service`, it has an echo server on port 7, and `old.service`, which always fails: slowly, if `/run/slow` exists. */
 export interface System {
-  /** `app.service` writes this to `/run/app/version`. With `bad`, it fails. */
+  /** `app.service` writes this to `/run/app/version`. With `bad`, it fails. With `cut`, the network is down while it runs. */
   readonly version: string;
   /** `disk`: a store disk. `image`: the same, but the host's store lacks the system. `host`: it shares that store. */
   readonly store?: 'disk' | 'image' | 'host';
@@ -44,7 +49,7 @@ export async function writeSystem(directory: string, system: System): Promise<st
     init: await text('init.sh'),
     double: await text('switch.sh'),
     switcher: process.env['N3X_SWITCH_TO_CONFIGURATION'] ?? null,
-    app: version === 'bad' ? 'exit 1' : `echo ${version} >/run/app/version\nexec sleep infinity`,
+    app: FLAWED_APPS[version] ?? `echo ${version} >/run/app/version\nexec sleep infinity`,
   };
   const path = join(directory, 'system.nix');
   await writeFile(path, `(\n${await text('module.nix')}) ${nixValue(given)}\n`);

@@ -120,6 +120,12 @@ await t.test(
   },
 );
 
+await t.test('a switch that cuts the network goes back, without a probe in the spec', async (t) => {
+  t.match(await update({ version: 'cut' }), { code: 1, stderr: /rolled back .*tcp port 7: .*it answered before/ });
+  t.same(await guestNow(await settled()), { version: '3', boot });
+  t.ok(await echoes('e'));
+});
+
 await t.test('the guest goes back by itself when n3xd is killed halfway', async (t) => {
   const vm = await settled();
   const host = hostOf(vm);

@@ -29,9 +29,13 @@ export interface SwitchTimes {
 export type SwitchAction =
   /**
    * Begin to switch the guest to the system of the `current` runner, in place of any earlier switch. `probes` run once
-   * the activation has ended.
+   * the activation has ended. With `keepsPorts`, the guest must also still be reachable at the ports that answered before.
    */
-  | (SwitchRef & { readonly type: 'switch'; readonly probes: readonly Probe[] } & SwitchTimes)
+  | (SwitchRef & {
+      readonly type: 'switch';
+      readonly probes: readonly Probe[];
+      readonly keepsPorts: boolean;
+    } & SwitchTimes)
   /**
    * Approve this switch. The driver then cancels the guest's timer, so that the guest does not revert. It does so also
    * after a restart of the daemon.

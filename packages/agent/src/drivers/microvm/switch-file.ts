@@ -40,6 +40,8 @@ const recordSchema = z.object({
   /** The guest's failed units after the activation, and those that had failed under the last system that it kept. */
   units: z.object({ failed: failedUnitsSchema.readonly(), failedBefore: failedUnitsSchema.readonly() }).optional(),
   probes: z.array(probeSchema).readonly(),
+  /** The guest's TCP ports that answered before the activation. Absent if they need not answer afterwards. */
+  ports: z.object({ forwarded: z.array(z.int()).readonly(), others: z.array(z.int()).readonly() }).optional(),
 });
 /** The last switch of a process. */
 export type SwitchRecord = z.infer<typeof recordSchema>;

@@ -166,6 +166,7 @@ export class MicrovmDriver implements DriverPort {
       journal,
       nix: () => this.#settings.nix,
       probe: (guest, probe) => this.#observer.ask(guest, probe),
+      forwards: (guest) => this.#observer.forwardedPorts(guest),
       onChange: () => this.#observer.refresh(),
     });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>

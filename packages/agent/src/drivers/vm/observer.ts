@@ -162,6 +162,13 @@ export class Observer {
     return await ask(probe, vm, this.#probeContext(name, pid), healthSettings(vm.spec).timeoutSeconds * 1000);
   }
 
+  /** The guest's TCP ports that its spec or its own flake forwards. */
+  async forwardedPorts({ name, pid }: GuestProcess): Promise<number[]> {
+    const source = this.#watched.get(name)?.spec.source;
+    const forwards = source?.kind === 'inline' ? source.forwards : await this.#probeContext(name, pid).forwards();
+    return forwards.flatMap(({ protocol, guestPort }) => (protocol === 'tcp' ? guestPort : []));
+  }
+
   async #poll(): Promise<ObservedVm[]> {
     const { layout } = this.#options;
     const found: ObservedVm[] = [];

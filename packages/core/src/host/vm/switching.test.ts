@@ -146,6 +146,22 @@ t.test('a health probe that fails before the switch is not asked', async (t) => 
   t.same(probes({ unhealthy: true }), ['agent']);
 });
 
+t.test('a new build must keep the ports that answer, and the way back need not', async (t) => {
+  const host = new Switching();
+  const asked: boolean[] = [];
+  const perform = host.driver.perform.bind(host.driver);
+  host.driver.perform = (action, nowMs) => {
+    if (action.type === 'switch') asked.push(action.keepsPorts);
+    return perform(action, nowMs);
+  };
+  host.update();
+  host.begins();
+  host.reaches({ phase: 'trial', probeSaid: 'tcp port 443: no answer' });
+  host.nowMs += host.vm().spec.readyTimeoutSeconds * 1000;
+  host.settle();
+  t.same([asked, host.vm().revision?.restores], [[true, false], 1]);
+});
+
 t.test('a guest that cannot switch reboots, and its VM says why', async (t) => {
   const causeAfter = (act: (host: Switching) => string[]) => {
     const host = new Switching({ source: { kind: 'inline' } });

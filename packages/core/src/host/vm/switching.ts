@@ -154,6 +154,8 @@ function beginAttempt(turn: SwitchTurn, exhaustedCause: string): Step | undefine
     activationSeconds: activationSeconds(vm.spec),
     timerSeconds: selfRollbackSeconds(vm.spec),
     probes: probesOf(turn),
+    // An earlier build may lack a service that has come since.
+    keepsPorts: vm.revision?.restores === undefined,
   };
   const { failure, attempts = 0 } = backoff.attempt(vm.name, 'switch', purposeOf(action)) ?? {};
   const cannotBegin = attempts >= ATTEMPTS_MAX || failure?.retriable === false;

@@ -13,6 +13,7 @@ import { guestText } from '../../guest-agent/commands.ts';
 import { type GuestProcess, withAgent } from '../../guest-agent/port.ts';
 import { CommandRefused } from '../../qmp/request.ts';
 import { READ_ACTIVATION } from '../../system/read-activation.ts';
+import { listeningPorts } from './open-ports.ts';
 
 const SCRIPT = [READ_ACTIVATION, UNITS_FUNCTIONS, scriptText(new URL('guest-switch.sh', import.meta.url))].join('\n');
 /** The directory in the guest that holds the files of all switches. */
@@ -117,6 +118,13 @@ ${[...names, 'N3X_END'].join('\n')}
   async send(part: Buffer): Promise<void> {
     const path = `${GUEST_DIRECTORY}/parts/${this.#id}.${String(this.#nextPart++).padStart(7, '0')}`;
     await this.#withRetries((agent) => agent.write(path, part));
+  }
+
+  /** The TCP ports on which the guest listens for other machines. */
+  async listening(): Promise<number[]> {
+    const script =
+      "PATH=/run/booted-system/sw/bin:$PATH; grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6 | cut -c 1-100 | head -n 256";
+    return listeningPorts(await this.#run(script));
   }
 
   /** Arms the timer that reverts the switch, and starts the activation. */

@@ -22,6 +22,7 @@ import { protectRunner, SWITCHED_MAX, type SwitchRecord } from '../../microvm/sw
 import type { Answer } from '../probes/probe.ts';
 import { CannotSwitch, type GuestLog, GuestSide } from './guest-side.ts';
 import { findClosure, removeUnpacked, sendPaths, sizeOf } from './new-paths.ts';
+import { findOpenPorts, lostPortProblem } from './open-ports.ts';
 
 /** Time in ms for everything before the activation. */
 const SEND_MS = 900_000;
@@ -40,6 +41,8 @@ export interface SwitchContext {
   readonly journal: Pick<JournalPort, 'log'>;
   nix(): NixOptions;
   probe(guest: GuestProcess, probe: Probe): Promise<Answer>;
+  /** The guest's TCP ports that its VM forwards. */
+  forwards(guest: GuestProcess): Promise<readonly number[]>;
   /** Asks for a new poll of the host. */
   onChange(): void;
 }
@@ -115,6 +118,10 @@ async function sendSystem(context: SwitchContext, open: OpenSwitch, times: Switc
   }, signal);
 }
 
+function portProbe(context: SwitchContext, { guest }: OpenSwitch): (port: number) => Promise<Answer> {
+  return (port) => context.probe(guest, { type: 'tcp', port });
+}
+
 /**
  * Sends the new system and starts its activation. Returns true if the activation may have begun, or else records the
  * refusal. Rejects if the record cannot be written.
@@ -122,15 +129,25 @@ async function sendSystem(context: SwitchContext, open: OpenSwitch, times: Switc
 export async function beginSwitch(
   context: SwitchContext,
   open: OpenSwitch,
-  times: SwitchTimes,
+  action: SwitchTimes & { readonly keepsPorts: boolean },
   packing: Slots,
 ): Promise<boolean> {
+  const { guest, record, signal } = open;
+  const side = new GuestSide(guest, record.id, signal);
   try {
-    await sendSystem(context, open, times, packing);
+    await sendSystem(context, open, action, packing);
+    if (action.keepsPorts && record.ports === undefined) {
+      const ports = await findOpenPorts(
+        await context.forwards(guest),
+        await side.listening(),
+        portProbe(context, open),
+      );
+      await open.note({ ports });
+    }
     // The record comes first, so that the next daemon asks the guest.
     await open.note({ phase: 'activating', sinceMs: context.layout.markerMs() });
     open.show({ phase: 'activating' });
-    await new GuestSide(open.guest, open.record.id, open.signal).begin();
+    await side.begin();
     return true;
   } catch (error) {
     const problem = error instanceof CannotSwitch ? error.message : `its switch did not begin: ${describeError(error)}`;
@@ -139,13 +156,18 @@ export async function beginSwitch(
   }
 }
 
-/** Runs the probes in order, and returns the message of the first that fails. */
-async function firstFailure(context: SwitchContext, { guest, record }: OpenSwitch): Promise<string | undefined> {
+/** Runs the probes in order and then those of the ports, and returns the message of the first that fails. */
+async function firstFailure(context: SwitchContext, open: OpenSwitch): Promise<string | undefined> {
+  const { guest, record, signal } = open;
   for (const probe of record.probes) {
     const answer = await context.probe(guest, probe);
     if (!answer.ok) return answer.said;
   }
-  return undefined;
+  const { ports } = record;
+  if (ports === undefined) return undefined;
+  // A guest that does not say otherwise still has its services.
+  const listening = () => new GuestSide(guest, record.id, signal).listening().catch(() => ports.others);
+  return await lostPortProblem(ports, listening, portProbe(context, open));
 }
 
 /**

@@ -50,7 +50,7 @@ export class Switches {
   async observe(name: string, pid: number): Promise<ObservedSwitch | undefined> {
     const { record, progress } = await this.#recordQueue.run(name, () => this.#load({ name, pid }));
     if (record === undefined) return undefined;
-    const { process: _process, id: _id, probes: _probes, phase, sinceMs, ...rest } = record;
+    const { process: _process, id: _id, probes: _probes, ports: _ports, phase, sinceMs, ...rest } = record;
     const isOpen = phase === 'sending' || phase === 'activating';
     return { ...rest, sinceMs: this.#context.layout.sinceBoot(sinceMs), phase, ...(isOpen && progress) };
   }
@@ -71,10 +71,12 @@ export class Switches {
           : undefined;
       const runner = await layout.readLink(guest.name, 'current');
       if (isSameSwitch || runner === undefined) return;
-      const { generation, attempt, probes } = action;
+      const { generation, attempt, probes, keepsPorts } = action;
+      // A switch that is still on trial may have cut the ports already.
+      const ports = keepsPorts && record?.phase === 'activating' ? record.ports : undefined;
       const next = await this.#replace(
         guest,
-        { runner, generation, attempt, probes, keptRunner: lastKeptRunner(record) },
+        { runner, generation, attempt, probes, ports, keptRunner: lastKeptRunner(record) },
         'sending',
       );
       this.#startWork(next, { phase: 'sending' }, async ({ beginSwitch, pollSwitch }, open) => {
