@@ -202,6 +202,7 @@ export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
     'source.attribute',
     'source.networks',
     'sharedStorage',
+    'backupExclude',
     'disposable',
   ],
   'tests/e2e/switching.test.ts takes a switched guest through a live migration and a failover': ['switch'],

@@ -8,6 +8,7 @@ import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n
 import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
+import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { countedUse } from '@n3x/core/machine/project/quota';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -108,12 +109,13 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
  * Summarises the VM's last backup. It reads only the VM's own record, so that a watch reports every change of the
  * result.
  */
-function lastBackup({ volumes, backups }: Vm): VmBrief['backup'] {
+function lastBackup(vm: Vm): VmBrief['backup'] {
+  const { volumes, backups } = vm;
   // A VM without volumes needs no backup, so it gets no summary.
   if (backups === undefined) return volumes && { atMs: null };
-  const atMs = backups.good[0]?.atMs ?? null;
-  if (backups.failure !== undefined) return { atMs, problem: 'failed' };
-  return backups.schedules.some(({ overdue }) => overdue) ? { atMs, problem: 'late' } : { atMs };
+  const newest = { atMs: backups.good[0]?.atMs ?? null, ...(hasPartialBackup(vm) && { isPartial: true as const }) };
+  if (backups.failure !== undefined) return { ...newest, problem: 'failed' };
+  return backups.schedules.some(({ overdue }) => overdue) ? { ...newest, problem: 'late' } : newest;
 }
 
 /** Returns the move without its weighing. */

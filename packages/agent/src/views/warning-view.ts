@@ -2,6 +2,7 @@
 import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { CopiesView } from '@n3x/core/api/replica-schemas';
 import type { VmView } from '@n3x/core/api/schemas';
+import { backupGapProblem, hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import { channelProblem, degradedMirror, foldWarnings, warningsOf } from '@n3x/core/machine/warning/warnings';
@@ -21,6 +22,11 @@ export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<V
     const { atMs, isCurrent, asked, problem = null } = copy;
     const state = problem === null ? (asked === undefined ? 'unplanned' : 'ok') : asked?.isLate ? 'late' : 'failing';
     copies[kind] = { state, atMs, isCurrent, problem };
+  }
+  if (copies.backup !== undefined) {
+    const message = backupGapProblem(state, vm);
+    if (message !== undefined) copies.backup.problem ??= { code: 'BackupPartial', message };
+    if (hasPartialBackup(vm)) copies.backup.isPartial = true;
   }
   const mirrorProblem = degradedMirror(state, vm);
   return { ...(Object.keys(copies).length > 0 && { copies }), ...(mirrorProblem && { mirrorProblem }) };

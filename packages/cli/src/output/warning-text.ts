@@ -12,15 +12,21 @@ import type { Paint } from '../terminal/terminal.ts';
 import { exactSpan } from './replica-text.ts';
 import { type Column, renderTable } from './table.ts';
 
-/** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`. */
+/** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`, `21s,partial`. */
 export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Paint, nowMs: number): string {
   // An older n3xd, and `vm list --at`, report only the time of the last backup.
-  const { atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined, isCurrent, state } = copies?.[kind] ?? {};
+  const {
+    atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined,
+    isCurrent,
+    state,
+    isPartial,
+  } = copies?.[kind] ?? {};
   if (atMs === undefined) return '-';
   // `atMs` is null if there is no copy yet. `isCurrent` means that the VM has not run since the copy.
   const age =
     atMs === null ? 'none' : isCurrent ? 'current' : isInFuture(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);
-  return state === 'late' || state === 'failing' ? paint('bad', `${age},${state}`) : age;
+  const flaws = [(state === 'late' || state === 'failing') && state, isPartial && 'partial'].filter(Boolean);
+  return flaws.length === 0 ? age : paint('bad', [age, ...flaws].join(','));
 }
 
 /** The problems with the mirrors and other copies of a VM. */

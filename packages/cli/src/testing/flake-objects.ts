@@ -122,6 +122,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       switch: true,
       reserve: true,
       sharedStorage: ['/mnt/nas'],
+      backupExclude: ['/mnt/nas'],
       require: { disk: 'ssd' },
       features: ['kvm'],
       near: ['role=db'],

@@ -19,10 +19,17 @@ export const vmBriefSchema = vmViewSchema
     /** Absent if it has no forwarded port. */
     ports: vmViewSchema.shape.ports.optional(),
     /**
-     * The time of its newest good backup, in ms since 1970, and any problem with its backups. Absent if it has neither
+     * The time of its newest good backup, in ms since 1970, any problem with its backups, and whether that one lacks
+     * data. Absent if it has neither
      * volumes nor backups.
      */
-    backup: z.object({ atMs: z.number().nullable(), problem: z.enum(['failed', 'late']).optional() }).optional(),
+    backup: z
+      .object({
+        atMs: z.number().nullable(),
+        problem: z.enum(['failed', 'late']).optional(),
+        isPartial: z.literal(true).optional(),
+      })
+      .optional(),
     /** When its migration began, and the progress of a live migration, for display. */
     move: z.object({ sinceMs: z.number(), text: z.string() }).optional(),
     /** The state of its latest build. */

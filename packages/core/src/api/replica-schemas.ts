@@ -73,6 +73,8 @@ const copyViewSchema = z.object({
   atMs: z.number().nullable(),
   /** Whether the VM has not run since this copy was made. */
   isCurrent: z.boolean(),
+  /** Set for a backup that lacks data which the user has not excluded. */
+  isPartial: z.literal(true).optional(),
   /** The warning about it; null without one. */
   problem: z.object({ code: z.string(), message: z.string() }).nullable(),
 });

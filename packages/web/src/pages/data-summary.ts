@@ -77,6 +77,7 @@ export function backupSummary(all: readonly VmBrief[]): View {
           'VMs with a backup': meter(backedUp.length, withData.length, formatNumber, 'good'),
           'Last one failed': vmsWithProblem('failed'),
           Overdue: vmsWithProblem('late'),
+          Partial: vmLinks(withData.filter(({ backup }) => backup?.isPartial)),
           'Never backed up': vmLinks(withData.filter(({ backup }) => backup?.atMs === null)),
           'Newest backup': ageAndVm(backedUp.at(-1)),
           'Oldest last backup': backedUp.length > 1 && ageAndVm(backedUp[0]),

@@ -1,5 +1,6 @@
 /** Reads the metrics of a member from its state and its meter. Nothing is kept between scrapes. */
 import { standbyView } from '@n3x/core/forecast/standby';
+import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase } from '@n3x/core/machine/vm/effective';
@@ -201,6 +202,7 @@ export function* vmFigures(
   yield ['n3x_vm_snapshots_failing', perVm(({ snapshot }) => snapshot?.asked?.failures)];
   yield ['n3x_vm_backup_age_seconds', perVm(({ backup }) => ageOf(backup))];
   yield ['n3x_vm_backup_failing', perVm(({ backup }) => backup?.asked?.failures)];
+  yield ['n3x_vm_backup_partial', perVm(({ vm }) => vm.backups?.good[0] && Number(hasPartialBackup(vm)))];
   if (usage === undefined) return;
   const hypervisorOf = ({ spec: { source } }: Vm): string => (source.kind === 'inline' ? source.hypervisor : 'unknown');
   yield ['n3x_vm_info', rows.map(({ vm, project, name }) => [1, project, name, hypervisorOf(vm)])];

@@ -92,6 +92,10 @@ export const METRICS = {
     ...VM_LABELS,
   ),
   n3x_vm_backup_failing: gauge('1 if the last backup to the target of a schedule has failed.', ...VM_LABELS),
+  n3x_vm_backup_partial: gauge(
+    '1 if the newest backup lacks data that is not excluded. Absent without a backup.',
+    ...VM_LABELS,
+  ),
   n3x_vm_info: gauge('Always 1. The hypervisor is unknown for a VM from a flake.', ...VM_LABELS, 'hypervisor'),
   n3x_vm_cpu_seconds_total: counter('CPU time of the VM and its hypervisor.', ...VM_LABELS),
   n3x_vm_memory_bytes: gauge('Memory of the host that the VM and its hypervisor occupy.', ...VM_LABELS),

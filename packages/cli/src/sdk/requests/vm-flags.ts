@@ -278,6 +278,16 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       )
       .removedBy('none'),
     flag(
+      '--backup-exclude <place>',
+      'an image, share, shared folder or device outside its volumes that backups may lack',
+    )
+      .sets(
+        'spec',
+        'backupExclude',
+        all((_, places) => [...new Set(places)].sort()),
+      )
+      .removedBy('none'),
+    flag(
       '--failover <mode>',
       'high availability: after its host fails, restart elsewhere, or wait for it with off. stay is off, and drains skip the VM too (default: restart; off for VMs with volumes, their own flake or --host)',
     )

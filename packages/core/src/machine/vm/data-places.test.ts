@@ -4,6 +4,8 @@ import { driverVm } from '../../host/vm/want.ts';
 import { type Vm, type VmSpecInput, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
 import { isDisposable } from '../../model/volume/vm-data.ts';
+import { hasPartialBackup } from '../backup/gaps.ts';
+import { activeJobs } from '../backup/queue.ts';
 import { SampleCluster } from '../sample.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { vmWarnings } from '../warning/warnings.ts';
@@ -239,4 +241,38 @@ t.test('the upgrade binds an existing VM whose modules have disks', async (t) =>
     const { dataPlaces, home } = lab.state.vm('db') ?? {};
     t.same([dataPlaces?.map(({ type }) => type), home?.host], disks === 0 ? [[], undefined] : [['unknown'], 'n1']);
   }
+});
+
+t.test('a backup is partial, with a warning, until each place is a volume in it or is excluded', async (t) => {
+  const volumes = [{ name: 'data', sizeMib: 100 }];
+  const lab = new Lab({ source: { kind: 'inline', modules: [{ kind: 'text', name: 'm', text: '{}' }], volumes } });
+  lab.report([...USED, STORE, NAS]);
+  const warning = () => vmWarnings(lab.state, lab.db, lab.wallMs).find(({ code }) => code === 'BackupPartial')?.message;
+  const backUp = () => {
+    lab.run({ type: 'backupNow', name: 'db', target: 'vault' });
+    const job = activeJobs(lab.state).find(({ type }) => type === 'backup')?.name ?? '';
+    const made = { id: 'a'.repeat(64), atMs: lab.wallMs, isBase: true };
+    lab.run({ type: 'backupEnd', hostId: 1, job, ok: true, message: '', bytes: 0, made });
+  };
+  lab.run({ type: 'backupTargetAdd', name: 'vault', settings: { repository: '/srv/r', keyFile: '/key' } });
+  t.equal(warning(), undefined, 'nobody has asked for backups');
+  backUp();
+  t.ok(hasPartialBackup(lab.db));
+  t.match(
+    warning(),
+    /lack the image var.img, the share persist, the share \/mnt\/nas\/db: run `n3xctl volume adopt db`/,
+  );
+  lab.update({ backupExclude: ['/mnt/nas', '/persist'] });
+  t.match(
+    warning(),
+    /lack the image var.img:.* --backup-exclude \/mnt\/nas --backup-exclude \/persist --backup-exclude var.img`$/,
+  );
+  lab.update({ backupExclude: ['/mnt/nas', '/persist', 'var.img'] });
+  t.same([hasPartialBackup(lab.db), warning()], [false, undefined]);
+  lab.update({ backupExclude: ['/mnt/nas'] });
+  lab.adopt();
+  lab.transferred();
+  t.same([hasPartialBackup(lab.db), warning()], [true, undefined], 'the backup is older than the volumes');
+  backUp();
+  t.notOk(hasPartialBackup(lab.db));
 });

@@ -28,6 +28,7 @@ import { setAsideText } from '../../model/volume/set-aside-text.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning/warning.ts';
 import { hasLabels } from '../backup/due.ts';
+import { backupGapProblem } from '../backup/gaps.ts';
 import { isExpectedBack } from '../host/agents.ts';
 import { divergenceAdvice } from '../host/divergence.ts';
 import { imageTroubleText } from '../image/uses.ts';
@@ -376,6 +377,8 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
     if (problem !== undefined && problem.code !== 'BackupUnreadable')
       found.push(warning(vm, kind, problem.code, problem.message));
   }
+  const gaps = backupGapProblem(state, vm);
+  if (gaps !== undefined) found.push(warning(vm, 'gaps', 'BackupPartial', gaps));
   const full = fullShareProblem(vm);
   if (full !== undefined) found.push(warning(vm, 'share', 'ShareFull', full));
   const unprotected = unprotectedProblem(vm);

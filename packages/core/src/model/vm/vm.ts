@@ -98,6 +98,19 @@ export const vmSpecSchema = z
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
     sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),
     /**
+     * Data outside its volumes that its backups lack on purpose: paths of images and shares, on the host or in the
+     * guest, and names of shared folders and devices.
+     */
+    backupExclude: since(
+      9,
+      'refuse',
+      z
+        .array(placePathSchema)
+        .min(1)
+        .max(2 * PLACES_MAX)
+        .optional(),
+    ),
+    /**
      * What happens when its host is lost. Default: see {@link vmFailover}. With `off` and `stay` it waits for the host, and
      * `stay` also keeps it there in a drain.
      */

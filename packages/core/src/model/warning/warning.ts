@@ -63,6 +63,7 @@ export const WARNING_CODES = {
   BackupFailed: 'warning',
   BackupOverdue: 'error',
   BackupsEnded: 'warning',
+  BackupPartial: 'warning',
   BackupUnreadable: 'error',
   BackupPruneFailed: 'warning',
   BackupCopyFailed: 'warning',

@@ -53,6 +53,7 @@ const FLAG_TEXTS: Readonly<Record<string, readonly [label: string, hint?: string
   switch: ['Update without a reboot'],
   priority: ['Priority'],
   sharedStorage: ['Paths that all hosts share'],
+  backupExclude: ['Places that backups may lack'],
   reserve: ['Keep its vCPUs and memory while it is stopped'],
   disposable: ['Its disks are disposable'],
   failover: [

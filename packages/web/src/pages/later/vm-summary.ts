@@ -53,8 +53,8 @@ function addresses({ vm, guest }: SummaryProps): View {
 function lastBackup(vm: VmView): View {
   const { good = [], failure } = vm.backups ?? {};
   const [newest] = good.toSorted((a, b) => b.atMs - a.atMs);
-  const state = vm.copies?.backup?.state;
-  const warningText = failure ? 'the last one failed' : state === 'late' && 'late';
+  const { state, isPartial } = vm.copies?.backup ?? {};
+  const warningText = failure ? 'the last one failed' : state === 'late' ? 'late' : isPartial && 'partial';
   return [
     box(
       '',

@@ -28,7 +28,8 @@ export const labelsText = ({ labels }: VmBrief): string =>
 
 function backupCell({ backup }: VmBrief): View {
   if (backup?.problem) return badge('warn', backup.problem);
-  return backup && (backup.atMs === null ? dim('never') : age(backup.atMs, ' ago'));
+  if (backup?.atMs == null) return backup && dim('never');
+  return [age(backup.atMs, ' ago'), backup.isPartial && [' ', badge('warn', 'partial')]];
 }
 
 /** The Why cell: the VM's migration if it has one, and otherwise its message. */

@@ -3,6 +3,7 @@
  * targets, and of the notification channels.
  */
 import { dataHostId } from '@n3x/core/machine/backup/due';
+import { backupGapProblem } from '@n3x/core/machine/backup/gaps';
 import { secretServers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import {
@@ -28,8 +29,8 @@ function copyCheck(kind: CopyKind): Check {
     return [...state.vms()].flatMap((vm) => {
       const { name } = vm;
       const copy = dataHostId(vm) === running?.local.hostId ? copiesOf(state, vm, Date.now())[kind] : undefined;
-      if (copy?.problem !== undefined)
-        return warn(`VM ${name}: ${copy.problem.message}`, `n3xctl vm show ${name}`, name);
+      const problem = copy?.problem?.message ?? (copy && kind === 'backup' ? backupGapProblem(state, vm) : undefined);
+      if (problem !== undefined) return warn(`VM ${name}: ${problem}`, `n3xctl vm show ${name}`, name);
       // `asked` is present only if regular copies of this kind are configured for the VM.
       return copy?.asked === undefined ? [] : ok(`the ${kind}s of this host's VMs are up to date`);
     });

@@ -154,6 +154,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   priority: { ...POLICY, privileged: checkPriority },
   reserve: POLICY,
   disposable: POLICY,
+  backupExclude: POLICY,
   sharedStorage: { ...POLICY, test: 'kept' },
   /** With `stay`, the test VM of a backup never fails over, and a drain does not move it. */
   failover: { ...POLICY, test: () => 'stay' },
