@@ -673,6 +673,10 @@
       type = "strings";
       description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
     };
+    backupExclude = {
+      type = "strings";
+      description = "an image, share, shared folder or device outside its volumes that backups may lack";
+    };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };
       description = "high availability: after its host fails, restart elsewhere, or wait for it with off. stay is off, and drains skip the VM too (default: restart; off for VMs with volumes, their own flake or `host`)";
@@ -1237,6 +1241,10 @@
     sharedStorage = {
       type = "strings";
       description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
+    };
+    backupExclude = {
+      type = "strings";
+      description = "an image, share, shared folder or device outside its volumes that backups may lack";
     };
     failover = {
       type = { choices = [ "restart" "off" "stay" ]; };
