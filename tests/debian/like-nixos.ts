@@ -17,7 +17,7 @@ const SCRIPT_MS = 120_000;
 
 const FLAWED_APPS: Readonly<Record<string, string>> = {
   bad: 'exit 1',
-  cut: "trap 'busybox ip link set eth0 up; exit' TERM\nbusybox ip link set eth0 down\nsleep infinity & wait",
+  cut: "trap 'ip link set eth0 up; exit' TERM\nip link set eth0 down\nsleep infinity & wait",
 };
 
 /** A system. Beside `app.service`, it has an echo server on port 7, and `old.service`, which always fails: slowly, if `/run/slow` exists. */

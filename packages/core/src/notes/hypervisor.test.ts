@@ -19,12 +19,12 @@ t.test('what one should know', async (t) => {
   for (const one of ['qemu', 'cloud-hypervisor'] as const) t.same(notes(one), [], one);
   t.match(notes('crosvm'), [/^guests on crosvm need NixOS's scripted initrd/]);
   for (const one of ['kvmtool', 'stratovirt', 'alioth'] as const) {
-    t.match(notes(one), [/cannot ask a guest to shut down: each stop/], one);
+    t.match(notes(one), [/cannot ask a guest to shut down: a guest with data/], one);
     t.equal(notes(one, []).length, one === 'stratovirt' ? 1 : 2, 'whatever hosts there are');
   }
   t.same(notes('firecracker', [x86]), []);
   t.match(notes('firecracker'), [/shut down on n2: each stop/]);
-  t.match(notes('firecracker', [arm]), [/shut down: each stop/]);
+  t.match(notes('firecracker', [arm]), [/shut down: a guest with data/]);
   t.same(messages(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
   const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
   t.match(messages(bridged, [x86, arm]), [
