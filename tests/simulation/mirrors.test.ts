@@ -1,4 +1,5 @@
 /** Mirrors in simulated clusters. `docs/internals/simulation.md` says how to run more seeds. */
+import { readCase } from '@n3x/sim/commands/case-file';
 import { describeResult } from '@n3x/sim/commands/report';
 import { resolveRequest } from '@n3x/sim/commands/run-options';
 import type { Fault } from '@n3x/sim/faults/fault';
@@ -52,6 +53,14 @@ t.test('mirrors grow, and get other peers', async (t) => {
 
 t.test('comparisons find the blocks that differ, and these are repaired', async (t) => {
   holds(t, 'mirror-damage', ['calm', 'default'], { mirrorComparisons: 4, mirrorDifferences: 4 }, 40_000);
+});
+
+t.test('a frozen guest that outlives its mapping cannot write when its host maps the image again', async (t) => {
+  const { request } = readCase(`${import.meta.dirname}/ceph-old-writer.case.json`);
+  const options = resolveRequest(request);
+  const result = simulate(options);
+  t.equal(result.verdict, 'passed', describeResult(options, result, 0));
+  t.ok((result.counts['mirrorFailovers'] ?? 0) > 0, 'it has failed over');
 });
 
 t.test('Ceph has one writer, while hosts and links fail', async (t) => {

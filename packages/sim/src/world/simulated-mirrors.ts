@@ -57,6 +57,11 @@ export interface Writer {
   readonly undeliveredAcks: number[];
   /** Whether its last write has not been acknowledged. */
   isWaiting?: boolean;
+  /**
+   * Set once its device was unmapped by force. The process keeps a dead disk, and a later mapping of the same image is
+   * another one (`do_rbd_remove` and `do_rbd_add` in Linux's `drivers/block/rbd.c`).
+   */
+  isUnmapped?: true;
 }
 
 /** Sees what happens to the data. */
@@ -123,7 +128,7 @@ export class SimulatedMirrors implements WorldObserver, EngineEnvironment {
     for (const writer of this.#writers) {
       if (writer.state === 'paused' || this.#random.below(2) === 0) continue;
       const id = ++this.#lastWriteId;
-      const result = this.engines[writer.engine].write(writer.host.id, writer.name, id);
+      const result = writer.isUnmapped ? 'held' : this.engines[writer.engine].write(writer.host.id, writer.name, id);
       if (result === 'acknowledged' && writer.state === 'runs') this.contents.acknowledge(writer.name, id);
       writer.isWaiting = result !== 'acknowledged';
       if (result === 'acknowledged' && writer.state === 'frozen') writer.undeliveredAcks.push(id);
@@ -140,7 +145,7 @@ export class SimulatedMirrors implements WorldObserver, EngineEnvironment {
 
   /** The processes that have a mirror open. */
   users(name: string): Writer[] {
-    return this.#writers.filter((one) => one.name === name && one.state !== 'killed');
+    return this.#writers.filter((one) => one.name === name && one.state !== 'killed' && !one.isUnmapped);
   }
 
   isBusy(hostId: number, name: string): boolean {
@@ -289,8 +294,11 @@ export class SimulatedMirrors implements WorldObserver, EngineEnvironment {
     if (result === 'done' && ['close', 'open', 'remove'].includes(action.type)) {
       this.#dropKilled(hostId, name);
       // Ceph unmaps the device even from processes that still have it open.
-      for (const one of engine === 'rbd' ? this.users(name) : [])
-        if (one.host.id === hostId) this.#observer.unmapped(one);
+      for (const one of engine === 'rbd' ? this.users(name) : []) {
+        if (one.host.id !== hostId) continue;
+        one.isUnmapped = true;
+        this.#observer.unmapped(one);
+      }
     }
     if (result !== 'waits') this.#observer.changed(name);
     return result;
