@@ -3,6 +3,7 @@
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { ClusterStatus } from '@n3x/core/api/schemas';
 import { DIRECT_HOSTS, outageWaitSeconds } from '@n3x/core/model/cluster/outage';
+import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import { otherSourcesText, pinText } from '@n3x/core/model/cluster/source-text';
 import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
 import { restartLeaseSeconds } from '@n3x/core/model/host/restart-lease';
@@ -74,8 +75,8 @@ function restartsText(settings: ClusterStatus['cluster']['settings']): string {
   return `n3xd may be down for ${formatSpan(seconds * 1000)} while VMs keep running`;
 }
 
-function replicaWaitText({ replicaWaitSeconds: seconds }: ClusterStatus['cluster']['settings']): string | undefined {
-  if (seconds === undefined) return undefined;
+function replicaWaitText(settings: ClusterStatus['cluster']['settings']): string {
+  const seconds = replicaWaitSeconds(settings);
   return `a failover that loses writes ${seconds === 0 ? 'does not wait' : `waits ${formatSpan(seconds * 1000)}`} for the lost host`;
 }
 

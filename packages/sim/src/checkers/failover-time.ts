@@ -3,6 +3,7 @@
  * second. Only seconds with an idle leader count, because nothing else can delay the failover then.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import { type Host, hostCapacity } from '@n3x/core/model/host/host';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { isHostBound } from '@n3x/core/model/volume/vm-data';
@@ -42,7 +43,7 @@ function failoverHostOf(state: ClusterState, vm: Vm, wallMs: number): string | u
   const lastWriteMs = Math.min(wallMs, vm.leaseEndedAtMs ?? wallMs);
   if (newest === undefined || Math.abs(lastWriteMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
   const { settings, resumedAtMs } = state.cluster ?? {};
-  const longestMs = MAX_WAIT_FACTOR * (settings?.replicaWaitSeconds ?? 0) * 1_000;
+  const longestMs = MAX_WAIT_FACTOR * replicaWaitSeconds(settings) * 1_000;
   // The wait for the lost host may count from the end of the lease, from the cluster's return after an outage, or from
   // the host's last change of reachability.
   const waitStartsMs = [vm.leaseEndedAtMs, resumedAtMs, volumeHost?.reachableSinceMs];

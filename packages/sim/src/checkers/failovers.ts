@@ -153,7 +153,8 @@ export class FailoverChecker implements WorldObserver {
       throw new Violation(LOSS_TOLD, `VM ${vm.name} has lost writes without a warning`);
     const volumeHost = state.host(volumes[0]?.place?.hostId);
     const isGivenUp = volumeHost === undefined || volumeHost.drain !== undefined || volumeHost.membership === 'leaving';
-    const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 0) * 1_000;
+    // An upgraded cluster lacks the setting, and is promised two minutes.
+    const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 120) * 1_000;
     if (isByUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
     const [minError, maxError] = this.#clockErrors;
     // Give the cluster the benefit of the largest difference between its clocks.

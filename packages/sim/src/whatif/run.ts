@@ -9,6 +9,7 @@ import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
 import { countsInForecast, shouldRun } from '@n3x/core/forecast/forecast';
 import type { Command } from '@n3x/core/machine/command';
+import { automaticFailover } from '@n3x/core/machine/snapshot/failover';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/host/lease-timing';
 import { linkParamsOf, unknownProfileText } from '@n3x/core/model/host/link-profile';
@@ -201,7 +202,12 @@ export class Run {
   /** Whether a VM is still expected to change: it waits for a failover, is moving, or is starting. */
   #isStillChanging(name: string): boolean {
     const vm = this.#state.vm(name);
-    if (vm === undefined || vm.assignment === null) return false;
+    if (vm === undefined) return false;
+    // A failover that loses writes first waits for the lost host.
+    if (vm.assignment === null) {
+      const wallMs = this.world.leader?.clock.wallMs;
+      return wallMs !== undefined && automaticFailover(this.#state, vm, wallMs) !== undefined;
+    }
     // The VM's host is dead, so only a fenced VM will still fail over.
     if (this.world.hostById(vm.assignment.hostId)?.isRetired !== false) return isFenced(vm.spec);
     const mayStart = shouldRun(vm) && !isHalted(vm) && vm.status.phase !== 'failed';

@@ -1,6 +1,7 @@
 /** The settings of the cluster, and the user's own access. */
 
 import type { ClusterStatus } from '@n3x/core/api/schemas';
+import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import { otherSourcesText, pinText } from '@n3x/core/model/cluster/source-text';
 import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
 import type { SourceRole } from '@n3x/core/model/vm/built';
@@ -42,7 +43,7 @@ function clusterCards({
         Lease: `${ttlMs / 1000}s`,
         'Lease for a restart':
           settings.restartLeaseSeconds === undefined ? 'default' : `${settings.restartLeaseSeconds}s`,
-        'Wait before losing writes': `${settings.replicaWaitSeconds ?? 0}s`,
+        'Wait before losing writes': `${replicaWaitSeconds(settings)}s`,
         'Wait for lost agent hosts':
           settings.outageWaitSeconds === undefined ? 'default' : `${settings.outageWaitSeconds}s`,
         'Clock error': `${Number((100 * clockError).toFixed(1))}%`,

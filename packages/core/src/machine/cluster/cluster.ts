@@ -3,9 +3,11 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterSettings } from '../../model/cluster/cluster.ts';
 import { outageWaitSeconds } from '../../model/cluster/outage.ts';
+import { replicaWaitSeconds } from '../../model/cluster/replica-wait.ts';
 import { type LeaseTiming, leaderLimitMs, leaseTimingOf, leaseTimingProblem } from '../../model/host/lease-timing.ts';
 import { restartLeaseProblem, restartLeaseSeconds } from '../../model/host/restart-lease.ts';
 import { DEFAULT_STRATEGY } from '../../model/placement/placement.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -78,9 +80,11 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
       'OutageWaitChanged',
       `if most agent hosts are lost, failovers wait ${newOutageSeconds} s (was ${oldOutageSeconds} s)`,
     );
-  const { replicaWaitSeconds: patience = 0 } = after;
-  if (patience !== (before.replicaWaitSeconds ?? 0)) {
-    const change = `a failover that loses writes waits ${patience} s (was ${before.replicaWaitSeconds ?? 0} s)`;
+  // The builds of format 8 took an absent setting for 0, and wrote this event accordingly.
+  const waitOf = (one: ClusterSettings) =>
+    inForce(tx.state, 9) ? replicaWaitSeconds(one) : (one.replicaWaitSeconds ?? 0);
+  if (waitOf(after) !== waitOf(before)) {
+    const change = `a failover that loses writes waits ${waitOf(after)} s (was ${replicaWaitSeconds(before)} s)`;
     tx.event(about, 'ReplicaWaitChanged', change);
   }
   if (stoppedText(before) !== stoppedText(after)) tx.event(about, 'ReserveStoppedChanged', stoppedText(after));

@@ -84,6 +84,7 @@ t.test('a restore in place needs room for the replaced volumes', async (t) => {
 t.test('a failover passes the quota, and the project can only shrink then', async (t) => {
   const lab = new Lab({ failover: 'restart', maxLossSeconds: 60 });
   t.equal(lab.limit({ diskMib: { maximum: 200 }, snapshotMib: { maximum: 0 } }), 'ok', 'replicas do not count');
+  lab.run({ type: 'clusterSet', settings: { replicaWaitSeconds: 0 } });
   lab.settle(20);
   lab.lose();
   lab.settle();

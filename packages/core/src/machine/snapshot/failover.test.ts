@@ -12,6 +12,13 @@ const newest = (lab: DataCluster): string => newestReplica(lab.state, lab.db)?.s
 const use = (lab: DataCluster, more = {}): string =>
   said(lab.apply({ type: 'vmUseReplica', name: 'db', snapshot: newest(lab), ...more }));
 
+/** A cluster whose failovers do not wait for the lost host. `patience.test.ts` tests that wait. */
+function impatient(...options: ConstructorParameters<typeof DataCluster>): DataCluster {
+  const lab = new DataCluster(...options);
+  lab.run({ type: 'clusterSet', settings: { replicaWaitSeconds: 0 } });
+  return lab;
+}
+
 t.test('replicas follow each other as differences, and the old one goes only after the new one is whole', async (t) => {
   const lab = new DataCluster();
   lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 300 } });
@@ -43,7 +50,7 @@ t.test('a pool can ask for replicas, and a VM says when it has too few', async (
 });
 
 t.test('a host that cannot fetch does not make the replica on another host older', async (t) => {
-  const lab = new DataCluster({ ...MOVES, maxLossSeconds: 15 });
+  const lab = impatient({ ...MOVES, maxLossSeconds: 15 });
   lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicas: 2 } });
   lab.idle.add(3);
   lab.settle(5);
@@ -57,7 +64,7 @@ t.test('a host that cannot fetch does not make the replica on another host older
 });
 
 t.test('another host gets the replicas after a long absence, not after a reboot', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   lab.reach(2, false);
   lab.settle(REPLICA_HOST_GRACE_MS / 1000 - 1);
   t.same(lab.db.replication?.hostIds, [2]);
@@ -68,7 +75,7 @@ t.test('another host gets the replicas after a long absence, not after a reboot'
 const EXT4 = { backend: 'ext4', snapshots: 'copy', changes: false } as const;
 
 t.test('a VM with a limit for lost data is placed and moved only where it gets replicas', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   for (const hostId of [2, 3]) lab.pool(hostId, { can: EXT4 });
   const source = { kind: 'inline' as const, volumes: [{ name: 'data', sizeMib: 10 }] };
   lab.create('plain', { source, failover: 'restart' });
@@ -88,7 +95,7 @@ t.test('a VM with a limit for lost data is placed and moved only where it gets r
 
 t.test('a VM says that it waits for its data only if it cannot continue from a replica', async (t) => {
   const after = (ms: number) => {
-    const lab = new DataCluster(MOVES);
+    const lab = impatient(MOVES);
     lab.wallMs += ms;
     lab.lose();
     return planPlacement(lab.state, { selfId: 2, inFlight: new Set(), wallMs: lab.wallMs });
@@ -98,14 +105,14 @@ t.test('a VM says that it waits for its data only if it cannot continue from a r
 });
 
 t.test('a short limit for lost data shortens that wait', async (t) => {
-  const lab = new DataCluster({ ...MOVES, maxLossSeconds: 60 });
+  const lab = impatient({ ...MOVES, maxLossSeconds: 60 });
   lab.reach(2, false);
   lab.settle(30);
   t.same(lab.db.replication?.hostIds, [3]);
 });
 
 t.test('a VM fails over by itself, and what it wrote later stays on the old host', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   const old = lab.uid();
   const replica = newest(lab);
   lab.idle.add(2);
@@ -129,7 +136,7 @@ t.test('a VM fails over by itself, and what it wrote later stays on the old host
 });
 
 t.test('after a failover, the next host gets one full copy and then differences', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   lab.lose();
   lab.idle.add(3);
   lab.settle();
@@ -144,7 +151,7 @@ t.test('after a failover, the next host gets one full copy and then differences'
 });
 
 t.test('a round that only the old host has never becomes a replica of the new data', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   const replica = newest(lab);
   lab.idle.add(2).add(3);
   lab.settle(300);
@@ -155,7 +162,7 @@ t.test('a round that only the old host has never becomes a replica of the new da
 });
 
 t.test('an older replica needs the consent of a user, and only the newest one is taken', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   const first = newest(lab);
   lab.settle(300);
   lab.wallMs += 901_000;
@@ -171,7 +178,7 @@ t.test('an older replica needs the consent of a user, and only the newest one is
 });
 
 t.test('nothing fails over while the VM may run, its host is back, or the newest replica is away', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   t.match(use(lab, { acceptLoss: true }), /its host n1 is up/);
   lab.reach(1, false);
   t.match(use(lab, { acceptLoss: true }), /wait until the lease of that host has ended/);
@@ -198,7 +205,7 @@ t.test('a VM without a lease fails over only after its host was removed, and by 
 });
 
 t.test('a second failover before the first start uses the same replica', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   lab.run({ type: 'volumeSet', uid: lab.uid(), changes: { replicas: 2 } });
   const replica = newest(lab);
   lab.lose();
@@ -257,7 +264,7 @@ t.test('a host does not leave with the only data of a restore, even if replicati
 });
 
 t.test('a stopped VM whose disk is lost continues without loss', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   lab.stop();
   lab.settle(300);
   const replica = newest(lab);
@@ -289,7 +296,7 @@ t.test('a stop that its host has confirmed is proof enough, even if the host die
 });
 
 t.test('a limit for lost data needs a lease and replicas', async (t) => {
-  const lab = new DataCluster(MOVES);
+  const lab = impatient(MOVES);
   t.match(said(lab.create('other', { maxLossSeconds: 60, failover: 'stay' })), /needs --failover restart/);
   t.match(said(lab.apply({ type: 'volumeSet', uid: lab.uid(), changes: { replicateSeconds: 0 } })), /--max-loss/);
 });

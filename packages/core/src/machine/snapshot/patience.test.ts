@@ -7,10 +7,9 @@ import { warningsOf } from '../warning/warnings.ts';
 import { automaticFailover } from './failover.ts';
 import { DataCluster } from './test-cluster.ts';
 
+/** A cluster without the setting `replica-wait`, as after an upgrade. */
 function patient(): DataCluster {
-  const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 60 });
-  lab.run({ type: 'clusterSet', settings: { replicaWaitSeconds: 120 } });
-  return lab;
+  return new DataCluster({ failover: 'restart', maxLossSeconds: 60 });
 }
 
 const hostOf = (lab: DataCluster) => lab.db.assignment?.hostId;
@@ -33,6 +32,19 @@ t.test('a VM waits longer than its limit of loss, and then names what it has los
   t.match(losses(lab), { length: 1, 0: { name: /^db$/, message: new RegExp(`UTC. n1 keeps them in ${old}`) } });
   for (const { uid } of [...lab.state.table('volume').all()]) lab.run({ type: 'volumeDelete', uid });
   t.same(losses(lab), []);
+});
+
+t.test('a cluster without the setting waits two minutes, and one with an explicit 0 does not', async (t) => {
+  const lab = patient();
+  t.equal(lab.state.cluster?.settings.replicaWaitSeconds, undefined);
+  lab.wallMs += 10_000;
+  lab.lose();
+  t.same(waitOf(lab), { leftMs: 120_000, cause: 'lost' });
+  // That is how a VM loses its host while some hosts are not upgraded.
+  const { leaseEndedAtMs: _, ...unstamped } = lab.db;
+  t.same(automaticFailover(lab.state, unstamped, lab.wallMs)?.wait, { leftMs: 120_000, cause: 'lost' });
+  lab.run({ type: 'clusterSet', settings: { replicaWaitSeconds: 0 } });
+  t.equal(hostOf(lab), 2);
 });
 
 t.test('a step of the wall clock does not end the wait', async (t) => {

@@ -5,6 +5,7 @@
  * The times are wall-clock times, so that every host can show them. The leader continues counting from them with its
  * monotonic clock. Safety does not depend on them.
  */
+import { replicaWaitSeconds } from '../../model/cluster/replica-wait.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -55,15 +56,15 @@ function isGivenUp({ drain, membership }: Host): boolean {
 export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | undefined {
   const { settings, resumedAtMs } = state.cluster ?? {};
   const host = state.host(dataHostId(vm));
-  if (host === undefined || isGivenUp(host) || vm.leaseEndedAtMs === undefined) return undefined;
-  const usualMs = (settings?.replicaWaitSeconds ?? 0) * 1000;
+  if (host === undefined || isGivenUp(host)) return undefined;
+  const usualMs = replicaWaitSeconds(settings) * 1000;
   const waitFrom = (atMs: number, factor: number, cause: WaitCause): Wait => ({
     leftMs: factor * usualMs - ageOf(atMs),
     cause,
   });
   // The host may have stayed reachable after the lease ended, without being able to run the VM. The wait starts at the
-  // later of the two events.
-  const sinceMs = Math.max(vm.leaseEndedAtMs, host.reachableSinceMs);
+  // later of the two events. Before command format 8, the log does not say when the lease ended.
+  const sinceMs = Math.max(vm.leaseEndedAtMs ?? 0, host.reachableSinceMs);
   // `trouble` is set when the host counts as unreachable although its messages reach the leader.
   const hostWait =
     host.trouble === undefined ? waitFrom(sinceMs, 1, 'lost') : waitFrom(sinceMs, LONG_WAIT_FACTOR, 'heard');

@@ -2,6 +2,7 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { NONE } from '../../base/none.ts';
+import { replicaWaitSeconds } from '../../model/cluster/replica-wait.ts';
 import type { Host } from '../../model/host/host.ts';
 import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
@@ -30,7 +31,7 @@ export function freezes(state: ClusterState, vm: Vm): boolean {
 function waitText(state: ClusterState, vm: Vm, from: string): string {
   const mayLoseWrites =
     vm.spec.maxLossSeconds !== undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
-  if (!mayLoseWrites || (state.cluster?.settings.replicaWaitSeconds ?? 0) === 0) return 'it waits for another host';
+  if (!mayLoseWrites || replicaWaitSeconds(state.cluster?.settings) === 0) return 'it waits for another host';
   return `it waits for ${from} before it loses writes. \`n3xctl vm show ${vm.name}\` counts down, and \`n3xctl vm failover ${vm.name}\` ends the wait`;
 }
 

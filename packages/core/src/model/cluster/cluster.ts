@@ -13,6 +13,7 @@ import { DEFAULT_STRATEGY, type Placement, type Strategy, strategySchema } from 
 import type { Project } from '../project/project.ts';
 import { recipientSchema } from '../secret/secret.ts';
 import { since } from '../since.ts';
+import { DEFAULT_REPLICA_WAIT_SECONDS } from './replica-wait.ts';
 import { clusterSourcesSchema } from './sources.ts';
 
 /** Settings for voters, leases and placement. */
@@ -36,7 +37,7 @@ export const clusterSettingsSchema = z.strictObject({
   restartLeaseSeconds: restartLeaseSchema.optional(),
   /** Seconds for which agents keep their VMs if most of them are lost, 0 for none; see `outage.ts`. */
   outageWaitSeconds: since(6, 'refuse', z.int().min(0).max(3_600).optional()),
-  /** Seconds for which a VM waits for its lost host, before it fails over and loses writes. 0 when absent; see `snapshot/patience.ts`. */
+  /** Seconds for which a VM waits for its lost host, before it fails over and loses writes; see `replica-wait.ts`. */
   replicaWaitSeconds: since(8, 'refuse', z.int().min(0).max(3_600).optional()),
   /** Whether all stopped VMs keep their vCPUs and memory. True when absent. */
   reserveStopped: since(8, 'refuse', z.boolean().optional()),
@@ -51,12 +52,12 @@ export type ClusterSettings = z.infer<typeof clusterSettingsSchema>;
 /** The settings that every cluster has. */
 export const DEFAULT_CLUSTER_SETTINGS: ClusterSettings = { voters: 3, replaceAfterSeconds: 60 };
 
-/** What `cluster init` chooses. An upgraded cluster lacks the later settings, and so keeps its behaviour. */
+/** What `cluster init` chooses. An upgraded cluster lacks the later settings; each one says what holds then. */
 export const NEW_CLUSTER_SETTINGS = {
   ...DEFAULT_CLUSTER_SETTINGS,
   // Most guests are idle.
   vcpuOvercommit: 4,
-  replicaWaitSeconds: 120,
+  replicaWaitSeconds: DEFAULT_REPLICA_WAIT_SECONDS,
   reserveStopped: false,
 } as const satisfies ClusterSettings;
 

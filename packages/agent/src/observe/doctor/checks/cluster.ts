@@ -5,13 +5,13 @@
 import { votersNote } from '@n3x/core/control/voters-note';
 import { supportsFormat } from '@n3x/core/machine/format-range';
 import { divergenceAdvice, isServer } from '@n3x/core/machine/host/divergence';
-import { inForce } from '@n3x/core/machine/in-force';
 import { targetReaders } from '@n3x/core/machine/secret/readers';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { comparisonProblems } from '@n3x/core/machine/warning/comparisons';
 import { lostWrites } from '@n3x/core/machine/warning/losses';
-import { type Cluster, NEW_CLUSTER_SETTINGS } from '@n3x/core/model/cluster/cluster';
+import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import { COMPARED_SINCE } from '@n3x/core/model/cluster/divergence';
+import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import type { Host } from '@n3x/core/model/host/host';
 import { TROUBLE_TEXT } from '@n3x/core/model/host/host-trouble-text';
 import { DAY_MS } from '@n3x/core/model/user/user';
@@ -155,7 +155,7 @@ const frozen = memberCheck(({ isFrozen }, { vms }) => {
   return [bad(message, "n3xctl manual 'guides/failures#the-quorum-is-lost'", ...names)];
 });
 
-/** Checks that VMs with `--max-loss` do not fail over, and lose writes, after only a short outage. */
+/** Checks that no grace keeps a VM with `--max-loss` from failing over, and names the wait before a loss. */
 const replicaWait = memberCheck(({ state, cluster }) => {
   const vms = [...state.vms()].filter(({ spec }) => spec.maxLossSeconds !== undefined);
   const found = vms.flatMap(({ name, spec }) => {
@@ -164,15 +164,9 @@ const replicaWait = memberCheck(({ state, cluster }) => {
       ? []
       : warn(`VM ${name}: ${problem}`, `n3xctl vm update ${name} --host-loss-grace default`);
   });
-  // The setting `replica-wait` exists from command format 8.
-  if (vms.length === 0 || !inForce(state, 8)) return found;
-  const seconds = cluster.settings.replicaWaitSeconds;
-  if (seconds !== undefined) return [...found, ok(`a failover that loses writes waits ${seconds} s for the lost host`)];
-  const command = `n3xctl cluster set replica-wait=${NEW_CLUSTER_SETTINGS.replicaWaitSeconds}s`;
-  return [
-    ...found,
-    warn('a network outage of ten seconds makes VMs with --max-loss fail over and lose their last writes', command),
-  ];
+  if (vms.length === 0) return found;
+  const seconds = replicaWaitSeconds(cluster.settings);
+  return [...found, ok(`a failover that loses writes waits ${seconds} s for the lost host`)];
 });
 
 const writesLost = memberCheck(({ state }) =>
