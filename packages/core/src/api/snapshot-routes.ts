@@ -190,7 +190,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     description:
       "Refused while the VM may still run on its old host. Without `acceptLoss`, the replica must be within the VM's " +
       '`maxLossSeconds`. With `snapshot`, it is refused unless that is the newest replica. The old volumes stay as ' +
-      'volumes without a VM.',
+      'volumes without a VM. With `acceptLoss`, a VM on DRBD continues on a peer that was never compared.',
     access: { action: 'write', resource: 'vm', verb: 'failover' },
     params: vmParams,
     body: z.strictObject({
@@ -201,10 +201,10 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     answer: {
       type: 'json',
       schema: vmChangeResponseSchema.extend({
-        /** The replica that it continues with. */
-        snapshot: snapshotViewSchema,
-        /** Length of the time span whose writes the VM may have lost. */
-        lossMs: z.number(),
+        /** The replica that it continues with. Absent if it continues on the peer of its mirrors. */
+        snapshot: snapshotViewSchema.optional(),
+        /** Length of the time span whose writes the VM may have lost. Absent without `snapshot`. */
+        lossMs: z.number().optional(),
         replaced,
       }),
     },

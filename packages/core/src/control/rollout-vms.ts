@@ -3,7 +3,7 @@
  * time. A host first gets one VM, and the others once a guest is ready there.
  */
 
-import { loadsWithout, whyMustStay } from '../machine/move/moving.ts';
+import { loadsWithout } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -20,6 +20,7 @@ import { hasNewSystem, isHostDone, type RolloutHost } from '../model/rollout/rol
 import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order/start-order.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { isDisposable } from '../model/volume/vm-data.ts';
+import { whyStays } from '../scheduler/held.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
 
 /** Timers on the leader's monotonic clock. A timer keeps running only while every pass queries its key. */
@@ -161,7 +162,7 @@ export function planNextReturn(
   for (const vm of [...better, ...(isProven ? [] : testCandidates(state, all, one, formerVms))]) {
     const { name, uid, assignment } = vm;
     if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
-    if (whyMustStay(state, vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
+    if (whyStays(state, vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
     if (!isDisposable(vm) && !isLive(vm)) continue;
     if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
     if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;

@@ -17,6 +17,7 @@ import { projectOf } from '../model/vm/vm-name.ts';
 import { dataPlacesText, placeAdvice } from '../model/volume/data-place-text.ts';
 import { bindingPlaces, needsNoHostData } from '../model/volume/vm-data.ts';
 import { explainUnplaceable } from '../scheduler/feasible.ts';
+import { doubtedPeerOf, doubtText } from '../scheduler/held.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { runnerAfterLoss } from './standby.ts';
 
@@ -123,6 +124,11 @@ function whyPending(state: ClusterState, vm: Vm, from: string): Explanation {
   if (placement.host !== undefined) return pinned(placement.host);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);
   if (strategy === 'manual') return manualPlacement(`place ${vm.name} --host`);
+  const doubt = doubtedPeerOf(state, vm);
+  if (doubt !== undefined) {
+    const remedy = `wait for that, or run n3xctl vm failover ${vm.name} --accept-loss`;
+    return { reason: 'HasData', message: `waits for ${from}, because ${doubtText(state, doubt)}`, remedy };
+  }
   // Consider only reachable hosts. With the dead host in the list, every remedy would be to bring it back.
   const alive = [...state.hosts()].filter(({ reachable }) => reachable);
   const why = explainUnplaceable(vm, alive, state.indexes);

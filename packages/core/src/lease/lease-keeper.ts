@@ -12,6 +12,7 @@
 
 import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
@@ -20,6 +21,7 @@ import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
 import { assignedAt } from '../model/vm/frozen.ts';
 import { isFenced } from '../model/vm/vm.ts';
+import { hasUnlistedData } from '../model/volume/vm-data.ts';
 import type { LogIndex, NodeId, Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 
@@ -227,6 +229,8 @@ export class LeaseKeeper {
         if (reachable && recentAssignments.has(assignedAt(vm))) continue;
         // A host that was shut down cleanly keeps the VMs whose newest data it has.
         if (awaitsBoot(vm, host)) continue;
+        // The older formats would forget where such data is, and start the VM without it.
+        if (!inForce(state, 8) && hasUnlistedData(vm) && !vm.deleting && host.membership !== 'leaving') continue;
         const graceSeconds = graceSecondsOf(state, vm, host);
         if (this.#nowMs < fencedMs + graceSeconds * 1000) continue;
         assert(this.#isLeader, 'only a leader takes VMs from a host');

@@ -63,6 +63,7 @@ export const NOTE_LEVELS = {
   StaysWithOriginal: 'warning',
   HostSettingsEnd: 'warning',
   EvacuationLosesWrites: 'warning',
+  PeerNotCompared: 'warning',
   HostStillNamed: 'warning',
 
   NoDisk: 'warning',

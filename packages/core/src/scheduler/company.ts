@@ -1,7 +1,6 @@
 /** Finds the VMs that must move together with a VM because of its affinity. */
 
 import { NONE } from '../base/none.ts';
-import { whyMustStay } from '../machine/move/moving.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
@@ -13,6 +12,7 @@ import { hasPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { remediesText } from './feasible.ts';
+import { whyStays } from './held.ts';
 
 /**
  * A company is a group of VMs on one host that affinities tie together, so that they can only move together. The VM in
@@ -33,7 +33,7 @@ export interface NoCompany {
 function whyCannotMoveAlong(state: ClusterState, vm: Vm, cause: MoveCause): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is already moving elsewhere';
-  return whyMustStay(state, vm, cause)?.message;
+  return whyStays(state, vm, cause)?.message;
 }
 
 /**

@@ -11,6 +11,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { awaitsTakeOver, isDisposable } from '../model/volume/vm-data.ts';
+import { whyHeld } from './held.ts';
 
 /** VMs on one host to preempt. */
 export interface Preemption {
@@ -100,7 +101,7 @@ export function planPreemption(
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];
     for (const other of state.vmsOnHost(host.id)) {
-      if (awaitsTakeOver(other)) continue;
+      if (awaitsTakeOver(other) || whyHeld(state, other) !== undefined) continue;
       const isDeparting = other.deleting || other.moving !== undefined || alreadyChosen.has(other.name);
       if (!isDeparting && vmPriority(other) < priority && isDisposable(other) && mayPreempt([other]))
         movable.push(other);

@@ -3,7 +3,6 @@
  * plain data made from one state. All its moves fit at the same time, even before any VM has left its host.
  */
 
-import { whyMustStay } from '../machine/move/moving.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits, needsOf } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -16,6 +15,7 @@ import type { LabelPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { isDisposable } from '../model/volume/vm-data.ts';
+import { whyStays } from './held.ts';
 import { PassLoads } from './loads.ts';
 import { hostPoints, shownPoints, zonePoints } from './score.ts';
 
@@ -118,8 +118,7 @@ function usedShare(state: ClusterState, host: Host): number {
 export function mayMove(state: ClusterState, vm: Vm): boolean {
   if (vm.deleting || vm.moving !== undefined || vm.power === 'stopped' || vm.assignment === null) return false;
   const { placement } = vm.spec;
-  if (placement.host !== undefined || !isDisposable(vm) || whyMustStay(state, vm, 'rebalance') !== undefined)
-    return false;
+  if (placement.host !== undefined || !isDisposable(vm) || whyStays(state, vm, 'rebalance') !== undefined) return false;
   // A VM that was just placed is still being built or started.
   if (vm.status.phase !== 'running') return false;
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);

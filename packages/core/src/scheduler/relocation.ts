@@ -4,7 +4,7 @@
  */
 
 import { NONE } from '../base/none.ts';
-import { loadsWithout, whyMustStay } from '../machine/move/moving.ts';
+import { loadsWithout } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { isParked } from '../machine/move/parked.ts';
 import { failingHosts } from '../machine/move/starts.ts';
@@ -24,6 +24,7 @@ import { projectOf } from '../model/vm/vm-name.ts';
 import { bestOf } from './candidates.ts';
 import { companyOf, hostsTogether } from './company.ts';
 import { explainUnplaceable, type Unplaceable } from './feasible.ts';
+import { whyStays } from './held.ts';
 import { weighAll } from './weighing.ts';
 
 /** What can be done with a VM that should leave its host. */
@@ -64,7 +65,7 @@ function withoutPreferences(vm: Vm): Vm {
  * loads of the state. The cost grows with the number of hosts.
  */
 export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: Loads): Relocation {
-  const reasonToStay = whyMustStay(state, vm, cause);
+  const reasonToStay = whyStays(state, vm, cause);
   if (reasonToStay !== undefined) return { type: 'stuck', ...reasonToStay };
   const sourceId = vm.assignment?.hostId;
   const source = state.host(sourceId);

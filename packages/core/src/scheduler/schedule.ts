@@ -27,6 +27,7 @@ import { type Vm, vmPriority } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { bestOf, type Candidates, candidates, type Kind, kindOf } from './candidates.ts';
 import { explainUnplaceable, manualPlacementReason, UNPLACEABLE_REASONS, type Unplaceable } from './feasible.ts';
+import { type DoubtedPeer, doubtedPeerOf, doubtText } from './held.ts';
 import { HostList } from './host-list.ts';
 import { PassLoads } from './loads.ts';
 import { portionOf } from './portion.ts';
@@ -144,6 +145,11 @@ class Pass {
       this.#explain(vm, manualPlacementReason(vm));
       return;
     }
+    const doubt = doubtedPeerOf(this.#state, vm);
+    if (doubt !== undefined) {
+      this.#keepWithOwner(vm, doubt, returnHost);
+      return;
+    }
     const kind = this.#kindOf.get(vm) ?? kindOf(vm, strategy);
     const found = placement.host === undefined ? this.#candidates(vm, strategy, kind) : undefined;
     const host = placement.host === undefined ? this.#best(vm, strategy, found) : this.#pinnedHost(vm, placement.host);
@@ -156,6 +162,18 @@ class Pass {
     }
     if (returnHost !== undefined) this.#sendBack(vm, returnHost);
     else if (!this.#waitsForRoom(vm) && !this.#tryPreemption(vm, kind)) this.#unplaced.push({ vm, kind });
+  }
+
+  /** Decides about a VM that may go only to the host of its volumes, because their peer may have old data. */
+  #keepWithOwner(vm: Vm, doubt: DoubtedPeer, returnHost: Host | undefined): void {
+    const host = returnHost ?? this.#pinnedHost(vm, doubt.owner.name);
+    if (host !== undefined) {
+      this.#sendBack(vm, host);
+      return;
+    }
+    const wayOut = `To continue there anyway: \`n3xctl vm failover ${vm.name} --accept-loss\``;
+    const message = `waits for ${doubt.owner.name}, because ${doubtText(this.#state, doubt)}. ${wayOut}`;
+    this.#explain(vm, { reason: 'WaitsForData', message });
   }
 
   /** The VM's former host, if the VM can continue there unchanged. */

@@ -13,6 +13,7 @@ import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { evacuationNotes } from '@n3x/core/notes/host';
 import { relocationNotes } from '@n3x/core/notes/successors';
+import { whyHeld } from '@n3x/core/scheduler/held';
 import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
 import { relocate, relocateTogether } from '@n3x/core/scheduler/relocation';
 import { vmView } from '../../views/views.ts';
@@ -126,6 +127,8 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
       : `VM ${name} is not on any host: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
+  const held = whyHeld(before, vm);
+  if (held !== undefined) throw refused(vm, held);
   const { host, together, ...wishes } = call.body;
   const decidingHostId = call.backend.local().hostId ?? NONE;
   const groupMove = together ? groupMoveCommand(before, vm, host, decidingHostId) : undefined;

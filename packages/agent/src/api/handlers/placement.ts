@@ -8,10 +8,12 @@ import { noteFields } from '@n3x/core/model/note';
 import { newVmNotes } from '@n3x/core/notes/new-vm';
 import { explainPlacement } from '@n3x/core/scheduler/explain';
 import { type DecisionExplanation, explainDecision } from '@n3x/core/scheduler/explain-decision';
+import { doubtedPeerOf } from '@n3x/core/scheduler/held';
 import { vmDataSafety } from '../../views/snapshot-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
+import { doubtedPeerNotes } from './doubted-peer.ts';
 import { checkVmRequest } from './vm-request.ts';
 
 type View = RouteResult<'explainVm'>;
@@ -56,6 +58,9 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
 /** `POST /v1/vms/:name/place` */
 async function placeVm(call: Call<'placeVm'>): Promise<RouteResult<'placeVm'>> {
   const { name } = call.params;
+  const state = await call.stateFor('linearizable');
+  const vm = state.vm(name);
+  call.requireConsent(doubtedPeerNotes(state, vm && doubtedPeerOf(state, vm), call.body.host));
   const result = await call.command({ type: 'vmPlace', name, host: call.body.host, ...condition(call) });
   return await changedVm(call, name, result);
 }

@@ -22,6 +22,7 @@ import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
 import { laterVolumeNotes, rolledBackFor, stopNotes } from '@n3x/core/notes/restore';
 import { restoredSettingsNotes, rollbackNotes } from '@n3x/core/notes/vm-change';
+import { doubtedPeerOf, doubtText } from '@n3x/core/scheduler/held';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
 import { vmView } from '../../views/views.ts';
@@ -247,6 +248,17 @@ async function failoverVm(call: Call<'failoverVm'>): Promise<RouteResult<'failov
   const { host, acceptLoss, snapshot: id } = call.body;
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
+  const doubt = vm.assignment === null && id === undefined ? doubtedPeerOf(state, vm) : undefined;
+  if (doubt !== undefined) {
+    if (!acceptLoss) {
+      const wayOut = `To continue there anyway: \`n3xctl vm failover ${name} --accept-loss\``;
+      const message = `VM ${name} cannot fail over: ${doubtText(state, doubt)}. ${wayOut}`;
+      throw new N3xError('N3X_REFUSED', message, { details: { name } });
+    }
+    const { changed, index } = await call.command({ type: 'vmPlace', name, host: host ?? doubt.peer });
+    const after = await call.stateAt(index);
+    return { vm: vmView(after, knownVm(after, name)), replaced: [], changed, index };
+  }
   const snapshot =
     id === undefined ? newestReplica(state, vm)?.snapshot : pickSnapshot(snapshotsOfVm(state, vm), id, { vm: name });
   if (snapshot === undefined) throw noReplicaError(vm);

@@ -19,6 +19,7 @@ import { poolMoveNotes } from '@n3x/core/notes/pool-move';
 import { endedSince } from '@n3x/core/notes/protections';
 import { resolvedNotes, takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { growthNote } from '@n3x/core/notes/vm-change';
+import { doubtedPeer } from '@n3x/core/scheduler/held';
 import type { Caller } from '../../access/caller.ts';
 import { poolViews } from '../../views/views.ts';
 import { type VolumeWithVm, volumeView } from '../../views/volume-view.ts';
@@ -26,6 +27,7 @@ import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { knownVm } from '../calls/unknown-object.ts';
+import { doubtedPeerNotes } from './doubted-peer.ts';
 
 /**
  * Finds the volume with this uid or name among those that the caller may see, together with its VM. Throws
@@ -149,6 +151,7 @@ async function moveVolume(call: Call<'moveVolume'>): Promise<RouteResult<'moveVo
   // The notes use the state before the command, because a small volume may have finished its move by the time of the
   // answer.
   const notes = owned === undefined || pool === undefined ? [] : poolMoveNotes(before, owned, pool);
+  call.requireConsent(doubtedPeerNotes(before, owned && doubtedPeer(before, owned.volume), host));
   const result = await call.command(
     pool === undefined ? { type: 'volumeMove', uid, host } : { type: 'volumePoolMove', uid, pool },
   );

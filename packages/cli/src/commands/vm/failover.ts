@@ -38,15 +38,20 @@ export async function failover(context: Context, [name = '']: readonly string[],
     throw withReplicaHint(found.vm, error);
   });
   context.showNotes(answer);
-  const { snapshot, lossMs, replaced } = answer;
+  const { snapshot, lossMs = 0, replaced } = answer;
   // Removing a host stops its VMs. Start the VM again if the replica shows that its guest was running before.
-  const needsStart = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
+  const needsStart = found.vm.status.reason === 'HostRemoved' && snapshot?.consistency !== 'stopped';
   const moved = needsStart ? (await context.call('startVm', { ...request })).vm : answer.vm;
   const waits = flags.wait === true && moved.power === 'running';
   const vm = waits ? await waitForVm(context, { goal: 'running', vm: moved, deadline: whole }) : moved;
   const nowMs = Date.now();
   const text = () =>
-    vmLine(vm, `failed over with the data of ${clockText(snapshot.atMs, nowMs)}, and lacks ${lossText(lossMs)}`);
+    vmLine(
+      vm,
+      snapshot === undefined
+        ? 'failed over to the peer of its mirrors, which may have old data'
+        : `failed over with the data of ${clockText(snapshot.atMs, nowMs)}, and lacks ${lossText(lossMs)}`,
+    );
   await context.show({ ...answer, vm }, { names: [name], text });
   for (const note of replacedNotes(replaced, nowMs)) context.tell(note);
   if (vm.power === 'stopped') context.tell(`start it with "n3xctl vm start ${name}"`);

@@ -19,6 +19,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity, poolFailure } from '../../model/volume/pool.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { isLasting, misfits } from '../placement/fit.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -187,6 +188,7 @@ export function applyMirrorPair(tx: Transaction, command: MirrorCommand<'mirrorP
     ...fields,
     members: members ?? [newMember(owner), newMember(peer)],
     drbd,
+    ...(inForce(state, 9) && { isPeerFresh: true }),
     ...(formerPeers.length > 0 && { formerPeers }),
     modifiedIndex: tx.index,
   });

@@ -128,6 +128,8 @@ export const mirrorSchema = z.strictObject({
   incoming: openingSchema.optional(),
   /** Ceph: the client of the host that has handed the VM over. Each later opening shuts that client out. */
   formerClient: cephClientSchema.optional(),
+  /** DRBD: set if the peer was chosen in command format 9 or later. Any other is trusted only after a comparison. */
+  isPeerFresh: z.literal(true).optional(),
   /** DRBD: when the last complete comparison ended. */
   comparedAtMs: z.number().optional(),
   comparison: comparisonSchema.optional(),

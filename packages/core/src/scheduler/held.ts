@@ -1,0 +1,60 @@
+/**
+ * Keeps a VM with its data while an upgrade leaves the cluster unsure that another host has that data. `apply` must
+ * keep the rules of the older builds meanwhile, so these rules bind those who propose: the leader and the API.
+ */
+import { inForce } from '../machine/in-force.ts';
+import { whyMustStay } from '../machine/move/moving.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Host } from '../model/host/host.ts';
+import type { MoveCause } from '../model/move/move.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { hasUnlistedData } from '../model/volume/vm-data.ts';
+import type { StoredVolume, VmVolume } from '../model/volume/volume.ts';
+
+/** A volume on DRBD whose peer counts as in sync, but may have old data. */
+export interface DoubtedPeer {
+  /** Name of the volume. */
+  readonly volume: string;
+  readonly owner: Host;
+  readonly peer: string;
+}
+
+/**
+ * Finds such a peer. Builds before command format 8 could leave old blocks on it, and only a comparison finds them. The
+ * doubt ends with the owner's membership, because the peer has the only image then.
+ */
+export function doubtedPeer(state: ClusterState, volume: VmVolume | StoredVolume): DoubtedPeer | undefined {
+  const { peer, name } = volume.mirror ?? {};
+  if (peer?.inSync !== true || !volume.created) return undefined;
+  const mirror = state.table('mirror').get(name);
+  const owner = state.host(volume.place?.hostId);
+  if (owner === undefined || mirror?.isPeerFresh === true || mirror?.comparedAtMs !== undefined) return undefined;
+  return { volume: volume.name, owner, peer: peer.host };
+}
+
+/** The first {@link doubtedPeer} of a VM whose data matters. */
+export function doubtedPeerOf(state: ClusterState, vm: Vm): DoubtedPeer | undefined {
+  if (vm.spec.disposable === true) return undefined;
+  return vmVolumes(vm).flatMap((volume) => doubtedPeer(state, volume) ?? [])[0];
+}
+
+/** Says what is wrong with the peer, and what ends that. */
+export function doubtText(state: ClusterState, { volume, owner, peer }: DoubtedPeer): string {
+  const when = inForce(state, 8) ? `while ${owner.name} is up` : 'once all hosts are upgraded';
+  return `${peer} may have old data of the volume ${volume}, until n3x has compared both images, which it does ${when}`;
+}
+
+/** Why a VM must not leave the host of its data yet, as text to follow its name. Undefined if it may. */
+export function whyHeld(state: ClusterState, vm: Vm): string | undefined {
+  if (!inForce(state, 8) && hasUnlistedData(vm))
+    return 'has modules that may keep data on its host, which older builds would leave behind: upgrade all hosts';
+  const doubt = doubtedPeerOf(state, vm);
+  return doubt && `stays with its data, because ${doubtText(state, doubt)}`;
+}
+
+/** {@link whyMustStay}, and {@link whyHeld}. */
+export function whyStays(state: ClusterState, vm: Vm, cause: MoveCause): ReturnType<typeof whyMustStay> {
+  const stays = whyMustStay(state, vm, cause);
+  const message = stays === undefined ? whyHeld(state, vm) : undefined;
+  return message === undefined ? stays : { reason: 'HasData', message };
+}
