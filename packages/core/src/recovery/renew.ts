@@ -99,6 +99,8 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   const successorHost = putSuccessor(tx, state.cluster ?? cluster, options);
   if (totalLoss?.isAlone) notes.push(...fitOnto(tx, successorHost));
   const lost = markOthersLost(tx, successorHost);
+  // The lost entries may have moved any VM to any host.
+  if (lost.length > 0) for (const host of [...state.hosts()]) tx.put({ ...host, awaited: true });
   if (successor.type === 'new') forgetVolumeReports(tx, successorHost);
   keepStopped(tx, successorHost, options.keepStopped ?? new Map());
   notes.push(...pauseFollows(tx));

@@ -1,7 +1,8 @@
 /**
- * Keeps a VM with its data while an upgrade leaves the cluster unsure that another host has that data. `apply` must
+ * Keeps a VM with its data while an upgrade or a recovery leaves the cluster unsure that another host has that data. `apply` must
  * keep the rules of the older builds meanwhile, so these rules bind those who propose: the leader and the API.
  */
+import { isAwaited } from '../machine/host/awaited.ts';
 import { inForce } from '../machine/in-force.ts';
 import { whyMustStay } from '../machine/move/moving.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -20,15 +21,17 @@ export interface DoubtedPeer {
 }
 
 /**
- * Finds such a peer. Builds before command format 8 could leave old blocks on it, and only a comparison finds them. The
- * doubt ends with the owner's membership, because the peer has the only image then.
+ * Finds such a peer. Builds before command format 8 could leave old blocks on it, and only a comparison finds them. A
+ * recovery may have lost the entry that marked it as behind. The doubt ends with the owner's membership, because the
+ * peer has the only image then.
  */
 export function doubtedPeer(state: ClusterState, volume: VmVolume | StoredVolume): DoubtedPeer | undefined {
   const { peer, name } = volume.mirror ?? {};
   if (peer?.inSync !== true || !volume.created) return undefined;
   const mirror = state.table('mirror').get(name);
   const owner = state.host(volume.place?.hostId);
-  if (owner === undefined || mirror?.isPeerFresh === true || mirror?.comparedAtMs !== undefined) return undefined;
+  const isProven = mirror?.isPeerFresh === true || mirror?.comparedAtMs !== undefined;
+  if (owner === undefined || (isProven && !isAwaited(state, owner))) return undefined;
   return { volume: volume.name, owner, peer: peer.host };
 }
 
@@ -40,6 +43,8 @@ export function doubtedPeerOf(state: ClusterState, vm: Vm): DoubtedPeer | undefi
 
 /** Says what is wrong with the peer, and what ends that. */
 export function doubtText(state: ClusterState, { volume, owner, peer }: DoubtedPeer): string {
+  if (isAwaited(state, owner))
+    return `${peer} may have old data of the volume ${volume}, until ${owner.name} has joined the recovered cluster`;
   const when = inForce(state, 8) ? `while ${owner.name} is up` : 'once all hosts are upgraded';
   return `${peer} may have old data of the volume ${volume}, until n3x has compared both images, which it does ${when}`;
 }

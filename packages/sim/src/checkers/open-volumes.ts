@@ -39,7 +39,7 @@ interface Start {
 /** A VM whose guest differs from the restored record, until a user has decided. */
 interface Differing {
   readonly start: Start;
-  /** Whether the guest is on the recorded host. That host knows nothing of a guest elsewhere. */
+  /** Whether the guest is on the recorded host. That host learns of a guest elsewhere only from the log. */
   readonly isHome: boolean;
   isNamed: boolean;
 }
@@ -140,6 +140,9 @@ export class OpenVolumeChecker implements WorldObserver {
     const { uid } = course.vm;
     const volumes = uidsOf(course.vm.volumes ?? []);
     this.#checkLeftAlone(host, uid, 'starts');
+    const newer = this.#differing.get(uid)?.start;
+    if (newer !== undefined)
+      throw new Violation(OPEN_VOLUMES, `${host.name} starts ${uid}, whose newer data is on host ${newer.hostId}`);
     for (const other of this.#starts.values()) {
       const shared = other.runs && other.hostId === host.id && other.volumes.find((one) => volumes.includes(one));
       if (shared) throw new Violation(OPEN_VOLUMES, `${uid} starts with volume ${shared}, which ${other.vm} has open`);

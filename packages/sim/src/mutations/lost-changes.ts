@@ -9,6 +9,16 @@ export const LOST_CHANGE_MUTATIONS: readonly Mutation[] = [
     find: 'extra.length > 0 || lacksOne',
     replace: 'extra.length > 0',
   }),
+  bug(
+    'start-before-all-hosts',
+    'a VM starts on its recorded data before the host with newer data is back',
+    { ...RESTORED, budget: 100 },
+    {
+      file: 'host/vm/awaited-hosts',
+      find: 'if (others.length === 0) return undefined;',
+      replace: 'if (others.length >= 0) return undefined;',
+    },
+  ),
   bug('differing-guest-restarts', 'a host ends or starts a guest whose volumes differ from its record', RESTORED, {
     find: 'if (held !== undefined && !input.inFlight.has(vm.name)) {',
     replace: 'if (held !== undefined && vm.foundVolumes === undefined) {',

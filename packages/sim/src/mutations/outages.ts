@@ -121,7 +121,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     'data-host-lost-at-shutdown',
     'a VM loses its place while its host reboots',
     { ...SINGLE, workload: 'replicated' },
-    { find: 'if (awaitsBoot(vm, host)) continue;', replace: '' },
+    { find: 'if (awaitsBoot(vm, host)) return true;', replace: '' },
   ),
   bug(
     'never-alone',

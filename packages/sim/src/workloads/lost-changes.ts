@@ -33,6 +33,8 @@ const SAVE_AFTER_MS = 8_000;
 const LOST_MS = 10_000;
 /** Time in ms for which all daemons are down before the restore. */
 const DOWN_MS = 3_000;
+/** Maximum time in ms by which the second host comes back later than the first. */
+const LATE_MS = 3_000;
 /** Time in ms after the restore for the hosts to report the VMs that have used other volumes than the state records. */
 const REPORT_MS = 10_000;
 /** Time in ms for the users to decide which volumes each differing VM keeps. */
@@ -184,7 +186,7 @@ export class LostChangeFeature implements WorkloadFeature {
     });
     // Record the agent as a member, as if it had already joined the restored cluster.
     const tx = new Transaction(state, state.index, atMs);
-    if (agent !== undefined) tx.put(agent);
+    if (agent !== undefined) tx.put({ ...agent, awaited: true });
     tx.finish();
     const meta = { ...renewed.meta, confState: { ...renewed.meta.confState, learners: [2] } };
     this.#checker.restored(state, (hostId, vm) => (world.hostById(hostId)?.driver.vms.get(vm)?.starts ?? 0) > 0);
@@ -192,7 +194,8 @@ export class LostChangeFeature implements WorkloadFeature {
     trace.record({ type: 'note', text: 'the state of the second cluster is restored' });
     for (const host of world.hosts) {
       host.disk.reset({ meta, records: [...state.records()] });
-      host.start();
+      if (host.id === 1) host.start();
+      else world.timeline.after(this.#random.below(LATE_MS), () => host.start());
     }
     world.timeline.after(REPORT_MS, () => {
       this.#checker.checkNamed();

@@ -11,6 +11,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { stoppingFirst } from '../stop-order/rules.ts';
 import { volumeBlocker } from '../volumes/start-blocker.ts';
+import { heldForAwaitedHosts } from './awaited-hosts.ts';
 import { withCdroms } from './cdroms.ts';
 import { confirmationOf } from './confirmations.ts';
 import { withMissingDevice } from './devices.ts';
@@ -56,8 +57,10 @@ export function reconcileAssigned(pass: Pass, vm: Vm): void {
   const found = pass.observed.get(vm.name);
   const isNameTaken = found?.managed !== undefined && found.managed.uid !== vm.uid;
   const former = pass.misnamed.get(vm.uid);
-  // Leave the VM as it is while its files have changes that a recovery of the cluster has lost.
-  const held = heldForLostChanges(pass, vm, former ?? (isNameTaken ? undefined : found));
+  // Leave the VM as it is while this host or another may have changes to it that a recovery of the cluster has lost.
+  const guest = former ?? (isNameTaken ? undefined : found);
+  const awaits = heldForAwaitedHosts(pass, vm, guest);
+  const held = heldForLostChanges(pass, vm, guest) ?? awaits;
   if (held !== undefined && !input.inFlight.has(vm.name)) {
     reportStatus(pass, vm, held);
     return;

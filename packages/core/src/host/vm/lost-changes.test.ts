@@ -20,6 +20,7 @@ class Lab extends RecoveredCluster {
   hostId = 1;
   failed: FailedPool[] | undefined;
   unreadable: string[] | undefined;
+  ranHere: ReadonlySet<string> = new Set();
   readonly data = { uid: this.uid(0), name: 'data' };
   readonly log = { uid: this.uid(1), name: 'log' };
 
@@ -63,10 +64,12 @@ class Lab extends RecoveredCluster {
     const clocks = { nowMs: 0, bootMs: 0, wallMs: 0, lease: { nowMs: 0, untilMs: 1, problem: null } };
     const types = [1, 2].flatMap(() => {
       const rest = { inFlight: new Map(), networks: new Map(), backoff: new Backoff() };
-      const { actions, reports, dataFound } = reconcile({ ...this.disks(...observed), ...rest, ...clocks });
+      const result = reconcile({ ...this.disks(...observed), ...rest, ...clocks, ranHere: this.ranHere });
+      const { actions, reports, dataFound, compared, thaw } = result;
+      this.ranHere = new Set(result.ranHere);
       if (reports.length > 0) this.must(this.apply({ type: 'vmReport', hostId: this.hostId, reports: [...reports] }));
-      for (const command of dataFound) this.must(this.apply(command));
-      return actions.map(({ type }) => type);
+      for (const command of [...compared, ...dataFound]) this.must(this.apply(command));
+      return [...actions.map(({ type }) => type), ...thaw.map(() => 'thaw')];
     });
     return [...new Set(types)];
   }
@@ -258,4 +261,47 @@ t.test('a stopped VM names a volume that has lost its stamp', async (t) => {
   lab.unreadable = [lab.log.uid];
   lab.look();
   t.match(lab.db.status, { phase: 'stopped', reason: 'VolumeMissing', message: /volume log .* stamp.json is gone/ });
+});
+
+/** A guest of `db` as the state knows it, while n2 has not joined the recovered cluster. */
+function awaiting(): { lab: Lab; stopped: ObservedVm; running: ObservedVm; frozen: ObservedVm } {
+  const lab = new Lab();
+  lab.await(2, 'lost');
+  const volumes = [lab.data, lab.log];
+  const managed = { startedGeneration: 1 };
+  const running = lab.running(volumes, managed);
+  return { lab, stopped: lab.stopped(volumes, managed), running, frozen: { ...running, frozen: true } };
+}
+
+t.test('a VM neither starts nor thaws until each other host has compared its guests', async (t) => {
+  const { lab, stopped, frozen } = awaiting();
+  t.same([lab.look(stopped), lab.look(frozen)], [[], []]);
+  t.match(lab.db.status, { reason: /^WaitsForHosts$/, message: /waits for n2, .*host delete/ });
+  lab.await(2, 'voter');
+  t.same(lab.look(stopped), [], 'its join is not enough');
+  lab.hostId = 2;
+  lab.look();
+  lab.hostId = 1;
+  t.same([lab.look(stopped), lab.look(frozen)], [['start'], ['thaw']]);
+});
+
+t.test('it stays so if that host has newer data', async (t) => {
+  const { lab, stopped, frozen } = awaiting();
+  lab.await(2, 'voter');
+  lab.hostId = 2;
+  lab.look(lab.stopped([lab.written(lab.data), lab.written(lab.log)], { epoch: lab.lostIndex }));
+  t.same([lab.db.foundVolumes?.host, lab.state.host(2)?.awaited], ['n2', undefined]);
+  lab.hostId = 1;
+  t.same([lab.look(stopped), lab.look(frozen)], [[], []]);
+});
+
+t.test('it starts once that host is given up', async (t) => {
+  const { lab, stopped } = awaiting();
+  lab.must(lab.apply({ type: 'hostRemove', name: 'n2', force: true }));
+  t.same(lab.look(stopped), ['start']);
+});
+
+t.test('a guest that has run on since the recovery may restart', async (t) => {
+  const { lab, stopped, running } = awaiting();
+  t.same([lab.look(running), lab.look(stopped)], [[], ['start']]);
 });

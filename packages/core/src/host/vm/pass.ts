@@ -53,6 +53,8 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly stopWaits?: ReadonlyMap<string, number>;
   /** The `freezeWaits` of the last result. */
   readonly freezeWaits?: ReadonlyMap<string, number>;
+  /** The `ranHere` of the last result. */
+  readonly ranHere?: ReadonlySet<string>;
 }
 
 /** The command that reports the files of a VM without a host, found on its former host. */
@@ -100,6 +102,10 @@ export interface Reconciliation {
    * time at which the wait began.
    */
   readonly freezeWaits: readonly (readonly [string, number])[];
+  /** The uids of the VMs with data from before a recovery, whose guests have executed here since. */
+  readonly ranHere: readonly string[];
+  /** The report that this host has compared its guests with a recovered state, if it is due. */
+  readonly compared: readonly Extract<Command, { type: 'hostGuestsCompared' }>[];
 }
 
 /** What the steps of a reconciliation share. */
@@ -157,6 +163,8 @@ export function beginPass(input: ReconcileInput): Pass {
     restarting: [],
     stopWaits: [],
     freezeWaits: [],
+    ranHere: [],
+    compared: [],
   };
   return { input, observed, misnamed, lost: lostChanges(input), startBlocker, result };
 }

@@ -14,6 +14,7 @@
 
 import { inForce } from '../../machine/in-force.ts';
 import { reconcileAssigned } from './assigned.ts';
+import { reportGuestsCompared } from './awaited-hosts.ts';
 import { reconcileIncoming } from './incoming.ts';
 import { reconcileObserved } from './orphans.ts';
 import { beginPass, type ReconcileInput, type Reconciliation } from './pass.ts';
@@ -29,6 +30,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   // Report the changes that a recovery has lost, once the host is sure of them and the cluster has command format 7.
   for (const changes of pass.lost.values())
     if (changes !== 'unsure' && inForce(state, 7)) pass.result.dataFound.push(changes);
+  reportGuestsCompared(pass);
   pass.result.unwanted.push(...unwantedBuilds(state, hostId, inFlight));
   return pass.result;
 }

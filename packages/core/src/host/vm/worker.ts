@@ -93,6 +93,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   /** For each VM that is still frozen: the end of the lease with which the driver was last asked to thaw it. */
   #thawing = new Map<string, number>();
   #freezeWaits: ReadonlyMap<string, number> = new Map();
+  #ranHere: ReadonlySet<string> = new Set();
   protected override readonly schedule: Schedule = { runsAlone: true };
   #watched: readonly Watched[] = [];
   /** A cache, because most VMs stay the same when one changes. */
@@ -190,10 +191,12 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       restarting: this.#orderWaits.restarting,
       stopWaits: this.#orderWaits.stopWaits,
       freezeWaits: this.#freezeWaits,
+      ranHere: this.#ranHere,
     });
     const { actions, thaw, reports, removed, built, live, dataFound, ports, sources, unwanted } = result;
     this.#orderWaits.remember(result, state, this.host.id, observed);
     if (result.freezeWaits.length + this.#freezeWaits.size > 0) this.#freezeWaits = new Map(result.freezeWaits);
+    if (result.ranHere.length + this.#ranHere.size > 0) this.#ranHere = new Set(result.ranHere);
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
       for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
@@ -212,6 +215,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const command of [...removed, ...dataFound, ...ports, ...sources, ...built, ...live, ...result.confirmed]) {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
+    for (const command of result.compared) this.host.offer(command.type, command);
   }
 
   /** The actions on this host's own VMs, by name. */

@@ -159,6 +159,8 @@ export const HOST_COMMANDS = [
   z.strictObject({ type: z.literal('hostResync'), name: nameSchema, from: nameSchema.optional() }),
   /** A host has stored the fresh state that was asked for at `index`. */
   z.strictObject({ type: z.literal('hostResynced'), hostId, index: z.int() }),
+  /** After a recovery, the host has reported each of its guests that is newer than the state. */
+  z.strictObject({ type: z.literal('hostGuestsCompared'), hostId }),
   /** Reports that a command of the host keeps being refused. Without `refusal`, the problem has ended. */
   z.strictObject({ type: z.literal('hostRefusal'), hostId, refusal: refusalSchema.optional() }),
   /** The membership controller has removed a leaving host from the Raft group. */

@@ -1,5 +1,6 @@
 /** Registers the commands about hosts and their join tokens with the state machine. */
 import { kind } from '../kind.ts';
+import { applyHostGuestsCompared } from './awaited.ts';
 import { HOST_COMMANDS } from './commands.ts';
 import { applyHostResync, applyHostResynced, applyHostStatesCompared } from './divergence.ts';
 import { applyHostDrain, applyHostDrainNote, applyHostUndrain } from './drain.ts';
@@ -39,6 +40,7 @@ export const HOST = kind({
     hostStatesCompared: { since: 7, needs: 'server', apply: applyHostStatesCompared },
     hostResync: { since: 7, needs: 'govern', apply: applyHostResync },
     hostResynced: { since: 7, needs: 'host', apply: applyHostResynced },
+    hostGuestsCompared: { since: 9, needs: 'host', apply: applyHostGuestsCompared },
     hostRefusal: { since: 7, needs: 'host', apply: applyHostRefusal },
     hostRemoved: { since: 1, needs: 'server', apply: applyHostRemoved },
   },

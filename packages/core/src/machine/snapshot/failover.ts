@@ -15,6 +15,7 @@ import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import { FULL_HOSTS_MAX } from '../../model/volume/protection.ts';
+import { awaitedHosts } from '../host/awaited.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';
@@ -150,6 +151,8 @@ export function automaticFailover(
   const { spec, assignment, power } = vm;
   if (assignment !== null || power !== 'running' || !isFenced(spec) || spec.maxLossSeconds === undefined)
     return undefined;
+  // After a recovery, the VM's host may be about to join again, and any other may have newer data than the replica.
+  if (awaitedHosts(state).length > 0) return undefined;
   const choice = chooseFailover(state, vm, wallMs);
   if (!choice.ok) return undefined;
   const wait = choice.lossMs === 0 ? undefined : waitForHost(state, vm, ageOf);

@@ -1,4 +1,5 @@
 /** A cluster for tests whose state was restored, and has lost what its hosts did since. */
+import type { Host } from '../../model/host/host.ts';
 import type { GuestVolume } from '../../model/volume/found-volumes.ts';
 import { volumeUid } from '../../model/volume/volume.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
@@ -28,6 +29,14 @@ export class RecoveredCluster extends DataCluster {
     if (cluster !== undefined) tx.put({ ...cluster, recoveries: [recovery] });
     tx.finish();
   }
+
+  /** Marks a host as one that has yet to compare its guests. */
+  await(hostId: number, membership: Host['membership']): void {
+    const host = this.state.host(hostId);
+    const tx = new Transaction(this.state, this.state.index, this.wallMs);
+    if (host !== undefined) tx.put({ ...host, membership, awaited: true });
+    tx.finish();
+  }
 }
 
 /** Reports a lost change and resolves it. Returns the types of the commands that had an effect. */
@@ -36,6 +45,8 @@ export function playLostChanges(): ReadonlySet<string> {
   const { name, uid, generation } = lab.db;
   const counters = { ifGeneration: generation, builtGeneration: 1, startedGeneration: 4, restarts: 0 };
   lab.run({ type: 'vmChangesLost', hostId: 1, name, uid, ...counters, volumes: [lab.newer] });
+  lab.await(2, 'voter');
+  lab.run({ type: 'hostGuestsCompared', hostId: 2 });
   lab.stop();
   lab.run({ type: 'vmResolveVolumes', name, keep: 'found' });
   return lab.effects;

@@ -195,6 +195,8 @@ export const hostSchema = z.strictObject({
   /** Absent until its first report. */
   facts: hostFactsSchema.optional(),
   membership: membershipSchema,
+  /** Set by a recovery, until the host has compared its guests with the state; see `machine/host/awaited.ts`. */
+  awaited: z.literal(true).optional(),
   /** Set if it always boots from the network. */
   netboot: hostNetbootSchema.optional(),
   /** Set while it is leaving because of `host delete`. The key of a `compromised` host cannot join again. */
