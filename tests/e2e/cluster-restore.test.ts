@@ -167,6 +167,9 @@ async function drill(t: Test): Promise<void> {
   await until('nothing is left to do', SLOW_MS, async () =>
     /\n5 VMs: 5 already there\n$/.test(await ok(spare, restore)),
   );
+  t.match(await ok(spare, 'cluster status'), /are paused.*cluster set paused=off/);
+  await ok(spare, 'cluster set paused=off');
+  t.notMatch(await ok(spare, 'cluster status'), /are paused/);
   t.match(await ok(spare, 'backup create db'), /is in offsite; read [^;]*\n$/, 'backups go on');
   await replaceSpare(t, fresh, key, copy);
 }

@@ -102,7 +102,7 @@ async function drill(t: Test): Promise<void> {
   await ok(spare, target);
   const restored = await ctl(spare, 'backup restore --all');
   t.comment(restored.stderr + restored.stdout);
-  t.match(restored, { code: 0, stdout: /\n6 VMs: 6 restored \(4 with something left out, 1 stopped\)\n$/ });
+  t.match(restored, { code: 0, stdout: /\n6 VMs: 6 restored \(4 with something left out, 6 stopped\)\n$/ });
   const jobs = await items<JobView>(spare, 'backup job list -A');
   t.same(Object.fromEntries(jobs.map(({ vm, creates }) => [vm, creates?.leftOut?.map(({ rule }) => rule).sort()])), {
     app: undefined,
@@ -118,7 +118,7 @@ async function drill(t: Test): Promise<void> {
   t.match(await spare.vm('vault'), { power: 'stopped', hostName: null, spec: { memoryMib: 1024 } });
   await ok(spare, 'secret create pw --random');
   await ok(spare, 'vm update vault --memory 128M --secret pw');
-  await ok(spare, 'vm start vault');
+  await ok(spare, /n3xctl (vm start .*)/.exec(restored.stderr)?.[1] ?? 'vm start');
 
   // No wait for a guest that cannot come.
   if (!t.passing()) return;

@@ -1,9 +1,11 @@
 /** `n3xd restore`: creates a new cluster from a backup, on a host that belongs to none. */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { ClusterState } from '@n3x/core/machine/state/state';
+import { isPaused } from '@n3x/core/model/cluster/cluster';
 import { renew } from '@n3x/core/recovery/renew';
 import { namesIn } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
@@ -164,6 +166,9 @@ function doneText(clusterId: string, state: ClusterState, name: string): string 
           `On each of ${others.join(', ')} that still has its data: n3xctl cluster join TOKEN, with a new token for each host (n3xctl token create)`,
           'For hosts that will never return: n3xctl host delete HOST, then restart or delete their VMs',
         ]),
+    ...(isPaused(state.cluster)
+      ? ['Unless this is a drill, resume backup schedules and notifications: n3xctl cluster set paused=off']
+      : []),
   ];
   return `\nDone. The cluster continues as ${clusterId}.\n\nNext:\n${steps.map((step, i) => `  ${i + 1}. ${step}\n`).join('')}`;
 }

@@ -11,6 +11,7 @@ const RESULT_TEXTS = {
   planned: 'to restore',
   exists: 'already there',
   old: 'skipped as old',
+  deleted: 'skipped as deleted',
   failed: 'failed',
 } as const;
 

@@ -27,6 +27,8 @@ export const backupViewSchema = z.object({
   vm: z.string(),
   /** Distinguishes VMs that have had the same name. Earlier releases do not send it. */
   vmUid: z.string().optional(),
+  /** Set if this cluster has deleted that VM since. */
+  vmDeleted: z.literal(true).optional(),
   /** The name of the cluster that made it. */
   cluster: z.string(),
   /** The id of that cluster. Earlier releases do not send it. */

@@ -134,7 +134,7 @@ export function exportGaps(
   sees: (kind: 'cluster' | 'vm' | 'volume', name: string) => boolean,
 ): string[] {
   const { name = '', settings = {} } = state.cluster ?? {};
-  const defaultSettings = new Map<string, unknown>(Object.entries(NEW_CLUSTER_SETTINGS));
+  const defaultSettings = new Map<string, unknown>(Object.entries({ ...NEW_CLUSTER_SETTINGS, paused: false }));
   const hasCustomSettings = Object.entries(settings).some(([key, value]) => !same(value, defaultSettings.get(key)));
   const volumes = [...state.table('volume').all()].filter((one) => sees('volume', one.uid));
   // VMs on a bridge get their addresses from the router, by their MACs. Unless the spec sets those, they differ in

@@ -61,3 +61,26 @@ t.test('a prune that keeps failing is repeated ever more rarely', async (t) => {
   }
   t.equal(prunes, 9);
 });
+
+t.test('a paused cluster neither prunes nor makes scheduled backups, until it goes on', async (t) => {
+  const { lab, look } = led();
+  const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { days: 7 } };
+  lab.run({ type: 'backupScheduleAdd', name: 'nightly', settings });
+  lab.run({ type: 'backupTargetPrune', on: 1, name: 'vault' });
+  const job = activeJobs(lab.state)[0]?.name ?? '';
+  lab.run({ type: 'backupEnd', hostId: 1, job, ok: false, message: '', bytes: 0 });
+  const due = () => lab.apply({ type: 'backupDue', hostId: 1, name: 'db', schedule: 'nightly', slotMs: lab.wallMs });
+  lab.run({ type: 'clusterSet', settings: { paused: true } });
+  due();
+  lab.apply({ type: 'backupTidy', name: 'vault', on: 1 });
+  t.same([look(0), look(3_600_000)], [[], []]);
+  lab.run({ type: 'clusterSet', settings: { paused: false } });
+  look(3_700_000);
+  due();
+  t.same(
+    look(3_800_000)
+      .map(({ type }) => type)
+      .sort(),
+    ['backup', 'prune'],
+  );
+});

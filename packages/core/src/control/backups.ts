@@ -3,6 +3,7 @@
  * starts prunes of untidy targets (those that may hold unused data), starts the maintenance tasks of schedules, and
  * reports overdue backups. Each host requests its own scheduled backups.
  */
+
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { needlessSnapshots } from '../machine/backup/bases.ts';
 import type { BackupCommand } from '../machine/backup/commands.ts';
@@ -14,6 +15,7 @@ import { activeJobs } from '../machine/backup/queue.ts';
 import { staleUnfinished } from '../machine/backup/unfinished.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { isPaused } from '../model/cluster/cluster.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { planTest } from './backup-tests.ts';
 import type { Decision, LeaderView } from './decision.ts';
@@ -136,12 +138,9 @@ export class BackupControl {
     )
       return [];
     this.#lastPassMs = nowMs;
-    const decisions = [
-      ...planRenewals(state, view.wallMs),
-      ...planSweep(state, nowMs, view),
-      ...this.#planPrunes(state, nowMs, view.selfId),
-      ...planMaintenance(state, view),
-    ];
+    const decisions = [...planRenewals(state, view.wallMs), ...planSweep(state, nowMs, view)];
+    if (!isPaused(state.cluster))
+      decisions.push(...this.#planPrunes(state, nowMs, view.selfId), ...planMaintenance(state, view));
     if (nowMs - this.#lastOverdueSearchMs < OVERDUE_INTERVAL_MS) return decisions;
     this.#lastOverdueSearchMs = nowMs;
     return [...decisions, ...planOverdue(state, view.wallMs)];

@@ -132,3 +132,16 @@ t.test('channels and their queues have limits', async (t) => {
   t.match(lab.sent, { length: 1, 0: { notices: { length: NOTICES_MAX }, dropped: 3 } });
   t.equal(lab.ops?.dropped, 0);
 });
+
+t.test('a paused cluster sends only tests, and its warnings once it goes on', async (t) => {
+  const lab = new NotifyCluster();
+  lab.apply({ type: 'clusterSet', settings: { paused: true } });
+  reach(lab, false, 600);
+  t.same(lab.told(), []);
+  lab.apply({ type: 'channelTest', name: 'ops' });
+  lab.run(5);
+  t.equal(lab.told().length, 1);
+  lab.apply({ type: 'clusterSet', settings: { paused: false } });
+  lab.run(600);
+  t.same(lab.told().slice(1), [BEGAN]);
+});

@@ -3,6 +3,7 @@
  * warning begins or ends, and tells one server at a time to send the queue. Both steps go through the log, so a new
  * leader continues where the last one stopped.
  */
+
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { latestAttempt } from '../machine/channel/kind.ts';
 import { secretServers } from '../machine/secret/readers.ts';
@@ -10,6 +11,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { UNDELAYED_CODES } from '../machine/warning/losses.ts';
 import { generalWarnings, vmWarnings } from '../machine/warning/warnings.ts';
 import { type Channel, hasTest } from '../model/channel/channel.ts';
+import { isPaused } from '../model/cluster/cluster.ts';
 import type { Warning } from '../model/warning/warning.ts';
 import type { Decision, LeaderView } from './decision.ts';
 import { LastingWarnings } from './lasting-warnings.ts';
@@ -87,7 +89,9 @@ export class ChannelControl {
       this.clear();
       return [];
     }
-    const found = this.#scanWarnings(state, channels, nowMs, view.wallMs);
+    // A paused cluster sends only the tests that users ask for.
+    const paused = isPaused(state.cluster);
+    const found = paused ? undefined : this.#scanWarnings(state, channels, nowMs, view.wallMs);
     return channels.flatMap((channel): Decision[] => {
       const { name, queue } = channel;
       const memory = this.#memoryOf(channel, nowMs, view.wallMs);
@@ -100,7 +104,7 @@ export class ChannelControl {
           command: { type: 'channelNote', name, ...changes },
         });
       }
-      if (queue.length > 0 && nowMs - memory.stepMs >= pauseMs(channel)) {
+      if ((paused ? hasTest(queue) : queue.length > 0) && nowMs - memory.stepMs >= pauseMs(channel)) {
         const order = { name, hostId: senderOf(state, channel, view.selfId), after: latestAttempt(channel) };
         decisions.push({ type: 'command', key: `channelSend/${name}`, command: { type: 'channelSend', ...order } });
       }

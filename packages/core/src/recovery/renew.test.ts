@@ -3,11 +3,13 @@ import t from 'tap';
 import { applyConfState, applyProposal } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import { awaitedHosts } from '../machine/host/awaited.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import { encodeProposal } from '../machine/proposal-codec.ts';
 import { SAMPLE_START_MS, SampleCluster, sampleFacts, sampleSettings } from '../machine/sample.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import { arbitraryStep } from '../machine/test-arbitrary.ts';
+import { warningsOf } from '../machine/warning/warnings.ts';
 import type { StoredState } from '../ports/storage.ts';
 import type { ConfState, Entry } from '../raft/types.ts';
 import { INDEX_GAP, type RenewOptions, renew, VM_ORDINAL_GAP } from './renew.ts';
@@ -330,4 +332,22 @@ t.test('no host of the new cluster counts as differing', async (t) => {
   t.equal(differing(), 2);
   renew(state, options(state));
   t.equal(differing(), 0);
+});
+
+t.test('every host must compare its guests before VMs with volumes start', async (t) => {
+  t.same(
+    awaitedHosts(reread(lab().state)).map(({ name }) => name),
+    ['n1', 'n2', 'n3'],
+  );
+  t.same(awaitedHosts(reread(new SampleCluster().state, { successor: { type: 'member', hostId: 1 } })), []);
+});
+
+t.test('a restore, which may be a drill, pauses channels and schedules; a recovery does not', async (t) => {
+  const warned = (cause: RenewOptions['cause'], hasChannel: boolean): boolean => {
+    const cluster = lab();
+    const settings = { type: 'webhook', urlFile: '/url', afterSeconds: 60 } as const;
+    if (hasChannel) cluster.apply({ type: 'channelCreate', name: 'ops', settings });
+    return warningsOf(reread(cluster.state, { cause }), 0).some(({ code }) => code === 'ClusterPaused');
+  };
+  t.same([warned('restored', true), warned('restored', false), warned('quorumLost', true)], [true, false, false]);
 });

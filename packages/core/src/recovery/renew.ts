@@ -2,13 +2,15 @@
  * Turns the state of a cluster into the first state of its successor: the same objects under a new identity, with a
  * single voter. All other hosts are lost until they join again. They keep their ids, and so their VMs.
  */
+
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { NONE } from '../base/none.ts';
+import { activeJobs } from '../machine/backup/queue.ts';
 import { pauseFollows } from '../machine/follow/follow.ts';
 import { putRescued, type RescuedSecrets } from '../machine/secret/wraps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { Transaction } from '../machine/state/transaction.ts';
-import { type Cluster, RECOVERIES_MAX, type Recovery } from '../model/cluster/cluster.ts';
+import { type Cluster, PAUSED_TEXT, RECOVERIES_MAX, type Recovery } from '../model/cluster/cluster.ts';
 import type { Host } from '../model/host/host.ts';
 import { restartLimits } from '../model/host/restart-lease.ts';
 import type { Restarting } from '../model/host/restarting.ts';
@@ -109,6 +111,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   for (const token of [...state.table('token').all()]) tx.delete(token);
   const backupSource = totalLoss && { target: adoptTarget(tx, totalLoss.source), state: totalLoss.state };
   if (totalLoss !== undefined) notes.push(...imageNotes(state));
+  if (options.cause === 'restored') notes.push(...pause(tx));
   tx.put(renewedCluster(state.cluster ?? cluster, backupSource, index, options));
   const what = options.cause === 'restored' ? 'restored from a backup' : 'recovered after the loss of its quorum';
   const lostHostsText = lost.length === 0 ? '' : `; lost until they join again: ${lost.join(', ')}`;
@@ -128,6 +131,23 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
     records: [...state.records()],
     notes,
   };
+}
+
+/**
+ * Pauses the work on backup targets and channels, if there is any. A restore may be a drill, while the original cluster
+ * still uses them. Returns the note.
+ */
+function pause(tx: Transaction): string[] {
+  const { state } = tx;
+  // The successor may get the id of the host that had these tasks.
+  for (const { sending, ...channel } of [...state.table('channel').all()]) if (sending !== undefined) tx.put(channel);
+  const prunes = activeJobs(state).filter(({ type }) => type === 'prune');
+  for (const job of prunes) tx.delete(job);
+  const isUntidy = prunes.length > 0 || [...state.table('backuptarget').all()].some(({ untidy }) => untidy);
+  const hasWork = isUntidy || state.table('backupschedule').size + state.table('channel').size > 0;
+  if (!hasWork || state.cluster === undefined) return [];
+  tx.put({ ...state.cluster, settings: { ...state.cluster.settings, paused: true } });
+  return [PAUSED_TEXT];
 }
 
 /** Returns the cluster's record with its new id, the gap in VM ordinals, and an entry for this recovery. */

@@ -4,7 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { NONE } from '@n3x/core/base/none';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { isOwn } from '@n3x/core/machine/backup/stored';
+import { isOfDeletedVm, isOwn } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningKey } from '@n3x/core/machine/warning/warnings';
 import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
@@ -47,10 +47,16 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
   const { project, vm, target, consistency } = call.query;
   const { index } = await call.stateFor(consistency);
   const { found, problems } = await visibleBackups(call, target);
+  // Read after the listing, which may have the first backup of a new VM.
+  const state = call.stateNow();
+  const uids = new Set([...state.vms()].map(({ uid }) => uid));
   const items = found
     // The filters `vm` and `project` are optional: an absent one matches every backup.
     .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
-    .map(({ isWhole: _w, scheduleIndex: _s, ...view }) => view);
+    .map((one) => {
+      const { isWhole: _w, scheduleIndex: _s, ...view } = one;
+      return isOfDeletedVm(state, uids, one) ? { ...view, vmDeleted: true as const } : view;
+    });
   return { items, index, stale: consistency === 'stale', problems };
 }
 

@@ -23,6 +23,7 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
   const vms: VmView[] = [];
   const jobs: JobView[] = [];
   const asked: BackupView[] = [];
+  const started: string[] = [];
   const problems: string[] = [];
   const refused = new Set<string>();
   const broken = new Set<string>();
@@ -58,6 +59,7 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
       const one = named(body);
       if (refused.has(one.vm)) throw apiError('N3X_REFUSED', 'no room');
       asked.push(one);
+      if (Object(body).start !== false) started.push(one.vm);
       if (!broken.has(one.vm)) vms.push(makeVm({ name: one.vm, uid: one.vm, restoredFrom: one.id }));
       const job: JobView = {
         kind: 'backup',
@@ -83,7 +85,7 @@ async function spare(t: Test, backups: BackupView[], specs: Record<string, Parti
       return Object.assign(job, { state, endedAtMs: 1, message: 'so it went' });
     });
   const run = (...flags: string[]) => runCli(['--socket', api.socket, 'backup', 'restore', '--all', ...flags]);
-  return { api, run, vms, asked, problems, refused, broken };
+  return { api, run, vms, asked, started, problems, refused, broken };
 }
 
 t.test('one failure does not stop the others, and a second run does what is left', async (t) => {
@@ -96,7 +98,7 @@ t.test('one failure does not stop the others, and a second run does what is left
   t.match(await lab.run(), {
     code: 7,
     stdout: /\n4 VMs: 2 restored, 2 failed\n$/,
-    stderr: /^n3xctl: b: no room\nn3xctl: c: the restore of c failed: so it went\n$/,
+    stderr: /vm start a d\nn3xctl: b: no room\nn3xctl: c: the restore of c failed: so it went\n$/,
   });
   t.equal(lab.asked[0], newest);
   lab.refused.clear();
@@ -167,6 +169,19 @@ t.test('fixed addresses come first, and each VM after its neighbour', async (t) 
   );
   await lab.run();
   t.equal(lab.asked.map(({ vm }) => vm).join(''), 'edbac');
+});
+
+t.test('a deleted VM is skipped, and one that may have been deleted stays stopped', async (t) => {
+  const lab = await spare(t, [backup('a', 1), { ...backup('gone', 0), vmDeleted: true }]);
+  const stdout = /\n2 VMs: 1 to restore, 1 skipped as deleted\n$/;
+  t.match(await lab.run('--dry-run'), { code: 0, stdout });
+  t.match(await lab.run(), { code: 0, stderr: /were deleted: --max-age any.*n3xctl vm start a\n$/s });
+  t.same(
+    lab.asked.map(({ vm }) => vm),
+    ['a'],
+  );
+  await lab.run('--max-age', 'any');
+  t.same([lab.asked.map(({ vm }) => vm), lab.started], [['a', 'gone'], []]);
 });
 
 t.test('wrong usage', async (t) => {

@@ -93,8 +93,8 @@ class Run {
     else if (!dryRun) await this.begin(backup, { inPlace: true, start, ...(to && vm.assignment === null && { to }) });
   }
 
-  /** Restores VMs that do not exist. */
-  async restore(backups: readonly BackupView[]): Promise<void> {
+  /** Restores VMs that do not exist. Without `mayStart`, they stay stopped. */
+  async restore(backups: readonly BackupView[], mayStart: boolean): Promise<void> {
     const context = this.#context;
     const toRestore: VmToRestore[] = [];
     const projects = new Set([DEFAULT_PROJECT, ...(await context.call('listProjects')).items.map(({ name }) => name)]);
@@ -112,7 +112,7 @@ class Run {
       });
     }
     for (const { backup } of inRestoreOrder(toRestore)) {
-      await this.begin(backup, this.#flags);
+      await this.begin(backup, mayStart ? this.#flags : { ...this.#flags, start: false });
     }
   }
 
@@ -189,6 +189,7 @@ async function planRun(
     const verdict = vm && dataVerdict(vm, all, hosts, job);
     if (verdict === 'there' && job !== undefined && !flags.dryRun) run.track(backup, job);
     else if (verdict === 'there') run.note(backup, 'exists');
+    else if (vm === undefined && backup.vmDeleted && flags.maxAge !== 'any') run.note(backup, 'deleted');
     else if (isOld && verdict !== 'lost') run.note(backup, 'old');
     else if (verdict instanceof N3xError) await run.attempt(backup, () => Promise.reject(verdict));
     else await run.plan(backup, vm);
@@ -196,16 +197,20 @@ async function planRun(
   return run;
 }
 
-/** Restores each chosen VM that lacks its data. `missing` are the backups of the VMs that did not exist. */
+/**
+ * Restores each chosen VM that lacks its data. `missing` are the backups of the VMs that did not exist. These start
+ * only with `startsMissing`.
+ */
 export async function restoreChosen(
   context: Context,
   flags: Flags,
   all: readonly BackupView[],
   chosen: readonly LastBackup[],
+  startsMissing: boolean,
 ): Promise<{ items: Restored[]; missing: BackupView[] }> {
   const run = await planRun(context, flags, all, chosen);
   const { missing } = run;
-  if (!flags.dryRun && missing.length > 0) await run.restore(missing);
+  if (!flags.dryRun && missing.length > 0) await run.restore(missing, startsMissing);
   await run.waitUntilJobsLeft(0);
   return { items: [...run.results.values()], missing };
 }
@@ -236,8 +241,11 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   );
   if (chosen.length === 0)
     throw new N3xError(ERROR_CODES.notFound, `project ${project} has no backups in that cluster`);
-  const { items, missing } = await restoreChosen(context, flags, all, chosen);
-  const names = items.filter(({ result }) => !['failed', 'old', 'exists'].includes(result)).map(({ vm }) => vm);
+  // A VM that the cluster lacks may have been deleted on purpose, or may run elsewhere.
+  const { items, missing } = await restoreChosen(context, flags, all, chosen, false);
+  const names = items
+    .filter(({ result }) => !['failed', 'old', 'deleted', 'exists'].includes(result))
+    .map(({ vm }) => vm);
   await context.show({ items }, { names, text: () => restoreSummary(items, context.paint, Date.now()) });
   if (flags.dryRun && missing.length > 0) {
     context.tell(
@@ -253,6 +261,14 @@ export async function restoreAll(context: Context, flags: Flags): Promise<void> 
   if (old > 0) {
     const why = `their backups ended over ${maxAge} before the others, as after a deletion`;
     context.warn([`skipped ${old} of the VMs, because ${why}: --max-age any restores them too`]);
+  }
+  const deleted = items.filter(({ result }) => result === 'deleted').length;
+  if (deleted > 0)
+    context.warn([`skipped ${deleted} of the VMs, because they were deleted: --max-age any restores them too`]);
+  const stopped = missing.map(({ vm }) => vm).filter((vm) => names.includes(vm));
+  if (stopped.length > 0 && flags.start !== false) {
+    const why = 'a backup does not say whether its VM was deleted later, so these VMs come back stopped';
+    context.tell(`${why}. Start those that you want: n3xctl vm start ${stopped.join(' ')}`);
   }
   endWithFailures(context, items);
 }

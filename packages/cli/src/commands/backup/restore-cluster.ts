@@ -138,7 +138,7 @@ async function restoreVms(
     context.warn([
       `a later VM was also called ${vm}: for its data, run \`n3xctl backup restore ${id.slice(0, 8)} --as NAME\``,
     ]);
-  const { items } = await restoreChosen(context, { wait, start, ...(dryRun && { dryRun }) }, all, chosen);
+  const { items } = await restoreChosen(context, { wait, start, ...(dryRun && { dryRun }) }, all, chosen, true);
   const names = new Set(items.map(({ vm }) => vm));
   return { items, withoutBackup: vms.filter((vm) => lacksData(vm) && !names.has(vm.name)).map(({ name }) => name) };
 }

@@ -210,7 +210,7 @@ function addRestoreVerifyAndTest(add: AddVerb): void {
     .addOption(repeated('--cluster <name>', 'with --all: name or id of the cluster, if there are several'))
     .option(
       '--max-age <duration>',
-      'with --all: skip VMs whose backup is this much older than the newest, or any (default: 7d)',
+      'with --all: skip VMs whose backup is this much older than the newest, or any, which also restores deleted VMs (default: 7d)',
     )
     .option('--dry-run', 'with --all: only show which backups it would restore')
     .option('--force', 'with --all: go on although the list of backups is not complete');

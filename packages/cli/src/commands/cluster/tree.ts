@@ -11,6 +11,7 @@ const SETTINGS_HELP = `Settings:
   strategy=STRATEGY         how to choose hosts for VMs: ${STRATEGIES.join(', ')}
   overcommit.vcpu=FACTOR    virtual CPUs per thread, unless a host configures its own, 0.1 to 100
   reserve-stopped=on|off    whether all stopped VMs keep their vCPUs and memory, or only those with --reserve
+  paused=on|off             whether backup schedules, prunes and notifications are paused, as after a restore
   lease-ttl=DURATION        how long a host may run VMs without the leader, 2s to 60s
   restart-lease=DURATION    how long n3xd may restart while its VMs keep running, up to 1h; 0 for not at all
   replica-wait=DURATION     how long a failover that loses writes waits for the lost host, up to 1h; 0 for not at all

@@ -21,6 +21,7 @@ export interface ClusterSettingsChange {
   outageWaitSeconds?: number;
   replicaWaitSeconds?: number;
   reserveStopped?: boolean;
+  paused?: boolean;
   clockErrorPercent?: number;
   fenceMarginMs?: number;
   address?: string;
@@ -91,6 +92,7 @@ const PARSERS = new Map<string, (text: string) => ClusterSettingsChange>([
   ['strategy', (text) => ({ strategy: parseChoice('strategy', text, STRATEGIES) })],
   ['overcommit.vcpu', (text) => ({ vcpuOvercommit: parseOvercommit(text) })],
   ['reserve-stopped', (text) => ({ reserveStopped: parseChoice('reserve-stopped', text, ['on', 'off']) === 'on' })],
+  ['paused', (text) => ({ paused: parseChoice('paused', text, ['on', 'off']) === 'on' })],
   ['lease-ttl', (text) => ({ leaseTtlSeconds: parseLeaseTtl(text) })],
   ['restart-lease', (text) => ({ restartLeaseSeconds: parseWait('restart-lease', text) })],
   ['outage-wait', (text) => ({ outageWaitSeconds: parseWait('outage-wait', text) })],

@@ -5,6 +5,7 @@
 
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
+import { isPaused } from '../../model/cluster/cluster.ts';
 import { isArriving } from '../../model/move/live.ts';
 import { isLeaving, streamOf } from '../../model/move/move.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -94,6 +95,7 @@ function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean
  * missed times cause one backup.
  */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
+  if (isPaused(state.cluster)) return false;
   // Skip a VM that is being renamed or moved. Its snapshot would be refused, and that would count as a failed backup.
   if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
     return false;

@@ -2,7 +2,9 @@
  * Queues the prunes of backup targets. A target has the flag `untidy` while it may hold data that nothing needs. A
  * prune clears the flag when it starts, and sets it again if it fails. So no failure leaves such data behind for ever.
  */
+
 import type { BackupJob } from '../../model/backup/backup-job.ts';
+import { isPaused } from '../../model/cluster/cluster.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { activeJobs, addJob } from './queue.ts';
@@ -18,10 +20,11 @@ export function markUntidy(tx: Transaction, name: string | undefined, hostId?: n
   if (target !== undefined) tx.put({ ...target, untidy: hostId === undefined ? {} : { hostId } });
 }
 
-/** Queues a prune of the target, unless it has an active one. Returns whether a job was added. */
+/** Queues a prune of the target, unless it has an active one, or the cluster is paused. Returns whether a job was added. */
 export function addPrune(tx: Transaction, target: string | undefined, hostId: number): boolean {
   const host = tx.state.host(hostId);
   if (target === undefined || host === undefined || hasPrune(tx.state, target)) return false;
+  if (isPaused(tx.state.cluster)) return false;
   addJob(tx, host, { type: 'prune', target });
   return true;
 }

@@ -3,7 +3,7 @@ import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
 import { Transaction } from '../state/transaction.ts';
-import { expired, isOfCurrentProject, meantByName, newestFirst } from './stored.ts';
+import { expired, isOfCurrentProject, isOfDeletedVm, meantByName, newestFirst } from './stored.ts';
 
 const settings = { target: 'vault', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 1 } };
 
@@ -127,4 +127,20 @@ t.test('copies expire only while their schedule makes them, and stand in for a d
   t.same([expired(), newestFirst(lab.state, both)[0]?.target], [['old'], 'vault']);
   Object.assign(lab.state.table('backuptarget').get('vault') ?? {}, { unreadable: { message: '' } });
   t.same([expired(), newestFirst(lab.state, both)[0]?.target], [[], 'offsite']);
+});
+
+t.test('a VM counts as deleted only if the state has seen its backup made', async (t) => {
+  const { lab, stored } = scene([
+    { id: 'exists', vmUid: 'b' },
+    { id: 'deleted', order: 10 },
+    { id: 'later', order: 100 },
+    { id: 'of an early build', order: undefined },
+    { id: 'foreign', clusterId: 'x' },
+  ]);
+  const deleted = () => stored.filter((one) => isOfDeletedVm(lab.state, new Set('b'), one)).map(({ id }) => id);
+  t.same(deleted(), ['deleted', 'later', 'of an early build']);
+  const { cluster } = lab.state;
+  const recovery = { fromClusterId: 'fe'.repeat(16), cause: 'restored', atMs: 1, lastIndex: 50, index: 1000 } as const;
+  if (cluster !== undefined) lab.state.put({ ...cluster, recoveries: [recovery] });
+  t.same(deleted(), ['deleted']);
 });

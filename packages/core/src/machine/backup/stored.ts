@@ -20,6 +20,16 @@ export function isOwn({ cluster }: ClusterState, { clusterId }: StoredBackup): b
   return clusterId === cluster?.id || (cluster?.recoveries ?? []).some((one) => one.fromClusterId === clusterId);
 }
 
+/**
+ * Whether the state proves that the VM of a backup was deleted: the state has seen the backup made, and lacks that VM.
+ * `uids` are those of the state's VMs. A backup without an `order` may be from a time that a recovery has lost.
+ */
+export function isOfDeletedVm(state: ClusterState, uids: ReadonlySet<string>, backup: StoredBackup): boolean {
+  const { vmUid, order } = backup;
+  if (!isOwn(state, backup) || vmUid === '' || uids.has(vmUid)) return false;
+  return order === undefined ? state.cluster?.recoveries === undefined : !isLostIndex(state.cluster, order);
+}
+
 /** Whether a backup is younger than its project. An earlier project with the same name had other members. */
 export function isOfCurrentProject(state: ClusterState, { vm, atMs, order }: StoredBackup): boolean {
   if (projectOf(vm) === DEFAULT_PROJECT) return true;

@@ -87,6 +87,7 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
     const change = `a failover that loses writes waits ${waitOf(after)} s (was ${replicaWaitSeconds(before)} s)`;
     tx.event(about, 'ReplicaWaitChanged', change);
   }
+  if (pausedText(before) !== pausedText(after)) tx.event(about, 'PausedChanged', pausedText(after));
   if (stoppedText(before) !== stoppedText(after)) tx.event(about, 'ReserveStoppedChanged', stoppedText(after));
   return done();
 }
@@ -99,6 +100,10 @@ export function applyClusterResumed(tx: Transaction, _: ClusterCommand<'clusterR
 
 function stoppedText({ reserveStopped = true }: ClusterSettings): string {
   return `stopped VMs keep their vCPUs and memory${reserveStopped ? '' : ' only with --reserve'}`;
+}
+
+function pausedText({ paused = false }: ClusterSettings): string {
+  return `backup schedules, prunes and notifications ${paused ? 'are paused' : 'go on'}`;
 }
 
 function leaseText({ ttlMs, clockError, fenceMarginMs }: LeaseTiming): string {

@@ -7,6 +7,7 @@ import { firstFew } from '../../base/first-few.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import type { BackupTarget } from '../../model/backup/backup-target.ts';
 import type { Channel } from '../../model/channel/channel.ts';
+import { isPaused, PAUSED_TEXT } from '../../model/cluster/cluster.ts';
 import { outageWaitSeconds } from '../../model/cluster/outage.ts';
 import { DEVICE_MISSING } from '../../model/device/device-uses.ts';
 import { type Host, hasKvm } from '../../model/host/host.ts';
@@ -303,6 +304,8 @@ function* outageWarnings(state: ClusterState): Generator<Warning> {
 /** The warnings that do not depend on the time, apart from those of VMs. */
 export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   yield* outageWarnings(state);
+  if (state.cluster !== undefined && isPaused(state.cluster))
+    yield warning(state.cluster, 'paused', 'ClusterPaused', PAUSED_TEXT);
   yield* secretDeliveryWarnings(state);
   for (const host of state.hosts()) {
     yield* hostWarnings(host);

@@ -39,6 +39,11 @@ export const clusterSettingsSchema = z.strictObject({
   outageWaitSeconds: since(6, 'refuse', z.int().min(0).max(3_600).optional()),
   /** Seconds for which a VM waits for its lost host, before it fails over and loses writes; see `replica-wait.ts`. */
   replicaWaitSeconds: since(8, 'refuse', z.int().min(0).max(3_600).optional()),
+  /**
+   * Whether the cluster leaves its backup targets and channels alone: it runs no backup schedule, prunes nothing by
+   * itself, and sends no warning. A restore sets it, because the original cluster may still use them.
+   */
+  paused: since(9, 'refuse', z.boolean().optional()),
   /** Whether all stopped VMs keep their vCPUs and memory. True when absent. */
   reserveStopped: since(8, 'refuse', z.boolean().optional()),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
@@ -147,6 +152,15 @@ export const clusterSchema = z.strictObject({
   recoveries: z.array(recoverySchema).max(RECOVERIES_MAX).optional(),
 });
 export type Cluster = z.infer<typeof clusterSchema>;
+
+/** Whether backup schedules, automatic prunes and notifications are paused. */
+export function isPaused(cluster: Cluster | undefined): boolean {
+  return cluster?.settings.paused === true;
+}
+
+/** What a paused cluster tells its owner. */
+export const PAUSED_TEXT =
+  'backup schedules, prunes and notifications are paused, as after a restore: unless this is a drill, run `n3xctl cluster set paused=off`';
 
 /** Whether a Raft index is from a time that a recovery of the cluster has lost. */
 export function isLostIndex(cluster: Cluster | undefined, index: number): boolean {

@@ -73,6 +73,7 @@ export const WARNING_CODES = {
   BackupTestFailed: 'warning',
   BackupTestOverdue: 'warning',
   StateNotSaved: 'warning',
+  ClusterPaused: 'error',
   ScheduleEmpty: 'warning',
   WritesLost: 'error',
   LeaseOutlived: 'error',
