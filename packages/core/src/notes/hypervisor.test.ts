@@ -23,7 +23,7 @@ t.test('what one should know', async (t) => {
     t.equal(notes(one, []).length, one === 'stratovirt' ? 1 : 2, 'whatever hosts there are');
   }
   t.same(notes('firecracker', [x86]), []);
-  t.match(notes('firecracker'), [/shut down on n2: each stop/]);
+  t.match(notes('firecracker'), [/shut down on n2: a guest with data/]);
   t.match(notes('firecracker', [arm]), [/shut down: a guest with data/]);
   t.same(messages(spec({ hypervisor: 'firecracker' }, { placement: { host: 'n1' } }), [x86, arm]), []);
   const bridged = spec({ interfaces: [{ type: 'bridge', bridge: 'br0' }] });
