@@ -28,7 +28,7 @@ import {
 } from './flake-lock.ts';
 import { foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
 import { foreignRepositoryFailure } from './git-owner.ts';
-import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
+import { callNix, type NixOptions, type NixResult, storeProgram } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
 import { findNixUser } from './nix-user.ts';
 
@@ -349,7 +349,7 @@ export class Nix {
     timeoutMs: number,
     signal: AbortSignal,
     args: readonly string[],
-  ): Promise<RunResult> {
+  ): Promise<NixResult> {
     const argv = [this.#options.binary, ...args] as const satisfies [string, ...string[]];
     log?.write(`$ ${argv.join(' ')}\n`);
     const result = await this.#call(directory, argv, {
@@ -368,7 +368,7 @@ export class Nix {
     directory: string,
     argv: readonly [string, ...string[]],
     options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal'>,
-  ): Promise<RunResult> {
+  ): Promise<NixResult> {
     return await callNix(this.#exec, this.#options, directory, argv, options, await findNixUser(this.#options.user));
   }
 
@@ -408,11 +408,13 @@ export class Nix {
   }
 
   /** Turns a failed call of Nix into a `DriverFailure`, with advice where the cause is known. */
-  async #failureOf(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
+  async #failureOf(target: BuildTarget, result: NixResult, signal: AbortSignal): Promise<DriverFailure> {
     const user = await findNixUser(this.#options.user);
     const foreign = GIT_REFUSES.test(result.stderr) ? await foreignRepositoryFailure(target.ref, user) : undefined;
     if (foreign !== undefined) return foreign;
     const failure = classifyNixFailure(target, result, this.#options);
+    // An update that waited for the server would keep the VM from starting. One that fails returns it to its last build.
+    if (result.notRefreshed !== undefined) return new DriverFailure(failure.reason, failure.message, false);
     if (user !== undefined && (failure.reason === 'FlakeNotFound' || failure.message.includes('Permission denied'))) {
       const message = `${failure.message} (n3xd reads flakes as the user ${user.name})`;
       return new DriverFailure(failure.reason, message, failure.retriable);

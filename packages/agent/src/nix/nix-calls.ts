@@ -4,6 +4,7 @@
  */
 
 import { dirname, join } from 'node:path';
+import { refreshProblem } from '@n3x/core/base/nix-output';
 import { readdir, readFile } from '../base/disk.ts';
 import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { unlessGone } from '../base/files.ts';
@@ -42,24 +43,30 @@ export function storeProgram(binary: string): string {
   return join(dirname(binary), 'nix-store');
 }
 
+/** How a call of Nix has ended. */
+export interface NixResult extends RunResult {
+  /** Why a call with `--refresh` could not fetch, and took an earlier copy. Its `code` is then 1. */
+  readonly notRefreshed?: string;
+}
+
 /**
  * Runs a program of Nix in the state directory of a VM, as `user` or as n3xd's own user. If it is aborted, its builders
  * end too.
  */
-export function callNix(
+export async function callNix(
   run: Exec,
   { extraConfig }: Pick<NixOptions, 'extraConfig'>,
   directory: string,
   argv: readonly [string, ...string[]],
   options: Pick<RunOptions, 'timeoutMs' | 'onOutput' | 'signal' | 'keepBytes' | 'input' | 'output' | 'isBackground'>,
   user?: NixUser,
-): Promise<RunResult> {
+): Promise<NixResult> {
   const variables = {
     ...(user === undefined ? {} : userEnvironment(user)),
     NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig),
     [BUILD_VARIABLE]: directory,
   };
-  return run(argv, {
+  const result = await run(argv, {
     ...options,
     ...(user === undefined ? {} : { user: { uid: user.uid, gid: user.gid } }),
     cwd: directory,
@@ -68,6 +75,8 @@ export function callNix(
     env: childEnvironment(variables),
     end: (pid) => void endProcesses([pid], GRACE_MS),
   });
+  const notRefreshed = result.code === 0 && argv.includes('--refresh') ? refreshProblem(result.stderr) : undefined;
+  return notRefreshed === undefined ? result : { ...result, code: 1, notRefreshed };
 }
 
 /**

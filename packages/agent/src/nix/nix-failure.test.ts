@@ -1,5 +1,6 @@
 import { errorOf } from '@n3x/core/base/nix-output';
 import t from 'tap';
+import { callNix } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
 
 const OPTIONS = { binary: 'nix', extraConfig: '', buildTimeoutMs: 1000 };
@@ -164,4 +165,41 @@ t.test('a module that was written for a guest of its own', async (t) => {
     t.match(classifyNixFailure(target, { ...RESULT, stderr }, OPTIONS).message, expected);
     t.match(told('path:/web', stderr), /the build failed/, 'the user’s own flake keeps the error of Nix');
   }
+});
+
+/** What a call with `--refresh` comes to, if Nix prints this and ends with 0. */
+async function refreshed(stderr: string, flag = '--refresh'): Promise<string> {
+  const result = await callNix(async () => ({ ...RESULT, code: 0, stderr }), OPTIONS, '/', ['nix', flag], {
+    timeoutMs: 1000,
+  });
+  return result.code === 0 ? 'ok' : classifyNixFailure({ ref: 'REF', attribute: 'web' }, result, OPTIONS).message;
+}
+
+// The forms are those of src/libfetchers in Nix's source, from 2.8 to 2.35.
+t.test('a refresh that has taken an old copy fails', async (t) => {
+  const git = 'fatal: unable to connect to 127.0.0.1:\n127.0.0.1[0: 127.0.0.1]: errno=Connection refused\n\n';
+  const clone =
+    "warning: could not update local clone of Git repository 'git://h/x'; continuing with the most recent version\n";
+  const download = "warning: error: unable to download 'https://api.github.com/repos/a/b/commits/HEAD'";
+  const ssh = 'ssh: connect to host h port 22: Connection refused\nfatal: Could not read from remote repository.\n';
+  for (const [stderr, why] of [
+    [`${git}error: program 'git' failed with exit code 128\n${clone}`, /unable to connect/],
+    [git, /unable to connect/],
+    [ssh, /ssh: connect to host h/],
+    ["fatal: couldn't find remote ref refs/heads/gone\n", /remote ref/],
+    [`error: Failed to fetch git repository 'git://h/x'\n${clone}`, /could not update local clone/],
+    [`${download}: Couldn't resolve host name (6); using cached version\n`, /resolve host name \(6\)$/],
+    [`${download}: HTTP error 403\n\n   response body:\n\n   {"message":"rate limit"}; using cached version\n`, /403$/],
+  ] as const) {
+    t.match(await refreshed(stderr), /^cannot fetch REF or one of its inputs: /, stderr);
+    t.match(await refreshed(stderr), why);
+    t.equal(await refreshed(stderr, '--json'), 'ok', 'a start needs no new copy');
+  }
+  for (const stderr of [
+    `${download}: Timeout was reached (28); retrying in 300 ms\n`,
+    "warning: error: unable to download 'https://h/flake-registry.json': HTTP error 502\n\nbody; using cached version\n",
+    'fatal: Not a valid object name 04ca\n',
+    `hello> ${git}hello> warning: no network; using cached version\n`,
+  ])
+    t.equal(await refreshed(stderr), 'ok', stderr);
 });

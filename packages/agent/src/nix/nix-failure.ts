@@ -1,9 +1,8 @@
 /** Classifies failures of Nix by its output. The wording changes between versions; this knows all since 2.8. */
 import { stripVTControlCharacters } from 'node:util';
 import { errorOf, fetchProblem } from '@n3x/core/base/nix-output';
-import type { RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
-import type { NixOptions } from './nix-calls.ts';
+import type { NixOptions, NixResult } from './nix-calls.ts';
 
 /**
  * Matches the errors for a missing local repository. If the input is locked, Git reports the missing repository, and
@@ -49,10 +48,14 @@ function moduleProblem(stderr: string, error: string): string | undefined {
   return `a module needs the argument \`${argument}\`, and a generated guest has no specialArgs: ${OWN_GUEST_ADVICE}`;
 }
 
+function unfetched(ref: string, why: string): DriverFailure {
+  return new DriverFailure('FlakeNotFound', `cannot fetch ${ref} or one of its inputs: ${why}`, true);
+}
+
 /** Finds out why a call of Nix failed. Its time limit must have been `options.buildTimeoutMs`, which the message names. */
 export function classifyNixFailure(
   target: { readonly ref: string; readonly attribute: string; readonly isGenerated?: boolean },
-  result: RunResult,
+  result: NixResult,
   options: NixOptions,
 ): DriverFailure {
   const { stderr } = result;
@@ -69,6 +72,7 @@ export function classifyNixFailure(
       'the build was killed, probably because its host ran out of memory: raise reserve.memory there, or move a VM away';
     return new DriverFailure('BuildKilled', message, true);
   }
+  if (result.notRefreshed !== undefined) return unfetched(target.ref, result.notRefreshed);
   const nixError = errorOf(stderr);
   if (/No space left on device|Disk quota exceeded/.test(stderr)) {
     return new DriverFailure('DiskFull', `the host's disk is full: ${nixError.whole}`, true);
@@ -86,9 +90,7 @@ export function classifyNixFailure(
     return new DriverFailure('FlakeNotFound', message, false);
   }
   const fetchError = fetchProblem(stderr);
-  if (fetchError !== undefined) {
-    return new DriverFailure('FlakeNotFound', `cannot fetch ${target.ref} or one of its inputs: ${fetchError}`, true);
-  }
+  if (fetchError !== undefined) return unfetched(target.ref, fetchError);
   if (NO_FLAKE.test(nixError.first)) {
     return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${nixError.first}`, false);
   }

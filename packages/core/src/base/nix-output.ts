@@ -15,6 +15,15 @@ const GIT_FETCH = /program ['"]git['"] failed|failed to fetch git repository/i;
 const NO_REVISION = /Cannot find Git revision/;
 /** Matches the line in which Git or ssh says why it failed. */
 const GIT_ERROR = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
+const SSH_ERROR = /^(?:ssh|[^\s@]+@[^\s:]+): /;
+/** Matches the warnings with which Nix takes its earlier copy of a Git repository (git.cc) or a download (tarball.cc). */
+const OLD_COPY = /^warning: could not update local clone of |; using cached version$/;
+/**
+ * Matches the reasons for which `git fetch` gives up. Nix 2.20 to 2.30 ignores its exit status (git-utils.cc), so only
+ * Git's own line shows the failure. Other `fatal:` lines are harmless, such as those of a probe for a commit.
+ */
+const GIT_GAVE_UP =
+  /^fatal: (?:unable to (?:access|connect|look up)|could not read (?:from remote|Username|Password)|couldn't find remote ref|repository .* not found|Authentication failed|remote error|the remote end hung up|read error|early EOF|protocol error|expected flush|fetch-pack: |index-pack failed|.*not valid: is this a git repository)/i;
 /** Matches a line of a builder's log: `--print-build-logs` prefixes each with the name of its derivation. */
 const BUILDER = /^([\w.+?=-]+)> /;
 /** Matches the lines around an error that are dropped: source excerpts, traces and advice. */
@@ -59,6 +68,26 @@ export function fetchProblem(output: string): string | undefined {
   const gitError = linesOf(output).find((line) => GIT_ERROR.test(line));
   if (GIT_FETCH.test(first)) return gitError ?? first;
   return NO_REVISION.test(first) ? gitError : undefined;
+}
+
+/**
+ * Why Nix has not fetched what `--refresh` asked for. Undefined if it has. Nix goes on with its earlier copy and ends
+ * with 0, so every call with that flag must be judged by this.
+ */
+export function refreshProblem(output: string): string | undefined {
+  const lines = linesOf(output);
+  // The body of an HTTP error may follow the first line of its warning.
+  const startOf = (at: number) => lines.findLast((line, other) => other <= at && line.startsWith('warning:')) ?? [];
+  const signs = lines.flatMap((line, at) => {
+    if (GIT_GAVE_UP.test(line)) return line;
+    return OLD_COPY.test(line) && !BUILDER.test(line) ? startOf(at) : [];
+  });
+  // An old list of the names of flakes does no harm, and a cluster without internet never gets a new one.
+  const sign = signs.find((line) => !line.includes('flake-registry.json'));
+  if (sign === undefined) return undefined;
+  // ssh says more than the line of Git that follows it.
+  const cause = lines.find((line) => SSH_ERROR.test(line)) ?? sign;
+  return cause.replace(/^warning: (?:error: )?|; (?:using cached version|continuing with .*)$/g, '');
 }
 
 /**

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { FLAKE_BYTES_MAX, type FlakeProblem } from '@n3x/core/api/flake-content';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import { errorOf, fetchProblem } from '@n3x/core/base/nix-output';
+import { errorOf, fetchProblem, refreshProblem } from '@n3x/core/base/nix-output';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { printable } from '../../../sdk/texts/printable.ts';
 import type { Terminal } from '../../../terminal/terminal.ts';
@@ -19,11 +19,8 @@ const SOURCE_STORE_PATH = /(?:\/[\w.-]+)*\/nix\/store\/\w{32}-source\//g;
 /** Matches Nix's errors about a flake.lock that does not lock all inputs. */
 const UNLOCKED =
   /requires lock file changes|cannot write modified lock file|cannot update (?:unlocked )?flake input|lock file contains (?:unlocked|mutable)/;
-/**
- * Matches Nix's output when a server or a mounted repository is unavailable. With a cached copy, Nix only warns, and
- * continues with old commits.
- */
-const UNAVAILABLE = /could not update local clone|using cached version|Git repository \S+ does not exist/;
+/** Matches Nix's error for a local repository that is missing, perhaps because its disk is not mounted. */
+const NO_REPOSITORY = /Git repository \S+ does not exist/;
 const NO_MEMORY = /out of memory|bad_alloc/i;
 
 /** A flake cannot be read. */
@@ -119,8 +116,10 @@ export class Programs {
     const all = ['--extra-experimental-features', 'nix-command flakes', ...args];
     const doing = `${fetches ? 'fetching' : 'the evaluation of'} ${what}`;
     const { stdout, stderr, failure } = await this.#run(this.#nix, all, doing, fetches);
-    if (UNAVAILABLE.test(stderr) && (failure !== undefined || args.includes('--refresh'))) {
-      const why = /^(?:ssh|fatal): .*/m.exec(stderr)?.[0] ?? 'the repository does not answer';
+    // An error may come from an old copy too, and then says nothing about the flake.
+    const missing = NO_REPOSITORY.exec(stderr)?.[0];
+    const why = failure !== undefined || args.includes('--refresh') ? (refreshProblem(stderr) ?? missing) : undefined;
+    if (why !== undefined) {
       throw new FlakeError('FlakeNotFound', `cannot fetch ${what} or one of its inputs: ${withoutSecrets(why)}`, true);
     }
     if (failure === undefined) return parseJson(stdout);
