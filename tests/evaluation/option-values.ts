@@ -22,7 +22,7 @@ const SAME: readonly (readonly [natural: string, asFlags: string])[] = [
   both(vm, 'volumes.var = { size = 8192; mountPoint = "/var"; fsType = "xfs"; };', 'volumes = [ "var:8G:/var:xfs" ];'),
   both(vm, 'volumes = [ { name = "root"; mountPoint = "/"; size = 512; } ];', 'disk = "512M";'),
   both(vm, 'volumes.b = { size = 64; order = 1; }; volumes.a.size = 64;', 'volumes = [ "b:64" "a:64" ];'),
-  both(vm, 'volumes.a = { size = 64; pool = "ssd"; keep = true; };', 'volumes = [ "name=a,size=64,pool=ssd,keep" ];'),
+  both(vm, 'volumes.a = { size = 64; pool = "ssd"; keep = true; };', 'volumes = [ "name=a,size=64M,pool=ssd,keep" ];'),
   both(vm, 'volumes.a = lib.mkIf false { size = 64; };', ''),
   [
     merged('volumes.data = { size = "10G"; mountPoint = "/srv"; };', 'volumes.data.size = lib.mkForce "20G";'),

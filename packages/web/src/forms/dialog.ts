@@ -11,7 +11,6 @@ import { command } from '../parts/command.ts';
 import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
 import { badge, box, button, notice, type Tone, type View } from '../parts/elements.ts';
 import { prose } from '../parts/page.ts';
-import { checkDiskUnits } from './disk-units.ts';
 import { type Field, type Form, pause, type RunContext, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
@@ -100,7 +99,6 @@ function FormDialog({ form }: { form: Form }): View {
       setLines(steps.map(({ line }) => line));
       if (missing.length > 0) return ['quiet', 'Not complete yet', `Fill in: ${missing.join(', ')}.`];
       await pause(lastDryRun ? DRY_RUN_MS : 0, signal);
-      checkDiskUnits(fields, values);
       return dryRun(steps, signal);
     };
     // During the real run, make the browser ask before the page is left. Otherwise start a dry run.
@@ -130,7 +128,6 @@ function FormDialog({ form }: { form: Form }): View {
     setNeedsConfirmation(false);
     tell('Checking…');
     try {
-      checkDiskUnits(fields, values);
       const steps = await form.steps(values, file);
       const shownPreview: readonly string[] = lastDryRun?.key === key ? lastDryRun.verdict : [];
       if (form.disrupts && done.size === 0) {

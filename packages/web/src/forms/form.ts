@@ -25,8 +25,6 @@ export interface Field {
   readonly placeholder?: string;
   readonly hint?: string;
   readonly required?: boolean;
-  /** Set if the field holds the size of a disk, or one disk per line. Each size then needs a unit. */
-  readonly hasDiskSize?: boolean;
   /** Whether it shares its row with its neighbours. */
   readonly short?: true;
   /** The heading of the collapsible section that contains the field. */

@@ -353,7 +353,10 @@ t.test('--disk is a volume at /, and the answer says which files last', async (t
   const volumes = [{ name: 'root', sizeMib: 20_480, mountPoint: '/' }, { name: 'data' }];
   t.match(api.requests.at(-1)?.body, { spec: { source: { volumes } } });
   const sent = api.requests.length;
-  t.match(await run('--disk', '20'), { code: 2, stderr: /--disk: "20" is too small.*did you mean 20G/ });
+  t.match(await run('--disk', '20M'), { code: 2, stderr: /--disk: "20M" is too small.*did you mean 20G/ });
+  t.match(await run('--disk', '300'), { code: 2, stderr: /--disk: 300 needs a unit, such as 300G/ });
+  for (const volume of ['logs:10', 'logs:10:/var/log', 'name=logs,size=10'])
+    t.match(await run('--volume', volume), { code: 2, stderr: /--volume: 10 needs a unit/ }, volume);
   t.match(await run('--disk', 'big'), { code: 2, stderr: /--disk: / });
   t.match(await run('--disk', '1G', '--volume', 'os:1G:/'), { code: 2, stderr: /cannot go with --volume os/ });
   t.match(await runCli(['vm', 'create', 'web', '--disk', '1G', '--flake', 'github:me/vms']), { code: 2 });

@@ -1,7 +1,7 @@
 /** `volume adopt`: turns disk images and shares that a VM declares itself into volumes that n3x manages. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
-import { parseSize } from '../../sdk/requests/volume.ts';
+import { parseDiskSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
@@ -38,7 +38,7 @@ export async function adopt(
   const body = {
     ...(paths.length > 0 && { paths }),
     ...(pool !== undefined && { pool }),
-    ...(size !== undefined && { shareMib: parseSize('--size', size) }),
+    ...(size !== undefined && { shareMib: parseDiskSize('--size', size) }),
   };
   const deadline = context.deadline(TRANSFER_TIMEOUT_MS);
   // The host measures the shares before it answers.

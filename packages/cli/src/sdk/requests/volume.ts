@@ -23,6 +23,14 @@ export function parseSize(flag: string, text: string): number {
   return size.mib;
 }
 
+/** Like {@link parseSize}, for a disk. It needs a unit, because users of Proxmox mean GiB by a bare number. */
+export function parseDiskSize(flag: string, text: string): number {
+  const bare = /^\s*(\d+(?:\.\d+)?)\s*$/.exec(text)?.[1];
+  if (bare !== undefined)
+    throw new UsageError(`${flag}: ${bare} needs a unit, such as ${bare}G for GiB or ${bare}M for MiB`);
+  return parseSize(flag, text);
+}
+
 /** Reads a rate like `100M` or `100MB/s` into MiB per second. Throws `UsageError`; `flag` is named in it. */
 export function parseDiskRate(flag: string, text: string): number {
   const size = parseSizeMib(text.replace(/\/s$/, ''));
@@ -37,9 +45,9 @@ export const DISK_MOUNT = '/';
 
 /** Reads `--disk SIZE`: the volume that holds all files of a guest. Throws `UsageError`. */
 export function parseDisk(text: string): VolumeInput {
-  const sizeMib = parseSize('--disk', text);
+  const sizeMib = parseDiskSize('--disk', text);
   if (sizeMib >= DISK_MIB_MIN) return { name: ROOT_VOLUME, sizeMib, mountPoint: DISK_MOUNT };
-  const hint = /^\d+$/.test(text) ? `; a number without a unit counts MiB, so did you mean ${text}G?` : '';
+  const hint = /^\d+M$/.test(text) ? `; did you mean ${sizeMib}G?` : '';
   throw new UsageError(`--disk: "${text}" is too small for a guest: the minimum is ${DISK_MIB_MIN}M${hint}`);
 }
 
@@ -59,7 +67,7 @@ function parseShort(flag: string, text: string): ParsedVolume {
   }
   return {
     name,
-    sizeMib: parseSize(flag, size),
+    sizeMib: parseDiskSize(flag, size),
     ...(mount === undefined ? {} : { mountPoint: parseMountPoint(flag, mount) }),
     ...(fsType === undefined ? {} : { fsType: parseChoice(flag, fsType, FILE_SYSTEMS) }),
   };
@@ -99,7 +107,7 @@ export function parseVolume(text: string, flag = '--volume'): ParsedVolume {
     name,
     ...(image === undefined ? {} : { image, fsType: 'none' }),
     ...(bus === undefined ? {} : { bus: parseChoice(flag, bus, DISK_BUSES) }),
-    ...(size === undefined ? {} : { sizeMib: parseSize(flag, size) }),
+    ...(size === undefined ? {} : { sizeMib: parseDiskSize(flag, size) }),
     ...(mount === undefined ? {} : { mountPoint: parseMountPoint(flag, mount) }),
     ...(fsType === undefined ? {} : { fsType: parseChoice(flag, fsType, FILE_SYSTEMS) }),
     ...(pool === undefined ? {} : { pool }),

@@ -91,7 +91,7 @@ function guestFields(
   return [
     { name: 'vcpu', label: 'vCPUs', short: true, placeholder: isWindows ? '2' : '1' },
     { name: 'memory', label: 'Memory', short: true, placeholder: isWindows ? '4G' : '1G' },
-    { name: 'disk', label: 'Disk', short: true, hasDiskSize: true, ...disk },
+    { name: 'disk', label: 'Disk', short: true, ...disk },
     {
       name: 'link',
       label: 'Network',

@@ -2,7 +2,7 @@
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { FILE_SYSTEMS } from '@n3x/cli/sdk/requests/choices';
 import { volumeText } from '@n3x/cli/sdk/requests/vm-flag-texts';
-import { parseMountPoint, parseSize, parseVolume } from '@n3x/cli/sdk/requests/volume';
+import { parseDiskSize, parseMountPoint, parseVolume } from '@n3x/cli/sdk/requests/volume';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -74,7 +74,7 @@ export async function addDisk(vm: VmView): Promise<Form> {
     submit: 'Add',
     fields: ({ mount }) => [
       { ...NAME, initial: suggestedName },
-      { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G', hasDiskSize: true },
+      { name: 'size', label: 'Size', required: true, short: true, placeholder: '20G' },
       pools.size > 1 && {
         name: 'pool',
         label: 'Pool',
@@ -187,7 +187,6 @@ export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; 
     {
       name: 'size',
       label: 'New size',
-      hasDiskSize: true,
       required: true,
       hint: `It has ${formatSizeMib(sizeMib)}, and cannot shrink again. +10G adds that much.`,
     },
@@ -195,7 +194,7 @@ export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; 
   steps: ({ size = 'SIZE' }) => [
     step(commandLine('volume grow', [uid, size]), 'growVolume', () => ({
       params: { ref: uid },
-      body: { sizeMib: parseSize('size', size.replace(/^\+/, '')) + (size.startsWith('+') ? sizeMib : 0) },
+      body: { sizeMib: parseDiskSize('--size', size.replace(/^\+/, '')) + (size.startsWith('+') ? sizeMib : 0) },
     })),
   ],
 });

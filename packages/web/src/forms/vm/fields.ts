@@ -53,7 +53,6 @@ export function flagField(flag: VmFlag, spec?: VmSpec): Field {
     initial,
     required: !mayBeEmpty,
     hint: hintOf(flag),
-    hasDiskSize: name === 'volume',
   };
 }
 

@@ -21,6 +21,7 @@ import { textsOf } from '../../../sdk/requests/vm-flags.ts';
 import { flagOf, vmRequest } from '../../../sdk/requests/vm-request.ts';
 import { parseVolume } from '../../../sdk/requests/volume.ts';
 import { entriesOf } from './entries.ts';
+import { sizeText } from './entry-kinds.ts';
 import {
   ENTRY_FIELDS,
   type EntryKind,
@@ -95,6 +96,7 @@ function flagValue(option: FlakeOption, value: unknown): unknown {
   // False means that the flag is not given, except for the two whose default may be true.
   if (type === 'bool') return value || (name === 'tpm' || name === 'quiesce' ? false : undefined);
   if (type === 'retention') return retentionText(value);
+  if (type === 'size') return sizeText(value);
   const lines = repeatedTexts(option, value);
   if (lines === undefined) return String(value);
   // An empty list becomes `none` for these two flags. If they were omitted, a VM would get an interface, and a network

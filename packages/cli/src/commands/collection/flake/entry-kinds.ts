@@ -26,6 +26,8 @@ const joined = (separator: string, ...parts: readonly unknown[]) =>
 /** `KEY=VALUE` for each value, and for each item of a list. */
 const pairs = (values: Values) =>
   Object.entries(values).flatMap(([key, value]) => [value ?? []].flat().map((one) => `${key}=${one}`));
+/** A size as a flag takes it. A number of Nix counts MiB, as in the options of microvm.nix. */
+export const sizeText = (size: unknown) => (typeof size === 'number' ? `${size}M` : size);
 const unwrapSingle = <Item>(items: readonly Item[]) => (items.length > 1 ? items : items[0]);
 
 /**
@@ -56,7 +58,11 @@ const VOLUME: EntryKind = {
       ? 'n3x names the file itself: leave `image` out, and write `volumes.NAME = { ... }`'
       : undefined,
   text: ({ name, size, mountPoint, fsType, keep, pool, from, image, bus }) =>
-    joined(',', ...pairs({ name, size, mount: mountPoint, fs: fsType, pool, from, image, bus }), keep && 'keep'),
+    joined(
+      ',',
+      ...pairs({ name, size: sizeText(size), mount: mountPoint, fs: fsType, pool, from, image, bus }),
+      keep && 'keep',
+    ),
   read: (flag, text) => {
     const { name, sizeMib = 0, fsType, ...rest } = parseVolume(text, flag);
     return { name, entry: { name, size: formatSizeMib(sizeMib), ...rest, fsType: rest.image ? undefined : fsType } };
