@@ -1,7 +1,7 @@
 /** How a generated guest deals with a boot that goes wrong: it offers a shell, and it names its failed units. */
 import { FAILED_UNITS_MAX, UNITS_MARK } from '../model/vm/console-signs.ts';
 
-/** The shell needs no password, because everyone who can open the console can rebuild the guest too. */
+/** The shell needs no password, because n3xd opens the console only for those who may rebuild the guest too. */
 export const EMERGENCY_MODULE = `# Gives a root shell on the console when the boot fails, in the initrd and after it.
 { config, lib, ... }:
 let

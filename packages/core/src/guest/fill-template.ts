@@ -111,7 +111,7 @@ export function fillTemplate(template: Template, input: FlakeInput): string | un
     // Bash replaces itself with a last program. `ln` closes its output before it ends, and Nix then kills the builder.
     'exit',
   ];
-  const settings = settingsDisk(guestFiles(inlineOf(input), input.allocation));
+  const settings = settingsDisk(guestFiles(inlineOf(input), input.allocation, input.needsOwnKeys));
   return `# Written by n3x for the microVM ${input.name}. Changes here are lost at its next build.
 let
   settings = builtins.toFile "${SETTINGS_DISK}" ${nixString(settings)};

@@ -28,6 +28,7 @@ t.test('a flake has its inputs, its modules in their order, and the options of i
     'live',
     'emergency',
     'units',
+    'clone-key',
     'private-directories',
     'hardware',
     'panic',

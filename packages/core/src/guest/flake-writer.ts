@@ -22,6 +22,7 @@ import {
 import { localName } from '../model/vm/vm-name.ts';
 import { type AttachedVolume, fileSystemLabel } from '../model/volume/volume.ts';
 import { EMERGENCY_MODULE, UNITS_MODULE } from './boot-problems.ts';
+import { CLONE_KEY_MODULE } from './clone-key.ts';
 import { devicesModule } from './devices.ts';
 import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE, PANIC_MODULE } from './hardware.ts';
 import { HYPERVISOR_SUPPORT, hasRoomForBalloon, hasRoomForSettings } from './hypervisor-support.ts';
@@ -60,6 +61,8 @@ export interface FlakeInput {
   readonly stateVersion?: string | undefined;
   /** The hardware revision that the VM was created with. */
   readonly hardware?: number | undefined;
+  /** Set for a clone, whose disk may have the ssh host keys of its original. */
+  readonly needsOwnKeys?: true;
 }
 
 /** A flake as files. */
@@ -81,7 +84,9 @@ const SERIAL_BYTES = 20;
  */
 export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, NixValue>> = {}): WrittenFlake {
   const source = inlineOf(input);
-  const files: Record<string, string> = { [SETTINGS_DISK]: settingsDisk(guestFiles(source, input.allocation)) };
+  const files: Record<string, string> = {
+    [SETTINGS_DISK]: settingsDisk(guestFiles(source, input.allocation, input.needsOwnKeys)),
+  };
   const inputs: Record<string, NixValue> = {
     nixpkgs: { url: source.nixpkgs ?? input.nixpkgs },
     microvm: { url: source.microvm ?? input.microvm, inputs: { nixpkgs: { follows: 'nixpkgs' } } },
@@ -104,6 +109,7 @@ export function writeFlake(input: FlakeInput, outputs: Readonly<Record<string, N
     file('live', LIVE_MODULE),
     file('emergency', EMERGENCY_MODULE),
     file('units', UNITS_MODULE),
+    file('clone-key', CLONE_KEY_MODULE),
     file('private-directories', PRIVATE_DIRECTORIES_MODULE),
     ...(isEmulated ? [file('emulation', EMULATION_MODULE, `inputs.nixpkgs.legacyPackages.${input.system}`)] : []),
     ...(source.hypervisor === 'qemu' && hardwareOf(input) !== FIRST_HARDWARE

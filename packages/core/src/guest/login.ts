@@ -1,6 +1,6 @@
 /**
  * The login of a guest with an inline source: an ssh server that accepts keys and no passwords, and a root shell on the
- * console. The shell needs no password, because everyone who can open the console can rebuild the guest too. The
+ * console. The shell needs no password, because n3xd opens the console only for those who may rebuild the guest too. The
  * options are NixOS's (services.openssh, services.getty). From systemd 256 on, sshd also listens on AF_VSOCK
  * (systemd-ssh-generator(8)).
  */

@@ -5,6 +5,7 @@
 
 import { assert } from '../base/assert.ts';
 import type { Allocation, InlineSource } from '../model/vm/vm.ts';
+import { CLONE_SETTING } from './clone-key.ts';
 import { earlyStep } from './early-step.ts';
 import { opensSshPort } from './login.ts';
 import { networkFiles } from './network.ts';
@@ -21,12 +22,13 @@ const DISK_STEP = 4096;
 export type GuestFiles = Readonly<Record<string, readonly string[]>>;
 
 /** The files that a guest gets. */
-export function guestFiles(source: InlineSource, allocation: Allocation): GuestFiles {
+export function guestFiles(source: InlineSource, allocation: Allocation, needsOwnKeys = false): GuestFiles {
   const ports = new Set(source.forwards.map(({ protocol, guestPort }) => `${protocol} dport ${guestPort} accept`));
   return {
     'n3x/vm/ssh-keys': source.sshKeys ?? [],
     'n3x/vm/open-ssh': opensSshPort(source) ? ['yes'] : [],
     'n3x/vm/ports.nft': [...ports],
+    [CLONE_SETTING]: needsOwnKeys ? ['yes'] : [],
     ...networkFiles(source, allocation),
   };
 }

@@ -86,8 +86,10 @@ function madeUp(input: FlakeInput, values: MadeUp): FlakeInput {
     modules: real.modules.map((module) => (module.kind === 'text' ? { ...module, name: 'module' } : module)),
     ...(real.sshKeys === undefined ? {} : { sshKeys: [] }),
   };
+  // Like the keys, this is a setting, and no part of a template.
+  const { needsOwnKeys: _, ...shared } = input;
   return {
-    ...input,
+    ...shared,
     name: `${project}.${name}`,
     uid,
     spec: { ...input.spec, source, memoryMib, vcpu },

@@ -101,6 +101,8 @@ export interface DriverVm {
   readonly identity?: BootIdentity;
   /** The last change of an image-based guest's ssh keys: its generation, and the removed keys. */
   readonly keyChange?: KeySettings['keyChange'];
+  /** Set for the clone of a generated guest, which replaces the ssh host keys on its disk once. */
+  readonly needsOwnKeys?: true;
   /** Whether its guest must stop executing when the host's fencing watchdog fires. */
   readonly fenced: boolean;
   /**

@@ -96,6 +96,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(restoredVolumes.length === 0 ? {} : { restoredVolumes }),
     ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
     ...(vm.keyChange === undefined ? {} : { keyChange: vm.keyChange }),
+    ...(vm.clonedFrom?.needsOwnKeys && { needsOwnKeys: true }),
     ...neededVolumes(vm),
     ...known,
   };

@@ -1,4 +1,8 @@
 import t from 'tap';
+import { CLONE_SETTING } from '../../guest/clone-key.ts';
+import { writeFlake } from '../../guest/flake-writer.ts';
+import { SETTINGS_DISK } from '../../guest/settings.ts';
+import { driverVm } from '../../host/vm/want.ts';
 import { DeviceCluster, using } from '../device/test-cluster.ts';
 import { originProblem } from '../snapshot/find.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
@@ -91,4 +95,15 @@ t.test('a note says that a shared folder is not copied', async (t) => {
   const lab = new DeviceCluster();
   lab.create('db', using({ shares: [{ name: 'films', mountPoint: '/media' }] }));
   t.match(lab.apply(CLONE), { values: { notes: 'the folder films is not copied' } });
+});
+
+t.test('only the guest of a clone is told to replace its ssh host keys', async (t) => {
+  const lab = new DataCluster();
+  lab.run({ type: 'vmClone', name: 'db', to: 'copy', uid: 'copy', power: 'stopped' });
+  const isTold = (name: string) => {
+    const vm = driverVm(lab.state.vm(name) ?? lab.db, 1);
+    const { files } = writeFlake({ ...vm, system: 'x86_64-linux', nixpkgs: 'path:/a', microvm: 'path:/b' });
+    return files[SETTINGS_DISK]?.includes(`\n${CLONE_SETTING} `);
+  };
+  t.same(['db', 'copy'].map(isTold), [false, true]);
 });

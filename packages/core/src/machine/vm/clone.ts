@@ -139,11 +139,15 @@ function uncopiedExtras(state: ClusterState, vm: Vm): string[] {
  * Returns the fields that a clone inherits because the copied data depends on them: the same system, with the same
  * locked versions of its sources (`pins`), and the same kind of machine.
  */
-function inheritedFields(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
+function inheritedFields(
+  state: ClusterState,
+  source: Vm,
+): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
   const { name, stateVersion, identity: { machineType } = {} } = source;
   const pins = pinsToKeep(source) ?? [];
+  const needsOwnKeys = inForce(state, 9) && bootOf(source.spec.source) === undefined;
   return {
-    clonedFrom: { name, ...(pins.length > 0 && { pins: [...pins] }) },
+    clonedFrom: { name, ...(pins.length > 0 && { pins: [...pins] }), ...(needsOwnKeys && { needsOwnKeys }) },
     ...(stateVersion && { stateVersion }),
     ...(source.keyChange && { keyChange: { ...source.keyChange, generation: 1, restarts: 0 } }),
     ...(bootOf(source.spec.source) && { identity: { isClone: true, ...(machineType && { machineType }) } }),
@@ -221,7 +225,11 @@ function draftClone(
   if (specIssue !== undefined) return refuse(`${specIssue.message}: choose other interfaces`);
   const draft = draftVm(state, cluster, createCommand(command, spec, data, source), at);
   if (draft.type === 'refused') return draft.verdict;
-  const vm = { ...draft.vm, ...inheritedFields(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
+  const vm = {
+    ...draft.vm,
+    ...inheritedFields(state, source),
+    ...(draft.vm.hardware && { hardware: hardwareOf(source) }),
+  };
   const host =
     data.snapshot === undefined && requestedHost === undefined ? undefined : hostFor(state, vm, data, requestedHost);
   if (typeof host === 'string') return refuse(host);

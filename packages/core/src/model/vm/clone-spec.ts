@@ -33,14 +33,8 @@ export function clonedSpec(
  * Returns notes about the identity that a clone's guest inherits from `name` through the copied volumes, such as ssh
  * host keys.
  */
-export function guestNotes(name: string, { boot, volumes }: InlineSource): string[] {
-  if (boot === undefined) {
-    // Looks for a volume at `/`, `/etc` or `/etc/ssh`.
-    const etc = volumes.find(({ mountPoint = '' }) => /^\/(?:etc(?:\/ssh)?\/?)?$/.test(mountPoint));
-    return etc
-      ? [`volume ${etc.name} may have the ssh host keys of ${name}: delete them in the clone, and restart it`]
-      : [];
-  }
+export function guestNotes(name: string, { boot }: InlineSource): string[] {
+  if (boot === undefined) return [];
   const keepsIdentityText = `keeps the host name, machine id and ssh host keys of ${name}: change them there`;
   const userDataText = boot.userData === undefined ? '' : ', and runs its user-data again';
   return [

@@ -404,7 +404,14 @@ export const vmSchema = z.strictObject({
   /** The backup that it was created from, or last restored from. */
   restoredFrom: backupIdSchema.optional(),
   /** For a clone: the name that its source VM had. The clone's first build keeps the `pins` of that VM. */
-  clonedFrom: z.strictObject({ name: vmNameSchema, pins: z.array(pinSchema).max(PINS_MAX).optional() }).optional(),
+  clonedFrom: z
+    .strictObject({
+      name: vmNameSchema,
+      pins: z.array(pinSchema).max(PINS_MAX).optional(),
+      /** Absent before command format 9: such a clone keeps the ssh host keys that its users know by now. */
+      needsOwnKeys: z.literal(true).optional(),
+    })
+    .optional(),
   /** Its previous name, and the generation of the rename. Older builds have the old name. */
   renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
   /** The host that may hold unmanaged data of this VM, outside its volumes. */
@@ -469,7 +476,10 @@ export const vmSchema = z.strictObject({
     .optional(),
   /** Generation at which the cluster last changed its host ports, addresses or MACs. Older builds have the old ones. */
   portsGeneration: z.int().min(1).optional(),
-  /** Generation of its last rollback to a build with other volumes, or of `foundVolumes`. Older runners may have the wrong disks. */
+  /**
+   * Generation of its last rollback to a build with other volumes or other access, or of `foundVolumes`. Older runners
+   * may have the wrong disks, keys or ports.
+   */
   volumesGeneration: z.int().min(1).optional(),
   /** Addresses that it has given up. No other VM gets them while its guest may still use them. Since command format 7. */
   formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
