@@ -33,6 +33,8 @@ await t.test('a generated guest joins, leaves and rolls back', { timeout }, asyn
   const [, earlier] = backend?.split(' ') ?? [];
   await ctl(`vm create heir --memory 160M --net backend,address=${earlier} --no-ssh --wait`);
   await ctl('vm rollback app --wait');
+  t.same(await nicsOf('app'), [dmz], 'a rollback brings no network back');
+  await ctl('vm update app --net backend --net dmz --wait');
   const [again, same] = await nicsOf('app');
   t.equal(same, dmz);
   t.equal(again?.split(' ')[1], (await vmOf('app')).allocation.addresses?.[0]?.ipv4?.address);

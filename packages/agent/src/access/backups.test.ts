@@ -61,3 +61,15 @@ t.test('leaving a setting out gives no right, and a missing right is never left 
   t.match(answer.at('notes.1'), /n3xctl vm update shop.a --host gone/);
   t.notMatch(JSON.stringify(lab.cluster.state?.vm('shop.a')?.spec), /tap|user/);
 });
+
+t.test('a copy from an old export gets no key or port that its VM has lost since', async (t) => {
+  const lab = await guarded(t);
+  const [ann, bob] = ['ann', 'bob'].map((name) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`);
+  const source = { kind: 'inline', interfaces: [{ type: 'user' }] };
+  lab.vm('shop.db', { source: { ...source, sshKeys: [ann] } });
+  const spec = { source: { ...source, sshKeys: [ann, bob], forwards: [{ guestPort: 80 }] } };
+  const manifest = { ...sampleManifest(1, 'shop.db'), uid: lab.cluster.state?.vm('shop.db')?.uid, spec, volumes: [] };
+  const answer = await lab.root('POST', '/v1/vms/shop.old/import', { manifest });
+  t.match(answer.text, /shop.old keeps its present ports, ssh-keys/);
+  t.same(lab.cluster.state?.vm('shop.old')?.spec.source, lab.cluster.state?.vm('shop.db')?.spec.source);
+});

@@ -31,7 +31,9 @@ function setGoalState(set: SetView, { fields }: Planned): GoalState {
   const isUpdated = fields.some(({ path }) => path.startsWith('template.'));
   // If the apply changed the template, judge the newest revision, because the set may already have rolled back from it.
   // Otherwise judge the current one.
-  const revision = set.revisions.findLast(({ number }) => isUpdated || number === set.current);
+  const revision = set.revisions.findLast(({ number, restores }) =>
+    isUpdated ? restores === undefined : number === set.current,
+  );
   if (revision?.outcome === 'failed') return { type: 'overtaken', text: revision.message ?? 'a VM did not get ready' };
   const ignored = ignoredStopText(set);
   if (ignored !== undefined) return { type: 'ignored', text: ignored };

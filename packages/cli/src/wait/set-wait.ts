@@ -27,7 +27,8 @@ function failureOf(wanted: SetView, set: SetView): string | undefined {
   if (set.generation !== wanted.generation) return 'someone else changed it';
   const revision = set.revisions.find(({ number }) => number === wanted.current);
   if (revision?.outcome !== 'failed') return undefined;
-  const rollbackNote = set.current === wanted.current ? '' : `; all VMs roll back to revision ${set.current}`;
+  const back = set.revisions.find(({ number }) => number === set.current)?.restores ?? set.current;
+  const rollbackNote = set.current === wanted.current ? '' : `; all VMs roll back to revision ${back}`;
   return `revision ${wanted.current} failed: ${revision.message ?? 'a VM did not get ready'}${rollbackNote}`;
 }
 

@@ -36,8 +36,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
 const PRIVATE: ReadonlySet<string> = new Set([
   'annotations',
   'argv',
-  'text',
-  ...VM_FIELDS.filter(({ isPrivate }) => isPrivate).flatMap(({ path }) => path.slice(-1)),
+  ...VM_FIELDS.flatMap(({ privatePath = [] }) => privatePath.slice(-1)),
   'extra_config',
   'probe.path',
   'readiness.path',

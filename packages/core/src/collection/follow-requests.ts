@@ -5,6 +5,7 @@ import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { parseJson } from '../base/json.ts';
 import { findDeclarable, isDeleting, referenceText } from '../machine/collection/members.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { accessMisfit, withPresentAccess } from '../machine/vm/rollback.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { DeployingFollow, Follow, FollowItem, FollowStep } from '../model/follow/follow.ts';
 import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm/vm.ts';
@@ -55,6 +56,22 @@ function withPresentSize(state: ClusterState, declared: Declaration): Declaratio
   return present.kind === 'vm' ? { ...declared, spec: present.spec } : declared;
 }
 
+/** Adjusts an earlier declaration, so that a rollback brings back no access that the commit has taken away. */
+function withAccessOfNow(state: ClusterState, declared: Declaration): Declaration {
+  const object = findDeclarable(state, declared);
+  const present = object && presentDeclaration(object);
+  const merged = (earlier: VmSpec, now: VmSpec): VmSpec => {
+    const spec = withPresentAccess(earlier, now);
+    const misfit = accessMisfit(earlier, spec);
+    if (misfit === undefined) return spec;
+    throw new N3xError(ERROR_CODES.refused, `${referenceText(declared)} cannot roll back: ${misfit}`);
+  };
+  if (declared.kind === 'vm' && present?.kind === 'vm')
+    return { ...declared, spec: merged(declared.spec, present.spec) };
+  if (declared.kind !== 'vmset' || present?.kind !== 'vmset') return declared;
+  return { ...declared, template: merged(declared.template, present.template) };
+}
+
 function stillExists(state: ClusterState, declared: Declaration): boolean {
   const object = findDeclarable(state, declared);
   return object !== undefined && !isDeleting(object);
@@ -74,7 +91,7 @@ export function applyRequest(
   const objects = declared.map(declarationIn);
   // A rollback must not recreate an object that somebody has deleted in the meantime.
   const rollbackObjects = () =>
-    objects.filter((one) => stillExists(state, one)).map((one) => withPresentSize(state, one));
+    objects.filter((one) => stillExists(state, one)).map((one) => withAccessOfNow(state, withPresentSize(state, one)));
   return {
     objects: isRollback ? rollbackObjects() : objects,
     prune: false,

@@ -2,10 +2,12 @@ import fc from 'fast-check';
 import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
+import { rolledBackBuild } from '../machine/follow/guests.ts';
 import { checkInvariants, checkStep } from '../machine/invariants.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { setProgress, whatSetWaitsFor } from '../machine/set/progress.ts';
 import { memberName, type VmSet } from '../model/set/vm-set.ts';
+import { keysOf } from '../model/vm/guest-keys.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { nextSteps, planSets } from './vm-sets.ts';
 
@@ -451,4 +453,28 @@ t.test('whatever is asked in whatever order, a set ends as asked', (t) => {
     { numRuns: 60 },
   );
   t.end();
+});
+
+t.test('no rollback of a set gives any member a removed key', async (t) => {
+  const [ann = '', bob = ''] = ['ann', 'bob'].map((name) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`);
+  const keyed = (memoryMib: number, ...sshKeys: string[]) => ({
+    template: sampleSpec({ memoryMib, vcpu: 1, source: { kind: 'inline', sshKeys } }),
+  });
+  for (const fails of [false, true]) {
+    const lab = new Lab();
+    lab.make(3, keyed(64, ann, bob));
+    lab.settle();
+    lab.update(64, keyed(fails ? 65 : 66, ann));
+    lab.settle();
+    if (!fails) t.match(lab.apply({ type: 'vmSetRollback', name: 'web' }), { ok: true });
+    lab.apply({ type: 'vmSetScale', name: 'web', replicas: 4 });
+    lab.settle();
+    t.strictSame(lab.memory, [64, 64, 64, 64]);
+    t.strictSame(
+      [0, 1, 2, 3].flatMap((at) => keysOf(lab.vm(at)?.spec ?? template(64))),
+      [ann, ann, ann, ann],
+    );
+    t.match(lab.set.revisions.at(-1), { number: lab.set.good, restores: 1, outcome: 'ready' });
+    t.match(rolledBackBuild(lab.set), { hasFailed: fails, spec: { memoryMib: fails ? 65 : 66 } }, 'a follow sees it');
+  }
 });

@@ -13,7 +13,6 @@ import { memberName } from '../model/set/vm-set.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import type { VmVolume } from '../model/volume/volume.ts';
 import { endedProtections } from './protections.ts';
-import { returningKeyNotes } from './vm-change.ts';
 
 /** Maximum number of commands or hosts that a note lists. */
 const NAMED_MAX = 6;
@@ -52,7 +51,7 @@ export function copyNotes(
   const original = state.vm(originalName);
   if (original === undefined) return [];
   const copy = placedOn(state, { ...original, name, spec, volumes: volumesWithoutSettings(original) }, hostId);
-  const notes = [...returningKeyNotes(name, original.spec, spec), ...endedProtections(state, name, original, copy)];
+  const notes = [...endedProtections(state, name, original, copy)];
   if (original.protected === true)
     notes.push({
       code: 'StaysWithOriginal',

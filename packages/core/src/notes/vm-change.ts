@@ -5,6 +5,7 @@ import { hasAgentPort } from '../guest/flake-writer.ts';
 import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { haveOtherVolumes, keptAccessText } from '../machine/vm/rollback.ts';
 import { buildCauses, causesText, changedSettings, rebootCauses, specChanges } from '../machine/vm/spec-changes.ts';
 import { usedDevices } from '../model/device/device-uses.ts';
 import { switchObstacle } from '../model/follow/switching.ts';
@@ -232,12 +233,20 @@ export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] 
   return [...new Set(grown.map(({ fsType }) => fsType))].map((fsType) => growthNote(fsType));
 }
 
-/** Warns if an earlier spec, from a rollback or a backup, brings back ssh keys that were removed since. */
-export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): Note[] {
-  const returningKeys = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
-  if (returningKeys.length === 0) return [];
-  const message = `the ssh login for ${keysText(returningKeys)} comes back: to end it, run \`n3xctl vm update ${name} --ssh-key FILE\``;
-  return [{ code: 'KeysReturn', message }];
+/** Names the settings in which a VM from an `earlier` spec differs from it, because it keeps its present access. */
+export function keptAccessNotes(name: string, earlier: VmSpec | undefined, result: VmSpec): Note[] {
+  const kept = earlier === undefined ? '' : keptAccessText(earlier, result);
+  if (kept === '') return [];
+  const message = `${name} keeps its present ${kept}, because nothing that was taken away returns by itself: \`n3xctl vm update ${name}\` changes that`;
+  return [{ code: 'AccessStays', message }];
+}
+
+/** The spec that a VM or set has rolled back to, as it was then. The rollback may have dropped it from the history. */
+function restoredSpecOf(before: Vm | VmSet, after: Vm | VmSet): VmSpec | undefined {
+  if (before.kind === 'vm' && after.kind === 'vm')
+    return before.revisions?.find(({ generation }) => generation === after.revision?.restores)?.spec;
+  const restores = after.kind === 'vmset' ? templateRevision(after, after.current)?.restores : undefined;
+  return before.kind === 'vmset' && restores !== undefined ? templateRevision(before, restores)?.template : undefined;
 }
 
 /**
@@ -261,13 +270,14 @@ export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefine
   if (before === undefined || after === undefined) return [];
   const old = specOf(before);
   const next = specOf(after);
+  const earlier = after.generation === before.generation ? undefined : restoredSpecOf(before, after);
   const notes = [
-    ...returningKeyNotes(after.name, old, next),
+    ...keptAccessNotes(after.name, earlier, next),
     ...protectionNotes(state, before, after),
     ...followedRollbackNotes(state, after),
     ...(after.kind === 'vm' ? pendingNotes(state, after, after) : []),
   ];
-  if (after.kind === 'vm' && (after.volumesGeneration ?? 0) > before.generation) {
+  if (after.kind === 'vm' && earlier !== undefined && haveOtherVolumes(earlier, next)) {
     const message = `${after.name} rolls back to the system of generation ${after.revision?.restores}, and keeps its present volumes: only \`n3xctl volume attach|detach\` changes those`;
     notes.push({ code: 'VolumesStay', message });
   }

@@ -122,8 +122,10 @@ export interface BackupSelector {
 }
 
 /** A backup, and the schedules of this cluster that have made backups under the name of its VM. */
-interface FoundBackup extends StoredBackup {
+export interface FoundBackup extends StoredBackup {
   readonly schedules: string[];
+  /** The newest backup of the same VM, unless it is this one. */
+  readonly newer: StoredBackup | undefined;
 }
 
 /** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
@@ -171,5 +173,7 @@ export async function findBackup(
   const state = call.stateNow();
   const related = found.filter((one) => one.vm === chosen.vm && isOwn(state, one));
   const schedules = [...state.table('backupschedule').all()].filter((one) => madeBy(one, related).length > 0);
-  return { ...chosen, schedules: schedules.map(({ name }) => name) };
+  const newest = found.find(({ vm: name, clusterId }) => name === chosen.vm && clusterId === chosen.clusterId);
+  const newer = byId.length === 0 || newest === chosen ? undefined : newest;
+  return { ...chosen, schedules: schedules.map(({ name }) => name), newer };
 }

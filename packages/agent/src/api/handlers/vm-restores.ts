@@ -28,6 +28,7 @@ import { takenText } from '@n3x/core/machine/backup/read';
 import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
 import { inForce } from '@n3x/core/machine/in-force';
+import { accessMisfit, withPresentAccess } from '@n3x/core/machine/vm/rollback';
 import { allVolumes, isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
 import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
@@ -39,11 +40,12 @@ import { projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { emptyVolumeNotes, restoredGapNotes } from '@n3x/core/notes/backup-gaps';
 import { specNotes } from '@n3x/core/notes/spec';
 import { copyNotes } from '@n3x/core/notes/successors';
+import { keptAccessNotes } from '@n3x/core/notes/vm-change';
 import { parseManifest } from '../../backups/archive.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { backupReference, findJob, missingDataNotes, startJob } from './backup-jobs.ts';
-import { findBackup, oneTarget, withRepository } from './backup-lookup.ts';
+import { type FoundBackup, findBackup, oneTarget, withRepository } from './backup-lookup.ts';
 import { refuseSecondHop } from './on-host.ts';
 import type { GuestUpgrade } from './upgrade.ts';
 import { checkSpec } from './vm-request.ts';
@@ -183,6 +185,32 @@ async function createRestoredVm(
   return await startJob(call, command, notes);
 }
 
+/**
+ * The spec that the VM of a manifest has today, or had at its newest backup. A file may come from another cluster, so
+ * there only the same uid counts.
+ */
+async function latestSpec(call: RestoreCall, manifest: Manifest, backup?: FoundBackup): Promise<VmSpec> {
+  const vm = call.caller.sees('vm', manifest.name) ? call.stateNow().vm(manifest.name) : undefined;
+  if (vm !== undefined && (backup !== undefined || vm.uid === manifest.uid)) return vm.spec;
+  return (backup?.newer === undefined ? manifest : await manifestOf(call, backup.newer)).spec;
+}
+
+/** Runs `create` with a manifest that brings back no access which was taken from its VM since, and notes what differs. */
+async function withLatestAccess(
+  call: RestoreCall,
+  manifest: Manifest,
+  { name, backup }: { readonly name: string; readonly backup?: FoundBackup },
+  create: (manifest: Manifest) => Promise<RouteResult<'restoreBackup'>>,
+): Promise<RouteResult<'restoreBackup'>> {
+  const spec = withPresentAccess(manifest.spec, await latestSpec(call, manifest, backup));
+  const misfit = accessMisfit(manifest.spec, spec);
+  if (misfit !== undefined)
+    throw new N3xError('N3X_REFUSED', `VM ${manifest.name} cannot have its earlier settings again: ${misfit}`);
+  const answer = await create({ ...manifest, spec });
+  const kept = keptAccessNotes(name, manifest.spec, spec).map(({ message }) => message);
+  return kept.length === 0 ? answer : { ...answer, notes: [...(answer.notes ?? []), ...kept] };
+}
+
 /** Reads a backup's manifest from its repository. */
 async function manifestOf(
   call: RestoreCall | Call<'getBackupManifest'>,
@@ -244,7 +272,9 @@ async function restoreBackup(call: Call<'restoreBackup'>): Promise<RouteResult<'
   if (inPlace) return await restoreInPlace(call, backup, manifest);
   const choices = { name: as ?? backup.vm, host, pool, strict };
   const rest = { of: backupReference(backup), after: start ? 'start' : 'stay', schedules: backup.schedules } as const;
-  return await createRestoredVm(call, manifest, restoredSpec(manifest, choices), choices, rest);
+  return await withLatestAccess(call, manifest, { ...choices, backup }, (saved) =>
+    createRestoredVm(call, saved, restoredSpec(saved, choices), choices, rest),
+  );
 }
 
 /** `POST /v1/backups/test` */
@@ -271,9 +301,9 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
 function importVm(call: Call<'importVm'>): Promise<RouteResult<'importVm'>> {
   const { manifest, host, pool, start, strict } = call.body;
   const choices = { ...call.params, host, pool, strict };
-  return createRestoredVm(call, manifest, restoredSpec(manifest, choices), choices, {
-    after: start ? 'start' : 'stay',
-  });
+  return withLatestAccess(call, manifest, choices, (saved) =>
+    createRestoredVm(call, saved, restoredSpec(saved, choices), choices, { after: start ? 'start' : 'stay' }),
+  );
 }
 
 /** `GET /v1/vms/:name/import` */

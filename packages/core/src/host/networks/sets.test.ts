@@ -91,7 +91,7 @@ t.test('a set holds its ports, also without members, and until an update is thro
   }
   step({ type: 'settle' });
   t.match(cluster.create('late', spec(80)), { changed: true });
-  t.match(cluster.apply({ type: 'vmSetRollback', name: 'web' }), refused(/VM late has it/));
+  t.match(cluster.apply({ type: 'vmSetRollback', name: 'web' }), { changed: true }, 'a rollback leaves it to that VM');
 });
 
 t.test('a host keeps its name', async (t) => {

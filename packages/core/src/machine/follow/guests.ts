@@ -49,7 +49,7 @@ export interface RolledBackBuild {
 /** Returns the build that a guest was rolled back from, or undefined if it has its newest build. */
 export function rolledBackBuild(guest: Vm | VmSet): RolledBackBuild | undefined {
   if (guest.kind === 'vmset') {
-    const newest = guest.revisions.at(-1);
+    const newest = guest.revisions.findLast(({ restores }) => restores === undefined);
     if (newest === undefined || newest.number === guest.current) return undefined;
     return { spec: newest.template, hasFailed: newest.outcome === 'failed' };
   }

@@ -25,6 +25,7 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { firstPins } from '../cluster/sources.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
+import { inForce } from '../in-force.ts';
 import { bridgedInterfaceRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
@@ -39,6 +40,7 @@ import { agentRefusal } from '../vm/agent-refusal.ts';
 import { cpuRefusal } from '../vm/cpu-refusal.ts';
 import { inPlaceRefusal } from '../vm/in-place.ts';
 import { templateMacRefusal } from '../vm/macs.ts';
+import { ACCESS_KEPT_SINCE, accessMisfit, keptAccessText, withPresentAccess } from '../vm/rollback.ts';
 import { changedSettings } from '../vm/spec-changes.ts';
 import { bootRefusal, keepingVolumes, keepsVolumes, removeVm, setPower } from '../vm/vm.ts';
 import type { VmSetCommand } from './commands.ts';
@@ -238,20 +240,52 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
         : `only these revisions were ready on all its VMs: ${readyNumbers}`;
     return no(ERROR_CODES.refused, `the set ${set.name} cannot roll ${which}: ${hint}`, { name: set.name });
   }
+  const template = rolledBackTemplate(tx.state, set, target);
+  const misfit = accessMisfit(target.template, template);
+  if (misfit !== undefined)
+    return no(ERROR_CODES.refused, `the set ${set.name} cannot roll back: ${misfit}`, { name: set.name });
   const templateError =
-    missingSecretRefusal(tx.state, set.name, target.template) ??
-    deviceRefusal(tx.state, set.name, target.template) ??
-    clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, target.template) ??
-    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(target.template)));
+    missingSecretRefusal(tx.state, set.name, template) ??
+    deviceRefusal(tx.state, set.name, template) ??
+    clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, template) ??
+    imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(template)));
   if (templateError !== undefined) return templateError;
-  rollBackSet(tx, set, target.number, set.generation + 1);
+  const { current } = rollBackSet(tx, set, target, set.generation + 1);
   tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${target.number}`);
-  return done({ revision: target.number });
+  return done({ revision: current });
 }
 
-function rollBackSet(tx: Transaction, set: VmSet, to: number, generation: number): VmSet {
-  const revisions = markReplaced(set.revisions, set.current);
-  return tx.put({ ...set, revisions, current: to, good: to, generation });
+/** The template of a set after a rollback to `target`. */
+function rolledBackTemplate(state: ClusterState, set: VmSet, target: TemplateRevision): VmSpec {
+  const present = inForce(state, ACCESS_KEPT_SINCE) ? templateRevision(set, set.current)?.template : undefined;
+  return present === undefined ? target.template : withPresentAccess(target.template, present);
+}
+
+function rollBackSet(tx: Transaction, set: VmSet, target: TemplateRevision, generation: number): VmSet {
+  const template = rolledBackTemplate(tx.state, set, target);
+  if (same(template, target.template)) {
+    const revisions = markReplaced(set.revisions, set.current);
+    return tx.put({ ...set, revisions, current: target.number, good: target.number, generation });
+  }
+  // Members that still have the earlier revision must lose what was taken away too, so it needs a number of its own.
+  const number = Math.max(...set.revisions.map((one) => one.number)) + 1;
+  const { message: _, ...earlier } = target;
+  const restores = target.restores ?? target.number;
+  const added: TemplateRevision = { ...earlier, number, atMs: tx.atMs, template, restores, outcome: 'pending' };
+  const revisions = markReplaced(withRevision({ ...set, good: target.number }, added), set.current);
+  return tx.put({ ...set, revisions, current: number, good: number, generation });
+}
+
+/** The revision that a set returns to after its current one has failed. Undefined if it stays where it is. */
+function wayBack(state: ClusterState, set: VmSet): TemplateRevision | undefined {
+  const good = templateRevision(set, set.good);
+  const failed = templateRevision(set, set.current);
+  if (set.onFailure !== 'rollback' || good === undefined || failed === undefined || good === failed) return undefined;
+  const template = rolledBackTemplate(state, set, good);
+  if (same(template, good.template)) return good;
+  // If the update has only taken access away, a rollback would give the revision that has failed to all members.
+  const changesNothing = same(template, failed.template) && good.rebuilds === failed.rebuilds;
+  return changesNothing || accessMisfit(good.template, template) !== undefined ? undefined : good;
 }
 
 /** The existing members of a set, sorted by number. */
@@ -355,12 +389,13 @@ export function memberFailed(tx: Transaction, vm: Vm, why: string): void {
   const revisions = set.revisions.map(
     (one): TemplateRevision => (one.number === set.current ? { ...one, outcome: 'failed', message } : one),
   );
-  const rollsBack = set.onFailure === 'rollback' && set.good !== set.current;
+  const back = wayBack(tx.state, set);
   const failed = { ...set, revisions };
-  if (rollsBack) rollBackSet(tx, failed, set.good, set.generation);
-  else tx.put(failed);
-  const consequence = rollsBack
-    ? `all VMs roll back to revision ${set.good}${revertedSettingsText(set)}`
+  if (back === undefined) tx.put(failed);
+  else rollBackSet(tx, failed, back, set.generation);
+  const kept = back && keptAccessText(back.template, rolledBackTemplate(tx.state, set, back));
+  const consequence = back
+    ? `all VMs roll back to revision ${set.good}${revertedSettingsText(set)}${kept && `, and keep their present ${kept}`}`
     : 'no other VM gets it';
   tx.event(aboutSet(set.name), 'UpdateFailed', `revision ${set.current} failed on ${message}; ${consequence}`, 'error');
 }

@@ -2,7 +2,7 @@ import t from 'tap';
 import { REMOVED_KEYS_MAX } from '../../model/user/ssh-key.ts';
 import { keysOf } from '../../model/vm/guest-keys.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { changeNotes, effectNotes, returningKeyNotes } from '../../notes/vm-change.ts';
+import { changeNotes, effectNotes } from '../../notes/vm-change.ts';
 import { sampleSpec } from '../sample.ts';
 import { JudgedCluster } from '../test-judged.ts';
 
@@ -61,7 +61,6 @@ t.test('neither a rollback nor a clone brings a removed key back', async (t) => 
   t.strictSame(keysOf(cluster.db.spec), [key('new')]);
   t.match(cluster.apply({ type: 'vmClone', name: 'db', to: 'copy', uid: 'copy', power: 'stopped' }), { ok: true });
   t.strictSame(cluster.state.vm('copy')?.keyChange, { generation: 1, restarts: 0, removed: [key('old')] });
-  t.match(returningKeyNotes('db', cluster.db.spec, specWith(['old']))[0]?.message, /login for old comes back/);
 });
 
 t.test('no note promises what a booted guest may not get', async (t) => {

@@ -124,15 +124,23 @@ t.test('a confirmed stop releases it too, and so does the deletion', async (t) =
   t.ok(deleted.isFree('10.0.0.1'));
 });
 
-t.test('a build that fails rolls back to the old address', async (t) => {
-  for (const old of [on('lan'), on('lan', '10.0.0.1')]) {
-    const cluster = new Networked(old);
+t.test(
+  'a build that fails leaves a network that it has joined, but does not return to one that it has left',
+  async (t) => {
+    for (const old of [on('lan'), on('lan', '10.0.0.1')]) {
+      const cluster = new Networked(old);
+      cluster.change(on('dmz'), old);
+      cluster.report({ phase: 'failed' }, 'failed');
+      t.same([cluster.addresses, cluster.web.revision?.restores], [['10.0.0.1'], 1]);
+      t.same(cluster.web.formerAddresses, [{ network: 'dmz', address: '10.0.1.1' }]);
+    }
+    const cluster = new Networked(USER, on('lan'));
     cluster.change(on('dmz'));
+    const { allocation } = cluster.web;
     cluster.report({ phase: 'failed' }, 'failed');
-    t.same([cluster.addresses, cluster.web.revision?.restores], [['10.0.0.1'], 1]);
-    t.same(cluster.web.formerAddresses, [{ network: 'dmz', address: '10.0.1.1' }]);
-  }
-});
+    t.same([cluster.web.allocation, cluster.web.revision?.restores], [allocation, 1]);
+  },
+);
 
 t.test('a failed build rolls back to the old address on the same network too', async (t) => {
   const cluster = new Networked(on('lan'));
@@ -150,7 +158,7 @@ t.test('a failed build rolls back to the old MACs, also of interfaces that have 
     cluster.change(...second);
     cluster.getsReady();
     const { allocation } = cluster.web;
-    cluster.change(on('dmz'));
+    cluster.change(USER, ...second);
     cluster.report({ phase: 'failed' }, 'failed');
     t.same(cluster.web.allocation, allocation);
   }
@@ -165,13 +173,13 @@ t.test('a running VM may take its chosen MAC to another network or position, but
   t.has(cluster.change(on('dmz')), { ok: true });
 });
 
-t.test('a later rollback gets a free address, and so needs a new runner', async (t) => {
+t.test('a later rollback does without its taken address, and so needs a new runner', async (t) => {
   const cluster = new Networked(on('lan'));
-  cluster.change(on('dmz'));
+  cluster.change(on('lan', '10.0.0.50'));
   cluster.getsReady();
   cluster.create('other', withInterfaces(on('lan', '10.0.0.1')));
   t.has(cluster.apply({ type: 'vmRollback', name: 'web' }), { ok: true });
-  t.same(cluster.addresses, ['10.0.0.2']);
+  t.same(cluster.addresses, ['10.0.0.50']);
   t.ok(restoresOutdated(cluster.web));
 });
 

@@ -62,7 +62,9 @@ export function withNewAllocation(
   const pairs = (inForce(state, 7) ? pairInterfaces : pairByPosition)(interfacesOf(before.spec), interfacesOf(spec));
   const allocated = reallocate(state, before, spec, pairs);
   if (!allocated.ok) return refusal(allocated.message);
-  const redrafted = redraftAddresses(state, before, spec, pairs, restores?.allocation?.addresses);
+  // A rollback that keeps the present networks has no use for the MACs and addresses of the earlier ones.
+  const restored = restores && same(interfacesOf(restores.spec), interfacesOf(spec)) ? restores.allocation : undefined;
+  const redrafted = redraftAddresses(state, before, spec, pairs, restored?.addresses);
   if (!redrafted.ok) return { refusal: redrafted.refusal };
   const { draft, former } = redrafted;
   if (former.length > FORMER_ADDRESSES_MAX)
@@ -71,7 +73,7 @@ export function withNewAllocation(
     ...changed,
     allocation: {
       ...allocated.allocation,
-      macs: restores?.allocation?.macs ?? allocated.allocation.macs,
+      macs: restored?.macs ?? allocated.allocation.macs,
       ...(draft.addresses.length > 0 && { addresses: [...draft.addresses] }),
     },
     ...(former.length > 0 && { formerAddresses: [...former] }),

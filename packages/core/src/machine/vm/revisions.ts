@@ -9,7 +9,7 @@ import { withColdMarkAfterUpdate } from './cold-build.ts';
 import { PLACES_SINCE } from './data-places.ts';
 import { formerGrace } from './grace.ts';
 import { keyChangeFor } from './key-change.ts';
-import { haveOtherVolumes, rolledBackSpec } from './rollback.ts';
+import { ACCESS_KEPT_SINCE, haveOtherVolumes, rolledBackSpec, withAccessOf } from './rollback.ts';
 import { needsBuild, needsRestart } from './spec-changes.ts';
 import { agentOf } from './vouching.ts';
 
@@ -100,11 +100,19 @@ export interface NextBuild {
 
 /**
  * For a rollback, returns the change with the VM's current values in the fields that a rollback leaves alone. A member
- * of a set keeps its set's values.
+ * of a set gets its set's values, and only keeps its access when its own build has failed.
  */
 export function withSurvivingFields({ state }: Transaction, vm: Vm, next: NextBuild): NextBuild {
-  if (next.restores === undefined || vm.memberOf !== undefined) return next;
-  return { ...next, spec: rolledBackSpec(state, vm, next.restores) };
+  if (next.restores === undefined) return next;
+  if (vm.memberOf === undefined) return { ...next, spec: rolledBackSpec(state, vm, next.restores) };
+  return next.failure === undefined ? next : { ...next, spec: withAccessOf(state, vm, next.spec) };
+}
+
+/** Whether the runner of an earlier spec is wrong for `spec`: it has other disks, or other keys, ports or networks. */
+function outdatesRunner({ state }: Transaction, earlier: VmSpec, spec: VmSpec): boolean {
+  if (haveOtherVolumes(earlier, spec)) return true;
+  // A flake of the user's makes its runner without the spec.
+  return inForce(state, ACCESS_KEPT_SINCE) && spec.source.kind === 'inline' && needsBuild(earlier, spec);
 }
 
 /**
@@ -129,9 +137,8 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   // A rebuild raises the count of rebuilds, and a rollback takes the count of the revision that it restores.
   const rebuilds =
     restores === undefined ? (vm.revision?.rebuilds ?? 0) + (rebuild === true ? 1 : 0) : restores.rebuilds;
-  // If the volumes have changed since the restored revision, its runner has the wrong disks. The host builds a new one
-  // from the same sources.
-  const needsNewRunner = restores !== undefined && haveOtherVolumes(restores.spec, spec);
+  // The host then builds a new runner from the same sources.
+  const needsNewRunner = restores !== undefined && outdatesRunner(tx, restores.spec, spec);
   const runner = needsNewRunner ? undefined : restores?.runner;
   const evaluated = needsNewRunner ? undefined : restores?.evaluated;
   const built = restores?.built;

@@ -4,16 +4,49 @@
  */
 
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
-import type { PastRevision, Vm, VmSpec, Volume } from '../../model/vm/vm.ts';
+import { type PastRevision, type Vm, type VmSpec, type Volume, vmSpecSchema } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
-import { needsBuild } from './spec-changes.ts';
+import { causesText, needsBuild } from './spec-changes.ts';
 
 /** The earlier spec, with the present values of the fields that survive a rollback. */
 export function withKeptFields(earlier: VmSpec, present: VmSpec): VmSpec {
   return VM_FIELDS.reduce((spec, field) => field.rolledBack(spec, present), earlier);
+}
+
+/** The first command format in which a rollback brings back no access that was taken away. */
+export const ACCESS_KEPT_SINCE = 9;
+
+/**
+ * The earlier spec with the present ssh keys, and without the secrets, published ports, networks and shared folders that
+ * were removed since. Every way back to an earlier spec passes through here.
+ */
+export function withPresentAccess(earlier: VmSpec, present: VmSpec): VmSpec {
+  return VM_FIELDS.reduce((spec, field) => field.withPresentAccess(spec, present), earlier);
+}
+
+/** Names the settings that {@link withPresentAccess} has kept on the way from `earlier` to `result`. Empty if none. */
+export function keptAccessText(earlier: VmSpec, result: VmSpec): string {
+  const kept = VM_FIELDS.filter((field) => field.grantsAccess && !same(field.valueIn(earlier), field.valueIn(result)));
+  return causesText(kept.map(({ path }) => path.join('.')));
+}
+
+/** Why the present access does not fit into an earlier spec, such as a shared folder with another hypervisor. */
+export function accessMisfit(earlier: VmSpec, result: VmSpec): string | undefined {
+  const kept = keptAccessText(earlier, result);
+  const [issue] = (kept !== '' && vmSpecSchema.safeParse(result).error?.issues) || [];
+  return issue && `it keeps its present ${kept}, and then ${issue.message}: change it with \`n3xctl vm update\``;
+}
+
+/** The spec of a VM after a rollback to `earlier`, as far as access is concerned. */
+export function withAccessOf(state: ClusterState, { spec, revisions = [] }: Vm, earlier: VmSpec): VmSpec {
+  if (!inForce(state, ACCESS_KEPT_SINCE)) return earlier;
+  if (spec.source.kind === earlier.source.kind) return withPresentAccess(earlier, spec);
+  // A flake of the user's has no keys or ports in its spec, so the last spec that had them decides.
+  const last = revisions.findLast((past) => past.spec.source.kind === earlier.source.kind)?.spec ?? earlier;
+  return withPresentAccess(earlier, { ...spec, source: last.source });
 }
 
 /** The parts of a volume that no update can change. */
@@ -61,7 +94,7 @@ export function differsOnlyInVolumes(state: ClusterState, { spec, revision }: Vm
  */
 export function rolledBackSpec(state: ClusterState, vm: Vm, past: PastRevision): VmSpec {
   if (!inForce(state, 7)) return past.spec;
-  const spec = withKeptFields(past.spec, vm.spec);
+  const spec = withAccessOf(state, vm, withKeptFields(past.spec, vm.spec));
   const keepsPresentVolumes = haveOtherVolumes(spec, vm.spec) && !differsOnlyInVolumes(state, vm, past);
   return keepsPresentVolumes ? withPresentVolumes(spec, vm.spec) : spec;
 }

@@ -47,7 +47,7 @@ import { inPlaceRefusal } from './in-place.ts';
 import { macChangeRefusal } from './macs.ts';
 import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
-import { rollbackChoices } from './rollback.ts';
+import { ACCESS_KEPT_SINCE, accessMisfit, keptAccessText, rollbackChoices } from './rollback.ts';
 import { causesText, changedFields, needsBuild } from './spec-changes.ts';
 import {
   mayBeRunning,
@@ -166,6 +166,8 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     const message = `the data of VM ${vm.name} is being transferred: wait until that is done`;
     return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
   }
+  const misfit = inForce(tx.state, ACCESS_KEPT_SINCE) && next !== asked && accessMisfit(asked.spec, next.spec);
+  if (misfit) return { refusal: refused(vm, `VM ${vm.name} cannot roll back: ${misfit}`) };
   // Before command format 5, the failover setting of a VM with a host never changes.
   const mayChangeFailover = inForce(tx.state, 5);
   const refusal =
@@ -421,7 +423,8 @@ function handleFailedBuild(tx: Transaction, vm: Vm, why: string): BuildOutcome {
     const { memberOf } = vm;
     const asMember = memberOf !== undefined && template !== undefined && { memberOf: { ...memberOf, template } };
     putUpdate(tx, { ...draft, vm: { ...draft.vm, ...asMember } });
-    const message = `the build of generation ${revision.generation} failed: ${why}. The VM rolls back to generation ${back.generation}`;
+    const kept = keptAccessText(back.spec, draft.vm.spec);
+    const message = `the build of generation ${revision.generation} failed: ${why}. The VM rolls back to generation ${back.generation}${kept && `, and keeps its present ${kept}`}`;
     tx.event(aboutVm(vm.name), 'RolledBack', message, 'error');
     return 'back';
   }

@@ -38,13 +38,18 @@ export const templateSchema = vmSpecSchema.refine(
   `the template of a set may have at most ${LABELS_MAX - 1} labels`,
 );
 
-/** A revision of the template. Numbers only grow. A rollback makes an earlier number current again. */
+/**
+ * A revision of the template. Numbers only grow. A rollback makes an earlier number current again, unless the set keeps
+ * access that differs from that revision's.
+ */
 export const templateRevisionSchema = z.strictObject({
   number: z.int().min(1),
   atMs: z.number(),
   template: templateSchema,
   /** How often a rebuild of the same source was requested; 0 when absent. */
   rebuilds: z.int().min(1).optional(),
+  /** The revision that a rollback has made this one from, with the access that the set had then. */
+  restores: z.int().min(1).optional(),
   /** The versions of the sources that all its members are built from, as far as they are known. */
   pins: z.array(pinSchema).max(PINS_MAX).optional(),
   /** `pending`: some member has not been ready with it yet. `failed`: a member did not get ready with it. */
@@ -102,8 +107,9 @@ export function rollbackTarget(
   to?: number,
 ): TemplateRevision | undefined {
   if (to !== undefined) return revisions.find(({ number }) => number === to);
+  const position = revisions.find(({ number }) => number === current)?.restores ?? current;
   const ready = revisions.filter(({ outcome, number }) => outcome === 'ready' && number !== current);
-  return ready.findLast(({ number }) => number < current) ?? ready.at(-1);
+  return ready.findLast(({ number }) => number < position) ?? ready.at(-1);
 }
 
 /** The revision with a number. */

@@ -2,7 +2,7 @@
 import type { KnownBuild } from './built.ts';
 import { buildGeneration, type Vm } from './vm.ts';
 
-/** Whether the build that a rollback restores has host ports, volumes or a name that the VM no longer has. */
+/** Whether the build that a rollback restores has host ports, volumes, keys or a name that the VM no longer has. */
 export function restoresOutdated({ revision, portsGeneration = 1, volumesGeneration = 1, renamed }: Vm): boolean {
   // `restores` is the generation of the past revision that the rollback returns to.
   if ((revision?.built?.generation ?? revision?.restores ?? 1) < volumesGeneration) return true;

@@ -52,14 +52,23 @@ export interface Row<Value> {
   readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
   /** Whether the VM keeps its current value when it rolls back to the `earlier` spec. */
   readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
+  /**
+   * For a field that lets somebody or something in: whether a rollback keeps the `present` value, because the `earlier`
+   * one may have what was taken away since. From command format 9 on.
+   */
+  readonly keepsAccess?: (earlier: Value, present: Value, earlierSpec: VmSpec) => boolean;
   /** Its value in the test of a backup, which has no network and must not affect other VMs. */
   readonly test: 'kept' | ((value: Value) => Value);
   /** Returns why this value prevents a live migration, if it does. `false` if no value does. */
   readonly blocksLiveMigration: false | ((value: Value) => SpecObstacle | undefined);
   /** Yields a sentence for each access that the value gives beyond the VM: to its host, or to other projects. */
   readonly privileged: false | ((value: Value, approvals: Approvals, spec: VmSpec) => Iterable<string>);
-  /** Whether a support bundle also removes the field's value from logs and messages. */
+  /**
+   * Whether only those who may update the VM see the value. A support bundle also removes it from logs and messages.
+   */
   readonly isPrivate: boolean;
+  /** For a private list: the one field of its items that is private. */
+  readonly privatePart?: string;
   /** A value that is equivalent to leaving the field out. */
   readonly absent?: Value;
 }
@@ -78,7 +87,9 @@ export interface SpecPart<Part> {
 /** A row, applied to whole specs. {@link Row} explains the rules. */
 export interface VmField {
   readonly path: readonly string[];
-  readonly isPrivate: boolean;
+  /** The path of its private value, without the positions in lists. Undefined if it has none. */
+  readonly privatePath: readonly string[] | undefined;
+  readonly grantsAccess: boolean;
   readonly suitsBuild: boolean;
   readonly mayBlockLiveMigration: boolean;
   readonly mayBePrivileged: boolean;
@@ -89,6 +100,8 @@ export interface VmField {
   takenFrom(other: VmSpec, spec: VmSpec): VmSpec;
   /** The spec `earlier`, with the `present` value if a rollback keeps this field. */
   rolledBack(earlier: VmSpec, present: VmSpec): VmSpec;
+  /** The spec `earlier`, with the `present` value if its own could bring back access that was taken away. */
+  withPresentAccess(earlier: VmSpec, present: VmSpec): VmSpec;
   /** The spec as the test VM of a backup gets it. */
   forBackupTest(spec: VmSpec): VmSpec;
   /** Why this field's value prevents a live migration, if it does. */
@@ -99,8 +112,10 @@ export interface VmField {
 function fieldOf<Part extends object, Key extends keyof Part & string>(
   { path, read, write }: SpecPart<Part>,
   key: Key,
-  { change, suitsBuild, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent }: Row<Part[Key]>,
+  row: Row<Part[Key]>,
 ): VmField {
+  const { change, suitsBuild, clone, rollback, test, blocksLiveMigration, privileged, isPrivate, absent } = row;
+  const { keepsAccess, privatePart } = row;
   const withValue = (spec: VmSpec, part: Part, value: Part[Key]): VmSpec => {
     const changed = { ...part, [key]: value };
     if (value === undefined) Reflect.deleteProperty(changed, key);
@@ -113,7 +128,8 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
   };
   return {
     path: [...path, key],
-    isPrivate,
+    privatePath: isPrivate ? [...path, key, ...(privatePart === undefined ? [] : [privatePart])] : undefined,
+    grantsAccess: keepsAccess !== undefined,
     suitsBuild: suitsBuild === true,
     mayBlockLiveMigration: blocksLiveMigration !== false,
     mayBePrivileged: privileged !== false,
@@ -130,6 +146,12 @@ function fieldOf<Part extends object, Key extends keyof Part & string>(
       // `restored`, or a test that says no, leaves the earlier value in place.
       if (rollback === 'restored' || (rollback !== 'kept' && !rollback(earlier))) return earlier;
       return takenFrom(present, earlier);
+    },
+    withPresentAccess(earlier, present) {
+      const earlierPart = read(earlier);
+      const presentPart = read(present);
+      if (earlierPart === undefined || presentPart === undefined) return earlier;
+      return keepsAccess?.(earlierPart[key], presentPart[key], earlier) ? takenFrom(present, earlier) : earlier;
     },
     forBackupTest(spec) {
       const part = read(spec);

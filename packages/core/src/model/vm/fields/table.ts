@@ -4,12 +4,13 @@
  * backup. A field without a row fails the type check.
  *
  * The state machine reads this table when it applies commands. So a change of an existing row's `change`, `clone`,
- * `rollback` or `blocksLiveMigration` needs a new command format.
+ * `rollback`, `keepsAccess` or `blocksLiveMigration` needs a new command format.
  */
 import type { Boot } from '../boot.ts';
 import { DEFAULT_READINESS } from '../health.ts';
 import { bootOf, type VmSpec } from '../vm.ts';
 import type { InlineSource, Interface } from '../vm-source.ts';
+import { lostForward, lostItem, lostNetwork } from './access.ts';
 import { clonedForwards, clonedInterfaces, clonedLabels, clonedVolumes, leftOutAs } from './clones.ts';
 import { type Change, fieldsOf, type Rows, type SpecObstacle, type VmField } from './field.ts';
 import {
@@ -76,7 +77,7 @@ const FLAKE_ROWS: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
   kind: BUILT,
   ref: { ...OF_SYSTEM, privileged: checkOwnFlake },
   attribute: OF_SYSTEM,
-  networks: { ...BUILT, privileged: checkNetworks },
+  networks: { ...BUILT, keepsAccess: lostNetwork, privileged: checkNetworks },
 };
 
 const INLINE_ROWS: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
@@ -84,25 +85,26 @@ const INLINE_ROWS: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   hypervisor: { ...BUILT, blocksLiveMigration: (name) => (name === 'qemu' ? undefined : 'hypervisor') },
   nixpkgs: { ...OF_SYSTEM, privileged: checkInput },
   microvm: { ...OF_SYSTEM, privileged: checkInput },
-  modules: { ...OF_SYSTEM, privileged: checkModules },
+  modules: { ...OF_SYSTEM, privileged: checkModules, isPrivate: true, privatePart: 'text' },
   volumes: { ...BUILT, clone: clonedVolumes },
   interfaces: {
     ...BUILT,
     clone: clonedInterfaces,
+    keepsAccess: lostNetwork,
     test: () => [],
     blocksLiveMigration: networkObstacle,
     privileged: checkInterfaces,
   },
-  forwards: { ...BUILT, clone: clonedForwards, test: () => [], privileged: checkForwards },
+  forwards: { ...BUILT, clone: clonedForwards, keepsAccess: lostForward, test: () => [], privileged: checkForwards },
   devices: { ...HOST_RESOURCE, clone: leftOutAs('the device') },
   // Several VMs can share a folder.
-  shares: HOST_RESOURCE,
+  shares: { ...HOST_RESOURCE, keepsAccess: lostItem(({ name }) => name) },
   sshKeys: {
     ...BUILT,
     change: ({ source }) => (bootOf(source) === undefined ? 'build' : 'agent'),
-    // A rollback keeps the current keys, so that a removed key cannot log in again. That works only with cloud-init,
-    // whose keys are not part of the build.
     rollback: ({ source }) => bootOf(source)?.cloudInit === true,
+    // An image without cloud-init can have no keys, so it brings none back.
+    keepsAccess: (_earlier, _present, { source }) => bootOf(source)?.cloudInit !== false,
   },
   hardware: BUILT,
   diskCache: { ...AT_START, absent: 'none' },
@@ -138,7 +140,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   vcpu: { ...BUILT, change: changeOfSize },
   cpu: AT_START,
   memoryMib: { ...BUILT, change: changeOfSize },
-  secrets: { ...AT_START, absent: [] },
+  secrets: { ...AT_START, keepsAccess: lostItem(String), absent: [] },
   labels: { ...POLICY, clone: clonedLabels, test: () => ({}) },
   readiness: {
     ...FOR_GUEST,
