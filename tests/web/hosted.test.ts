@@ -38,7 +38,7 @@ t.test('a host serves the page', async (t) => {
   });
 
   await t.test('a console on another host obeys origins, roles and revocations', async (t) => {
-    lab.vm('shop.web', undefined, 2);
+    lab.vm('shop.web', { source: { kind: 'flake', ref: 'github:me/vms', attribute: 'web' } }, 2);
     const ann = lab.user('ann', { role: 'operator', project: 'shop' });
     const attach = (key: string, origin = `https://${own}`, what = 'console') => {
       const socket = new WebSocket(`wss://${own}/v1/vms/shop.web/${what}`, ['n3x-console', key], {

@@ -24,7 +24,8 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
 import { type Permit, SOCKET_PRINCIPAL } from '@n3x/core/model/user/actor';
 import { ACTION_GROUPS } from '@n3x/core/model/user/role';
-import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
+import { hidePrivateValues, type Owner } from '@n3x/core/model/vm/fields/private-values';
+import { DEFAULT_PROJECT, projectOf } from '@n3x/core/model/vm/vm-name';
 import type { AccessHost } from './access-host.ts';
 import { CALLER_HEADER, FORWARDED_HEADER, type FollowStamp } from './entrance.ts';
 import type { Origin, Policies } from './policies.ts';
@@ -48,6 +49,15 @@ export function unauthenticated(): N3xError {
   const message =
     'the cluster does not accept this key: it is missing, wrong, expired or revoked, or its user is disabled. Ask an admin';
   return new N3xError('N3X_UNAUTHENTICATED', message);
+}
+
+/** The permission that shows the private values of an object: that of changing it, or of building VMs from it. */
+function needToSeePrivate(owner: Owner | undefined): Need {
+  if (owner?.kind === 'vm' || owner?.kind === 'vmset')
+    return { action: `${owner.kind}.update`, name: owner.name, project: projectOf(owner.name) };
+  // A VM must name an approved flake exactly, with its login.
+  if (owner?.kind === 'project') return { action: 'vm.update', project: owner.name };
+  return { action: 'cluster.set' };
 }
 
 /** Who has sent a request. */
@@ -88,7 +98,7 @@ export class Caller {
   /** Set for a forwarded stream. The host that took the request records its end. */
   #isRecordedElsewhere = false;
   #lastPrincipal: Principal | undefined;
-  /** Answers of {@link seesIn}, since the last check of the caller's rights. */
+  /** Answers of {@link seesIn} and {@link seesPrivateOf}, since the last check of the caller's rights. */
   #visibilityCache: Map<string, boolean> | undefined;
 
   constructor(host: AccessHost, policies: Policies, arrival: Arrival) {
@@ -273,9 +283,31 @@ export class Caller {
     return this.isSocket || (this.#host.state()?.table('policy').size === 0 && this.seesIn('vm', undefined));
   }
 
-  /** A JSON value without the names of VMs that the caller does not see. */
+  /** Whether the caller may see the private values of an object, or of the cluster itself. */
+  seesPrivateOf(owner: Owner | undefined): boolean {
+    if (this.isSocket) return true;
+    this.#visibilityCache ??= new Map();
+    const key = `private ${owner?.kind} ${owner?.name}`;
+    const sees = this.#visibilityCache.get(key) ?? this.allows(needToSeePrivate(owner));
+    this.#visibilityCache.set(key, sees);
+    return sees;
+  }
+
+  /** Whether {@link shown} changes nothing. */
+  get seesEverything(): boolean {
+    return this.seesAllVms && this.seesPrivateOf(undefined);
+  }
+
+  /**
+   * A JSON value without the names of VMs that the caller does not see, and without the private values that it may not
+   * see. Every document, line of a watch and error passes through here.
+   */
   shown(value: unknown): unknown {
-    return this.seesAllVms ? value : hideNames(value, (vm) => this.sees('vm', vm));
+    if (this.seesEverything) return value;
+    const { access, asked } = this.#route ?? {};
+    const owner = access && asked?.name !== undefined ? { kind: access.resource, name: asked.name } : undefined;
+    const open = hidePrivateValues(value, (one) => this.seesPrivateOf(one), owner);
+    return this.seesAllVms ? open : hideNames(open, (vm) => this.sees('vm', vm));
   }
 
   /**

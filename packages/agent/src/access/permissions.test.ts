@@ -5,60 +5,26 @@ import { actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
 import { grantSchema, ROLE_NAMES } from '@n3x/core/model/user/role';
 import t from 'tap';
-import { guarded, newKey, PLAIN } from './test-access.ts';
+import { FLAKE_SPEC } from '../api/test-cluster.ts';
+import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';
+import { requestFor } from './test-routes.ts';
 
 const PAGE = new URL('../../../../docs/reference/permissions.md', import.meta.url);
-const api = await readFile(new URL('api.md', PAGE), 'utf8');
-const EXAMPLES = new Map(
-  [...api.matchAll(/^\| `(\S+ \/\S+)` \|.+\| `(.+)` \|$/gm)].map(([, route, text]) => [route, text]),
-);
 
-const grant = { role: 'viewer', project: 'shop' };
-const { secretHash } = newKey();
-/** A route gets the first body that fits its schema, or else its example from the docs. */
-const BODIES = [
-  {},
-  { spec: PLAIN },
-  { name: 'shop.new', spec: PLAIN },
-  { name: 'shop.new', template: PLAIN, replicas: 1 },
-  { template: PLAIN },
-  { replicas: 2 },
-  { set: { a: 'b' } },
-  { vm: 'shop.web' },
-  { to: 'shop.new' },
-  { name: 'shop.new', sizeMib: 64 },
-  { secretHash },
-  { name: 'ci', secretHash, grant },
-  grant,
-];
-
-type Stored = Readonly<Record<'volume' | 'snapshot', string>>;
-
-function requestFor(route: Route, { volume, snapshot }: Stored, key: string): { path: string; body: unknown } {
-  const { resource } = route.access;
-  const ofProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'volume' || resource === 'snapshot';
-  const names: Record<string, string> = { project: 'shop', key };
-  const name = ofProject ? 'shop.web' : (names[resource] ?? 'n1');
-  const values: Record<string, string> = {
-    name,
-    ref: route.path.startsWith('/v1/snapshots') ? snapshot : volume,
-    id: '0'.repeat(16),
-  };
-  const path = route.path.replace(/:(\w+)/g, (_, part) => values[part] ?? 'n1');
-  const example = EXAMPLES.get(`${route.method} ${route.path}`);
-  const query = example?.startsWith('?') ? example : '';
-  const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? JSON.parse(example ?? '{}'));
-  return { path: `${path}${query}`, body };
-}
+/** The requests that need only the action of their route. `private-values.test.ts` has the others. */
+const WEAKEST: Readonly<Record<string, string>> = {
+  [ROUTES.getVmLogs.path]: '/v1/vms/shop.web/logs?kind=build',
+  [ROUTES.openVmConsole.path]: '/v1/vms/shop.own/console',
+};
 
 t.test('the table in the docs is true', async (t) => {
   const lab = await guarded(t);
   const data = withData(lab);
   const stored = { volume: data.vm('shop.web'), snapshot: data.snapshot('shop.web', 'before-upgrade') };
+  lab.vm('shop.own', FLAKE_SPEC, 1);
   // Nothing changes, so that all callers meet the same state.
   lab.one.host.failWith = new N3xError('N3X_REFUSED', 'allowed');
   lab.one.host.join = () => Promise.reject(lab.one.host.failWith);
@@ -73,7 +39,8 @@ t.test('the table in the docs is true', async (t) => {
   const may = (route: Route, caller: { id: string; headers: object } | undefined) =>
     new Promise<boolean>((resolve, reject) => {
       if (caller === undefined) return resolve(false);
-      const { path, body } = requestFor(route, stored, caller.id);
+      const { path: usual, body } = requestFor(route, stored, caller.id);
+      const path = WEAKEST[route.path] ?? usual;
       const { method, answer } = route;
       const upgrade = answer.type === 'upgrade' ? { connection: 'upgrade', upgrade: answer.protocol } : {};
       const headers = { 'content-type': 'application/json', ...caller.headers, ...upgrade };

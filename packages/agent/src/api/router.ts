@@ -204,7 +204,7 @@ function jsonEndpoint<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint 
     if (reveals) await call.caller.record();
     const handlerResult = await handler(call);
     const dryRun = call.dryRun?.reportFor(call.caller);
-    // `shown` removes the names of VMs that the caller may not see.
+    // `shown` removes the names and the private values that the caller may not see.
     const result = call.caller.shown(dryRun ? Object.assign({ dryRun }, handlerResult) : handlerResult);
     const status = mayCreate && !dryRun && isNew(result) ? 201 : 200;
     if (!isLargeList(result)) reply.send(status, JSON_TYPE, JSON.stringify(result));

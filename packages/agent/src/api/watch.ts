@@ -251,10 +251,10 @@ class Watch {
     );
   }
 
-  /** Formats a change, without the names of VMs that the caller may not see. */
+  /** Formats a change, without the names and values that the caller may not see. */
   #lineOf(change: ObjectChange): string {
     const line = this.#unredactedLineOf(change);
-    return this.#caller.seesAllVms ? line : `${JSON.stringify(this.#caller.shown(JSON.parse(line)))}\n`;
+    return this.#caller.seesEverything ? line : `${JSON.stringify(this.#caller.shown(JSON.parse(line)))}\n`;
   }
 
   /** Formats a change without hiding anything from the caller. */

@@ -3,6 +3,7 @@
  * namesake is a different object that has since taken the name of the one in the state.
  */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { withKnownValues } from '@n3x/core/base/hidden';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { withoutDefaults } from '../output/without-defaults.ts';
 import { type ResourceType, settingsIn } from './resource-types.ts';
@@ -60,7 +61,11 @@ export async function read(type: ResourceType, task: Task): Promise<Values | und
   }
   const settings = settingsIn(type, state);
   // Without valid settings in the state, as in an import, start from the actual settings.
-  const values = settings ? withDrift(state, type.expected(settings, actual), actual) : minimalSettings(type, actual);
+  const expected = settings && type.expected(settings, actual);
+  // What a key that may only read does not get to see is no drift.
+  const values = expected
+    ? withDrift(state, expected, withKnownValues(actual, expected))
+    : minimalSettings(type, actual);
   const outputs = await outputsOf(type, task);
   return { ...Object(values), clusterId, ...outputs, uid: state['uid'] ?? outputs['uid'] };
 }

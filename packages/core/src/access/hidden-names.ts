@@ -3,8 +3,7 @@
  * an address. The stored messages are the same for all readers, so they are redacted when a response is sent.
  */
 
-/** The placeholder for a redacted name. */
-export const HIDDEN = '(hidden)';
+import { HIDDEN } from '../base/hidden.ts';
 
 const NAME = '[a-z][a-z0-9-]*(?:\\.[a-z][a-z0-9-]*)?';
 const NAMES = `${NAME}(?:, ${NAME})*`;

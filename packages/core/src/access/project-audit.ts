@@ -2,13 +2,14 @@
  * Filters and redacts audit lines for the owner of one project. Stored lines never change, so this happens when they
  * are read.
  */
+
+import { HIDDEN } from '../base/hidden.ts';
 import { findProject } from '../machine/project/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { SOCKET_PRINCIPAL } from '../model/user/actor.ts';
 import type { AuditLine } from '../model/user/audit.ts';
 import { rolesIn } from '../model/user/role.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { HIDDEN } from './hidden-names.ts';
 
 /** The audit line of a request: a `change` for a command in the log, or an `access` for any other request. */
 type RequestLine = Extract<AuditLine, { type: 'change' | 'access' }>;

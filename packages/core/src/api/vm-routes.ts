@@ -159,7 +159,8 @@ export const VM_ROUTES = routeTable('vms', {
     method: 'GET',
     path: '/v1/vms/:name/logs',
     summary: 'Read the console log or build log of a VM from its host',
-    description: 'With `follow`, the answer ends when the VM leaves its host. Ask again to read on from the next host.',
+    description:
+      'The console log needs `vm.console` too. With `follow`, the answer ends when the VM leaves its host. Ask again to read on from the next host.',
     access: { action: 'read', resource: 'vm', verb: 'logs' },
     params: vmParams,
     query: logsQuerySchema,
@@ -172,7 +173,7 @@ export const VM_ROUTES = routeTable('vms', {
     summary: 'Open the serial console of a VM as a stream of raw bytes',
     description:
       'Needs the headers `Connection: Upgrade` and `Upgrade: n3x-console`. After the answer 101 the connection carries ' +
-      "console output to the client and the client's input to the console, as raw bytes.",
+      "console output to the client and the client's input to the console, as raw bytes. A generated NixOS guest needs `vm.update` too.",
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },

@@ -3,6 +3,7 @@
  * unknown name, which name was probably meant.
  */
 import type { z } from 'zod';
+import { HIDDEN, HIDDEN_TEXT } from '../base/hidden.ts';
 import { nearest } from '../base/near-miss.ts';
 import { withoutSecrets } from '../base/url-secrets.ts';
 
@@ -58,7 +59,7 @@ function describeIssue(
     { path: pathText(steps), steps, message, ...more },
   ];
   // Never echo this value: the user may have written the password itself instead of its hash.
-  if (steps.at(-1) === 'passwordHash') return singleIssue(issue.message);
+  if (steps.at(-1) === 'passwordHash') return singleIssue(value === HIDDEN ? HIDDEN_TEXT : issue.message);
   if (steps.at(-1) === 'protected' && value === false)
     return singleIssue('only `n3xctl vm unprotect` ends a protection: run that, and leave this field out');
   switch (issue.code) {

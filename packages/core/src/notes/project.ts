@@ -19,7 +19,7 @@ export function projectNotes(state: ClusterState, before: Project | undefined, a
     if (hasPassword(ref))
       notes.push({
         code: 'SecretExposed',
-        message: `everybody who sees the project can read the password in ${shown}`,
+        message: `everybody who may update the VMs of the project can read the password in ${shown}`,
       });
   }
   const diskQuotaMib = quotas.diskMib?.maximum;

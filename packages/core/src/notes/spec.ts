@@ -29,12 +29,12 @@ function* exposedSecrets(spec: VmSpec): Generator<Note> {
     yield { code: 'SecretExposed', message };
   }
   if (PRIVATE_KEY.test(bootOf(spec.source)?.userData ?? '')) {
-    const message = 'the user-data contains a private key, and everybody who sees the VM can read it';
+    const message = 'the user-data contains a private key, and everybody who may update the VM can read it';
     yield { code: 'SecretExposed', message };
   }
   for (const [, ref] of flakeRefs(spec)) {
     if (!hasPassword(ref)) continue;
-    const message = `everybody who sees the VM can read the password in ${withoutSecrets(ref)}: give it to Nix on the hosts instead`;
+    const message = `everybody who may update the VM can read the password in ${withoutSecrets(ref)}: give it to Nix on the hosts instead`;
     yield { code: 'SecretExposed', message };
   }
 }

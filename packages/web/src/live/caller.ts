@@ -64,3 +64,9 @@ export function useMay(action: string, target: Target = {}): boolean {
   const { data, problem } = useWatched(key, mustAsk ? () => may(action, target) : null, ['user', 'policy']);
   return mustAsk ? (data ?? problem !== undefined) : !session.readOnly;
 }
+
+/** Whether the caller is known to lack a permission. Unlike {@link useMay}, it also suits what a read-only page shows. */
+export function useIsBarred(action: string, target: Target): boolean {
+  const key = JSON.stringify([action, target]);
+  return useWatched(key, isLimited() ? () => may(action, target) : null, ['user', 'policy']).data === false;
+}

@@ -6,6 +6,8 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import type { Route } from '@n3x/core/api/route';
 import { N3xError } from '@n3x/core/base/errors';
+import { HIDDEN, HIDDEN_TEXT } from '@n3x/core/base/hidden';
+import { findHidden } from '@n3x/core/model/vm/fields/private-values';
 import { UnusableRequest } from './problems.ts';
 
 /** Largest body of a request, in bytes. */
@@ -63,9 +65,10 @@ export function readJsonBody(
   };
   const onEnd = (): void => {
     removeListeners();
+    const whole = (parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts);
     let body: unknown;
     try {
-      body = parseJson((parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts));
+      body = parseJson(whole);
     } catch (error) {
       const what = error instanceof SyntaxError ? error.message : String(error);
       // A route whose body has a secret replaces the message with its `privateBody`, because the parser's error could
@@ -73,7 +76,10 @@ export function readJsonBody(
       failed(new N3xError('N3X_INVALID', route?.privateBody ?? `the body is not valid JSON: ${what.slice(0, 200)}`));
       return;
     }
-    done(body);
+    // The search of the bytes only spares other requests the walk through their body.
+    const hidden = whole.includes(HIDDEN) ? findHidden(body) : undefined;
+    if (hidden === undefined) done(body);
+    else failed(new N3xError('N3X_INVALID', `${hidden}: ${HIDDEN_TEXT}`));
   };
   // Removes the listeners, so that an idle connection, which keeps its last request, does not keep the body too. The
   // stream keeps flowing, and drops the rest.

@@ -6,6 +6,7 @@ import { addAbortSignal, type Readable } from 'node:stream';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { requireScreen } from '@n3x/core/model/vm/screen';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { GuestUpgrade } from './upgrade.ts';
 
 /** Maximum number of names in the response header that lists a console's other users. */
@@ -31,6 +32,11 @@ export const CONSOLE: GuestUpgrade = {
   operation: 'openVmConsole',
   what: 'the console',
   halfOpen: false,
+  needs: ({ name, spec: { source } }) => {
+    if (source.kind !== 'inline' || source.boot !== undefined) return [];
+    const because = 'The console of a generated guest is a root shell without a password';
+    return [{ action: 'vm.update', name, project: projectOf(name), because }];
+  },
   open: async (backend, { name, uid }, _, signal, principal) => {
     const { output, input } = await backend.vmConsole(name, signal);
     const headers = {

@@ -1,9 +1,9 @@
 /** Streams the log of a rollout on one of its hosts. Any host accepts the request, and forwards it to that host. */
-import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { hostsOf, listed } from '@n3x/core/machine/rollout/guard';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
+import { sendBuildLog } from '../calls/shown-log.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { refuseSecondHop } from './on-host.ts';
 import { trackRolloutHost } from './rollout-part.ts';
@@ -37,7 +37,7 @@ export async function getRolloutLog(call: Call<'getRolloutLog'>): Promise<void> 
     reply.raw.writeHead(200, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' });
     // A host that waits for its turn may be silent for long.
     reply.raw.flushHeaders();
-    await pipeline(log, reply.raw);
+    await sendBuildLog(call, log);
   } finally {
     progress.stop();
   }

@@ -5,6 +5,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Duplex, Readable, Writable } from 'node:stream';
+import type { Need } from '@n3x/core/access/decide';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -45,6 +46,8 @@ export interface GuestUpgrade {
    * may be too old to know.
    */
   check?(vm: Vm): void;
+  /** The permissions that it needs with this VM, beyond that of its route. */
+  needs?(vm: Vm): Need[];
   /** Opens it on this host, which runs the VM. It ends with the signal, which also fires when the VM leaves the host. */
   open(
     backend: ApiBackend,
@@ -183,6 +186,7 @@ export async function openUpgrade(
   if (state?.cluster === undefined) {
     throw new N3xError('N3X_NOT_INITIALISED', 'this host belongs to no cluster yet, so it has no VM');
   }
+  if ('needs' in kind) for (const need of kind.needs(knownVm(state, name))) caller.require(need);
   const target = targetOf(kind, backend, state, name, request.headers[FORWARDED_HEADER] !== undefined);
   const { place, role } = target;
   await caller.record();

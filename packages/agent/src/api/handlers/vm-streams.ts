@@ -8,11 +8,13 @@ import { pipeline } from 'node:stream/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
+import { sendBuildLog } from '../calls/shown-log.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
 import { LEFT_LINGER_MS, whenVmLeaves } from '../calls/vm-leaving.ts';
 
@@ -73,6 +75,11 @@ export async function openTunnel(
 /** `GET /v1/vms/:name/logs` */
 export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
   const { backend, params, query, request, reply, timeoutMs } = call;
+  if (query.kind === 'console') {
+    const because =
+      'The log has all that was typed and shown there. `n3xctl vm logs --build` reads the log of the build';
+    call.caller.require({ action: 'vm.console', name: params.name, project: projectOf(params.name), because });
+  }
   const state = call.stateNow();
   const vm = state.vm(params.name) ?? (await call.stateFor('linearizable')).vm(params.name);
   if (vm === undefined) throw unknownObject(state, 'vm', params.name);
@@ -112,5 +119,5 @@ async function sendLog(call: Call<'getVmLogs'>, name: string, left: AbortSignal)
   reply.raw.writeHead(200, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store' });
   // A followed log may be silent for long. Send the headers now, so that the client knows that the stream is open.
   reply.raw.flushHeaders();
-  await pipeline(log, reply.raw);
+  await (query.kind === 'console' ? pipeline(log, reply.raw) : sendBuildLog(call, log, { kind: 'vm', name }));
 }

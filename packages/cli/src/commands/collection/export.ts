@@ -4,8 +4,10 @@ import { type Declaration, declarationSchema, isNamedInProject } from '@n3x/core
 import { normalized } from '@n3x/core/api/normalize';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
+import { HIDDEN_TEXT } from '@n3x/core/base/hidden';
 import { DECLARED_MAX } from '@n3x/core/model/collection/collection';
 import { vxlanOf } from '@n3x/core/model/network/network';
+import { findHidden } from '@n3x/core/model/vm/fields/private-values';
 import type { Context } from '../../invocation/context.ts';
 import { withoutDefaults } from '../../output/without-defaults.ts';
 import { stringify } from '../../output/yaml.ts';
@@ -90,6 +92,9 @@ export async function exportObjects(
       `images from uploads or signed URLs are left out: add ${firstFew(names, 5)} to another cluster by hand`,
     );
   }
+  const partlyHidden = objects.flatMap((one) => (findHidden(one) === undefined ? [] : one.name));
+  if (partlyHidden.length > 0)
+    context.tell(`${firstFew(partlyHidden, 5)} cannot be applied from this file: ${HIDDEN_TEXT}`);
   if (onlyCollection === undefined) for (const note of answer.notes ?? []) context.tell(note);
   // The file names the requested collection, or else the cluster's only one, or else one called `cluster`.
   const [soleCollection] = knownCollections.length === 1 && project === undefined ? knownCollections : [];

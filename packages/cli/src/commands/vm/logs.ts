@@ -91,7 +91,11 @@ class VmLog {
     try {
       await reader.print(body);
     } catch (error) {
-      if (!reader.signal.aborted) await throwIfRevoked(reader.context.client, { action: 'vm.logs', name });
+      if (!reader.signal.aborted)
+        await throwIfRevoked(reader.context.client, {
+          action: this.#kind === 'build' ? 'vm.logs' : 'vm.console',
+          name,
+        });
       throw error;
     }
   }

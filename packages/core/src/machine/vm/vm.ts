@@ -6,6 +6,7 @@ import { specImages } from '../../model/image/image-uses.ts';
 import { emulationProblem } from '../../model/placement/emulation.ts';
 import { isAtRest, keepsRoom } from '../../model/placement/reservation.ts';
 import { bootProblem } from '../../model/vm/boot-rules.ts';
+import { hidePrivateValues } from '../../model/vm/fields/private-values.ts';
 import { NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
 import { machineIdOf } from '../../model/vm/machine-id.ts';
 import { forwardProblem, maxLossProblem } from '../../model/vm/spec-rules.ts';
@@ -56,7 +57,9 @@ function clipValue(value: unknown): unknown {
   return text.length <= MAX_VALUE_LENGTH ? value : clip(text, MAX_VALUE_LENGTH);
 }
 
-function specConflict(vm: Vm, found: readonly Difference[]): Verdict {
+function specConflict(vm: Vm, all: readonly Difference[]): Verdict {
+  // Once they are cut short and put into a sentence, private values could no longer be found and hidden.
+  const found = hidePrivateValues(all) as readonly Difference[];
   const named = found
     .slice(0, MAX_DIFFERENCES_IN_MESSAGE)
     .map((entry) => `${entry.path} is ${shown(entry.old)}, asked for ${shown(entry.new)}`);

@@ -31,7 +31,7 @@ export interface Role {
 
 /** The built-in roles. */
 export const ROLES: Readonly<Record<RoleName, Role>> = {
-  viewer: { summary: 'reads objects and logs', groups: ['own', 'read'], actions: [], includes: [] },
+  viewer: { summary: 'reads objects and build logs', groups: ['own', 'read'], actions: [], includes: [] },
   operator: {
     summary: 'reads; starts, stops and moves VMs; opens consoles',
     groups: ['own', 'read', 'operate'],

@@ -19,6 +19,7 @@ import { hasScreen } from '@n3x/core/model/vm/screen';
 import { h } from 'preact';
 import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';
+import { useIsBarred } from '../../live/caller.ts';
 import { useRead } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import {
@@ -235,18 +236,21 @@ export function VmPage({ name }: { name: string }): View {
   const reading = useRead('getVm', { params: { name }, query: LOCAL }, [`vm/${name}`, 'host', 'clock']);
   const { data } = reading;
   const [log, setLog] = useParameter('log');
-  const kind = log === 'build' ? log : 'console';
+  const isBarred = useIsBarred('vm.console', { name });
+  const kind = log === 'build' || isBarred ? 'build' : 'console';
   const logView = ({ hostName, phase }: VmView) => {
     if (hostName === null) return empty('No logs yet', 'A VM has logs once it has a host.');
-    const controls = choice(
-      'Kind of log',
-      [
-        ['console', 'Console'],
-        ['build', 'Build'],
-      ],
-      kind,
-      setLog,
-    );
+    const controls =
+      !isBarred &&
+      choice(
+        'Kind of log',
+        [
+          ['console', 'Console'],
+          ['build', 'Build'],
+        ],
+        kind,
+        setLog,
+      );
     const open = (signal: AbortSignal) => send('getVmLogs', { params: { name }, query: { ...TAIL, kind } }, signal);
     return h(Log, { source: `${kind} ${hostName} ${phase}`, controls, open });
   };

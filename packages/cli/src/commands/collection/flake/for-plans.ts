@@ -2,6 +2,7 @@
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
+import { hasHiddenLogin } from '@n3x/core/base/hidden';
 import { SOURCE_ROLES } from '@n3x/core/model/vm/built';
 import { isPinned } from '@n3x/core/model/vm/flake-refs';
 import { type Context, WAIT_TIMEOUT_MS } from '../../../invocation/context.ts';
@@ -56,7 +57,9 @@ async function fetchExisting(context: Context): Promise<ClusterContents> {
 async function clusterSources(context: Context) {
   const status = await context.call('getCluster', { query: context.consistency }).catch(ignoreForbidden);
   const pins = SOURCE_ROLES.map((role) => [role, status?.cluster.sources?.[role]?.pin] as const);
-  return Object.fromEntries(pins.map(([role, pin]) => [role, pin?.locked ?? pin?.ref]));
+  const refs = pins.map(([role, pin]) => [role, pin?.locked ?? pin?.ref] as const);
+  // Only an admin gets the login of such a source, and nobody can fetch it without.
+  return Object.fromEntries(refs.filter(([, ref = '']) => !hasHiddenLogin(ref)));
 }
 
 function choose(all: readonly Collection[] | undefined, flag: string | undefined): readonly Collection[] {

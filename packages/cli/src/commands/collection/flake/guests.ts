@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
+import { withLoginOf } from '@n3x/core/base/hidden';
 import { isLocalFlake, type NixSystem, nixSystemSchema } from '@n3x/core/model/names';
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
 import { VM_FIELDS } from '@n3x/core/model/vm/fields/table';
@@ -84,7 +85,8 @@ export function candidatesOf(
     if (spec === undefined || before === undefined) return [];
     const old = referencesIn(before);
     const kept = mapReferences(spec, (ref, role, at) => {
-      const oldRef = old.get(at) ?? '';
+      // A key that may only read does not get the login of the old reference.
+      const oldRef = withLoginOf(ref, old.get(at) ?? '');
       // If the repository has moved from a local path to a server, drop the old reference, so that hosts stop looking
       // for the path.
       const mayStay = isPinned(oldRef) && (isLocalFlake(ref) || !isLocalFlake(oldRef));

@@ -1,0 +1,50 @@
+/** For tests: a valid request for every route. */
+import { readFile } from 'node:fs/promises';
+import type { Route } from '@n3x/core/api/route';
+import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import { newKey, PLAIN } from './test-access.ts';
+
+const api = await readFile(new URL('../../../../docs/reference/api.md', import.meta.url), 'utf8');
+const EXAMPLES = new Map(
+  [...api.matchAll(/^\| `(\S+ \/\S+)` \|.+\| `(.+)` \|$/gm)].map(([, route, text]) => [route, text]),
+);
+
+const grant = { role: 'viewer', project: 'shop' };
+const { secretHash } = newKey();
+/** A route gets the first body that fits its schema, or else its example from the docs. */
+const BODIES = [
+  {},
+  { spec: PLAIN },
+  { name: 'shop.new', spec: PLAIN },
+  { name: 'shop.new', template: PLAIN, replicas: 1 },
+  { template: PLAIN },
+  { replicas: 2 },
+  { set: { a: 'b' } },
+  { vm: 'shop.web' },
+  { to: 'shop.new' },
+  { name: 'shop.new', sizeMib: 64 },
+  { secretHash },
+  { name: 'ci', secretHash, grant },
+  grant,
+];
+
+/** The ids of a volume and of a snapshot of `shop.web`. */
+export type Stored = Readonly<Record<'volume' | 'snapshot', string>>;
+
+/** A request that passes the schemas of its route. `key` is the id of the caller's key. */
+export function requestFor(route: Route, { volume, snapshot }: Stored, key: string): { path: string; body: unknown } {
+  const { resource } = route.access;
+  const ofProject = 'inProject' in OBJECT_KINDS[resource] || resource === 'volume' || resource === 'snapshot';
+  const names: Record<string, string> = { project: 'shop', key };
+  const name = ofProject ? 'shop.web' : (names[resource] ?? 'n1');
+  const values: Record<string, string> = {
+    name,
+    ref: route.path.startsWith('/v1/snapshots') ? snapshot : volume,
+    id: '0'.repeat(16),
+  };
+  const path = route.path.replace(/:(\w+)/g, (_, part) => values[part] ?? 'n1');
+  const example = EXAMPLES.get(`${route.method} ${route.path}`);
+  const query = example?.startsWith('?') ? example : '';
+  const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? JSON.parse(example ?? '{}'));
+  return { path: `${path}${query}`, body };
+}
